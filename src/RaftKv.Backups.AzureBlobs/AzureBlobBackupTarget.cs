@@ -37,26 +37,26 @@ public static class AzureBlobBackupTarget
         if (url is { IsAbsoluteUri: true, Scheme: "azblob", Host.Length: > 0, IsDefaultPort: true, UserInfo: "", Query: "", Fragment: "" })
             return Create(CreateClient(url.Host, options), Uri.UnescapeDataString(url.AbsolutePath));
         if (url is not { IsAbsoluteUri: true, Scheme: "https" or "http", UserInfo: "", Fragment: "" }
-            || url.AbsolutePath.Split('/', 3) is not [_, { Length: > 0 } name, .. var prefix])
+            || url.AbsolutePath.Split('/', 3) is not [_, { Length: > 0 } containerName, .. var prefix])
         {
             throw new ArgumentException(
                 "The URL must have the form https://account.blob.core.windows.net/container/prefix, or azblob://container/prefix.");
         }
-        Uri address = new($"{url.GetLeftPart(UriPartial.Authority)}/{name}{url.Query}");
+        Uri containerUrl = new($"{url.GetLeftPart(UriPartial.Authority)}/{containerName}{url.Query}");
         BlobContainerClient container = url switch
         {
-            _ when url.Query.Contains("sig=", StringComparison.Ordinal) => new(address, options),
-            { Query: "", Scheme: "https" } => new(address, new DefaultAzureCredential(), options),
+            _ when url.Query.Contains("sig=", StringComparison.Ordinal) => new(containerUrl, options),
+            { Query: "", Scheme: "https" } => new(containerUrl, new DefaultAzureCredential(), options),
             _ => throw new ArgumentException("The URL must either contain a complete shared access signature, or use https and have no query."),
         };
         return Create(container, Uri.UnescapeDataString(string.Concat(prefix)));
     }
 
-    private static BlobContainerClient CreateClient(string container, BlobClientOptions options)
+    private static BlobContainerClient CreateClient(string containerName, BlobClientOptions options)
     {
         try
         {
-            return new BlobContainerClient(Environment.GetEnvironmentVariable(ConnectionStringVariable), container, options);
+            return new BlobContainerClient(Environment.GetEnvironmentVariable(ConnectionStringVariable), containerName, options);
         }
         catch (Exception error) when (error is FormatException or ArgumentException)
         {

@@ -44,7 +44,7 @@ public static class S3BackupTarget
     public static IBackupTarget Create(Uri url) => Create(url, null);
 
     /// <summary>Creates a target from a URL. A factory replaces the SDK's HTTP client.</summary>
-    internal static IBackupTarget Create(Uri url, HttpClientFactory? http)
+    internal static IBackupTarget Create(Uri url, HttpClientFactory? httpClientFactory)
     {
         ArgumentNullException.ThrowIfNull(url);
         if (url is not { IsAbsoluteUri: true, Scheme: "s3", Host.Length: > 0, IsDefaultPort: true, Fragment: "" })
@@ -69,12 +69,12 @@ public static class S3BackupTarget
         };
         // Creating a client may query the instance's metadata, and fail. That must not delay or prevent the store's start.
         Lazy<IAmazonS3> client = new(
-            () => CreateClient(region, endpoint, query["addressing"], credentials, http), LazyThreadSafetyMode.PublicationOnly);
+            () => CreateClient(region, endpoint, query["addressing"], credentials, httpClientFactory), LazyThreadSafetyMode.PublicationOnly);
         return new S3BucketTarget(client, url.Host, Uri.UnescapeDataString(url.AbsolutePath));
     }
 
     private static AmazonS3Client CreateClient(
-        string? region, string? endpoint, string? addressing, AWSCredentials? credentials, HttpClientFactory? http)
+        string? region, string? endpoint, string? addressing, AWSCredentials? credentials, HttpClientFactory? httpClientFactory)
     {
         // Uploads carry Content-MD5, which compatible services understand too, unlike the SDK's trailing checksums.
         AmazonS3Config config = new()
@@ -82,7 +82,7 @@ public static class S3BackupTarget
             RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
             ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
             ForcePathStyle = addressing == "path",
-            HttpClientFactory = http,
+            HttpClientFactory = httpClientFactory,
         };
         // The SDK's own settings, such as AWS_ENDPOINT_URL_S3, may name an endpoint too.
         if ((endpoint ?? config.ServiceURL) is { Length: > 0 } serviceUrl)

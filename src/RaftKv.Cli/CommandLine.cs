@@ -44,9 +44,9 @@ public static class CommandLine
                 return Task.FromResult(2);
             case { } name when OperatorCommandRunner.HasCommand(name):
                 return OperatorCommandRunner.RunAsync(args, around);
-            case { } otherCommand:
+            case { } unknownCommand:
                 around.Errors.WriteLine(
-                    $"There is no command {otherCommand}.{(otherCommand.StartsWith('-') ? " Put options after the command." : "")}");
+                    $"There is no command {unknownCommand}.{(unknownCommand.StartsWith('-') ? " Put options after the command." : "")}");
                 around.Errors.Write(Usage);
                 return Task.FromResult(2);
         }

@@ -44,24 +44,28 @@ internal static class MemberIdentityResolver
     // the next start completes it.
     public static MemberIdentity ForceNewCluster(string dataDirectory, string? logDirectory, MemberIdentity existingIdentity)
     {
-        string nextStoreName = existingIdentity.NextStoreName
+        string nextClusterName = existingIdentity.NextStoreName
             ?? CandidateClusterNames.ElementAtOrDefault(Array.IndexOf(CandidateClusterNames, existingIdentity.StoreName) + 1)
             ?? throw new SettingsException(
                 $"a new cluster was already forced {ForceNewClusterCountMax} times, which is the limit; restore a backup instead");
         // Check before recording NextStoreName. Otherwise the next start would complete an operation that was refused.
-        string store = DataDirectoryLayout.StorePath(dataDirectory);
-        DataDirectoryLayoutMigrator.RequireMemberStopped(store);
-        KeyValueStoreOptions options = new() { DataDirectory = store, LogDirectory = WalDirectoryLocator.FindForStoppedMember(store, logDirectory) };
-        MemberIdentityFile.Write(dataDirectory, existingIdentity with { NextStoreName = nextStoreName });
+        string storePath = DataDirectoryLayout.StorePath(dataDirectory);
+        DataDirectoryLayoutMigrator.RequireMemberStopped(storePath);
+        KeyValueStoreOptions options = new()
+        {
+            DataDirectory = storePath,
+            LogDirectory = WalDirectoryLocator.FindForStoppedMember(storePath, logDirectory),
+        };
+        MemberIdentityFile.Write(dataDirectory, existingIdentity with { NextStoreName = nextClusterName });
         try
         {
-            StoreRecovery.ForceNewCluster(options, nextStoreName);
+            StoreRecovery.ForceNewCluster(options, nextClusterName);
         }
         catch (RaftKvException e) when (existingIdentity.NextStoreName is not null && e.Error == RaftKvError.InvalidOptions)
         {
             // An interrupted run already renamed the store, and only the identity file is out of date.
         }
-        MemberIdentity newIdentity = existingIdentity with { StoreName = nextStoreName, NextStoreName = null };
+        MemberIdentity newIdentity = existingIdentity with { StoreName = nextClusterName, NextStoreName = null };
         MemberIdentityFile.Write(dataDirectory, newIdentity);
         return newIdentity;
     }
@@ -90,10 +94,10 @@ internal static class MemberIdentityResolver
                 // Try each of this member's peer URLs, because the cluster records only the first URL that was passed to "member add".
                 foreach (EndPoint ownAddress in settings.InitialCluster.Self.PeerUrls.Select(EtcdUrlParser.ToDialAddress))
                 {
-                    (string name, NodeId? self) = await QueryClusterNameAndIdAsync(
+                    (string clusterName, NodeId? assignedNodeId) = await QueryClusterNameAndOwnIdAsync(
                         EtcdUrlParser.ToDialAddress(url), ownAddress, certificates, timeout.Token).ConfigureAwait(false);
-                    if (self is { } ownNodeId)
-                        return new MemberIdentity(name, ownNodeId.Value, true, []);
+                    if (assignedNodeId is { } ownNodeId)
+                        return new MemberIdentity(clusterName, ownNodeId.Value, true, []);
                 }
                 gotResponse = true;
             }
@@ -109,15 +113,16 @@ internal static class MemberIdentityResolver
     }
 
     // Members respond only to the right cluster name, so try the names in order. The first almost always matches.
-    private static async Task<(string Name, NodeId? Self)> QueryClusterNameAndIdAsync(
-        EndPoint member, EndPoint ownAddress, ICertificateSource? certificates, CancellationToken cancellationToken)
+    private static async Task<(string Name, NodeId? Self)> QueryClusterNameAndOwnIdAsync(
+        EndPoint peerAddress, EndPoint ownAddress, ICertificateSource? certificates, CancellationToken cancellationToken)
     {
         for (int index = 0; ; index++)
         {
             try
             {
-                string name = CandidateClusterNames[index];
-                return (name, await MemberLookup.FindAsync(name, member, ownAddress, certificates, cancellationToken).ConfigureAwait(false));
+                string clusterName = CandidateClusterNames[index];
+                return (clusterName, await MemberLookup.FindAsync(
+                    clusterName, peerAddress, ownAddress, certificates, cancellationToken).ConfigureAwait(false));
             }
             catch (RaftKvException e) when (index < ForceNewClusterCountMax && e.Error == RaftKvError.InvalidOptions)
             {

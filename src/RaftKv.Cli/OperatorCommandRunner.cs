@@ -19,11 +19,11 @@ internal static class OperatorCommandRunner
     private const int InterruptedExitCode = 130;
 
     /// <summary>Whether a command with this name exists.</summary>
-    public static bool HasCommand(string name) => CreateWithoutOutput().Subcommands.Any(command => command.Name == name);
+    public static bool HasCommand(string name) => CreateSilentRootCommand().Subcommands.Any(command => command.Name == name);
 
     /// <summary>Lists the commands with their descriptions, for the usage text.</summary>
     public static IEnumerable<(string Name, string Text)> ListCommandDescriptions() =>
-        CreateWithoutOutput().Subcommands.Select(command => (command.Name, command.Description ?? ""));
+        CreateSilentRootCommand().Subcommands.Select(command => (command.Name, command.Description ?? ""));
 
     /// <summary>Runs a command.</summary>
     /// <returns>The process's exit code.</returns>
@@ -33,7 +33,7 @@ internal static class OperatorCommandRunner
         ParserConfiguration? parserConfiguration = KeyCommands.CommandNames.Contains(args[0]) || args[0] == "queues"
             ? new() { ResponseFileTokenReplacer = null }
             : null;
-        ParseResult parsed = Create(new CommandOutputWriter(environment.Output, environment.Errors), environment.Variables)
+        ParseResult parsed = CreateRootCommand(new CommandOutputWriter(environment.Output, environment.Errors), environment.Variables)
             .Parse(args, parserConfiguration);
         if ((CommandLineValidator.FindUnknownOptionError(parsed, args) ?? CommandLineValidator.FindPathError(parsed)) is { } error)
         {
@@ -77,9 +77,10 @@ internal static class OperatorCommandRunner
     }
 
     /// <summary>All commands, with no output.</summary>
-    public static RootCommand CreateWithoutOutput() => Create(new CommandOutputWriter(TextWriter.Null, TextWriter.Null), new Hashtable());
+    public static RootCommand CreateSilentRootCommand() =>
+        CreateRootCommand(new CommandOutputWriter(TextWriter.Null, TextWriter.Null), new Hashtable());
 
-    private static RootCommand Create(CommandOutputWriter output, IDictionary variables) => new("RaftKv")
+    private static RootCommand CreateRootCommand(CommandOutputWriter output, IDictionary variables) => new("RaftKv")
     {
         StatusCommand.Create(output, new(variables)),
         DoctorCommand.Create(output, new(variables)),

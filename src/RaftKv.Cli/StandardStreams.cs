@@ -9,14 +9,14 @@ namespace RaftKv.Cli;
 internal static class StandardStreams
 {
     public static TextWriter Output { get; } =
-        OperatingSystem.IsWindows() ? Console.Out : Open(Console.IsOutputRedirected ? Console.OpenStandardOutput() : OpenTerminal(1));
+        OperatingSystem.IsWindows() ? Console.Out : CreateWriter(Console.IsOutputRedirected ? Console.OpenStandardOutput() : OpenTerminal(1));
 
     public static TextWriter Errors { get; } =
-        OperatingSystem.IsWindows() ? Console.Error : Open(Console.IsErrorRedirected ? Console.OpenStandardError() : OpenTerminal(2));
+        OperatingSystem.IsWindows() ? Console.Error : CreateWriter(Console.IsErrorRedirected ? Console.OpenStandardError() : OpenTerminal(2));
 
     private static FileStream OpenTerminal(int descriptor) => new(new SafeFileHandle(descriptor, ownsHandle: false), FileAccess.Write, bufferSize: 0);
 
     // The buffer holds a whole log line, so that the line reaches a pipe in one write.
-    private static TextWriter Open(Stream stream) =>
+    private static TextWriter CreateWriter(Stream stream) =>
         TextWriter.Synchronized(new StreamWriter(stream, new UTF8Encoding(false), bufferSize: 4096) { AutoFlush = true });
 }

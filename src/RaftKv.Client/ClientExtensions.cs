@@ -32,7 +32,7 @@ public static class ClientExtensions
             configure?.Invoke(options);
             if (options is { User: null, Password: "" })
                 options.Password = null;
-            return new StoreServiceProviderBinding(provider, ServiceKey: null).Register(new RaftKvClient(options));
+            return new StoreServiceProviderBinding(provider, ServiceKey: null).BindTo(new RaftKvClient(options));
         });
         return services.AddSingleton<IKeyValueStore>(provider => provider.GetRequiredService<RaftKvClient>());
     }

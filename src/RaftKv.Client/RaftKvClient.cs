@@ -34,7 +34,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     private static readonly WatchOptions DefaultWatchOptions = new();
     private static readonly RangeOptions CountOnlyOptions = new() { CountOnly = true };
 
-    private readonly CancellationTokenSource _stoppingSource = new();
+    private readonly CancellationTokenSource _clientClosedSource = new();
     private readonly TimeProvider _leaseClock;
     private readonly TimeSpan _requestTimeout;
     private readonly ClientMetrics _metrics;
@@ -66,16 +66,16 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         TimeProvider time = scheduler ?? TimeProvider.System;
         _leaseClock = scheduler ?? Node.ContinuousClock.Instance;
         _balancer = new EndpointBalancer(resolvedOptions.ValidateAndGetAddresses(), resolvedOptions, channelFactory
-            ?? ((address, closed) => new HttpGrpcChannel(address, resolvedOptions, closed)), time, log);
+            ?? ((address, onClosed) => new HttpGrpcChannel(address, resolvedOptions, onClosed)), time, log);
         _requestTimeout = resolvedOptions.RequestTimeout;
         _metrics = metrics ?? new ClientMetrics();
         _authenticator = new ClientAuthenticator(
             resolvedOptions.User, resolvedOptions.Password, resolvedOptions.CertificateFile is not null, Scheduler.FromTimeProvider(time));
-        _callRunner = new RetryingCallRunner(_balancer, _authenticator, resolvedOptions.RequestTimeout, time, _metrics, _stoppingSource.Token);
+        _callRunner = new RetryingCallRunner(_balancer, _authenticator, resolvedOptions.RequestTimeout, time, _metrics, _clientClosedSource.Token);
         _readBatcher = new ReadBatcher(_callRunner, time);
         _cachePrefixDeclarer = new CachePrefixDeclarer(_callRunner, time, log);
-        _writer = new ClientWriter(_callRunner, resolvedOptions.RequestTimeout, resolvedOptions.AnswerBytesMax, time, _stoppingSource.Token);
-        _watchHub = new RemoteWatchHub(_balancer, _authenticator, resolvedOptions.WatchBufferBytes, _metrics, log, _stoppingSource.Token);
+        _writer = new ClientWriter(_callRunner, resolvedOptions.RequestTimeout, resolvedOptions.AnswerBytesMax, time, _clientClosedSource.Token);
+        _watchHub = new RemoteWatchHub(_balancer, _authenticator, resolvedOptions.WatchBufferBytes, _metrics, log, _clientClosedSource.Token);
         _watchStartResolver = new WatchStartRevisionResolver(async range =>
             (await RangeAsync(KeyRange.Single(range.Start), CountOnlyOptions).ConfigureAwait(false)).Revision + 1);
         Leases = new RemoteLeaseClient(_callRunner);
@@ -134,10 +134,10 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         }
         try
         {
-            RangeResponse rangeResult = await _callRunner.RunAsync(
+            RangeResponse rangeResponse = await _callRunner.RunAsync(
                 request.Serializable ? CallRetryKind.LocalRead : CallRetryKind.Read,
                 attempt => attempt.Endpoint.KvClient.RangeAsync(request, attempt.Options).ResponseAsync, cancellationToken).ConfigureAwait(false);
-            return EtcdResponseMapper.ToRangeResult(rangeResult, rangeResult.Header.Revision);
+            return EtcdResponseMapper.ToRangeResult(rangeResponse, rangeResponse.Header.Revision);
         }
         catch (RpcException rejection)
         {
@@ -220,13 +220,13 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
                 response.Responses.Clear();
             return EtcdResponseMapper.ToTransactionResult(response);
         }
-        catch (RaftKvException failure) when (failure is { Outcome: WriteOutcome.Applied, InnerException: RpcException status }
-            && status.Status.Detail != WriteStatusMessages.ResponseLostStoreChanged
+        catch (RaftKvException failure) when (failure is { Outcome: WriteOutcome.Applied, InnerException: RpcException rpcError }
+            && rpcError.Status.Detail != WriteStatusMessages.ResponseLostStoreChanged
             && !TransactionWriteAnalyzer.AlwaysWrites(Operation.Nested(transaction)))
         {
             // Report an unknown outcome: the transaction has run, but it may have taken a branch that writes nothing.
             string message = $"{failure.Message.TrimEnd('.')}. The write may have happened.";
-            throw new RaftKvException(message, WriteOutcome.Unknown, inner: status) { Error = failure.Error };
+            throw new RaftKvException(message, WriteOutcome.Unknown, inner: rpcError) { Error = failure.Error };
         }
         catch (RpcException rejection)
         {
@@ -258,25 +258,25 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     public async ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default)
     {
         CompactionRequest request = new() { Revision = revision };
-        bool wasRetried = false;
+        bool mayBeDuplicate = false;
         try
         {
             await _callRunner.RunAsync(
                 CallRetryKind.RetryableWrite,
                 attempt =>
                 {
-                    wasRetried = attempt.MayBeDuplicate;
+                    mayBeDuplicate = attempt.MayBeDuplicate;
                     return attempt.Endpoint.KvClient.CompactAsync(request, attempt.Options).ResponseAsync;
                 },
                 cancellationToken).ConfigureAwait(false);
         }
-        catch (RpcException error) when (wasRetried && RpcErrorClassifier.IsCompacted(error))
+        catch (RpcException error) when (mayBeDuplicate && RpcErrorClassifier.IsCompacted(error))
         {
             // The previous attempt or another client has already compacted the revision.
         }
         catch (RpcException rejection)
         {
-            throw await CreateRevisionErrorAsync(rejection, KeyRange.All, revision, cancellationToken, isCompacting: true).ConfigureAwait(false);
+            throw await CreateRevisionErrorAsync(rejection, KeyRange.All, revision, cancellationToken, isCompactRequest: true).ConfigureAwait(false);
         }
     }
 
@@ -286,7 +286,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     {
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)
             return;
-        await _stoppingSource.CancelAsync().ConfigureAwait(false);
+        await _clientClosedSource.CancelAsync().ConfigureAwait(false);
         await _watchHub.CloseAsync().ConfigureAwait(false);
         _balancer.Dispose();
         _metrics.Dispose();
@@ -309,34 +309,35 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     // Builds the exception with the available revisions, which etcd's error lacks. A watch reports the compacted revision, and a read the current
     // one.
     private async Task<Exception> CreateRevisionErrorAsync(
-        RpcException rejection, KeyRange range, long revision, CancellationToken cancellationToken, bool isCompacting = false)
+        RpcException rejection, KeyRange range, long revision, CancellationToken cancellationToken, bool isCompactRequest = false)
     {
-        KeyRange key = KeyRange.Single(range.Start);
+        KeyRange firstKeyOnly = KeyRange.Single(range.Start);
         if (RpcErrorClassifier.IsFutureRevision(rejection))
         {
-            RangeResult currentResult = await RangeAsync(key, CountOnlyOptions, cancellationToken).ConfigureAwait(false);
+            RangeResult currentResult = await RangeAsync(firstKeyOnly, CountOnlyOptions, cancellationToken).ConfigureAwait(false);
             return new FutureRevisionException(revision, currentResult.Revision);
         }
         // The compacted revision itself can still be read, but not compacted again.
-        WatchOptions watchOptions = new() { FromRevision = Math.Max(1, isCompacting ? revision - 1 : revision) };
+        WatchOptions watchOptions = new() { FromRevision = Math.Max(1, isCompactRequest ? revision - 1 : revision) };
         // The server must respond to a watch from a compacted revision. Any other watch may have nothing to report.
-        bool isCompacted = await IsCompactedAsync(key, watchOptions.FromRevision, cancellationToken).ConfigureAwait(false);
+        bool isCompacted = await IsCompactedAsync(firstKeyOnly, watchOptions.FromRevision, cancellationToken).ConfigureAwait(false);
         using CancellationTokenSource timeout = new(isCompacted ? _requestTimeout : HistoryProbeTimeout, _balancer.TimeProvider);
         using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
             // If the watch delivers a batch, the history is intact, so a value was dropped. The change that replaced the value arrives immediately.
-            await foreach (WatchBatch batch in WatchAsync(isCompacting || EtcdKeyRange.IsEmpty(range) ? key : range, watchOptions, linkedSource.Token)
+            await foreach (WatchBatch batch in WatchAsync(
+                isCompactRequest || EtcdKeyRange.IsEmpty(range) ? firstKeyOnly : range, watchOptions, linkedSource.Token)
                 .ConfigureAwait(false))
             {
-                return isCompacting
+                return isCompactRequest
                     ? new CompactedException(revision, revision)
                     : CompactedException.ForDroppedValue(revision, batch.Revision, key: null);
             }
         }
-        catch (CompactedException compacted)
+        catch (CompactedException compactedError)
         {
-            return new CompactedException(revision, compacted.CompactedRevision);
+            return new CompactedException(revision, compactedError.CompactedRevision);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -346,9 +347,9 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     }
 
     // A count reads no value, so only a compaction can fail it.
-    private async Task<bool> IsCompactedAsync(KeyRange key, long revision, CancellationToken cancellationToken)
+    private async Task<bool> IsCompactedAsync(KeyRange singleKeyRange, long revision, CancellationToken cancellationToken)
     {
-        RangeRequest countRequest = EtcdRequestMapper.ToRangeRequest(key, new RangeOptions { CountOnly = true, Revision = revision });
+        RangeRequest countRequest = EtcdRequestMapper.ToRangeRequest(singleKeyRange, new RangeOptions { CountOnly = true, Revision = revision });
         try
         {
             await _callRunner.RunAsync(

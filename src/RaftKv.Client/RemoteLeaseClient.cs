@@ -20,8 +20,8 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner) : ILeases
         while (true)
         {
             // The client generates the ID, so that a retry does not grant a second lease.
-            long lease = id == 0 ? NewRandomId() : id;
-            LeaseGrantRequest request = new() { ID = lease, TTL = ttlSeconds };
+            long leaseId = id == 0 ? NewRandomId() : id;
+            LeaseGrantRequest request = new() { ID = leaseId, TTL = ttlSeconds };
             try
             {
                 // A grant with a random ID is safe to retry. That includes the leases for expiring keys, whose IDs are random too.
@@ -30,7 +30,7 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner) : ILeases
                     await callRunner.RunAsync(kind, attempt => GrantAsync(attempt, request), cancellationToken).ConfigureAwait(false);
                 return new LeaseGrant
                 {
-                    Id = lease,
+                    Id = leaseId,
                     TimeToLive = TimeSpan.FromSeconds(grantResponse.TTL),
                     Revision = grantResponse.Header?.Revision ?? 0,
                 };
@@ -85,7 +85,7 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner) : ILeases
 
     private static async Task<LeaseGrantResponse> GrantAsync(CallAttempt attempt, LeaseGrantRequest request)
     {
-        CallOptions options = ReservedSpaceAccessScope.CurrentUse == ReservedSpaceAccessReason.None
+        CallOptions options = ReservedSpaceAccessScope.CurrentReason == ReservedSpaceAccessReason.None
             ? attempt.Options
             : attempt.Options.WithHeaders([.. attempt.Options.Headers!, new(SessionWriteLimits.UseSpaceReserveHeaderName, "true")]);
         try

@@ -38,7 +38,7 @@ internal sealed class ConsoleAuditRecorder(AuditTrail trail)
     /// <summary>Records a request that has ended.</summary>
     /// <param name="context">The request.</param>
     /// <param name="failure">What its handler threw, or null.</param>
-    public void RecordCompletedRequest(HttpContext context, Exception? failure)
+    public void RecordRequest(HttpContext context, Exception? failure)
     {
         HttpRequest request = context.Request;
         AuditEntry entry = new("console", $"{request.Method} {request.PathBase}{request.Path}", HttpCallerIdentity.RemoteAddressOf(context))

@@ -8,7 +8,7 @@ using RaftKv.WebConsole.Responses;
 namespace RaftKv.WebConsole;
 
 /// <summary>Authorizes the console's requests, audits them, and turns failures into error responses.</summary>
-internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPolicy hiddenKeyPolicy, ConsoleAuditRecorder audit)
+internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPolicy hiddenKeyPolicy, ConsoleAuditRecorder auditRecorder)
 {
     /// <summary>
     /// The header that scripts must send with a change. It prevents cross-site request forgery, because other sites' pages cannot set it.
@@ -16,17 +16,18 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
     public const string CsrfHeaderName = "X-RaftKv-Console";
 
     /// <summary>Wraps the handler of a listing or a status. It is audited only if it is denied.</summary>
-    public RequestDelegate WrapReadHandler(RequestDelegate handler) => context => ServeAsync(context, handler, isWrite: false, isAudited: false);
+    public RequestDelegate WrapReadHandler(RequestDelegate handler) =>
+        context => ServeAsync(context, handler, isWrite: false, isAlwaysAudited: false);
 
     /// <summary>Wraps the handler of a read that shows the content of one key or object. It is always audited.</summary>
     public RequestDelegate WrapAuditedReadHandler(RequestDelegate handler) =>
-        context => ServeAsync(context, handler, isWrite: false, isAudited: true);
+        context => ServeAsync(context, handler, isWrite: false, isAlwaysAudited: true);
 
     /// <summary>Wraps the handler of a change. It is always audited.</summary>
-    public RequestDelegate WrapWriteHandler(RequestDelegate handler) => context => ServeAsync(context, handler, isWrite: true, isAudited: true);
+    public RequestDelegate WrapWriteHandler(RequestDelegate handler) => context => ServeAsync(context, handler, isWrite: true, isAlwaysAudited: true);
 
     /// <summary>Audits a stream now, before it sends any value.</summary>
-    public void AuditStreamStart(HttpContext context) => audit.RecordCompletedRequest(context, failure: null);
+    public void AuditStreamStart(HttpContext context) => auditRecorder.RecordRequest(context, failure: null);
 
     /// <summary>Whether the user may make changes.</summary>
     public async Task<bool> MayWriteAsync(HttpContext context)
@@ -43,11 +44,11 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
         bool isAuthorized = options.WritePolicy is not null || EndpointAuthorizationInspector.IsAuthorized(context);
         return options.ShowsConfidentialKeys || (isAuthorized && await MayWriteAsync(context).ConfigureAwait(false))
             ? ConfidentialKeyRanges.None
-            : hiddenKeyPolicy.Keys;
+            : hiddenKeyPolicy.HiddenRanges;
     }
 
     /// <summary>Refuses a request about a key that is hidden from its user.</summary>
-    public async ValueTask RequireAccessAsync(HttpContext context, ReadOnlyMemory<byte> key)
+    public async ValueTask RequireAccessToKeyAsync(HttpContext context, ReadOnlyMemory<byte> key)
     {
         if ((await GetHiddenKeysAsync(context).ConfigureAwait(false)).Contains(key))
             throw ConfidentialKeyError("This key is confidential.");
@@ -62,28 +63,28 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
     }
 
     /// <summary>Reads the body of a request.</summary>
-    public static async Task<T> ReadBodyAsync<T>(HttpContext context, JsonTypeInfo<T> type)
+    public static async Task<T> ReadBodyAsync<T>(HttpContext context, JsonTypeInfo<T> typeInfo)
         where T : class
     {
-        T body = await JsonSerializer.DeserializeAsync(context.Request.Body, type, context.RequestAborted).ConfigureAwait(false)
+        T body = await JsonSerializer.DeserializeAsync(context.Request.Body, typeInfo, context.RequestAborted).ConfigureAwait(false)
             ?? throw new JsonException("The request has no content.");
-        ConsoleAuditRecorder.SaveBody(context, JsonSerializer.SerializeToElement(body, type));
+        ConsoleAuditRecorder.SaveBody(context, JsonSerializer.SerializeToElement(body, typeInfo));
         return body;
     }
 
     /// <summary>Sends a JSON response.</summary>
-    public static Task SendJsonAsync<T>(HttpContext context, T response, JsonTypeInfo<T> type, int status = StatusCodes.Status200OK)
+    public static Task SendJsonAsync<T>(HttpContext context, T response, JsonTypeInfo<T> typeInfo, int status = StatusCodes.Status200OK)
     {
         context.Response.StatusCode = status;
-        return context.Response.WriteAsJsonAsync(response, type, cancellationToken: context.RequestAborted);
+        return context.Response.WriteAsJsonAsync(response, typeInfo, cancellationToken: context.RequestAborted);
     }
 
     /// <summary>Sends an error response.</summary>
-    public static Task SendErrorAsync(HttpContext context, int status, string reason, bool mayHaveHappened = false) =>
+    public static Task SendErrorAsync(HttpContext context, int status, string reason, bool mayHaveBeenApplied = false) =>
         SendJsonAsync(
-            context, new ErrorResponse { Error = reason, MayHaveHappened = mayHaveHappened }, ConsoleJsonContext.Default.ErrorResponse, status);
+            context, new ErrorResponse { Error = reason, MayHaveHappened = mayHaveBeenApplied }, ConsoleJsonContext.Default.ErrorResponse, status);
 
-    private async Task ServeAsync(HttpContext context, RequestDelegate handler, bool isWrite, bool isAudited)
+    private async Task ServeAsync(HttpContext context, RequestDelegate handler, bool isWrite, bool isAlwaysAudited)
     {
         context.Response.Headers.CacheControl = "no-store";
         context.Response.Headers.XContentTypeOptions = "nosniff";
@@ -104,13 +105,13 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
                 return;
             if (context.Response.HasStarted || HttpStatusCodeFor(error) is 0)
                 throw;
-            bool mayHaveHappened = isWrite && error is RaftKvException { Outcome: WriteOutcome.Unknown };
-            await SendErrorAsync(context, HttpStatusCodeFor(error), error.Message, mayHaveHappened).ConfigureAwait(false);
+            bool mayHaveBeenApplied = isWrite && error is RaftKvException { Outcome: WriteOutcome.Unknown };
+            await SendErrorAsync(context, HttpStatusCodeFor(error), error.Message, mayHaveBeenApplied).ConfigureAwait(false);
         }
         finally
         {
-            if (isAudited || context.Response.StatusCode == StatusCodes.Status403Forbidden)
-                audit.RecordCompletedRequest(context, failure);
+            if (isAlwaysAudited || context.Response.StatusCode == StatusCodes.Status403Forbidden)
+                auditRecorder.RecordRequest(context, failure);
         }
     }
 

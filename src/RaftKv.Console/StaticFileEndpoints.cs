@@ -20,21 +20,22 @@ internal static class StaticFileEndpoints
     public static void Map(RouteGroupBuilder console)
     {
         Assembly assembly = typeof(StaticFileEndpoints).Assembly;
-        foreach (string name in assembly.GetManifestResourceNames().Where(name => name.StartsWith(ResourcePrefix, StringComparison.Ordinal)))
+        foreach (string resourceName in assembly.GetManifestResourceNames().Where(
+            resourceName => resourceName.StartsWith(ResourcePrefix, StringComparison.Ordinal)))
         {
-            using Stream stream = assembly.GetManifestResourceStream(name)!;
+            using Stream stream = assembly.GetManifestResourceStream(resourceName)!;
             byte[] content = new byte[stream.Length];
             stream.ReadExactly(content);
-            string file = name[ResourcePrefix.Length..];
+            string fileName = resourceName[ResourcePrefix.Length..];
             string etag = $"\"{Convert.ToHexStringLower(SHA256.HashData(content).AsSpan(0, 8))}\"";
-            console.MapGet(file == IndexFileName ? "" : file, context => SendAsync(context, file, content, etag));
+            console.MapGet(fileName == IndexFileName ? "" : fileName, context => SendAsync(context, fileName, content, etag));
         }
     }
 
-    private static Task SendAsync(HttpContext context, string file, byte[] content, string etag)
+    private static Task SendAsync(HttpContext context, string fileName, byte[] content, string etag)
     {
         HttpResponse response = context.Response;
-        if (file == IndexFileName && context.Request.Path.Value is { } path && !path.EndsWith('/'))
+        if (fileName == IndexFileName && context.Request.Path.Value is { } path && !path.EndsWith('/'))
         {
             // The page uses relative URLs so that it works under any path. They need the trailing slash.
             response.Redirect($"{context.Request.PathBase}{context.Request.Path}/{context.Request.QueryString}");
@@ -50,7 +51,7 @@ internal static class StaticFileEndpoints
             response.StatusCode = StatusCodes.Status304NotModified;
             return Task.CompletedTask;
         }
-        response.ContentType = Path.GetExtension(file) switch
+        response.ContentType = Path.GetExtension(fileName) switch
         {
             ".html" => "text/html; charset=utf-8",
             ".css" => "text/css; charset=utf-8",

@@ -45,15 +45,16 @@ public static class WebConsoleExtensions
 
         TimeProvider time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         IHostApplicationLifetime lifetime = services.GetRequiredService<IHostApplicationLifetime>();
-        ConsoleEventAndChartPoller monitor = new(store, time);
-        lifetime.ApplicationStarted.Register(() => monitor.Start(lifetime.ApplicationStopping));
-        lifetime.ApplicationStopping.Register(monitor.Dispose);
+        ConsoleEventAndChartPoller poller = new(store, time);
+        lifetime.ApplicationStarted.Register(() => poller.Start(lifetime.ApplicationStopping));
+        lifetime.ApplicationStopping.Register(poller.Dispose);
 
         RouteGroupBuilder consoleRoutes = endpoints.MapGroup(pattern);
-        string[] prefixes =
-            [.. services.GetServices<ConfidentialPrefix>().Where(keys => keys.StoreKey == options.StoreKey).Select(static keys => keys.Prefix)];
-        ConsoleAuditRecorder audit = new(store.CreateAuditTrail(services.GetService<ILoggerFactory>()));
-        ConsoleRequestGuard guard = new(options, new HiddenKeyPolicy(store, prefixes), audit);
+        string[] confidentialPrefixes =
+            [.. services.GetServices<ConfidentialPrefix>().Where(registration => registration.StoreKey == options.StoreKey).Select(
+                static registration => registration.Prefix)];
+        ConsoleAuditRecorder auditRecorder = new(store.CreateAuditTrail(services.GetService<ILoggerFactory>()));
+        ConsoleRequestGuard guard = new(options, new HiddenKeyPolicy(store, confidentialPrefixes), auditRecorder);
         consoleRoutes.WithMetadata(guard);
         lifetime.ApplicationStarted.Register(() =>
         {
@@ -62,15 +63,16 @@ public static class WebConsoleExtensions
                 ConsoleLog.Open(services.GetRequiredService<ILogger<WebConsoleOptions>>(), allowedActions, pattern);
         });
         StaticFileEndpoints.Map(consoleRoutes);
-        JobAndQueueAdminHandler operations = new(store, time);
-        new StatusEndpoint(store, monitor, new ClusterDiagnosisCache(store, new StuckWorkDetector(operations, time), time), guard).Map(consoleRoutes);
+        JobAndQueueAdminHandler adminHandler = new(store, time);
+        new StatusEndpoint(
+            store, poller, new ClusterDiagnosisCache(store, new StuckWorkDetector(adminHandler, time), time), guard).Map(consoleRoutes);
         new KeyEndpoints(store, guard).Map(consoleRoutes);
         new WatchEndpoint(store, guard, time, lifetime.ApplicationStopping).Map(consoleRoutes);
         new LeaseEndpoint(store, guard).Map(consoleRoutes);
         new ReplicatedObjectEndpoints(store, guard).Map(consoleRoutes);
         new JobEndpoint(new JobAdministrator(store, time), guard).Map(consoleRoutes);
-        new QueueEndpoints(store, operations, guard).Map(consoleRoutes);
-        new JobAndQueueControlEndpoints(operations, guard).Map(consoleRoutes);
+        new QueueEndpoints(store, adminHandler, guard).Map(consoleRoutes);
+        new JobAndQueueControlEndpoints(adminHandler, guard).Map(consoleRoutes);
         new OperatorEndpoints(store, guard, time).Map(consoleRoutes);
         return consoleRoutes;
     }

@@ -11,7 +11,7 @@ namespace RaftKv.Etcd;
 /// <summary>Maps gRPC and JSON paths to the service methods.</summary>
 internal static class ApiRouteRegistrar
 {
-    public static void AddKvAndWatchRoutes(RpcMethodRegistry registry, KvService kvService, WatchService watches)
+    public static void AddKvAndWatchRoutes(RpcMethodRegistry registry, KvService kvService, WatchService watchService)
     {
         registry.AddUnaryWithLargeResponse<RangeRequest, RangeResponse>("/etcdserverpb.KV/Range", kvService.Range, "kv/range");
         registry.AddServerStreaming<RangeRequest, RangeStreamResponse>("/etcdserverpb.KV/RangeStream", kvService.RangeStream);
@@ -21,15 +21,15 @@ internal static class ApiRouteRegistrar
             "/etcdserverpb.KV/DeleteRange", kvService.DeleteRange, "kv/deleterange", "kv/delete");
         registry.AddUnary<TxnRequest, TxnResponse>("/etcdserverpb.KV/Txn", kvService.Txn, "kv/txn");
         registry.AddUnary<CompactionRequest, CompactionResponse>("/etcdserverpb.KV/Compact", kvService.Compact, "kv/compaction");
-        registry.AddDuplexStreaming<WatchRequest, WatchResponse>("/etcdserverpb.Watch/Watch", watches.Watch, "watch");
+        registry.AddDuplexStreaming<WatchRequest, WatchResponse>("/etcdserverpb.Watch/Watch", watchService.Watch, "watch");
     }
 
-    public static void AddSessionWriteRoutes(RpcMethodRegistry registry, SessionWriteService writes)
+    public static void AddSessionWriteRoutes(RpcMethodRegistry registry, SessionWriteService writeService)
     {
-        registry.AddUnary<OpenSessionRequest, OpenSessionResponse>("/raftkvpb.Writes/OpenSession", writes.OpenSession);
-        registry.AddUnaryWithoutCallGate<SessionWrite, SessionResult>("/raftkvpb.Writes/Write", writes.Write);
-        registry.AddDuplexStreaming<WriteBatch, ResultBatch>("/raftkvpb.Writes/Stream", writes.Stream);
-        registry.AddUnary<DeclareCacheRequest, DeclareCacheResponse>("/raftkvpb.Writes/DeclareCache", writes.DeclareCache);
+        registry.AddUnary<OpenSessionRequest, OpenSessionResponse>("/raftkvpb.Writes/OpenSession", writeService.OpenSession);
+        registry.AddUnaryWithoutCallGate<SessionWrite, SessionResult>("/raftkvpb.Writes/Write", writeService.Write);
+        registry.AddDuplexStreaming<WriteBatch, ResultBatch>("/raftkvpb.Writes/Stream", writeService.Stream);
+        registry.AddUnary<DeclareCacheRequest, DeclareCacheResponse>("/raftkvpb.Writes/DeclareCache", writeService.DeclareCache);
     }
 
     public static void AddClusterAndMaintenanceRoutes(RpcMethodRegistry registry, ClusterService cluster, MaintenanceService maintenance)
@@ -60,28 +60,28 @@ internal static class ApiRouteRegistrar
         registry.AddUnary<DismissRequest, ErasureResponse>("/raftkv.Erasures/Dismiss", maintenance.DismissFormerMembers);
     }
 
-    public static void AddLeaseRoutes(RpcMethodRegistry registry, LeaseService leases)
+    public static void AddLeaseRoutes(RpcMethodRegistry registry, LeaseService leaseService)
     {
-        registry.AddUnary<LeaseGrantRequest, LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", leases.LeaseGrant, "lease/grant");
+        registry.AddUnary<LeaseGrantRequest, LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", leaseService.LeaseGrant, "lease/grant");
         registry.AddUnary<LeaseRevokeRequest, LeaseRevokeResponse>(
-            "/etcdserverpb.Lease/LeaseRevoke", leases.LeaseRevoke, "lease/revoke", "kv/lease/revoke");
+            "/etcdserverpb.Lease/LeaseRevoke", leaseService.LeaseRevoke, "lease/revoke", "kv/lease/revoke");
         registry.AddDuplexStreaming<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
-            "/etcdserverpb.Lease/LeaseKeepAlive", leases.LeaseKeepAlive, "lease/keepalive");
+            "/etcdserverpb.Lease/LeaseKeepAlive", leaseService.LeaseKeepAlive, "lease/keepalive");
         registry.AddUnary<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>(
-            "/etcdserverpb.Lease/LeaseTimeToLive", leases.LeaseTimeToLive, "lease/timetolive", "kv/lease/timetolive");
+            "/etcdserverpb.Lease/LeaseTimeToLive", leaseService.LeaseTimeToLive, "lease/timetolive", "kv/lease/timetolive");
         registry.AddUnary<LeaseLeasesRequest, LeaseLeasesResponse>(
-            "/etcdserverpb.Lease/LeaseLeases", leases.LeaseLeases, "lease/leases", "kv/lease/leases");
+            "/etcdserverpb.Lease/LeaseLeases", leaseService.LeaseLeases, "lease/leases", "kv/lease/leases");
     }
 
-    public static void AddLockAndElectionRoutes(RpcMethodRegistry registry, LockService locks, ElectionService elections)
+    public static void AddLockAndElectionRoutes(RpcMethodRegistry registry, LockService lockService, ElectionService electionService)
     {
-        registry.AddUnary<LockRequest, LockResponse>("/v3lockpb.Lock/Lock", locks.Lock, "lock/lock");
-        registry.AddUnary<UnlockRequest, UnlockResponse>("/v3lockpb.Lock/Unlock", locks.Unlock, "lock/unlock");
-        registry.AddUnary<CampaignRequest, CampaignResponse>("/v3electionpb.Election/Campaign", elections.Campaign, "election/campaign");
-        registry.AddUnary<ProclaimRequest, ProclaimResponse>("/v3electionpb.Election/Proclaim", elections.Proclaim, "election/proclaim");
-        registry.AddUnary<LeaderRequest, LeaderResponse>("/v3electionpb.Election/Leader", elections.Leader, "election/leader");
-        registry.AddServerStreaming<LeaderRequest, LeaderResponse>("/v3electionpb.Election/Observe", elections.Observe, "election/observe");
-        registry.AddUnary<ResignRequest, ResignResponse>("/v3electionpb.Election/Resign", elections.Resign, "election/resign");
+        registry.AddUnary<LockRequest, LockResponse>("/v3lockpb.Lock/Lock", lockService.Lock, "lock/lock");
+        registry.AddUnary<UnlockRequest, UnlockResponse>("/v3lockpb.Lock/Unlock", lockService.Unlock, "lock/unlock");
+        registry.AddUnary<CampaignRequest, CampaignResponse>("/v3electionpb.Election/Campaign", electionService.Campaign, "election/campaign");
+        registry.AddUnary<ProclaimRequest, ProclaimResponse>("/v3electionpb.Election/Proclaim", electionService.Proclaim, "election/proclaim");
+        registry.AddUnary<LeaderRequest, LeaderResponse>("/v3electionpb.Election/Leader", electionService.Leader, "election/leader");
+        registry.AddServerStreaming<LeaderRequest, LeaderResponse>("/v3electionpb.Election/Observe", electionService.Observe, "election/observe");
+        registry.AddUnary<ResignRequest, ResignResponse>("/v3electionpb.Election/Resign", electionService.Resign, "election/resign");
     }
 
     public static void AddAuthRoutes(RpcMethodRegistry registry, AuthService auth)

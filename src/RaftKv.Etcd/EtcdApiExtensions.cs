@@ -60,7 +60,8 @@ public static class EtcdApiExtensions
         services.AddSingleton<LockContenderQueue>().AddSingleton<LeaseService>().AddSingleton<LockService>().AddSingleton<ElectionService>();
         services.AddSingleton<EtcdMetrics>();
         services.AddSingleton<RequestMemoryLimiter>().AddSingleton<ResponseMemoryLimiter>();
-        services.AddOptions<SocketTransportOptions>().Configure<RequestMemoryLimiter>(static (sockets, admission) => admission.ApplyLimits(sockets));
+        services.AddOptions<SocketTransportOptions>().Configure<RequestMemoryLimiter>(
+            static (socketOptions, memoryLimiter) => memoryLimiter.ApplyLimits(socketOptions));
         services.AddSingleton<AuthStore>().AddSingleton<AccessChecker>().AddSingleton<RequestAuthorizer>().AddSingleton<AuthService>();
         services.AddSingleton<PasswordAuthenticator>().AddSingleton<RootLoginMiddleware>().AddSingleton<ConfidentialKeyGuard>();
         services.AddSingleton<UnprotectedApiWarningService>().AddHostedService(
@@ -91,7 +92,7 @@ public static class EtcdApiExtensions
         if (!services.Any(static service => service.ServiceType == typeof(SharedPortListenerFactory)))
             throw new InvalidOperationException("The etcd API's services are not registered. Call AddEtcdApi before AddEtcdServer.");
         return services.AddSingleton(new ApiListenAddress(address, tls)).AddHostedService(
-            static provider => new DedicatedEtcdApiServer(provider, Map));
+            static provider => new DedicatedEtcdApiServer(provider, MapApiEndpoints));
     }
 
     /// <summary>Maps the API: gRPC, JSON under <c>/v3/</c>, and the health, readiness and version endpoints.</summary>
@@ -100,7 +101,7 @@ public static class EtcdApiExtensions
         ArgumentNullException.ThrowIfNull(endpoints);
         if (endpoints.ServiceProvider.GetService<ApiListenAddress>() is not null)
             throw new InvalidOperationException("AddEtcdServer already serves the etcd API. Remove the call to MapEtcdApi.");
-        Map(endpoints);
+        MapApiEndpoints(endpoints);
         return endpoints;
     }
 
@@ -116,7 +117,7 @@ public static class EtcdApiExtensions
     public static Task<IReadOnlyList<EtcdMember>> ListEtcdMembersAsync(this KeyValueStore store, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return EtcdMemberRegistry.ReadAsync(store, cancellationToken);
+        return EtcdMemberRegistry.ReadRecordedMembersAsync(store, cancellationToken);
     }
 
     /// <summary>
@@ -176,7 +177,7 @@ public static class EtcdApiExtensions
         CreateSharedServerPortBinder(kestrel).Listen(address, tls);
     }
 
-    private static void Map(IEndpointRouteBuilder endpoints)
+    private static void MapApiEndpoints(IEndpointRouteBuilder endpoints)
     {
         IServiceProvider services = endpoints.ServiceProvider;
         RegisterMethods(services.GetRequiredService<RpcMethodRegistry>(), services);

@@ -17,9 +17,9 @@ public static class EtcdIds
     [SuppressMessage("Security", "CA5350", Justification = "It is a number, not a protection.")]
     public static ulong Member(IEnumerable<string> peerUrls, string clusterToken, DateTimeOffset? addedAt = null)
     {
-        string text = string.Concat(peerUrls.Order(StringComparer.Ordinal)) + clusterToken
+        string hashInput = string.Concat(peerUrls.Order(StringComparer.Ordinal)) + clusterToken
             + addedAt?.ToUnixTimeSeconds().ToString(CultureInfo.InvariantCulture);
-        return BinaryPrimitives.ReadUInt64BigEndian(SHA1.HashData(Encoding.UTF8.GetBytes(text)));
+        return BinaryPrimitives.ReadUInt64BigEndian(SHA1.HashData(Encoding.UTF8.GetBytes(hashInput)));
     }
 
     /// <summary>Derives a cluster's ID from the IDs of its initial members.</summary>

@@ -96,7 +96,7 @@ public static class EtcdDatabase
     }
 
     /// <summary>Returns the cluster version, or null if none was agreed yet.</summary>
-    internal static string? ClusterVersion(BoltFile database) =>
+    internal static string? ReadClusterVersion(BoltFile database) =>
         ReadSmall(database, Cluster).TryGetValue("clusterVersion", out byte[]? version) ? Encoding.UTF8.GetString(version) : null;
 
     private static long ReadRevisionFromMeta(IReadOnlyDictionary<string, byte[]> meta, string name) =>

@@ -92,26 +92,27 @@ public sealed class EtcdDirectory : IDisposable
     {
         Dictionary<string, byte[]> meta = EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta);
         EtcdVersions.RequireKnown(database);
-        bool hasMembers = EtcdVersions.HasMembersInDatabase(database);
+        bool hasMembersInDatabase = EtcdVersions.HasMembersInDatabase(database);
         ulong consistentIndex = EtcdDatabase.NumberIn(meta, "consistent_index");
         EtcdLog log = EtcdLog.Read(logFolder, entry => entry.Index > consistentIndex || EtcdMembership.Concerns(entry));
-        ulong coveredIndex = Math.Max(consistentIndex, log.NewestCommittedSnapshot.Index);
+        ulong databaseOrSnapshotIndex = Math.Max(consistentIndex, log.NewestCommittedSnapshot.Index);
         EtcdMembership storedMembers = BoltMembershipReader.Read(database);
-        (ulong Index, EtcdMembership Members)? membershipBaseline = hasMembers && storedMembers.Members.Count > 0
-            ? (coveredIndex, storedMembers)
-            : SnapFileMemberReader.ReadNewest(snapFolder, [.. log.Snapshots.Where(snapshot => snapshot.Index <= coveredIndex)]);
+        (ulong Index, EtcdMembership Members)? membershipBaseline = hasMembersInDatabase && storedMembers.Members.Count > 0
+            ? (databaseOrSnapshotIndex, storedMembers)
+            : SnapFileMemberReader.ReadNewest(snapFolder, [.. log.Snapshots.Where(snapshot => snapshot.Index <= databaseOrSnapshotIndex)]);
         if (membershipBaseline is { } laterSnapshot && laterSnapshot.Index > consistentIndex)
         {
             // The leader sent a snapshot that etcd had not installed yet. Read that database instead.
-            string receivedPath = Path.Combine(snapFolder, laterSnapshot.Index.ToString("x16", CultureInfo.InvariantCulture) + ".snap.db");
-            if (!File.Exists(receivedPath) || receivedPath == database.Path)
+            string receivedSnapshotPath = Path.Combine(snapFolder, laterSnapshot.Index.ToString("x16", CultureInfo.InvariantCulture) + ".snap.db");
+            if (!File.Exists(receivedSnapshotPath) || receivedSnapshotPath == database.Path)
             {
                 throw new EtcdFileException(
                     database.Path,
-                    $"ends at entry {consistentIndex}, and the snapshot {receivedPath} with the later entries is missing. {MissingFilesAdvice}");
+                    $"ends at entry {consistentIndex}, and the snapshot {receivedSnapshotPath} with the later entries is missing. "
+                        + $"{MissingFilesAdvice}");
             }
             database.Dispose();
-            BoltFile receivedDatabase = BoltFile.Open(receivedPath);
+            BoltFile receivedDatabase = BoltFile.Open(receivedSnapshotPath);
             try
             {
                 return Read(receivedDatabase, snapFolder, logFolder);
@@ -133,11 +134,11 @@ public sealed class EtcdDirectory : IDisposable
         if (log.FirstIndex > (membershipBaseline?.Index ?? 0) + 1)
             throw new EtcdFileException(logFolder, $"begins with entry {log.FirstIndex}: the earlier log files are missing. {MissingFilesAdvice}");
         EtcdDirectory directory = new(database, meta, log, membershipBaseline?.Members ?? new EtcdMembership());
-        directory.ReplayMembership(membershipBaseline?.Index ?? 0, storedMembers, hasMembers, logFolder);
-        if (directory.Members.V2Keys.FirstKey is { } key)
+        directory.ReplayMembership(membershipBaseline?.Index ?? 0, storedMembers, hasMembersInDatabase, logFolder);
+        if (directory.Members.V2Keys.FirstKey is { } v2Key)
         {
             throw new EtcdFileException(
-                Path.GetDirectoryName(snapFolder)!, $"holds keys of etcd's old v2 store, such as {key}, which RaftKv does not support; "
+                Path.GetDirectoryName(snapFolder)!, $"holds keys of etcd's old v2 store, such as {v2Key}, which RaftKv does not support; "
                     + "start etcd again, copy the keys that you need to v3, delete all v2 keys, and stop etcd.");
         }
         return directory;
@@ -145,7 +146,7 @@ public sealed class EtcdDirectory : IDisposable
 
     // Replays the membership changes and advances Known. If this member is the only voter, all its entries are committed. A learner's entries may not
     // be, because the voter may have lost them in a crash. An uncommitted membership change is rejected, because it leaves the quorum unclear.
-    private void ReplayMembership(ulong baselineIndex, EtcdMembership storedMembers, bool hasLearnerLimitFlag, string logFolder)
+    private void ReplayMembership(ulong baselineIndex, EtcdMembership storedMembers, bool isLearnerLimitConfigurable, string logFolder)
     {
         foreach (EtcdLogEntry entry in Log.Entries.Where(entry => entry.Index > baselineIndex))
         {
@@ -153,14 +154,16 @@ public sealed class EtcdDirectory : IDisposable
                 Known = entry.Index;
             // etcd commits the addition of a learner beyond its limit, but rejects it when applying it. Only the database shows the outcome, up to
             // Included.
-            bool isLearnerUnknown = Members.FindSecondLearnerId(entry) is { } learnerId && !storedMembers.IsCurrentOrRemovedId(learnerId);
-            if ((entry.IsConfiguration && entry.Index > Known) || (isLearnerUnknown && hasLearnerLimitFlag && entry.Index > Included))
+            bool isLearnerMissingFromDatabase = Members.FindAdditionalLearnerId(entry) is { } learnerId
+                && !storedMembers.IsCurrentOrRemovedId(learnerId);
+            if ((entry.IsConfiguration && entry.Index > Known)
+                || (isLearnerMissingFromDatabase && isLearnerLimitConfigurable && entry.Index > Included))
             {
                 throw new EtcdFileException(
                     logFolder, $"ends with a membership change (entry {entry.Index}) that might not be committed; start etcd again, "
                         + "wait until the change is complete, and stop it.");
             }
-            if (entry.Index <= Known && !isLearnerUnknown)
+            if (entry.Index <= Known && !isLearnerMissingFromDatabase)
                 Members.Apply(entry);
         }
     }

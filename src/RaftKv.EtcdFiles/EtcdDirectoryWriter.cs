@@ -53,16 +53,16 @@ public static class EtcdDirectoryWriter
         OwnerOnlyFiles.MoveDurably(temporaryFolder, Path.Combine(dataDirectory, EtcdDirectory.MemberFolder));
     }
 
-    private static void WriteLog(EtcdLogWriter log, ulong clusterId, ulong ownMemberId, EtcdMemberInfo[] members)
+    private static void WriteLog(EtcdLogWriter logWriter, ulong clusterId, ulong ownMemberId, EtcdMemberInfo[] members)
     {
-        log.WriteHeader(ownMemberId, clusterId);
+        logWriter.WriteHeader(ownMemberId, clusterId);
         for (int index = 0; index < members.Length; index++)
         {
             ulong kind = members[index].IsLearner ? ConfChangeAddLearner : ConfChangeAddVoter;
-            ProtoWriter change = new ProtoWriter().WriteNumber(1, 0).WriteNumber(2, kind).WriteNumber(3, members[index].Id)
-                .WriteBytes(4, EtcdMemberSerializer.Write(members[index] with { ClientUrls = [] }));
-            log.Write(new EtcdLogEntry(1, (ulong)index + 1, true, change.ToArray()));
+            ProtoWriter confChange = new ProtoWriter().WriteNumber(1, 0).WriteNumber(2, kind).WriteNumber(3, members[index].Id)
+                .WriteBytes(4, EtcdMemberSerializer.Serialize(members[index] with { ClientUrls = [] }));
+            logWriter.Write(new EtcdLogEntry(1, (ulong)index + 1, true, confChange.ToArray()));
         }
-        log.Write(new HardState(1, members.First(member => !member.IsLearner).Id, (ulong)members.Length));
+        logWriter.Write(new HardState(1, members.First(member => !member.IsLearner).Id, (ulong)members.Length));
     }
 }

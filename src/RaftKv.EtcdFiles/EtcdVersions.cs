@@ -44,7 +44,7 @@ public static class EtcdVersions
     private static string[] ReadVersions(BoltFile database)
     {
         byte[]? storageVersion = EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta).GetValueOrDefault("storageVersion");
-        string?[] versions = [storageVersion is null ? null : Encoding.UTF8.GetString(storageVersion), EtcdDatabase.ClusterVersion(database)];
+        string?[] versions = [storageVersion is null ? null : Encoding.UTF8.GetString(storageVersion), EtcdDatabase.ReadClusterVersion(database)];
         return [.. versions.OfType<string>()];
     }
 

@@ -50,7 +50,7 @@ public sealed class KeyCursor
         if (!_entryCursor.MoveNext())
             return false;
         if (!EtcdDatabase.TryReadPlace(_entryCursor.Key, out long revision, out long subRevision, out bool isDeletion) || subRevision > int.MaxValue)
-            throw DamagedError("has no valid revision");
+            throw CreateDamagedEntryError("has no valid revision");
         (Revision, Order, IsDeletion) = (revision, (int)subRevision, isDeletion);
         (_keySliceInRecord, _valueSliceInRecord, CreateRevision, Version, Lease) = (default, default, 0, 0, 0);
         ReadOnlySpan<byte> record = _entryCursor.Value;
@@ -78,13 +78,13 @@ public sealed class KeyCursor
         }
         if (fieldReader.IsMalformed
             || (_keySliceInRecord.Length > 0 && !isDeletion && (Version < 1 || CreateRevision < 1 || CreateRevision > revision)))
-            throw DamagedError("is not a valid key-value record");
+            throw CreateDamagedEntryError("is not a valid key-value record");
         return true;
     }
 
     private static (int Start, int Length) LocateSliceInRecord(ReadOnlySpan<byte> record, ReadOnlySpan<byte> part) =>
         record.Overlaps(part, out int start) ? (start, part.Length) : default;
 
-    private EtcdFileException DamagedError(string problem) =>
+    private EtcdFileException CreateDamagedEntryError(string problem) =>
         EtcdFileException.Damaged(_database.Path, 0, $"the entry {Convert.ToHexString(_entryCursor.Key)} in its key bucket {problem}");
 }

@@ -54,11 +54,11 @@ public sealed class KeyWriter
         EndRecord(place, isDeletion: true);
     }
 
-    private void BeginRecord(int bytes)
+    private void BeginRecord(int keyAndValueBytes)
     {
         _recordLength = 0;
-        if (_recordBuffer.Length < bytes + ProtobufOverheadBytesMax)
-            _recordBuffer = new byte[Math.Max(2 * _recordBuffer.Length, bytes + ProtobufOverheadBytesMax)];
+        if (_recordBuffer.Length < keyAndValueBytes + ProtobufOverheadBytesMax)
+            _recordBuffer = new byte[Math.Max(2 * _recordBuffer.Length, keyAndValueBytes + ProtobufOverheadBytesMax)];
     }
 
     private void EndRecord((long Revision, int Order) position, bool isDeletion) =>
@@ -67,21 +67,21 @@ public sealed class KeyWriter
             _recordBuffer.AsSpan(0, _recordLength));
 
     // As in proto3, empty and zero fields are omitted.
-    private void WriteBytesField(int field, ReadOnlySpan<byte> bytes)
+    private void WriteBytesField(int fieldNumber, ReadOnlySpan<byte> bytes)
     {
         if (bytes.IsEmpty)
             return;
-        _recordBuffer[_recordLength++] = (byte)((field << 3) | 2);
+        _recordBuffer[_recordLength++] = (byte)((fieldNumber << 3) | 2);
         WriteVarint((ulong)bytes.Length);
         bytes.CopyTo(_recordBuffer.AsSpan(_recordLength));
         _recordLength += bytes.Length;
     }
 
-    private void WriteNumberField(int field, long number)
+    private void WriteNumberField(int fieldNumber, long number)
     {
         if (number == 0)
             return;
-        _recordBuffer[_recordLength++] = (byte)(field << 3);
+        _recordBuffer[_recordLength++] = (byte)(fieldNumber << 3);
         WriteVarint((ulong)number);
     }
 

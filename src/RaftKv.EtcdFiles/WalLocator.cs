@@ -24,7 +24,7 @@ internal static class WalLocator
             RequireWalFromThisRestore(memberFolder, walDirectory, consistentIndex);
             return walDirectory;
         }
-        if (ReadLogIfExists(walDirectory) is not { } walDirLog || EndState(walDirLog) == EndState(defaultLog))
+        if (ReadLogIfExists(walDirectory) is not { } walDirLog || GetIdsAndFinalState(walDirLog) == GetIdsAndFinalState(defaultLog))
             return defaultWalPath;
         throw new EtcdFileException(
             walDirectory,
@@ -51,6 +51,6 @@ internal static class WalLocator
 
     private static EtcdLog? ReadLogIfExists(string folder) => EtcdLog.Exists(folder) ? EtcdLog.Read(folder, static _ => false) : null;
 
-    private static (ulong, ulong, ulong, ulong, HardState) EndState(EtcdLog log) =>
+    private static (ulong, ulong, ulong, ulong, HardState) GetIdsAndFinalState(EtcdLog log) =>
         (log.ClusterId, log.NodeId, log.LastIndex, log.LastTerm, log.State);
 }

@@ -11,10 +11,10 @@ internal sealed class FactoryCallCoalescer
     private readonly Dictionary<string, HashSet<PendingGetOrCreateCall>> _callsByKey = [];
 
     /// <summary>Awaits a call to the cache, and lets it receive outcomes meanwhile.</summary>
-    public async ValueTask<T> WaitAsync<T>(string key, PendingGetOrCreateCall call, ValueTask<T> result)
+    public async ValueTask<T> WaitAsync<T>(string key, PendingGetOrCreateCall call, ValueTask<T> cacheCallTask)
     {
-        if (result.IsCompleted)
-            return await result.ConfigureAwait(false);
+        if (cacheCallTask.IsCompleted)
+            return await cacheCallTask.ConfigureAwait(false);
         HashSet<PendingGetOrCreateCall>? calls;
         lock (_callsByKey)
         {
@@ -24,7 +24,7 @@ internal sealed class FactoryCallCoalescer
         }
         try
         {
-            T value = await result.ConfigureAwait(false);
+            T value = await cacheCallTask.ConfigureAwait(false);
             if (call.SuppressedSharedFailure is { } failure)
                 await failure.ConfigureAwait(false);
             return value;

@@ -7,13 +7,14 @@ namespace RaftKv.Caching;
 /// Implements <see cref="HybridCache"/> on FusionCache. FusionCache's own adapter differs from Microsoft's implementation in many details, which
 /// HybridCacheComparisonTests covers.
 /// </summary>
-internal sealed class FusionHybridCacheAdapter(IFusionCache cache, CacheTagEntryInitializer tagEntries, HybridCacheEntryPolicy policy)
+internal sealed class FusionHybridCacheAdapter(IFusionCache cache, CacheTagEntryInitializer tagInitializer, HybridCacheEntryPolicy policy)
     : HybridCache, IDisposable
 {
-    private static readonly FusionCacheEntryOptions AllReplicasOptions =
+    private static readonly FusionCacheEntryOptions RemoveOnAllReplicasOptions =
         new() { AllowBackgroundBackplaneOperations = false, ReThrowBackplaneExceptions = false };
 
-    private static readonly FusionCacheEntryOptions OtherReplicasOptions = AllReplicasOptions.Duplicate().SetSkipMemoryCacheWrite(true);
+    private static readonly FusionCacheEntryOptions RemoveOnOtherReplicasOptions = RemoveOnAllReplicasOptions.Duplicate()
+        .SetSkipMemoryCacheWrite(true);
 
     private static readonly FusionCacheEntryOptions PeekOptions =
         new() { SkipMemoryCacheWrite = true, SkipBackplaneNotifications = true, MemoryLockTimeout = TimeSpan.Zero };
@@ -55,7 +56,7 @@ internal sealed class FusionHybridCacheAdapter(IFusionCache cache, CacheTagEntry
             try
             {
                 return mayRunFactory
-                    ? await _coalescer.WaitAsync(key, call, cache.GetOrSetAsync<T>(key, CreateAsync, default, null, tags, cancellationToken))
+                    ? await _coalescer.WaitAsync(key, call, cache.GetOrSetAsync<T>(key, CreateValueAsync, default, null, tags, cancellationToken))
                         .ConfigureAwait(false)
                     : (await PeekAsync<T>(key, cancellationToken).ConfigureAwait(false))!;
             }
@@ -67,10 +68,10 @@ internal sealed class FusionHybridCacheAdapter(IFusionCache cache, CacheTagEntry
         if (!mayRunFactory)
             return default!;
         ValueTask<T> getOrSetTask = cache.GetOrSetAsync<T>(
-            key, CreateAsync, static entry => entry.SkipMemoryCacheRead = true, tags, cancellationToken);
+            key, CreateValueAsync, static entryOptions => entryOptions.SkipMemoryCacheRead = true, tags, cancellationToken);
         return await _coalescer.WaitAsync(key, call, getOrSetTask).ConfigureAwait(false);
 
-        async Task<T> CreateAsync(FusionCacheFactoryExecutionContext<T> context, CancellationToken token)
+        async Task<T> CreateValueAsync(FusionCacheFactoryExecutionContext<T> context, CancellationToken token)
         {
             call.HasRunFactory = true;
             if (call.SharedFactoryOutcome is Task<T> sharedOutcome)
@@ -106,8 +107,10 @@ internal sealed class FusionHybridCacheAdapter(IFusionCache cache, CacheTagEntry
             return;
         bool fitsInCache = true;
         await cache.SetAsync(
-            key, value, entry => fitsInCache = policy.TryApplyOptions(entry, options, value), tags, CancellationToken.None).ConfigureAwait(false);
-        Task invalidationTask = cache.RemoveAsync(key, fitsInCache ? OtherReplicasOptions : AllReplicasOptions, CancellationToken.None).AsTask();
+            key, value, entryOptions => fitsInCache = policy.TryApplyOptions(entryOptions, options, value), tags,
+            CancellationToken.None).ConfigureAwait(false);
+        Task invalidationTask = cache.RemoveAsync(
+            key, fitsInCache ? RemoveOnOtherReplicasOptions : RemoveOnAllReplicasOptions, CancellationToken.None).AsTask();
         await WaitForInvalidationAsync(invalidationTask, cancellationToken).ConfigureAwait(false);
     }
 
@@ -134,14 +137,14 @@ internal sealed class FusionHybridCacheAdapter(IFusionCache cache, CacheTagEntry
         ? cache.GetOrDefaultAsync<T>(key, default, options: null, token)
         : cache.GetOrSetAsync(key, default(T), PeekOptions, tags: null, token);
 
-    private Task StartRemoval(string key) => cache.RemoveAsync(key, AllReplicasOptions, CancellationToken.None).AsTask();
+    private Task StartRemoval(string key) => cache.RemoveAsync(key, RemoveOnAllReplicasOptions, CancellationToken.None).AsTask();
 
     // Uses Clear for the wildcard tag, because FusionCache's RemoveByTag("*") takes effect only on the other replicas.
     private Task StartRemovalByTag(string tag) => tag == "*" ? cache.ClearAsync(allowFailSafe: true).AsTask() : RemoveOneTagAsync(tag);
 
     private async Task RemoveOneTagAsync(string tag)
     {
-        await tagEntries.EnsureEntryAsync(tag).ConfigureAwait(false);
+        await tagInitializer.EnsureEntryAsync(tag).ConfigureAwait(false);
         await cache.RemoveByTagAsync(tag).ConfigureAwait(false);
     }
 }

@@ -28,7 +28,7 @@ internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, 
 
     public bool AcceptsKey<T>(string key) =>
         (!string.IsNullOrWhiteSpace(key) && !(key.Length > _hybridOptions?.MaximumKeyLength))
-        || LogAndRefuse<T>("its key is empty or longer than MaximumKeyLength");
+        || LogOnceAndRefuseCaching<T>("its key is empty or longer than MaximumKeyLength");
 
     /// <summary>Sets the options with which a value is stored.</summary>
     /// <returns>False if the value must not be cached because of its size.</returns>
@@ -62,10 +62,11 @@ internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, 
         {
             // Serializers are application code, and can throw any exception. Cache the value anyway, unless a size limit requires its size.
             return !hasSizeLimit
-                || LogAndRefuse<T>("its size is needed for SizeLimit, but it cannot be serialized. Add a serializer for it", failure);
+                || LogOnceAndRefuseCaching<T>("its size is needed for SizeLimit, but it cannot be serialized. Add a serializer for it", failure);
         }
         entryOptions.Size = serializedValue.WrittenCount;
-        return !(serializedValue.WrittenCount > _hybridOptions?.MaximumPayloadBytes) || LogAndRefuse<T>("it is larger than MaximumPayloadBytes");
+        return !(serializedValue.WrittenCount > _hybridOptions?.MaximumPayloadBytes)
+            || LogOnceAndRefuseCaching<T>("it is larger than MaximumPayloadBytes");
     }
 
     private IHybridCacheSerializer<T> SerializerOf<T>() =>
@@ -75,7 +76,7 @@ internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, 
                 .FirstOrDefault(static createdSerializer => createdSerializer is not null))
         ?? throw new InvalidOperationException($"No serializer is registered for {typeof(T)}.");
 
-    private bool LogAndRefuse<T>(string reason, Exception? cause = null)
+    private bool LogOnceAndRefuseCaching<T>(string reason, Exception? cause = null)
     {
         if (_loggedRefusals.TryAdd((typeof(T), reason), true))
             LogRefused(logger, typeof(T), reason, cause);

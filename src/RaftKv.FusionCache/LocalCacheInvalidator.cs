@@ -14,13 +14,13 @@ internal sealed class LocalCacheInvalidator(IFusionCache cache, FusionCacheOptio
 
     private static readonly FusionCacheEntryOptions DistributedOnlyOptions = new() { SkipMemoryCacheRead = true, SkipMemoryCacheWrite = true };
 
-    public async Task InvalidateAllAsync(Func<BackplaneMessage, ValueTask> receive, CancellationToken token)
+    public async Task InvalidateAllAsync(Func<BackplaneMessage, ValueTask> deliverMessage, CancellationToken token)
     {
         // Expire each entry, which keeps it as a fail-safe value. With a distributed cache, which has that value, remove the entry instead. A removal
         // works with the earliest timestamp, so it does not cancel the writes that FusionCache's auto-recovery has yet to retry.
         foreach (string key in memoryCache.ListKeys())
         {
-            await receive(cache.HasDistributedCache
+            await deliverMessage(cache.HasDistributedCache
                 ? BackplaneMessage.CreateForEntryRemove(SenderId, key, timestamp: 1)
                 : BackplaneMessage.CreateForEntryExpire(SenderId, key, DateTime.MaxValue.Ticks)).ConfigureAwait(false);
         }
@@ -31,7 +31,7 @@ internal sealed class LocalCacheInvalidator(IFusionCache cache, FusionCacheOptio
         {
             string key = options.InternalStrings.TagCacheKeyPrefix + tag;
             if (await cache.GetOrDefaultAsync(key, 0L, DistributedOnlyOptions, token).ConfigureAwait(false) is > 0 and var clearedAt)
-                await receive(BackplaneMessage.CreateForEntrySet(SenderId, options.CacheKeyPrefix + key, clearedAt)).ConfigureAwait(false);
+                await deliverMessage(BackplaneMessage.CreateForEntrySet(SenderId, options.CacheKeyPrefix + key, clearedAt)).ConfigureAwait(false);
         }
     }
 }

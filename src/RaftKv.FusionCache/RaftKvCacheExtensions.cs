@@ -16,7 +16,8 @@ public static class RaftKvCacheExtensions
 {
     private const string DefaultPrefix = "backplane/";
 
-    private delegate void AttachBackplane(IServiceProvider provider, IFusionCache cache, FusionCacheOptions options, KeyTrackingMemoryCache entries);
+    private delegate void AttachBackplaneAction(
+        IServiceProvider provider, IFusionCache cache, FusionCacheOptions options, KeyTrackingMemoryCache keyTrackingCache);
 
     /// <summary>Adds a <see cref="HybridCache"/> whose sets, removals and removals by tag invalidate the copies on all other replicas.</summary>
     /// <param name="builder">The store.</param>
@@ -31,16 +32,16 @@ public static class RaftKvCacheExtensions
         this RaftKvBuilder builder, Action<FusionCacheOptions>? configure = null, string prefix = DefaultPrefix)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        AttachBackplane attachBackplane = AddBackplane(builder.Services, builder.Key, prefix);
+        AttachBackplaneAction attachBackplane = AddBackplane(builder.Services, builder.Key, prefix);
         builder.Services.AddSingleton<HybridCache>(provider =>
         {
             FusionCacheOptions options = FusionHybridCacheAdapter.CreateOptions(configure);
             // With a SizeLimit, store the entries in the application's memory cache, so that they count toward the limit.
             bool hasSizeLimit = provider.GetRequiredService<IOptions<MemoryCacheOptions>>().Value.SizeLimit is not null;
-            KeyTrackingMemoryCache entries = new(
+            KeyTrackingMemoryCache keyTrackingCache = new(
                 hasSizeLimit ? provider.GetRequiredService<IMemoryCache>() : CreateMemoryCache(), isolatesKeys: hasSizeLimit);
-            FusionCache cache = new(options, entries, provider.GetService<ILogger<FusionCache>>());
-            attachBackplane(provider, cache, options, entries);
+            FusionCache cache = new(options, keyTrackingCache, provider.GetService<ILogger<FusionCache>>());
+            attachBackplane(provider, cache, options, keyTrackingCache);
             return new FusionHybridCacheAdapter(
                 cache, new CacheTagEntryInitializer(cache, options), new HybridCacheEntryPolicy(provider, hasSizeLimit, LoggerOf(provider)));
         });
@@ -60,19 +61,19 @@ public static class RaftKvCacheExtensions
     public static IFusionCacheBuilder WithRaftKvBackplane(this IFusionCacheBuilder builder, string? storeKey = null, string prefix = DefaultPrefix)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        AttachBackplane attachBackplane = AddBackplane(builder.Services, storeKey, prefix);
-        (FusionCacheOptions? options, KeyTrackingMemoryCache? entries) = (null, null);
+        AttachBackplaneAction attachBackplane = AddBackplane(builder.Services, storeKey, prefix);
+        (FusionCacheOptions? options, KeyTrackingMemoryCache? keyTrackingCache) = (null, null);
         // This action runs when the cache is built, so it also sees a memory cache that is chosen after this call.
-        builder.SetupOptionsAction += built =>
+        builder.SetupOptionsAction += builtOptions =>
         {
             Func<IServiceProvider, IMemoryCache?> cacheFactory = GetMemoryCacheFactory(builder);
-            (options, builder.UseRegisteredMemoryCache) = (built, false);
+            (options, builder.UseRegisteredMemoryCache) = (builtOptions, false);
             builder.MemoryCacheFactory = provider =>
                 (cacheFactory(provider) ?? (builder.ThrowIfMissingMemoryCache ? null : CreateMemoryCache())) is { } memoryCache
-                    ? entries = new KeyTrackingMemoryCache(memoryCache, isolatesKeys: false)
+                    ? keyTrackingCache = new KeyTrackingMemoryCache(memoryCache, isolatesKeys: false)
                     : null!;
         };
-        return builder.WithPostSetup((provider, cache) => attachBackplane(provider, cache, options!, entries
+        return builder.WithPostSetup((provider, cache) => attachBackplane(provider, cache, options!, keyTrackingCache
             ?? throw new InvalidOperationException(
                 $"The backplane of the cache '{cache.CacheName}' cannot be set up, because SetupOptionsAction was replaced after "
                 + "WithRaftKvBackplane. Call WithRaftKvBackplane last.")));
@@ -91,18 +92,18 @@ public static class RaftKvCacheExtensions
 
     private static ILogger LoggerOf(IServiceProvider provider) => provider.GetService<ILogger<KeyValueStore>>() ?? NullLogger<KeyValueStore>.Instance;
 
-    private static AttachBackplane AddBackplane(IServiceCollection services, string? storeKey, string prefix)
+    private static AttachBackplaneAction AddBackplane(IServiceCollection services, string? storeKey, string prefix)
     {
         // Notifications contain cache keys.
         services.AddSingleton(new ConfidentialPrefix(prefix, storeKey));
         DefaultHistoryLimitService.Add(services, _ => storeKey);
-        return (provider, cache, options, entries) =>
+        return (provider, cache, options, keyTrackingCache) =>
         {
             IKeyValueStore store = provider.GetKeyedService<IKeyValueStore>(storeKey) ?? throw new InvalidOperationException(
                 $"No store is registered for the backplane of the cache '{cache.CacheName}'. Call AddRaftKv or AddRaftKvClient. "
-                + "If the store has a key, pass it as storeKey.");
+                + "If the store is a keyed service, pass its key as storeKey.");
             TimeProvider time = provider.GetService<TimeProvider>() ?? TimeProvider.System;
-            LocalCacheInvalidator invalidator = new(cache, options, entries);
+            LocalCacheInvalidator invalidator = new(cache, options, keyTrackingCache);
             new StoreBackplane(
                 store, prefix, cache, invalidator, new CacheTagEntryInitializer(cache, options), time, LoggerOf(provider)).AttachToCache();
         };

@@ -15,7 +15,8 @@ namespace RaftKv.Caching;
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A token source without a timer holds nothing.")]
 internal sealed partial class StoreBackplane(
-    IKeyValueStore store, string prefix, IFusionCache cache, LocalCacheInvalidator invalidator, CacheTagEntryInitializer tags, TimeProvider time,
+    IKeyValueStore store, string prefix, IFusionCache cache, LocalCacheInvalidator invalidator, CacheTagEntryInitializer tagInitializer,
+    TimeProvider time,
     ILogger logger)
     : IFusionCacheBackplane
 {
@@ -27,7 +28,8 @@ internal sealed partial class StoreBackplane(
 
     // True if the watch had a starting point before the application could use the cache.
     private readonly TaskCompletionSource<bool> _connectedBeforeFirstUse = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskCompletionSource<BackplaneSubscriptionOptions> _subscription = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<BackplaneSubscriptionOptions> _pendingSubscription = new(
+        TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile KeyValue? _lastReceivedPair;
     private BackplaneOutbox _outbox = null!;
 
@@ -45,7 +47,7 @@ internal sealed partial class StoreBackplane(
         _connectedBeforeFirstUse.TrySetResult(false);
     }
 
-    public void Subscribe(BackplaneSubscriptionOptions options) => _subscription.TrySetResult(options);
+    public void Subscribe(BackplaneSubscriptionOptions options) => _pendingSubscription.TrySetResult(options);
 
     public ValueTask SubscribeAsync(BackplaneSubscriptionOptions options)
     {
@@ -63,7 +65,7 @@ internal sealed partial class StoreBackplane(
     public ValueTask PublishAsync(BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default) =>
         new(_outbox.SendAsync(message).WaitAsync(token));
 
-    private static bool AreSame(KeyValue? first, KeyValue? second) =>
+    private static bool HaveSameRevisionAndValue(KeyValue? first, KeyValue? second) =>
         first?.ModRevision == second?.ModRevision && (first is null || first.Value.Span.SequenceEqual(second!.Value.Span));
 
     private static BackplaneMessage? ParseMessage(KeyValue? pair)
@@ -87,7 +89,7 @@ internal sealed partial class StoreBackplane(
     private static partial void LogReset(ILogger logger, string cache);
 
     private async ValueTask<byte[]> GetChannelKeyAsync() =>
-        Encoding.UTF8.GetBytes(prefix + (await _subscription.Task.ConfigureAwait(false)).ChannelName);
+        Encoding.UTF8.GetBytes(prefix + (await _pendingSubscription.Task.ConfigureAwait(false)).ChannelName);
 
     private async Task PutNotificationAsync(byte[] notification) =>
         await store.PutAsync(await GetChannelKeyAsync().ConfigureAwait(false), notification).ConfigureAwait(false);
@@ -95,7 +97,7 @@ internal sealed partial class StoreBackplane(
     private async Task RunAsync()
     {
         TraceSuppressor.Suppress();
-        BackplaneSubscriptionOptions subscription = await _subscription.Task.ConfigureAwait(false);
+        BackplaneSubscriptionOptions subscription = await _pendingSubscription.Task.ConfigureAwait(false);
         byte[] key = await GetChannelKeyAsync().ConfigureAwait(false);
         string? lastLoggedError = null;
         while (!_stoppingSource.IsCancellationRequested)
@@ -127,7 +129,7 @@ internal sealed partial class StoreBackplane(
     private async Task<long> ChooseStartRevisionAsync(RangeResult initialRead, bool isReconnection, BackplaneSubscriptionOptions subscription)
     {
         KeyValue? storedPair = initialRead.Items.SingleOrDefault();
-        bool hasMissedMessages = _receivedUpToRevision is null ? isReconnection : !AreSame(storedPair, _lastReceivedPair);
+        bool hasMissedMessages = _receivedUpToRevision is null ? isReconnection : !HaveSameRevisionAndValue(storedPair, _lastReceivedPair);
         if (hasMissedMessages && storedPair?.ModRevision > _receivedUpToRevision && _lastResumeRevision != _receivedUpToRevision)
             return (_lastResumeRevision = _receivedUpToRevision).Value;
         // A new cluster's first election often delays the first connection. Do not log the reset in that case, unless a notification is stored.
@@ -157,9 +159,9 @@ internal sealed partial class StoreBackplane(
             foreach (WatchEvent change in batch.Events)
             {
                 // Reset if the previous value is not the last one received, as when a watch resumes on a cluster with another history.
-                if (AreSame(change.Previous, _lastReceivedPair) && ParseMessage(change.Current) is { } message)
+                if (HaveSameRevisionAndValue(change.Previous, _lastReceivedPair) && ParseMessage(change.Current) is { } message)
                 {
-                    await tags.EnsureEntryIfTagKeyAsync(message.CacheKey!).ConfigureAwait(false);
+                    await tagInitializer.EnsureEntryIfTagKeyAsync(message.CacheKey!).ConfigureAwait(false);
                     // Use the local time. FusionCache compares it with its entries' timestamps, which all come from the local clock if there is no
                     // second level.
                     if (!cache.HasDistributedCache)
@@ -186,7 +188,7 @@ internal sealed partial class StoreBackplane(
             KeyValue? receivedPair = _lastReceivedPair;
             KeyValue? storedPair = await store.GetAsync(key, cancellationToken: token).ConfigureAwait(false);
             (long receivedRevision, long storedRevision) = (receivedPair?.ModRevision ?? 0, storedPair?.ModRevision ?? 0);
-            if (receivedRevision < expectedRevision || (storedRevision <= receivedRevision && !AreSame(storedPair, receivedPair)))
+            if (receivedRevision < expectedRevision || (storedRevision <= receivedRevision && !HaveSameRevisionAndValue(storedPair, receivedPair)))
                 return;
             expectedRevision = storedRevision;
         }

@@ -38,12 +38,12 @@ public static class HealthExtensions
         });
         return checks
             .Add(new HealthCheckRegistration($"{prefix}-live", provider => new LivenessHealthCheck(builder.GetStore(provider)), null, ["live"]))
-            .Add(new HealthCheckRegistration($"{prefix}-ready", MakeReadyCheck, null, ["ready"]))
+            .Add(new HealthCheckRegistration($"{prefix}-ready", CreateReadinessCheck, null, ["ready"]))
             .Add(new HealthCheckRegistration(
                 $"{prefix}-quorum", provider => new QuorumHealthCheck(builder.GetStore(provider)), HealthStatus.Degraded, ["quorum"]));
 
-        ReadinessHealthCheck MakeReadyCheck(IServiceProvider provider) =>
-            new(builder.GetStore(provider), provider.GetServices<SettingsCatchUpTracker>().Where(settings => settings.StoreKey == key),
-                [.. provider.GetServices<ObjectReadinessProbe>().Where(replica => replica.StoreKey == key)]);
+        ReadinessHealthCheck CreateReadinessCheck(IServiceProvider provider) =>
+            new(builder.GetStore(provider), provider.GetServices<SettingsCatchUpTracker>().Where(tracker => tracker.StoreKey == key),
+                [.. provider.GetServices<ObjectReadinessProbe>().Where(probe => probe.StoreKey == key)]);
     }
 }

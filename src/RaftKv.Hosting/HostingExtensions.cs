@@ -69,24 +69,25 @@ public static class HostingExtensions
 
     private static RaftKvBuilder AddStore(IServiceCollection services, string? key, Action<RaftKvOptions>? configure)
     {
-        string name = key ?? Options.DefaultName;
-        OptionsBuilder<RaftKvOptions> options = services.AddOptions<RaftKvOptions>(name);
+        string optionsName = key ?? Options.DefaultName;
+        OptionsBuilder<RaftKvOptions> optionsBuilder = services.AddOptions<RaftKvOptions>(optionsName);
         RaftKvBuilder builder = new(services, key);
         bool isAlreadyRegistered = services.Any(service => service.ServiceType == typeof(KeyValueStore) && service.ServiceKey as string == key);
         if (!isAlreadyRegistered)
         {
-            options.Configure<IServiceProvider>((target, provider) => BindOptions(target, provider, key))
+            optionsBuilder.Configure<IServiceProvider>((storeOptions, provider) => BindOptions(storeOptions, provider, key))
                 .PostConfigure<IServiceProvider>(TestOptionOverrides.Apply).ValidateOnStart();
             services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<RaftKvOptions>, RaftKvOptionsValidator>());
-            services.AddKeyedSingleton(key, (provider, _) => new StoreServiceProviderBinding(provider, key).Register(CreateStore(provider, name)));
+            services.AddKeyedSingleton(
+                key, (provider, _) => new StoreServiceProviderBinding(provider, key).BindTo(CreateStore(provider, optionsName)));
             services.AddKeyedSingleton<IKeyValueStore>(key, (provider, _) => builder.GetStore(provider));
             services.AddSingleton<IHostedService>(provider => new StoreLifetimeService(
-                builder.GetStore(provider), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(name),
+                builder.GetStore(provider), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(optionsName),
                 provider.GetService<IHostApplicationLifetime>(), provider.GetRequiredService<IOptions<HostOptions>>(),
                 provider.GetRequiredService<ILogger<KeyValueStore>>()));
         }
         if (configure is not null)
-            options.Configure(configure);
+            optionsBuilder.Configure(configure);
         return builder;
     }
 
@@ -98,18 +99,18 @@ public static class HostingExtensions
         IConfigurationSection section = configuration.GetSection(SectionName);
         if (key is null)
             OptionsReader.Read(
-                section, options, static other => NonOptionSectionNames.Contains(other, StringComparer.OrdinalIgnoreCase), configuration);
+                section, options, static sectionName => NonOptionSectionNames.Contains(sectionName, StringComparer.OrdinalIgnoreCase), configuration);
         else
             OptionsReader.Read(section.GetSection(ClustersSectionName).GetSection(key), options, static _ => false, configuration);
     }
 
-    private static KeyValueStore CreateStore(IServiceProvider provider, string name)
+    private static KeyValueStore CreateStore(IServiceProvider provider, string optionsName)
     {
-        RaftKvOptions options = provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(name);
+        RaftKvOptions options = provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(optionsName);
         ILoggerFactory? loggerFactory = provider.GetService<ILoggerFactory>();
         StoreOptionsConverter converter = RaftKvOptionsValidator.CreateConverter(options, provider.GetService<IHostEnvironment>());
-        DataDirectoryReservation? reservation = DataDirectoryReservation.CountDefaultDirectories(options) is > 1 and var count
-            ? DataDirectoryReservation.ReserveFirstFree(converter.CreateOptions(null).DataDirectory!, count)
+        DataDirectoryReservation? reservation = DataDirectoryReservation.CountDefaultDirectories(options) is > 1 and var defaultDirectoryCount
+            ? DataDirectoryReservation.ReserveFirstFree(converter.CreateOptions(null).DataDirectory!, defaultDirectoryCount)
             : null;
         options.DataDirectory ??= reservation?.Path;
         KeyValueStore store = KeyValueStore.Prepare(converter.CreateOptions(loggerFactory), opensOnDemand: true);

@@ -31,17 +31,17 @@ public static class HttpPortExtensions
                 0, ServiceDescriptor.Singleton<IStartupFilter>(static provider => provider.GetRequiredService<PeerHttpUpgradeMiddleware>()));
             DeferredStopKestrelWrapper.WrapKestrel(services);
         }
-        string name = builder.Key ?? Options.DefaultName;
-        services.AddOptions<RaftKvOptions>(name)
+        string optionsName = builder.Key ?? Options.DefaultName;
+        services.AddOptions<RaftKvOptions>(optionsName)
             .Configure<PeerHttpUpgradeMiddleware>(
-                static (options, endpoint) => options.Connections = new HttpConnectionProvider(options, endpoint.GetBoundAddressesAsync))
+                static (options, peerMiddleware) => options.Connections = new HttpConnectionProvider(options, peerMiddleware.GetBoundAddressesAsync))
             .Validate(
                 static options => options.InMemory || options.SharedSecret is not null || options.Certificates is not null
                     || !string.IsNullOrEmpty(options.CertificateFile),
                 "UseHttpPort requires SharedSecret or certificates. Without them, any client that reaches the application could join as a member "
                 + "and read all data.");
         services.AddSingleton<IHostedService>(provider => new HttpPortLifetimeService(
-            builder.GetStore(provider), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(name), provider));
+            builder.GetStore(provider), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(optionsName), provider));
         return builder;
     }
 }

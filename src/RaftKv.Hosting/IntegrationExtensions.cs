@@ -52,7 +52,7 @@ public static class IntegrationExtensions
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         builder.Services.AddOptions().AddSingleton(new ConfidentialPrefix(prefix, builder.Key));
         builder.Services.AddSingleton<IDistributedCache>(
-            provider => new StoreDistributedCache(builder.GetStoreOrClient(provider), prefix, ClockOf(builder, provider)));
+            provider => new StoreDistributedCache(builder.GetStoreOrClient(provider), prefix, GetLeaseClock(builder, provider)));
         return builder;
     }
 
@@ -109,7 +109,7 @@ public static class IntegrationExtensions
         return protection;
     }
 
-    private static TimeProvider ClockOf(RaftKvBuilder builder, IServiceProvider provider) =>
+    private static TimeProvider GetLeaseClock(RaftKvBuilder builder, IServiceProvider provider) =>
         TestOptionOverrides.LeaseClockOf(
             provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(builder.Key ?? Options.DefaultName), provider);
 }

@@ -43,7 +43,7 @@ public static class JobExtensions
     {
         ArgumentNullException.ThrowIfNull(cron);
         ArgumentNullException.ThrowIfNull(timeZone);
-        return Add<TJob>(builder, name, new ScheduleDefinition { Cron = cron, TimeZone = timeZone }, options);
+        return RegisterJob<TJob>(builder, name, new ScheduleDefinition { Cron = cron, TimeZone = timeZone }, options);
     }
 
     /// <summary>Adds a job that is due at a fixed interval.</summary>
@@ -64,33 +64,33 @@ public static class JobExtensions
     /// <param name="options">The timeout, and what to do if several due times have passed.</param>
     public static RaftKvBuilder AddJob<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TJob>(
         this RaftKvBuilder builder, string name, TimeSpan interval, JobOptions? options)
-        where TJob : class, IScheduledJob => Add<TJob>(builder, name, new ScheduleDefinition { Interval = interval }, options);
+        where TJob : class, IScheduledJob => RegisterJob<TJob>(builder, name, new ScheduleDefinition { Interval = interval }, options);
 
-    private static RaftKvBuilder Add<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TJob>(
-        RaftKvBuilder builder, string name, ScheduleDefinition definition, JobOptions? options)
+    private static RaftKvBuilder RegisterJob<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TJob>(
+        RaftKvBuilder builder, string name, ScheduleDefinition scheduleDefinition, JobOptions? options)
         where TJob : class, IScheduledJob
     {
         ArgumentNullException.ThrowIfNull(builder);
-        JobDefinition job = CreateDefinition(name, definition, options?.Missed ?? MissedRuns.RunOnce, options?.Timeout);
-        string checkName = builder.Key is null ? $"raftkv-job-{name}" : $"raftkv-{builder.Key}-job-{name}";
+        JobDefinition job = CreateDefinition(name, scheduleDefinition, options?.Missed ?? MissedRuns.RunOnce, options?.Timeout);
+        string healthCheckName = builder.Key is null ? $"raftkv-job-{name}" : $"raftkv-{builder.Key}-job-{name}";
         IServiceCollection services = builder.Services;
-        if (services.Any(service => service.ServiceType == typeof(JobScheduler) && service.ServiceKey as string == checkName))
+        if (services.Any(service => service.ServiceType == typeof(JobScheduler) && service.ServiceKey as string == healthCheckName))
             throw new ArgumentException($"The application already has a job named '{name}'. Give each job a unique name.", nameof(name));
         services.AddLogging().TryAddScoped<TJob>();
-        services.AddKeyedSingleton(checkName, (provider, _) => new JobScheduler(
+        services.AddKeyedSingleton(healthCheckName, (provider, _) => new JobScheduler(
             builder.GetStoreOrClient(provider), job, $"{Environment.MachineName}/{Environment.ProcessId}",
-            (run, cancel) => RunInScopeAsync<TJob>(provider, run, cancel),
+            (run, cancellationToken) => RunInScopeAsync<TJob>(provider, run, cancellationToken),
             provider.GetService<TimeProvider>() ?? TimeProvider.System, provider.GetRequiredService<ILogger<IScheduledJob>>()));
         services.AddSingleton<IHostedService>(provider => new JobHostedService(GetScheduler(provider), BackgroundWorkGate.Of(provider, builder.Key)));
         services.Configure<HealthCheckServiceOptions>(checks => checks.Registrations.Add(new HealthCheckRegistration(
-            checkName, provider => new JobHealthCheck(GetScheduler(provider), BackgroundWorkGate.Of(provider, builder.Key).IsSuspended),
+            healthCheckName, provider => new JobHealthCheck(GetScheduler(provider), BackgroundWorkGate.Of(provider, builder.Key).IsSuspended),
             HealthStatus.Degraded, ["jobs"])));
         return builder;
 
-        JobScheduler GetScheduler(IServiceProvider provider) => provider.GetRequiredKeyedService<JobScheduler>(checkName);
+        JobScheduler GetScheduler(IServiceProvider provider) => provider.GetRequiredKeyedService<JobScheduler>(healthCheckName);
     }
 
-    private static JobDefinition CreateDefinition(string name, ScheduleDefinition definition, MissedRuns missed, TimeSpan? timeout)
+    private static JobDefinition CreateDefinition(string name, ScheduleDefinition scheduleDefinition, MissedRuns missed, TimeSpan? timeout)
     {
         ArgumentNullException.ThrowIfNull(name);
         if (name.Length is 0 or > NameLengthMax || !name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.'))
@@ -103,7 +103,7 @@ public static class JobExtensions
                 nameof(missed), missed, $"The job '{name}' has an invalid setting for missed runs. Use MissedRuns.RunOnce or MissedRuns.RunAll.");
         if (timeout < TimeSpan.FromMilliseconds(1) || timeout > TimeSpan.FromDays(30))
             throw new ArgumentException($"The job '{name}' has an invalid timeout of {timeout:c}. Use 1 ms to 30 days, or null for no limit.");
-        return JobSchedule.TryCreate(definition, out JobSchedule? schedule, out string? error)
+        return JobSchedule.TryCreate(scheduleDefinition, out JobSchedule? schedule, out string? error)
             ? new JobDefinition(name, schedule, missed, timeout)
             : throw new ArgumentException($"The job '{name}' has an invalid schedule. {error}");
     }

@@ -72,7 +72,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
                 await foreach (Leadership leadership in election.LeadAsync(stoppingToken).ConfigureAwait(false))
                 {
                     // Pass the leadership on. One that began before the shutdown continues, because draining requests may depend on it.
-                    if (gate.Stopping.IsCancellationRequested)
+                    if (gate.StoppingToken.IsCancellationRequested)
                         return;
                     await RunLeadershipAsync(leadership).ConfigureAwait(false);
                 }

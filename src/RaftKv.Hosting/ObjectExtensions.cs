@@ -26,7 +26,7 @@ public static class ObjectExtensions
     public static RaftKvBuilder AddObject<TState, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TContext>(
         this RaftKvBuilder builder, string name)
         where TState : class, new()
-        where TContext : JsonSerializerContext => Add(builder, name, store => store.OpenObject<TState, TContext>(name));
+        where TContext : JsonSerializerContext => RegisterObject(builder, name, store => store.OpenObject<TState, TContext>(name));
 
     /// <summary>Adds an object that has a custom serializer.</summary>
     /// <typeparam name="TState">The state.</typeparam>
@@ -37,10 +37,10 @@ public static class ObjectExtensions
         where TState : class, new()
     {
         ArgumentNullException.ThrowIfNull(serializer);
-        return Add(builder, name, store => store.OpenObject(name, serializer));
+        return RegisterObject(builder, name, store => store.OpenObject(name, serializer));
     }
 
-    private static RaftKvBuilder Add<TState>(RaftKvBuilder builder, string name, Func<KeyValueStore, ReplicatedObject<TState>> open)
+    private static RaftKvBuilder RegisterObject<TState>(RaftKvBuilder builder, string name, Func<KeyValueStore, ReplicatedObject<TState>> openObject)
         where TState : class, new()
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -51,13 +51,13 @@ public static class ObjectExtensions
         {
             throw new ArgumentException($"The application already has an object named '{name}'. Give each object a unique name.", nameof(name));
         }
-        services.AddKeyedSingleton(name, (provider, _) => open(builder.GetStore(provider)));
-        services.TryAddSingleton(Get);
-        services.AddSingleton<ObjectReadinessProbe>(provider => new ObjectReadinessProbe<TState>(builder.Key, Get(provider)));
-        services.AddSingleton<IHostedService>(provider => new ObjectPreloadService<TState>(() => Get(provider)));
+        services.AddKeyedSingleton(name, (provider, _) => openObject(builder.GetStore(provider)));
+        services.TryAddSingleton(ResolveObject);
+        services.AddSingleton<ObjectReadinessProbe>(provider => new ObjectReadinessProbe<TState>(builder.Key, ResolveObject(provider)));
+        services.AddSingleton<IHostedService>(provider => new ObjectPreloadService<TState>(() => ResolveObject(provider)));
         services.AddSingleton(new ConfidentialPrefix(KeyPrefix, builder.Key));
         return builder;
 
-        ReplicatedObject<TState> Get(IServiceProvider provider) => provider.GetRequiredKeyedService<ReplicatedObject<TState>>(name);
+        ReplicatedObject<TState> ResolveObject(IServiceProvider provider) => provider.GetRequiredKeyedService<ReplicatedObject<TState>>(name);
     }
 }

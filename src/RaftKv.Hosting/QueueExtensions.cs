@@ -33,29 +33,29 @@ public static class QueueExtensions
         QueueHandlerOptions handlerOptions = options ?? new QueueHandlerOptions();
         if (handlerOptions.FindValidationError() is { } problem)
             throw new ArgumentException($"The handler of the queue '{name}' has an invalid option. {problem}", nameof(options));
-        QueueServiceKey key = new(builder.Key, name, IsHandler: true);
-        if (!TryRegister(builder, key))
+        QueueServiceKey serviceKey = new(builder.Key, name, IsHandler: true);
+        if (!TryRegister(builder, serviceKey))
             throw new ArgumentException($"The queue '{name}' already has a handler. For more parallelism, raise ConcurrencyMax.", nameof(name));
         builder.Services.TryAddScoped<THandler>();
         builder.Services.AddKeyedSingleton(
-            key, (provider, _) => new QueueHandlerSupervisor(name, handlerOptions.Timeout, ClockOf(provider), LoggerOf(provider)));
+            serviceKey, (provider, _) => new QueueHandlerSupervisor(name, handlerOptions.Timeout, ClockOf(provider), LoggerOf(provider)));
         builder.Services.AddSingleton<IHostedService>(provider =>
         {
             QueueWorker<T> worker = new(
-                builder.GetStoreOrClient(provider), name, type, handlerOptions, (delivery, cancel) =>
-                    HandleInScopeAsync<T, THandler>(provider, delivery, cancel),
+                builder.GetStoreOrClient(provider), name, type, handlerOptions, (delivery, cancellationToken) =>
+                    HandleInScopeAsync<T, THandler>(provider, delivery, cancellationToken),
                 LoggerOf(provider))
             {
                 ReplicaName = $"{Environment.MachineName}/{Environment.ProcessId}",
-                Supervisor = provider.GetRequiredKeyedService<QueueHandlerSupervisor>(key),
+                Supervisor = provider.GetRequiredKeyedService<QueueHandlerSupervisor>(serviceKey),
             };
             return new QueueService(name, BackgroundWorkGate.Of(provider, builder.Key), worker.RunAsync);
         });
         builder.Services.Configure<HealthCheckServiceOptions>(checks => checks.Registrations.Add(new HealthCheckRegistration(
             builder.Key is null ? $"raftkv-queue-{name}" : $"raftkv-{builder.Key}-queue-{name}",
             provider => new QueueHealthCheck(
-                name, provider.GetRequiredKeyedService<QueueHandlerSupervisor>(key),
-                provider.GetRequiredKeyedService<QueueMetrics>(key with { IsHandler = false })),
+                name, provider.GetRequiredKeyedService<QueueHandlerSupervisor>(serviceKey),
+                provider.GetRequiredKeyedService<QueueMetrics>(serviceKey with { IsHandler = false })),
             HealthStatus.Degraded, ["queues"])));
         return builder.AddQueueMetrics(name);
     }
@@ -68,13 +68,13 @@ public static class QueueExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        QueueServiceKey key = new(builder.Key, name, IsHandler: false);
-        if (TryRegister(builder, key))
+        QueueServiceKey serviceKey = new(builder.Key, name, IsHandler: false);
+        if (TryRegister(builder, serviceKey))
         {
             builder.Services.AddLogging().AddKeyedSingleton(
-                key, (provider, _) =>
+                serviceKey, (provider, _) =>
                     new QueueMetrics(builder.GetStoreOrClient(provider), builder.Key, name, ClockOf(provider), LoggerOf(provider)));
-            builder.Services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<QueueMetrics>(key));
+            builder.Services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<QueueMetrics>(serviceKey));
         }
         return builder;
     }
@@ -83,11 +83,11 @@ public static class QueueExtensions
 
     private static ILogger<QueueService> LoggerOf(IServiceProvider provider) => provider.GetRequiredService<ILogger<QueueService>>();
 
-    private static bool TryRegister(RaftKvBuilder builder, QueueServiceKey registration)
+    private static bool TryRegister(RaftKvBuilder builder, QueueServiceKey serviceKey)
     {
-        if (builder.Services.Any(service => service.ServiceType == typeof(QueueServiceKey) && registration.Equals(service.ImplementationInstance)))
+        if (builder.Services.Any(service => service.ServiceType == typeof(QueueServiceKey) && serviceKey.Equals(service.ImplementationInstance)))
             return false;
-        builder.Services.AddSingleton(registration);
+        builder.Services.AddSingleton(serviceKey);
         return true;
     }
 

@@ -43,7 +43,8 @@ public static class ClusterRecovery
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(dataDirectory);
         return StorageExceptionTranslator.Run(() => ForceNewCluster(
-            OsDirectory.OpenExisting(dataDirectory) ?? throw NotMemberDirectoryError(dataDirectory), owns: true, null, newClusterId, machineApplied));
+            OsDirectory.OpenExisting(dataDirectory)
+                ?? throw NotMemberDirectoryError(dataDirectory), ownsRoot: true, null, newClusterId, machineApplied));
     }
 
     /// <summary>Forces a new cluster in a directory object. The caller still owns the object.</summary>
@@ -52,7 +53,7 @@ public static class ClusterRecovery
         IStorageDirectory storage, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied = null)
     {
         ArgumentNullException.ThrowIfNull(storage);
-        return StorageExceptionTranslator.Run(() => ForceNewCluster(storage, owns: false, null, newClusterId, machineApplied));
+        return StorageExceptionTranslator.Run(() => ForceNewCluster(storage, ownsRoot: false, null, newClusterId, machineApplied));
     }
 
     /// <summary>Forces a new cluster in the data directory and log that the options specify.</summary>
@@ -68,7 +69,7 @@ public static class ClusterRecovery
             throw InvalidOptionsError(error);
         return StorageExceptionTranslator.Run(() => ForceNewCluster(
             options.Storage ?? OsDirectory.OpenExisting(options.DataDirectory!) ?? throw NotMemberDirectoryError(options.DataDirectory!),
-            owns: options.Storage is null, options, newClusterId, machineApplied));
+            ownsRoot: options.Storage is null, options, newClusterId, machineApplied));
     }
 
     /// <summary>Finds the files of a member's log, for tools that read them. It does not lock the data directory or change the log.</summary>
@@ -86,7 +87,7 @@ public static class ClusterRecovery
         {
             using IStorageDirectory root = OsDirectory.OpenExisting(dataDirectory) ?? throw NotMemberDirectoryError(dataDirectory);
             NodeIdentity? identity = IdentityFile.Read(root);
-            if (identity?.ExternalLogLocation?.StoreIdentity is not null)
+            if (identity?.ExternalLogLocation?.CustomStoreLogIdentity is not null)
                 return null;
             string? path = identity?.ExternalLogLocation is null ? null : logDirectory ?? LogDirectory.RecordedPath(root, identity);
             using LogDirectory openedDirectory = LogDirectory.Open(root, identity, path);
@@ -140,26 +141,26 @@ public static class ClusterRecovery
             throw InvalidOptionsError($"Group {duplicate.Key} is listed {duplicate.Value} times.");
 
         // Ignore Peers: with discovery, the state is restored on one replica only, and the other replicas join it.
-        options = options.WithoutPeers();
+        options = options.WithoutDiscovery();
         if (options.WaitsToJoin)
             throw InvalidOptionsError("A member that joins a cluster gets its state from that cluster, and cannot bootstrap a new cluster.");
         StorageExceptionTranslator.Run(() =>
         {
             IStorageDirectory root = options.Storage ?? OsDirectory.Open(options.DataDirectory!);
             using DataDirectory directory = DataDirectory.LockWithoutVerifying(root, ownsRoot: options.Storage is null);
-            DataDirectorySeeder.Create(directory, options, groups);
+            DataDirectorySeeder.Seed(directory, options, groups);
             return directory;
         });
     }
 
     private static ForcedCluster ForceNewCluster(
         IStorageDirectory root,
-        bool owns,
+        bool ownsRoot,
         RaftNodeOptions? options,
         string newClusterId,
         Func<GroupId, IStorageDirectory, LogPosition>? machineApplied)
     {
-        using DataDirectory directory = DataDirectory.LockWithoutVerifying(root, owns);
+        using DataDirectory directory = DataDirectory.LockWithoutVerifying(root, ownsRoot);
         if (!NodeOptionsValidator.IsValidClusterId(newClusterId))
             throw InvalidOptionsError("The new cluster's name must be 1 to 64 printable ASCII characters without spaces.");
         NodeIdentity latestIdentity = IdentityFile.ReadPending(root) ?? IdentityFile.Read(root) ?? throw NotMemberDirectoryError(root.Path);
@@ -175,38 +176,38 @@ public static class ClusterRecovery
         if (currentIdentity.ClusterId == newClusterId)
             throw InvalidOptionsError($"The directory {root.Path} already belongs to cluster {newClusterId}. The new cluster needs another name.");
         using WriteAheadLog log = directory.OpenLogAtCurrentLocation();
-        List<ForceNewClusterOperation.GroupInspection> groups =
+        List<ForceNewClusterOperation.GroupInspection> inspections =
             [.. ForceNewClusterOperation.InspectGroups(log, currentIdentity.NodeId, CreateAppliedPositionReader(directory, machineApplied))];
-        if (groups.TrueForAll(inspection => inspection.SkipReason is not null))
+        if (inspections.TrueForAll(inspection => inspection.SkipReason is not null))
         {
-            string reason = groups.Count == 0 ? "has never run" : groups[0].SkipReason!;
+            string reason = inspections.Count == 0 ? "has never run" : inspections[0].SkipReason!;
             throw new RaftKvException(
                 $"Member {currentIdentity.NodeId} in {root.Path} cannot form a new cluster alone: it {reason}.", WriteOutcome.NotApplied)
             { Error = RaftKvError.WrongDirectory };
         }
         NodeIdentity newIdentity = currentIdentity with { ClusterId = newClusterId };
-        ForceNewClusterOperation.MoveToNewCluster(root, log, newIdentity, groups);
-        return CreateResult(currentIdentity.ClusterId, newIdentity, groups);
+        ForceNewClusterOperation.MoveToNewCluster(root, log, newIdentity, inspections);
+        return CreateResult(currentIdentity.ClusterId, newIdentity, inspections);
     }
 
     private static Func<GroupId, LogPosition>? CreateAppliedPositionReader(
-        DataDirectory directory, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied) => machineApplied is null
+        DataDirectory directory, Func<GroupId, IStorageDirectory, LogPosition>? readAppliedPosition) => readAppliedPosition is null
         ? null
         : group =>
         {
-            using IStorageDirectory files = directory.OpenStateMachineDirectory(group);
-            return machineApplied(group, files);
+            using IStorageDirectory stateMachineDirectory = directory.OpenStateMachineDirectory(group);
+            return readAppliedPosition(group, stateMachineDirectory);
         };
 
     private static ForcedCluster CreateResult(
-        string oldClusterId, NodeIdentity newIdentity, IReadOnlyList<ForceNewClusterOperation.GroupInspection> groups) => new()
+        string oldClusterId, NodeIdentity newIdentity, IReadOnlyList<ForceNewClusterOperation.GroupInspection> inspections) => new()
     {
         OldClusterId = oldClusterId,
         NewClusterId = newIdentity.ClusterId,
         NodeId = newIdentity.NodeId,
-        Groups = [.. groups.Where(inspection => inspection.SkipReason is null)
+        Groups = [.. inspections.Where(inspection => inspection.SkipReason is null)
             .Select(inspection => new ForcedGroup(inspection.Group, inspection.RestoredState.Last, inspection.RestoredState.HardState.Commit))],
-        GroupsLeft = [.. groups.Where(inspection => inspection.SkipReason is not null).Select(inspection => inspection.Group)],
+        GroupsLeft = [.. inspections.Where(inspection => inspection.SkipReason is not null).Select(inspection => inspection.Group)],
     };
 
     private static RaftKvException NotMemberDirectoryError(string path) =>

@@ -37,13 +37,13 @@ public static class MemberLookup
         };
         MembershipRequest request = new(new GroupId(0), MembershipChange.LookupByAddress(address));
         MembershipClient client = new(new PeerConnector(options, static () => ""));
-        MembershipCallResult reply = await DedicatedThreadContext
+        MembershipCallResult callResult = await DedicatedThreadContext
             .RunOnNewThreadAsync("RaftKv lookup", () => client.Send(NodeId.None, through, request, cancellationToken)).InPlace();
-        if (reply.Response is { } response)
+        if (callResult.Response is { } response)
             return response.Status == MembershipResponseStatus.Done ? response.Leader : null;
-        throw new RaftKvException($"The lookup at {through} failed: {reply.Reason}.", WriteOutcome.NotApplied)
+        throw new RaftKvException($"The lookup at {through} failed: {callResult.FailureReason}.", WriteOutcome.NotApplied)
         {
-            Error = reply.Code == HandshakeRefusalCode.WrongCluster ? RaftKvError.InvalidOptions : RaftKvError.Timeout,
+            Error = callResult.RefusalCode == HandshakeRefusalCode.WrongCluster ? RaftKvError.InvalidOptions : RaftKvError.Timeout,
         };
     }
 }

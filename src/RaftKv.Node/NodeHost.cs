@@ -181,7 +181,7 @@ public sealed class NodeHost : IAsyncDisposable
         {
             GroupRuntime runtime = await RunTrackedOperationAsync(Open, cancellationToken).InPlace();
             RaftNode node = new(_options, runtime);
-            Register(group, node);
+            RegisterGroup(group, node);
             runtime.Start();
             return node;
         }
@@ -193,13 +193,13 @@ public sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    private void ReserveGroupId(GroupId group, string refusalMessage)
+    private void ReserveGroupId(GroupId group, string alreadyRunningText)
     {
         lock (_lock)
         {
             RequireOpen();
             if (_groups.TryGetValue(group, out RaftNode? node) && node?.Stopped.IsCompleted != true)
-                throw InvalidOptionsError($"Group {group} {refusalMessage}.");
+                throw InvalidOptionsError($"Group {group} {alreadyRunningText}.");
             if (node is { AreLogWritesDone: false })
                 throw PendingWritesError(group);
             _groups[group] = null;
@@ -221,7 +221,7 @@ public sealed class NodeHost : IAsyncDisposable
     }
 
     // Registers a group, unless the host was closed while the group was opening. Nothing would stop the group in that case.
-    private void Register(GroupId group, RaftNode node)
+    private void RegisterGroup(GroupId group, RaftNode node)
     {
         lock (_lock)
         {

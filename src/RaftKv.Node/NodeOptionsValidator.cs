@@ -29,7 +29,7 @@ internal static class NodeOptionsValidator
     /// <summary>One sentence for each mistake.</summary>
     public static IReadOnlyList<string> FindErrors(RaftNodeOptions options) =>
         [.. options.ConfigurationErrors, .. IdentityErrors(options), .. NetworkOptionErrors(options), .. AddressErrors(options),
-            .. PeerErrors(options),
+            .. DiscoveryOptionErrors(options),
             .. OptionsPropertyTable<RaftNodeOptions>.FindErrors(options), .. TimingErrors(options), .. LimitErrors(options)];
 
     /// <summary>Whether a text is a valid cluster name.</summary>
@@ -68,9 +68,9 @@ internal static class NodeOptionsValidator
             yield return $"Members does not contain this node's own ID, {options.NodeId}.";
         if (options.Members.Count > 0 && options.WaitsToJoin && !options.UsesDiscovery)
         {
-            string joinOption = options.JoinThrough is null ? nameof(options.JoinsExisting) : nameof(options.JoinThrough);
-            yield return $"Members and {joinOption} are both set. "
-                + $"Set only one: Members bootstraps a new cluster, and {joinOption} joins an existing cluster.";
+            string joinOptionName = options.JoinThrough is null ? nameof(options.JoinsExisting) : nameof(options.JoinThrough);
+            yield return $"Members and {joinOptionName} are both set. "
+                + $"Set only one: Members bootstraps a new cluster, and {joinOptionName} joins an existing cluster.";
         }
         foreach ((NodeId id, EndPoint address) in options.Members.OrderBy(pair => pair.Key.Value))
         {
@@ -94,7 +94,7 @@ internal static class NodeOptionsValidator
         if (options.Listen is not null && options.ListenSocket is not null)
             yield return "Set at most one of Listen and ListenSocket.";
         bool hasTransport = options.Listen is not null || options.ListenSocket is not null || options.OpenTransport is not null;
-        bool isReachable = hasTransport || options.Connections is not null;
+        bool acceptsConnections = hasTransport || options.Connections is not null;
         if (options.Connections is not null && (hasTransport || options.AlternativeAddresses is not null))
         {
             yield return "The option Connections replaces TCP and conflicts with other transport options: leave Listen, ListenSocket, "
@@ -109,7 +109,7 @@ internal static class NodeOptionsValidator
             yield return "JoinThrough needs TCP, so it cannot be combined with OpenTransport. Set JoinsExisting instead, and add the member at the "
                 + "leader.";
         }
-        if (options.WaitsToJoin && !isReachable && !options.UsesDiscovery)
+        if (options.WaitsToJoin && !acceptsConnections && !options.UsesDiscovery)
             yield return "A node that joins a cluster needs Listen or ListenSocket, so that the members can reach it.";
         if (options.JoinThrough is { } joinAddress && !MemberEndPoint.IsValid(joinAddress))
             yield return "JoinThrough must be an IPEndPoint or a DnsEndPoint.";
@@ -120,7 +120,7 @@ internal static class NodeOptionsValidator
         {
             yield return $"A node that listens on {listenAddress} and joins a cluster needs Address, so that the members can reach it.";
         }
-        if (options.Members.Count > 1 && !isReachable)
+        if (options.Members.Count > 1 && !acceptsConnections)
             yield return "A node with other members needs Listen or ListenSocket, so that they can reach it.";
         if (options.SharedSecret is { Length: < SecretLengthMin })
             yield return $"SharedSecret must have {SecretLengthMin} characters or more, or be left out.";
@@ -142,15 +142,15 @@ internal static class NodeOptionsValidator
             yield return $"Address is {MemberEndPoint.ToText(options.Address)}, but must be {ExpectedAddressText}.";
         if (options.JoinThrough is IPEndPoint or DnsEndPoint && !AddressParser.IsConnectable(options.JoinThrough))
             yield return $"JoinThrough is {MemberEndPoint.ToText(options.JoinThrough)}, but must be the address and port of a running member.";
-        EndPoint[] members = [.. options.Members.Values.Where(static address => address is IPEndPoint or DnsEndPoint)];
-        if (Array.Find(members, static address => !AddressParser.IsConnectable(address)) is { } wildcard
-            && !new Discovery.StaticPeerSource([.. members.Where(AddressParser.IsConnectable)]).AreAllLoopback)
+        EndPoint[] memberAddresses = [.. options.Members.Values.Where(static address => address is IPEndPoint or DnsEndPoint)];
+        if (Array.Find(memberAddresses, static address => !AddressParser.IsConnectable(address)) is { } wildcard
+            && !new Discovery.StaticPeerSource([.. memberAddresses.Where(AddressParser.IsConnectable)]).AreAllLoopback)
         {
             yield return $"Members contains {MemberEndPoint.ToText(wildcard)}, but each entry must be {ExpectedAddressText}.";
         }
     }
 
-    private static IEnumerable<string> PeerErrors(RaftNodeOptions options)
+    private static IEnumerable<string> DiscoveryOptionErrors(RaftNodeOptions options)
     {
         if (options.Voters is < 1 or > VotersMax || options.Voters % 2 == 0)
             yield return $"Voters is {options.Voters}, but must be an odd number from 1 to {VotersMax}.";
@@ -163,7 +163,7 @@ internal static class NodeOptionsValidator
             yield break;
         }
 
-        string name = options.Peers is null ? nameof(options.PeerSource) : nameof(options.Peers);
+        string discoveryOptionName = options.Peers is null ? nameof(options.PeerSource) : nameof(options.Peers);
         (bool IsSet, string Name)[] conflictingOptions =
         [
             (options.Peers is not null && options.PeerSource is not null, nameof(options.PeerSource)),
@@ -175,11 +175,11 @@ internal static class NodeOptionsValidator
             (options.QuiesceTicks != 0, nameof(options.QuiesceTicks)),
         ];
         foreach ((_, string conflictingOption) in conflictingOptions.Where(static conflictingOption => conflictingOption.IsSet))
-            yield return $"{name} finds the members and their IDs automatically over TCP, so it conflicts with {conflictingOption}: "
+            yield return $"{discoveryOptionName} finds the members and their IDs automatically over TCP, so it conflicts with {conflictingOption}: "
                 + $"leave {conflictingOption} out.";
 
         IPEndPoint? listenAddress = options.Listen ?? ListenSocketEndPoint(options);
-        bool isLocal = options.Connections is null && (listenAddress is null || IPAddress.IsLoopback(listenAddress.Address))
+        bool isLoopbackOnly = options.Connections is null && (listenAddress is null || IPAddress.IsLoopback(listenAddress.Address))
             && options.ParsedPeers?.AreAllLoopback != false;
         if (options.Peers is not null && options.ParsedPeers is null)
         {
@@ -188,10 +188,10 @@ internal static class NodeOptionsValidator
         }
         else if (options.Peers is null && listenAddress is null && options.Connections is null)
             yield return "PeerSource needs Listen or ListenSocket, so that the other replicas can reach this one.";
-        else if (!isLocal && options.SharedSecret is null && options.Certificates is null)
+        else if (!isLoopbackOnly && options.SharedSecret is null && options.Certificates is null)
         {
-            yield return $"{name} is not limited to loopback addresses, so any client on the network could join and receive all data: set "
-                + "SharedSecret or certificates.";
+            yield return $"{discoveryOptionName} is not limited to loopback addresses, "
+                + "so any client on the network could join and receive all data: set SharedSecret or certificates.";
         }
     }
 

@@ -35,23 +35,23 @@ public sealed class OperatorAccess
         string addressText = MemberEndPoint.Format(address);
         if (!NodeOptionsValidator.IsValidClusterId(ClusterId))
             throw CreateError(RaftKvError.InvalidOptions, $"'{ClusterId}' is not a valid cluster name.");
-        (OperatorConnection? connection, HandshakeRefusal? refusal) = TryConnect(address, patience, isSecured: true, cancellationToken);
+        (OperatorConnection? connection, HandshakeRefusal? refusal) = TryConnect(address, patience, usesCredentials: true, cancellationToken);
         if (connection is not null)
             return connection;
 
         // If TLS failed, retry without it, only to learn the member's reason. That handshake has no credentials and is never accepted.
-        bool lacksTls = refusal!.Code == HandshakeRefusalCode.TlsFailed;
-        if (lacksTls)
+        bool hasTlsFailed = refusal!.Code == HandshakeRefusalCode.TlsFailed;
+        if (hasTlsFailed)
         {
-            (connection, HandshakeRefusal? plaintextRefusal) = TryConnect(address, patience, isSecured: false, cancellationToken);
+            (connection, HandshakeRefusal? plaintextRefusal) = TryConnect(address, patience, usesCredentials: false, cancellationToken);
             connection?.Dispose();
             refusal = plaintextRefusal is { WasSentByPeer: true, Code: not HandshakeRefusalCode.TlsRequired } ? plaintextRefusal : refusal;
         }
-        throw CreateRefusalError(addressText, refusal, lacksTls);
+        throw CreateRefusalError(addressText, refusal, hasTlsFailed);
     }
 
     private (OperatorConnection? Connection, HandshakeRefusal? Refusal) TryConnect(
-        EndPoint address, TimeSpan timeout, bool isSecured, CancellationToken token)
+        EndPoint address, TimeSpan timeout, bool usesCredentials, CancellationToken cancellationToken)
     {
         // The transport's options require a listener, although an operator accepts no connections.
         using Socket placeholderListener = new(SocketType.Stream, ProtocolType.Tcp);
@@ -64,17 +64,17 @@ public sealed class OperatorAccess
             Peers = new Dictionary<NodeId, EndPoint>(),
             Listener = placeholderListener,
             ConnectionProvider = Connections,
-            Certificates = isSecured ? Certificates : null,
-            SharedSecret = isSecured ? trimmedSecret : null,
-            PreviousSharedSecret = isSecured && trimmedSecret != SharedSecret ? SharedSecret : null,
-            RequiresSelfSignedTls = isSecured && SharedSecret is not null,
+            Certificates = usesCredentials ? Certificates : null,
+            SharedSecret = usesCredentials ? trimmedSecret : null,
+            PreviousSharedSecret = usesCredentials && trimmedSecret != SharedSecret ? SharedSecret : null,
+            RequiresSelfSignedTls = usesCredentials && SharedSecret is not null,
             Seed = 0,
         };
         (PeerConnection? connection, HandshakeRefusal? refusal) = new PeerConnector(options, static () => "")
-            .TryConnect(NodeId.None, address, ConnectionPurpose.Operator, token);
+            .TryConnect(NodeId.None, address, ConnectionPurpose.Operator, cancellationToken);
         if (connection is null)
             return (null, refusal);
-        OperatorConnection operatorConnection = new(connection, MemberEndPoint.Format(address), options.Clock, timeout, token);
+        OperatorConnection operatorConnection = new(connection, MemberEndPoint.Format(address), options.Clock, timeout, cancellationToken);
         try
         {
             operatorConnection.Receive();
@@ -83,23 +83,23 @@ public sealed class OperatorAccess
         catch (IOException e)
         {
             operatorConnection.Dispose();
-            token.ThrowIfCancellationRequested();
+            cancellationToken.ThrowIfCancellationRequested();
             return (null, operatorConnection.Refusal ?? new HandshakeRefusal(e.Message));
         }
     }
 
-    private RaftKvException CreateRefusalError(string addressText, HandshakeRefusal refusal, bool lacksTls)
+    private RaftKvException CreateRefusalError(string addressText, HandshakeRefusal refusal, bool hasTlsFailed)
     {
         // Older releases cannot read the handshake of an operator, and do not use TLS if they have a secret.
         if (refusal.WasSentByPeer
-            && (refusal.Code == HandshakeRefusalCode.Malformed || (lacksTls && refusal.Code == HandshakeRefusalCode.SecretMissing)))
+            && (refusal.Code == HandshakeRefusalCode.Malformed || (hasTlsFailed && refusal.Code == HandshakeRefusalCode.SecretMissing)))
         {
             return CreateError(
                 RaftKvError.FormatNotSpoken,
                 $"The member at {addressText} runs an older release, which does not accept operator connections. Upgrade it.");
         }
         string reason = refusal.TextWithoutPrefix.TrimEnd('.');
-        string? advice = refusal.Code switch
+        string? explanation = refusal.Code switch
         {
             HandshakeRefusalCode.OperatorsNotServed => "does not accept operator connections on this port. A server accepts them on its client port. "
                 + "An application accepts them once its store is open, unless ServesOperators is off",
@@ -110,12 +110,13 @@ public sealed class OperatorAccess
             // This may also be another cluster, because a refusal in that cluster's frame format cannot be read.
             HandshakeRefusalCode.SecretMissing => $"does not belong to cluster {ClusterId}, or is secured by another secret or certificate",
             _ when refusal.WasSentByPeer => $"refused the connection: {reason}",
-            _ when lacksTls && Connections is null => $"does not speak the members' protocol: {reason}. For an HTTP port, use http://{addressText}",
+            _ when hasTlsFailed
+                && Connections is null => $"does not speak the members' protocol: {reason}. For an HTTP port, use http://{addressText}",
             _ => null,
         };
-        return advice is null
+        return explanation is null
             ? CreateError(RaftKvError.Timeout, $"The member at {addressText} cannot be reached: {reason}.")
-            : CreateError(RaftKvError.AccessDenied, $"The member at {addressText} {advice}.");
+            : CreateError(RaftKvError.AccessDenied, $"The member at {addressText} {explanation}.");
     }
 
     private static RaftKvException CreateError(RaftKvError error, string message) => new(message, WriteOutcome.NotApplied) { Error = error };

@@ -42,7 +42,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     public IPEndPoint? ListenEndPoint => _runtime.Host.ListenEndPoint;
 
     /// <summary>The node's status, at most one tick out of date. A change of role or leader shows immediately.</summary>
-    public RaftNodeStatus Status => _runtime.Publisher.Status;
+    public RaftNodeStatus Status => _runtime.StatusPublisher.Status;
 
     /// <summary>
     /// Describes a conflict that an operator must resolve: a second cluster with this name, or a second process with this member's ID. Null when
@@ -54,7 +54,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     public NodeId? Leader => Status.Raft.Leader is var leader && leader != NodeId.None ? leader : null;
 
     /// <summary>Completes when the node has stopped. The result is null if it was disposed, and otherwise the error that stopped it.</summary>
-    public Task<RaftKvException?> Stopped => _runtime.Publisher.Stopped;
+    public Task<RaftKvException?> Stopped => _runtime.StatusPublisher.Stopped;
 
     /// <summary>
     /// Completes when the state machine has applied everything that this member knew to be committed at its start. This needs no other member. A sole
@@ -94,7 +94,8 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         ArgumentNullException.ThrowIfNull(openMachine);
         // Opening reads the whole log, which may take seconds, so it does not run on the caller's thread.
         cancellationToken.ThrowIfCancellationRequested();
-        GroupRuntime runtime = await DedicatedThreadContext.RunOnNewThreadAsync("RaftKv opening", () => Open(options, openMachine)).InPlace();
+        GroupRuntime runtime = await DedicatedThreadContext.RunOnNewThreadAsync(
+            "RaftKv opening", () => OpenSingleGroupHost(options, openMachine)).InPlace();
         runtime.Host.Start();
         runtime.Start();
         return new RaftNode(runtime.Host.Options, runtime);
@@ -139,7 +140,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     {
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
-        return NodeRequestTracer.IsEnabled ? TraceReadBarrier(cancellationToken) : ReadBarrier(cancellationToken);
+        return NodeRequestTracer.IsEnabled ? TraceReadBarrier(cancellationToken) : StartReadBarrier(cancellationToken);
     }
 
     /// <summary>
@@ -174,12 +175,12 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// stops first.
     /// </exception>
     public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
-        _runtime.Publisher.WaitForLeaderAsync(
+        _runtime.StatusPublisher.WaitForLeaderAsync(
             _options.RequestTimeout, _runtime.Host.Clock, _runtime.Host.DescribeUnreachablePeers, cancellationToken);
 
     /// <inheritdoc cref="IRaftNode.WaitForLeaderChangeAsync"/>
     public Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
-        _runtime.Publisher.LeaderTracker.WaitForChangeAsync(known, cancellationToken);
+        _runtime.StatusPublisher.LeaderTracker.WaitForChangeAsync(known, cancellationToken);
 
     /// <summary>
     /// Announces that the process is shutting down. The node hands over its leadership and, with <see cref="RaftNodeOptions.Peers"/>, its voter role.
@@ -265,15 +266,15 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     internal void EndShutdownGracePeriod() => _runtime.EndShutdownGracePeriod();
 
     /// <summary>Describes what is known about why there is no leader.</summary>
-    internal string ExplainNoLeader() => _runtime.Publisher.ExplainNoLeader(_runtime.Host.DescribeUnreachablePeers());
+    internal string ExplainNoLeader() => _runtime.StatusPublisher.ExplainNoLeader(_runtime.Host.DescribeUnreachablePeers());
 
     void IRaftNode.ContinueRead(Action continuation) => _runtime.Host.StateMachineReadThreads.Enqueue(continuation);
 
     Task IRaftNode.WaitForStatusAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken) =>
-        _runtime.Publisher.WaitUntilAsync(condition, cancellationToken);
+        _runtime.StatusPublisher.WaitUntilAsync(condition, cancellationToken);
 
     // Opens a host that runs only this group.
-    private static GroupRuntime Open(RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> openMachine)
+    private static GroupRuntime OpenSingleGroupHost(RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> openMachine)
     {
         HostRuntime? host = null;
         try
@@ -299,13 +300,13 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         NodeRequestTracer.TraceAsync("raftkv.propose", NodeId, Group, () => Propose(payload, completesOnCommit, cancellationToken));
 
     private ValueTask TraceReadBarrier(CancellationToken cancellationToken) =>
-        NodeRequestTracer.TraceAsync("raftkv.read_barrier", NodeId, Group, () => ReadBarrier(cancellationToken));
+        NodeRequestTracer.TraceAsync("raftkv.read_barrier", NodeId, Group, () => StartReadBarrier(cancellationToken));
 
     private ValueTask<CommandResult> Propose(ReadOnlyMemory<byte> payload, bool completesOnCommit, CancellationToken cancellationToken)
     {
         if (payload.Length > _options.PayloadBytesMax)
         {
-            return ValueTask.FromException<CommandResult>(CreateRefusal(RaftKvError.TooLarge,
+            return ValueTask.FromException<CommandResult>(CreateRejectionError(RaftKvError.TooLarge,
                 $"The command has {payload.Length} bytes, but at most {_options.PayloadBytesMax} are allowed."));
         }
         if (_runtime.Host.LogWriteWorker.IsDiskFull && (Leader is null || Leader == NodeId))
@@ -319,22 +320,22 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
                 "The disk is nearly full, so only commands that free space are accepted. Delete keys and compact, or free disk space."));
         }
         if (_runtime.Host.MemoryBudget.EntryLimiter.IsWriteBacklogFull && (Leader is null || Leader == NodeId))
-            return ValueTask.FromException<CommandResult>(CreateRefusal(RaftKvError.Busy, "The disk cannot keep up with the writes."));
-        if (!_runtime.ProposalLimiter.TryEnter(payload.Length))
-            return ValueTask.FromException<CommandResult>(CreateRefusal(RaftKvError.Busy, "Too many writes are pending."));
+            return ValueTask.FromException<CommandResult>(CreateRejectionError(RaftKvError.Busy, "The disk cannot keep up with the writes."));
+        if (!_runtime.ProposalLimiter.TryAdmitRequest(payload.Length))
+            return ValueTask.FromException<CommandResult>(CreateRejectionError(RaftKvError.Busy, "Too many writes are pending."));
         AwaitableProposal proposal =
-            AwaitableProposal.Begin(payload.Span, _runtime.ProposalLimiter, _runtime.Host.Metrics, _runtime.EnvelopePool, completesOnCommit);
+            AwaitableProposal.Rent(payload.Span, _runtime.ProposalLimiter, _runtime.Host.Metrics, _runtime.EnvelopePool, completesOnCommit);
         proposal.RegisterCancellation(cancellationToken);
         ValueTask<CommandResult> completion = proposal.Task;
         _runtime.Post(proposal, _runtime.ProposalLimiter.InFlightCount == 1);
         return completion;
     }
 
-    private ValueTask ReadBarrier(CancellationToken cancellationToken)
+    private ValueTask StartReadBarrier(CancellationToken cancellationToken)
     {
-        if (_runtime.Host.StateMachineReadThreads.QueueLength >= _options.PendingReadsMax || !_runtime.ReadLimiter.TryEnter(0))
-            return ValueTask.FromException(CreateRefusal(RaftKvError.Busy, "Too many reads are pending."));
-        AwaitableReadRequest readRequest = AwaitableReadRequest.Begin(_runtime.ReadLimiter, _runtime.Host.Metrics);
+        if (_runtime.Host.StateMachineReadThreads.QueueLength >= _options.PendingReadsMax || !_runtime.ReadLimiter.TryAdmitRequest(0))
+            return ValueTask.FromException(CreateRejectionError(RaftKvError.Busy, "Too many reads are pending."));
+        AwaitableReadRequest readRequest = AwaitableReadRequest.Rent(_runtime.ReadLimiter, _runtime.Host.Metrics);
         readRequest.RegisterCancellation(cancellationToken);
         ValueTask completion = readRequest.Task;
         _runtime.Post(readRequest, _runtime.ReadLimiter.InFlightCount == 1);
@@ -342,9 +343,10 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     }
 
     // The inner exception distinguishes a full disk from a store that has reached its quota.
-    private RaftKvException DiskFullError(string message) => CreateRefusal(RaftKvError.NoSpace, message, new Storage.StorageFullException(message));
+    private RaftKvException DiskFullError(string message) =>
+        CreateRejectionError(RaftKvError.NoSpace, message, new Storage.StorageFullException(message));
 
-    private RaftKvException CreateRefusal(RaftKvError error, string message, Exception? inner = null)
+    private RaftKvException CreateRejectionError(RaftKvError error, string message, Exception? inner = null)
     {
         // Report the stop instead. A stopped node never frees its memory or its disk, so a caller would retry Busy or NoSpace in vain.
         if (error != RaftKvError.TooLarge && Status.StopReason is { } reason)

@@ -405,7 +405,7 @@ public sealed class RaftNodeOptions
     /// <see cref="TimeProvider"/>. The system provider is replaced by one that counts the time that the machine sleeps, and whose timers do not need
     /// the thread pool.
     /// </returns>
-    public TimeProvider GetClock() => TimerThreadTimeProvider.ReplaceIfSystem(TimeProvider);
+    public TimeProvider GetClock() => TimerThreadTimeProvider.ReplaceIfSystemClock(TimeProvider);
 
     /// <summary>Whether a node with an empty directory starts without a configuration and waits to be added.</summary>
     internal bool WaitsToJoin => JoinsExisting || JoinThrough is not null || UsesDiscovery;
@@ -417,7 +417,7 @@ public sealed class RaftNodeOptions
     internal StaticPeerSource? ParsedPeers => Peers is null ? null : StaticPeerSource.Parse(Peers);
 
     /// <summary>Returns a copy that ignores <see cref="Peers"/>, for a standalone store.</summary>
-    internal RaftNodeOptions WithoutPeers()
+    internal RaftNodeOptions WithoutDiscovery()
     {
         RaftNodeOptions copy = (RaftNodeOptions)MemberwiseClone();
         copy._ignoresPeersSetting = true;

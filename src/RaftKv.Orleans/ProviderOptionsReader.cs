@@ -20,23 +20,24 @@ internal static class ProviderOptionsReader
     // Aspire and the providers of Orleans use this name for the service key of a client.
     private const string ServiceKeySettingName = "ServiceKey";
 
-    public static Action<RaftKvProviderOptions> ReadOptions(IConfigurationSection section, params string[] otherSettings)
+    public static Action<RaftKvProviderOptions> ReadOptions(IConfigurationSection section, params string[] additionalSettingNames)
     {
         const string StoreKey = nameof(RaftKvProviderOptions.StoreKey), KeyPrefix = nameof(RaftKvProviderOptions.KeyPrefix);
-        string[] knownSettings = ["ProviderType", ServiceKeySettingName, StoreKey, KeyPrefix, .. otherSettings];
-        if (section.GetChildren().FirstOrDefault(setting => !knownSettings.Contains(setting.Key, StringComparer.OrdinalIgnoreCase)) is { } unknown)
+        string[] knownSettings = ["ProviderType", ServiceKeySettingName, StoreKey, KeyPrefix, .. additionalSettingNames];
+        if (section.GetChildren().FirstOrDefault(
+            setting => !knownSettings.Contains(setting.Key, StringComparer.OrdinalIgnoreCase)) is { } unknownSetting)
         {
             throw new OrleansConfigurationException(
-                $"{unknown.Path} is not a setting of the RaftKv provider. Its settings are {string.Join(", ", knownSettings)}. "
+                $"{unknownSetting.Path} is not a setting of the RaftKv provider. Its settings are {string.Join(", ", knownSettings)}. "
                 + "Configure the store itself with AddRaftKv or AddRaftKvClient.");
         }
-        string[] keys =
+        string[] storeKeys =
             [.. new[] { section[StoreKey], section[ServiceKeySettingName] }.OfType<string>().Where(static key => key.Length > 0).Distinct()];
-        if (keys.Length > 1)
+        if (storeKeys.Length > 1)
             throw new OrleansConfigurationException(
                 $"{section.Path} has different values for {StoreKey} and {ServiceKeySettingName}. Set only one of them.");
         return options =>
-            (options.StoreKey, options.KeyPrefix) = (keys.FirstOrDefault() ?? options.StoreKey, section[KeyPrefix] ?? options.KeyPrefix);
+            (options.StoreKey, options.KeyPrefix) = (storeKeys.FirstOrDefault() ?? options.StoreKey, section[KeyPrefix] ?? options.KeyPrefix);
     }
 }
 

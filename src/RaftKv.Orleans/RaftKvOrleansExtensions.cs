@@ -28,9 +28,9 @@ public static class RaftKvOrleansExtensions
     public static ISiloBuilder UseRaftKvClustering(this ISiloBuilder builder, Action<RaftKvClusteringOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        Func<IServiceProvider, OrleansStoreAdapter> createStore = AddProvider(builder.Services, Options.DefaultName, configure);
+        Func<IServiceProvider, OrleansStoreAdapter> createStoreAdapter = AddProvider(builder.Services, Options.DefaultName, configure);
         builder.Services.AddSingleton<IMembershipTable>(
-            provider => new MembershipTable(createStore(provider), provider.GetService<ILocalSiloDetails>()?.SiloAddress));
+            provider => new MembershipTable(createStoreAdapter(provider), provider.GetService<ILocalSiloDetails>()?.SiloAddress));
         return builder;
     }
 
@@ -40,9 +40,9 @@ public static class RaftKvOrleansExtensions
     public static IClientBuilder UseRaftKvClustering(this IClientBuilder builder, Action<RaftKvClusteringOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        Func<IServiceProvider, OrleansStoreAdapter> createStore = AddProvider(builder.Services, Options.DefaultName, configure);
+        Func<IServiceProvider, OrleansStoreAdapter> createStoreAdapter = AddProvider(builder.Services, Options.DefaultName, configure);
         builder.Services.AddSingleton<IGatewayListProvider>(
-            provider => new GatewayListProvider(createStore(provider), provider.GetRequiredService<IOptions<GatewayOptions>>().Value));
+            provider => new GatewayListProvider(createStoreAdapter(provider), provider.GetRequiredService<IOptions<GatewayOptions>>().Value));
         return builder;
     }
 
@@ -53,8 +53,8 @@ public static class RaftKvOrleansExtensions
     public static ISiloBuilder UseRaftKvReminderService(this ISiloBuilder builder, Action<RaftKvReminderTableOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        Func<IServiceProvider, OrleansStoreAdapter> createStore = AddProvider(builder.Services, Options.DefaultName, configure);
-        builder.AddReminders().Services.AddSingleton<IReminderTable>(provider => new ReminderTable(createStore(provider)));
+        Func<IServiceProvider, OrleansStoreAdapter> createStoreAdapter = AddProvider(builder.Services, Options.DefaultName, configure);
+        builder.AddReminders().Services.AddSingleton<IReminderTable>(provider => new ReminderTable(createStoreAdapter(provider)));
         return builder;
     }
 
@@ -73,11 +73,11 @@ public static class RaftKvOrleansExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        Func<IServiceProvider, OrleansStoreAdapter> createStore = AddProvider(builder.Services, name, configure);
+        Func<IServiceProvider, OrleansStoreAdapter> createStoreAdapter = AddProvider(builder.Services, name, configure);
         builder.Services.TryAddEnumerable(ServiceDescriptor.Transient<
             IPostConfigureOptions<RaftKvGrainStorageOptions>, DefaultStorageProviderSerializerOptionsConfigurator<RaftKvGrainStorageOptions>>());
         builder.Services.AddGrainStorage(name, (provider, _) => new GrainStorage(
-            createStore(provider), OptionsOf<RaftKvGrainStorageOptions>(provider, name).GrainStorageSerializer,
+            createStoreAdapter(provider), OptionsOf<RaftKvGrainStorageOptions>(provider, name).GrainStorageSerializer,
             provider.GetRequiredService<IActivatorProvider>()));
         return builder;
     }
@@ -90,7 +90,7 @@ public static class RaftKvOrleansExtensions
             .Validate(static options => !string.IsNullOrEmpty(options.KeyPrefix), $"{typeof(TOptions).Name}.KeyPrefix must not be empty.")
             .Validate<IServiceProvider>(
                 static (options, provider) => provider.GetKeyedService<IKeyValueStore>(options.StoreKey) is not null,
-                $"No store is registered for {typeof(TOptions).Name}. Call AddRaftKv or AddRaftKvClient. If the store has a key, set StoreKey.")
+                $"No store is registered for {typeof(TOptions).Name}. Call AddRaftKv or AddRaftKvClient. If it is a keyed service, set StoreKey.")
             .ValidateOnStart();
         if (configure is not null)
             options.Configure(configure);

@@ -8,7 +8,7 @@ internal struct BoundedPool<T>(int countMax)
     private T[] _items = [];
     private int _count;
 
-    public T? Take() => _count == 0 ? null : _items[--_count];
+    public T? TakeOrNull() => _count == 0 ? null : _items[--_count];
 
     public void Add(T item)
     {

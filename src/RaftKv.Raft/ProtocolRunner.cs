@@ -13,8 +13,8 @@ internal sealed class ProtocolRunner
     private readonly MessageDispatcher _dispatcher;
     private readonly ProtocolInvariantChecker? _invariantChecker;
     private bool _mustPump = true;
-    private bool _isIdle;
-    private long _readyNumber;
+    private bool _isKnownToHaveNoReady;
+    private long _lastReadyNumber;
     private string? _faultReason;
 
     public ProtocolRunner(RaftOptions options, RaftRestore restored, SplittableRandom random)
@@ -37,16 +37,16 @@ internal sealed class ProtocolRunner
     {
         get
         {
-            if (_isIdle)
+            if (_isKnownToHaveNoReady)
                 return false;
             Pump();
             bool hasReady = !_protocol.Outbox.IsEmpty || (_faultReason is null && (_protocol.HasUnwrittenState || _protocol.HasApplyBatch));
-            _isIdle = !hasReady;
+            _isKnownToHaveNoReady = !hasReady;
             return hasReady;
         }
     }
 
-    public RaftStatus Status => RaftStatusFactory.Create(_protocol, _dispatcher.RefusedCount, _faultReason);
+    public RaftStatus Status => RaftStatusFactory.Create(_protocol, _dispatcher.InvalidMessageCount, _faultReason);
 
     public Protocol Protocol => _protocol;
 
@@ -95,8 +95,8 @@ internal sealed class ProtocolRunner
     {
         if (_faultReason is not null)
             return;
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(readyNumber, _readyNumber);
-        _isIdle = false;
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(readyNumber, _lastReadyNumber);
+        _isKnownToHaveNoReady = false;
         try
         {
             // A completed write usually causes no messages, and entries to apply are found without a pump.
@@ -128,7 +128,7 @@ internal sealed class ProtocolRunner
     {
         Pump();
         CheckInvariants();
-        Ready ready = _protocol.Outbox.Take(++_readyNumber);
+        Ready ready = _protocol.Outbox.TakeReady(++_lastReadyNumber);
         if (_faultReason is null)
             _protocol.FillReady(ready);
         return ready;
@@ -166,14 +166,14 @@ internal sealed class ProtocolRunner
         RunRequestOnCurrentRole(request, static (role, callback) => callback(role), faultedResult);
 
     /// <summary>Reports an external event to the protocol.</summary>
-    public void ReportEvent<TInput>(TInput input, Action<Protocol, TInput> report)
+    public void ReportEvent<TInput>(TInput input, Action<Protocol, TInput> applyEvent)
     {
         if (_faultReason is not null)
             return;
         MarkInputArrived();
         try
         {
-            report(_protocol, input);
+            applyEvent(_protocol, input);
         }
         catch (InvariantViolationException violation)
         {
@@ -181,13 +181,13 @@ internal sealed class ProtocolRunner
         }
     }
 
-    public void ReportEvent(Action<Protocol> report) => ReportEvent(report, static (protocol, callback) => callback(protocol));
+    public void ReportEvent(Action<Protocol> applyEvent) => ReportEvent(applyEvent, static (protocol, callback) => callback(protocol));
 
     // Notes that an input arrived. Output is computed on demand, so that inputs that arrive together share one Ready.
     private void MarkInputArrived()
     {
         _mustPump = true;
-        _isIdle = false;
+        _isKnownToHaveNoReady = false;
     }
 
     private void Pump()
@@ -197,7 +197,7 @@ internal sealed class ProtocolRunner
         _mustPump = false;
         try
         {
-            _protocol.Pump();
+            _protocol.EmitPendingOutput();
         }
         catch (InvariantViolationException violation)
         {
@@ -222,7 +222,7 @@ internal sealed class ProtocolRunner
     private void MarkFaulted(InvariantViolationException violation)
     {
         _faultReason = $"{violation.Message} [{RaftStatusFactory.Summarize(_protocol)}]";
-        _isIdle = false;
+        _isKnownToHaveNoReady = false;
         _protocol.Outbox.Clear();
         _protocol.Outbox.Add(new CoreFaulted { Term = _protocol.Term, Reason = _faultReason });
     }

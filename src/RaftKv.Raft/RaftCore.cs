@@ -56,7 +56,7 @@ public sealed class RaftCore
     /// The index of the first entry in memory, or the last index plus one if there is none. Only Readys can still reference earlier entries. Cheap to
     /// read.
     /// </summary>
-    public LogIndex FirstInMemory => _protocol.Log.FirstInMemory;
+    public LogIndex FirstInMemory => _protocol.Log.FirstIndexInMemory;
 
     /// <summary>The bytes of entries that are not durable yet. Cheap to read.</summary>
     public long UnwrittenBytes => _protocol.Log.UnwrittenBytes;
@@ -139,9 +139,9 @@ public sealed class RaftCore
     public void PeersSpeak(IReadOnlyDictionary<NodeId, LogFormatRange> formats)
     {
         ArgumentNullException.ThrowIfNull(formats);
-        _runner.ReportEvent(formats, static (protocol, reported) =>
+        _runner.ReportEvent(formats, static (protocol, peerFormats) =>
         {
-            protocol.PeerFormats.Update(reported);
+            protocol.PeerFormats.Update(peerFormats);
             protocol.Role.OnPeerFormatsChanged();
         });
     }
@@ -163,7 +163,7 @@ public sealed class RaftCore
     /// learned the group's commit index. Otherwise several such members could elect a leader that lacks the committed entries.
     /// </summary>
     /// <param name="through">The required index, which replaces any earlier value. Zero removes the requirement.</param>
-    public void RequireLog(LogIndex through) => _runner.ReportEvent(through, static (protocol, index) => protocol.RequireLogThrough(index));
+    public void RequireLog(LogIndex through) => _runner.ReportEvent(through, static (protocol, index) => protocol.SetCandidateLastIndexMin(index));
 
     /// <summary>Wakes a quiesced group, so that the leader learns which members are reachable.</summary>
     public void Wake() => _runner.ReportEvent(static protocol => protocol.Quiescence.RecordActivity());
@@ -177,13 +177,13 @@ public sealed class RaftCore
     public bool Bootstrap(Configuration founding)
     {
         ArgumentNullException.ThrowIfNull(founding);
-        return _runner.RunRequestOnCurrentRole(founding, static (role, members) => role.Bootstrap(members), false);
+        return _runner.RunRequestOnCurrentRole(founding, static (role, initialConfiguration) => role.Bootstrap(initialConfiguration), false);
     }
 
     /// <summary>Transfers leadership (thesis 3.10). A follower forwards the request to the leader.</summary>
     /// <param name="target">A voter that keeps data.</param>
     public TransferStatus TransferLeadership(NodeId target) =>
-        _runner.RunRequestOnCurrentRole(target, static (role, next) => role.TransferLeadership(next), TransferStatus.Faulted);
+        _runner.RunRequestOnCurrentRole(target, static (role, transferTarget) => role.TransferLeadership(transferTarget), TransferStatus.Faulted);
 
     /// <summary>Cancels the leadership transfer in progress, and emits <see cref="TransferAborted"/>. Only the leader can do this.</summary>
     public TransferCancelStatus CancelTransfer() =>
@@ -191,7 +191,8 @@ public sealed class RaftCore
 
     /// <summary>Requests a read index that is not older than this call (thesis 6.4). The result arrives in <see cref="Ready.Reads"/>.</summary>
     /// <param name="requestId">A non-negative ID that increases with each request until the member restarts.</param>
-    public ReadStatus Read(long requestId) => _runner.RunRequestOnCurrentRole(requestId, static (role, id) => role.Read(id), ReadStatus.Faulted);
+    public ReadStatus Read(long requestId) =>
+        _runner.RunRequestOnCurrentRole(requestId, static (role, id) => role.RequestReadIndex(id), ReadStatus.Faulted);
 
     /// <summary>Reports that every Ready up to this number is durable.</summary>
     /// <param name="readyNumber">The number of a Ready that was taken. A number below an earlier report is ignored.</param>
@@ -205,7 +206,7 @@ public sealed class RaftCore
     /// <param name="range">The range that was asked for.</param>
     /// <param name="entries">The first entries of the range, as many as fit a page; none if they cannot be read now.</param>
     public void LogRead(LogRange range, ReadOnlyMemory<Entry> entries) =>
-        _runner.ReportEvent((range, entries), static (protocol, read) => protocol.OnLogRead(read.range, read.entries));
+        _runner.ReportEvent((range, entries), static (protocol, readResult) => protocol.OnLogRead(readResult.range, readResult.entries));
 
     /// <summary>Reports that the log on disk was compacted through a position, which the state machine has stored durably.</summary>
     /// <param name="newBase">A position of this log, applied here.</param>
@@ -228,7 +229,8 @@ public sealed class RaftCore
     /// </param>
     /// <param name="configuration">The configuration as of that position.</param>
     public void SnapshotInstalled(LogPosition position, Configuration configuration) =>
-        _runner.ReportEvent((position, configuration), static (protocol, state) => protocol.InstallSnapshot(state.position, state.configuration));
+        _runner.ReportEvent(
+            (position, configuration), static (protocol, snapshot) => protocol.InstallSnapshot(snapshot.position, snapshot.configuration));
 
     /// <summary>
     /// Responds to a heartbeat of the current leader without changing the term, the log or the commit index. Call it in place of
@@ -268,7 +270,7 @@ public sealed class RaftCore
     /// </remarks>
     public void ReportGone(NodeId peer) => _runner.ReportEvent(peer, static (protocol, id) =>
     {
-        (protocol.Role as LeaderRole)?.Replicator.FindPeer(id)?.Availability.MarkUnreachable();
+        (protocol.Role as LeaderRole)?.Replicator.FindPeer(id)?.DownDetector.MarkUnreachable();
         protocol.EarlyElection.ReportPeerGone(id);
     });
 

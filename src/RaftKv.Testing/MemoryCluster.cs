@@ -49,7 +49,7 @@ public sealed class MemoryCluster : IAsyncDisposable
         try
         {
             for (int index = 0; index < members; index++)
-                await cluster.OpenAsync(index, cancellationToken).ConfigureAwait(false);
+                await cluster.OpenMemberAsync(index, cancellationToken).ConfigureAwait(false);
             await cluster.WaitForLeaderAsync(cancellationToken).ConfigureAwait(false);
             foreach (KeyValueStore store in cluster._stores)
                 await WaitUntilAsync(() => CanReadAsync(store, cancellationToken), cancellationToken).ConfigureAwait(false);
@@ -91,7 +91,7 @@ public sealed class MemoryCluster : IAsyncDisposable
     public async Task<KeyValueStore> RestartAsync(KeyValueStore member, CancellationToken cancellationToken = default)
     {
         await StopAsync(member).ConfigureAwait(false);
-        return await OpenAsync(IndexOf(member), cancellationToken).ConfigureAwait(false);
+        return await OpenMemberAsync(IndexOf(member), cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Disconnects some members from all others, in both directions, until <see cref="Heal"/>. They can still reach each other.</summary>
@@ -130,7 +130,7 @@ public sealed class MemoryCluster : IAsyncDisposable
             await store.ReadBarrierAsync(cancellationToken).ConfigureAwait(false);
             return true;
         }
-        catch (RaftKvException failed) when (failed.Error is RaftKvError.NoLeader or RaftKvError.Timeout)
+        catch (RaftKvException error) when (error.Error is RaftKvError.NoLeader or RaftKvError.Timeout)
         {
             return false;
         }
@@ -155,7 +155,7 @@ public sealed class MemoryCluster : IAsyncDisposable
         : throw new ArgumentException(
             "The store is not a current member of this cluster. After a restart, get the member's new store from Members.", nameof(member));
 
-    private async Task<KeyValueStore> OpenAsync(int index, CancellationToken cancellationToken)
+    private async Task<KeyValueStore> OpenMemberAsync(int index, CancellationToken cancellationToken)
     {
         KeyValueStoreOptions options = new()
         {

@@ -23,18 +23,18 @@ public sealed class BackupReport
         ArgumentNullException.ThrowIfNull(options);
         IBackupTarget target = BackupReader.ResolveTarget(options.Folder, options.Target);
         return Examine(
-            new BackupReader(target, TimeProvider.System, null, cancellationToken) { DecryptionKeys = options.ReadEncryptionKeys() }, progress);
+            new BackupReader(target, TimeProvider.System, null, cancellationToken) { DecryptionKeys = options.CreateKeyRing() }, progress);
     }
 
     internal static BackupReport Examine(BackupReader reader, Action<long, long>? progress)
     {
         IReadOnlyList<BackupHistory> histories = new BackupCatalog(reader).Histories;
         (long verifiedFileCount, long totalFileCount) = (0, histories.Sum(static history => history.FullBackups.Count + history.ChangeFiles.Count));
-        (List<BackupRange> ranges, List<string> defects, HashSet<string> missingKeys) = ([], [], []);
+        (List<BackupRange> ranges, List<string> defects, HashSet<string> missingKeyMessages) = ([], [], []);
         foreach (BackupHistory history in histories)
         {
             List<BackupFileName> intactFiles = [];
-            foreach ((BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content) in reader.ReadAll(
+            foreach ((BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content) in reader.ReadFiles(
                 [.. history.FullBackups, .. history.ChangeFiles]))
             {
                 try
@@ -44,18 +44,18 @@ public sealed class BackupReport
                     else
                         intactFiles.Add(file);
                 }
-                catch (RaftKvException missingKey)
+                catch (RaftKvException missingKeyError)
                 {
                     // Thousands of files may need the same key. Their messages differ only in the file's name.
-                    if (missingKeys.Add(missingKey.Message.Replace(file, "", StringComparison.Ordinal)))
-                        defects.Add(missingKey.Message);
+                    if (missingKeyMessages.Add(missingKeyError.Message.Replace(file, "", StringComparison.Ordinal)))
+                        defects.Add(missingKeyError.Message);
                 }
                 progress?.Invoke(++verifiedFileCount, totalFileCount);
             }
             defects.AddRange(history.ChangeFilesMissingParent().Select(static file => $"{file}: the file before it is missing."));
             ranges.AddRange(BackupCatalog.RestorableRanges(new BackupHistory(history.Id, intactFiles)).Select(static range => new BackupRange
             {
-                History = BackupFileName.Describe(range.Last.HistoryId),
+                History = BackupFileName.ToDisplayString(range.Last.HistoryId),
                 FirstRevision = range.First.Revision,
                 FirstTime = range.First.CapturedAt,
                 LastRevision = range.Last.Revision,

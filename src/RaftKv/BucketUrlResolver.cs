@@ -16,7 +16,7 @@ internal static class BucketUrlResolver
     public static string? PathOrNull(string? text) => IsBucketUrl(text) ? null : text;
 
     /// <summary>Returns an error message for an invalid bucket URL, or null for a valid one or a path. Sends no request.</summary>
-    public static string? GetValidationError(string setting, string? url)
+    public static string? GetValidationError(string settingName, string? url)
     {
         if (!IsBucketUrl(url))
             return null;
@@ -27,7 +27,7 @@ internal static class BucketUrlResolver
         }
         catch (ArgumentException error)
         {
-            return $"{setting} is '{UrlRedactor.RedactUrl(url).Trim()}'. {error.Message}";
+            return $"{settingName} is '{UrlRedactor.RedactUrl(url).Trim()}'. {error.Message}";
         }
     }
 

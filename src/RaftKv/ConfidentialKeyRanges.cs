@@ -14,21 +14,24 @@ internal sealed class ConfidentialKeyRanges(IEnumerable<string> prefixes)
 
     public bool IsEmpty => _ranges.Length == 0;
 
-    public bool Contains(ReadOnlyMemory<byte> key) => _ranges.Any(range => range.Contains(key.Span));
+    public bool Contains(ReadOnlyMemory<byte> key) => _ranges.Any(confidentialRange => confidentialRange.Contains(key.Span));
 
-    public bool Overlaps(KeyRange keys) => _ranges.Any(range => range.Contains(keys.Start.Span) || keys.Contains(range.Start.Span));
+    public bool Overlaps(KeyRange requestedRange) => _ranges.Any(
+        confidentialRange => confidentialRange.Contains(requestedRange.Start.Span) || requestedRange.Contains(confidentialRange.Start.Span));
 
     /// <summary>Returns the parts of a range that contain no confidential keys, in key order.</summary>
-    public IEnumerable<KeyRange> VisibleSubranges(KeyRange keys)
+    public IEnumerable<KeyRange> VisibleSubranges(KeyRange requestedRange)
     {
-        KeyRange remainingRange = keys;
-        foreach (KeyRange range in _ranges)
+        KeyRange remainingRange = requestedRange;
+        foreach (KeyRange confidentialRange in _ranges)
         {
-            if (remainingRange.Contains(range.Start.Span))
-                yield return KeyRange.Between(remainingRange.Start, range.Start);
-            else if (!range.Contains(remainingRange.Start.Span))
+            if (remainingRange.Contains(confidentialRange.Start.Span))
+                yield return KeyRange.Between(remainingRange.Start, confidentialRange.Start);
+            else if (!confidentialRange.Contains(remainingRange.Start.Span))
                 continue;
-            remainingRange = remainingRange.End is { } end ? KeyRange.Between(range.End!.Value, end) : KeyRange.From(range.End!.Value);
+            remainingRange = remainingRange.End is { } end
+                ? KeyRange.Between(confidentialRange.End!.Value, end)
+                : KeyRange.From(confidentialRange.End!.Value);
         }
         yield return remainingRange;
     }

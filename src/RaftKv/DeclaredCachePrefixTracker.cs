@@ -41,7 +41,7 @@ internal sealed class DeclaredCachePrefixTracker(TimeProvider timeProvider)
     {
         lock (_lock)
         {
-            if (!Array.Exists(_declaredPrefixes, known => known.Span.SequenceEqual(prefix.Span)))
+            if (!Array.Exists(_declaredPrefixes, declaredPrefix => declaredPrefix.Span.SequenceEqual(prefix.Span)))
                 _declaredPrefixes = [.. _declaredPrefixes, prefix.ToArray()];
         }
     }

@@ -33,7 +33,7 @@ public static class JsonExtensions
     public static T? ValueAs<T>(this KeyValue pair, JsonTypeInfo<T> type)
     {
         ArgumentNullException.ThrowIfNull(pair);
-        return JsonValueDeserializer.Read(pair, type);
+        return JsonValueDeserializer.Deserialize(pair, type);
     }
 
     // These two overloads resolve an ambiguity: a third argument "new() { Lease = id }" matches both the JSON overload and those for strings and

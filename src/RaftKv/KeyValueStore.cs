@@ -49,14 +49,14 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
             (components, components.Node, components.Machine, components.Validator, components.Reader, components.Proposer);
         _leaderChangedDispatcher = new LeaderChangedDispatcher(this);
         _beginSnapshotCopy = () =>
-            StoreSnapshotCopy.CheckpointAndOpen(_machine, _reader, _node.Status.ActiveFormat.Machine, options.ReadBackupKeys().Current);
+            StoreSnapshotCopy.CheckpointAndOpen(_machine, _reader, _node.Status.ActiveFormat.Machine, options.CreateBackupKeyRing().Current);
         if (options.ServesOperators)
             _node.ServeOperators(new OperatorRequestHandler(this, _beginSnapshotCopy, options).Serve);
     }
 
     /// <summary>Creates the audit trail of this member for an application's loggers.</summary>
-    internal AuditTrail CreateAuditTrail(ILoggerFactory? loggers) =>
-        new(loggers, () => $"{Diagnostics.ClusterId}/{Diagnostics.NameOf(Status.NodeId)}");
+    internal AuditTrail CreateAuditTrail(ILoggerFactory? loggerFactory) =>
+        new(loggerFactory, () => $"{Diagnostics.ClusterId}/{Diagnostics.NameOf(Status.NodeId)}");
 
     /// <summary>Completes when the store is closed. If a fatal error stops the member, the task fails with that error.</summary>
     public Task Completion => _components.Completion;
@@ -208,7 +208,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public async ValueTask<long> ReadBarrierAsync(CancellationToken cancellationToken = default)
     {
         await PrepareReadAsync(ReadOptions.Default, cancellationToken).InPlace();
-        return _machine.Signal.Revision;
+        return _machine.RevisionSignal.Revision;
     }
 
     /// <summary>Reads one key. Returns null if the key does not exist.</summary>
@@ -225,18 +225,18 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         }
         _validator.CheckKey(key);
         ValueTask readBarrierTask = PrepareReadAsync(readOptions, cancellationToken);
-        bool mustWait = !readBarrierTask.IsCompleted;
+        bool isBarrierPending = !readBarrierTask.IsCompleted;
         // The caller may reuse the key's buffer after the call returns, so copy it. A short key is copied inline, which avoids an allocation.
         InlineKeyBuffer keyCopy = default;
-        int length = key.Length;
-        if (mustWait && length > InlineKeyBuffer.BytesMax)
+        int keyLength = key.Length;
+        if (isBarrierPending && keyLength > InlineKeyBuffer.BytesMax)
             key = key.ToArray();
         else
             keyCopy.CopyFrom(key.Span);
         await readBarrierTask.InPlace();
-        if (mustWait && !_machine.FitsInCache)
+        if (isBarrierPending && !_machine.FitsInCache)
             await new ReadThreadAwaitable(_node, cancellationToken);
-        return length > InlineKeyBuffer.BytesMax ? _reader.Get(key.Span) : _reader.Get(keyCopy[..length]);
+        return keyLength > InlineKeyBuffer.BytesMax ? _reader.Get(key.Span) : _reader.Get(keyCopy[..keyLength]);
     }
 
     /// <summary>Reads one key, in UTF-8. Returns null if the key does not exist.</summary>
@@ -249,7 +249,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         RangeOptions readOptions = options ?? RangeOptions.Default;
         _validator.CheckRange(range);
-        StoreRequestValidator.CheckOptions(readOptions);
+        StoreRequestValidator.CheckRangeOptions(readOptions);
         ValueTask readBarrierTask = PrepareReadAsync(readOptions, cancellationToken);
         bool canReadInline = range.IsSingle && readOptions.Revision == 0 && _machine is { IsOpen: true, FitsInCache: true };
         await (canReadInline ? readBarrierTask : ReadThreadAwaitable.SwitchAfterBarrierAsync(readBarrierTask, _node, cancellationToken)).InPlace();
@@ -265,7 +265,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         RangeOptions readOptions = options ?? RangeOptions.Default;
         _validator.CheckRange(range);
-        StoreRequestValidator.CheckOptions(readOptions);
+        StoreRequestValidator.CheckRangeOptions(readOptions);
         if (readOptions.HasNonDefaultOrder)
         {
             throw new InvalidRequestException(RequestError.Contradiction,
@@ -289,12 +289,12 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         long revision = readOptions.Revision;
         for (KeyRange? unreadRange = range; unreadRange is not null && remainingCount > 0;)
         {
-            int size = readOptions.HasRevisionFilter ? readOptions.PageSize : (int)Math.Min(remainingCount, readOptions.PageSize);
-            RangeResult page = _reader.ReadPage(unreadRange, revision, size, readOptions.KeysOnly);
+            int pageSize = readOptions.HasRevisionFilter ? readOptions.PageSize : (int)Math.Min(remainingCount, readOptions.PageSize);
+            RangeResult page = _reader.ReadPage(unreadRange, revision, pageSize, readOptions.KeysOnly);
             revision = revision <= 0 ? page.Revision : revision;
             foreach (KeyValue pair in page.Items)
             {
-                if (!readOptions.PassesFilter(pair))
+                if (!readOptions.PassesRevisionFilter(pair))
                     continue;
                 yield return pair;
                 if (--remainingCount == 0)
@@ -337,7 +337,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default) =>
         transaction is null or { IsReadOnly: true }
             ? ReadAsync(transaction!, serializable: false, cancellationToken)
-            : ProposeAsync(Operation.Nested(transaction), cancellationToken);
+            : ProposeTransactionAsync(Operation.Nested(transaction), cancellationToken);
 
     /// <summary>
     /// Opens a session for a remote client, to use with <see cref="WriteOnceAsync"/> on any member. This is for servers that expose the store.
@@ -404,12 +404,12 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         else
             await ReadThreadAwaitable.SwitchAfterBarrierAsync(
                 PrepareReadAsync(ReadOptions.Default, cancellationToken), _node, cancellationToken).InPlace();
-        StoreResult result = _reader.Read(snapshot => OperationRunner.Read(snapshot, transaction, answerBytesMax, _reader.CreationIndex));
+        StoreResult result = _reader.Read(snapshot => OperationRunner.RunReadOnly(snapshot, transaction, answerBytesMax, _reader.CreationOrderIndex));
         return result.Status == StoreCommandStatus.AnswerTooLarge ? null : (TransactionResult)StoreProposer.EnsureApplied(result).Operation!;
     }
 
     /// <inheritdoc cref="StoreProposer.ProposeIgnoringResultAsync"/>
-    internal ValueTask CommitAsync(Transaction transaction) =>
+    internal ValueTask TransactIgnoringResultAsync(Transaction transaction) =>
         _proposer.ProposeIgnoringResultAsync(new OperationCommand(Operation.Nested(transaction)));
 
     /// <summary>Yields every change to a range, in order and exactly once, until the caller stops enumerating.</summary>
@@ -429,14 +429,14 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _validator.CheckRange(range);
         StoreRequestValidator.CheckBatchBytes(watchOptions.BatchBytesMax);
         return _node.IsOpen
-            ? new ChangeFeed(Watches, _machine.Signal, _node.Time, range, watchOptions).FollowAsync(cancellationToken)
+            ? new ChangeFeed(Watches, _machine.RevisionSignal, _node.Time, range, watchOptions).FollowAsync(cancellationToken)
             : WatchAfterOpenAsync(range, watchOptions, cancellationToken);
     }
 
     /// <summary>Opens a set of watches that one task can follow together. With <see cref="WatchAsync"/>, each watch needs its own task.</summary>
     /// <exception cref="RaftKvException">The store is not open yet (<see cref="Prepare(KeyValueStoreOptions)"/>).</exception>
     public WatchSet OpenWatches() => _node.IsOpen
-        ? new WatchSet(Watches, _validator, _machine.Signal, _node.Time, _machine.WaiterTaskOptions)
+        ? new WatchSet(Watches, _validator, _machine.RevisionSignal, _node.Time, _machine.WaiterTaskOptions)
         : throw _node.Status.StopReason!;
 
     /// <summary>
@@ -476,7 +476,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         await _proposer.RunAsync(new CompactCommand(revision), cancellationToken).InPlace();
 
     /// <inheritdoc cref="StoreReader.WaitForCompactionSweepAsync"/>
-    internal Task WaitForExpiredKeySweepAsync(CancellationToken cancellationToken) => _reader.WaitForCompactionSweepAsync(cancellationToken);
+    internal Task WaitForCompactionSweepAsync(CancellationToken cancellationToken) => _reader.WaitForCompactionSweepAsync(cancellationToken);
 
     /// <summary>
     /// Removes everything that was deleted or overwritten before the call from the files of every member, while the cluster keeps serving. This
@@ -568,8 +568,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         ArgumentNullException.ThrowIfNull(destination);
         await PrepareReadAsync(new ReadOptions { Serializable = serializable }, cancellationToken).InPlace();
         using StoreSnapshotCopy copy = await Task.Run(_beginSnapshotCopy, cancellationToken).ConfigureAwait(false);
-        long bytes = await copy.WriteAsync(destination, cancellationToken).ConfigureAwait(false);
-        return new BackupResult { Revision = copy.Revision, Bytes = bytes };
+        long writtenBytes = await copy.WriteAsync(destination, cancellationToken).ConfigureAwait(false);
+        return new BackupResult { Revision = copy.Revision, Bytes = writtenBytes };
     }
 
     /// <summary>Opens a snapshot of the whole store, for export to another system.</summary>
@@ -628,7 +628,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ValueTask DisposeAsync() => new(_components.CloseAsync());
 
     /// <inheritdoc cref="RaftNode.EndShutdownGracePeriod"/>
-    internal void EndGracePeriod() => _node.ConcreteNode?.EndShutdownGracePeriod();
+    internal void EndShutdownGracePeriod() => _node.ConcreteNode?.EndShutdownGracePeriod();
 
     /// <inheritdoc cref="StoreComponents.SnapshotObjectsAsync"/>
     internal Task SnapshotObjectsAsync() => _components.SnapshotObjectsAsync();
@@ -636,10 +636,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private ValueTask PrepareReadAsync(ReadOptions readOptions, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        ExpiredKeySweepGate gate = _components.Leases.SweepGate;
+        ExpiredKeySweepGate sweepGate = _components.Leases.SweepGate;
         if (!readOptions.Serializable)
-            return gate.IsOpen ? _node.ReadBarrierAsync(cancellationToken) : gate.ReadBarrierAsync(cancellationToken);
-        return gate.DelaysLocalRead() ? gate.WaitIfSoleVoterAsync(cancellationToken) : ValueTask.CompletedTask;
+            return sweepGate.IsOpen ? _node.ReadBarrierAsync(cancellationToken) : sweepGate.ReadBarrierAsync(cancellationToken);
+        return sweepGate.MustDelayLocalRead() ? sweepGate.WaitIfSoleVoterAsync(cancellationToken) : ValueTask.CompletedTask;
     }
 
     // Does not use InPlace: the caller's code runs after an await in an iterator, and must not run on the library's threads.
@@ -648,12 +648,13 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         await _node.OpenOnDemandAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
         // Start at the revision at which the store opened, because other callers that waited for it may have written already.
-        WatchOptions optionsWithStartRevision = watchOptions.WithDefaultStart(_node.RevisionAtOpen + 1);
+        WatchOptions optionsWithStartRevision = watchOptions.WithStartRevisionIfUnset(_node.RevisionAtOpen + 1);
         await foreach (WatchBatch batch in WatchAsync(range, optionsWithStartRevision, cancellationToken).ConfigureAwait(false))
             yield return batch;
     }
 
-    private ValueTask<TransactionResult> ProposeAsync(Operation transaction, CancellationToken cancellationToken) => _reader.ThrowIfValueDropped(
+    private ValueTask<TransactionResult> ProposeTransactionAsync(Operation transaction, CancellationToken cancellationToken) =>
+        _reader.ThrowIfValueDropped(
         transaction,
         transaction.HasTimeToLive
             ? _components.ExpiringWrites.RunAsync<TransactionResult>(transaction, cancellationToken)
@@ -668,7 +669,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
             await DropOldValuesAsync(prefix, DeclaredCachePrefixTracker.CacheEntryFirstByte, token).InPlace();
             _cachePrefixes.MarkDeclared(prefix);
         }
-        catch (RaftKvException notActive) when (notActive.Error == RaftKvError.FormatNotActive)
+        catch (RaftKvException formatError) when (formatError.Error == RaftKvError.FormatNotActive)
         {
             // The next cache put retries the declaration.
         }

@@ -401,7 +401,7 @@ public sealed class KeyValueStoreOptions
     /// <summary>Describes the copies of old data that the host keeps for a rollback. An erasure reports them, and does not delete them.</summary>
     internal Func<IEnumerable<string>>? DescribeRollbackCopies { get; init; }
 
-    internal BackupKeyRing ReadBackupKeys() => new(BackupEncryptionKey, PreviousBackupEncryptionKey);
+    internal BackupKeyRing CreateBackupKeyRing() => new(BackupEncryptionKey, PreviousBackupEncryptionKey);
 
     /// <summary>Divides the memory budget among the components.</summary>
     internal StoreMemory DivideMemoryBudget()
@@ -413,7 +413,7 @@ public sealed class KeyValueStoreOptions
         long cacheBytes = ShrinkIfDefault(CacheBytes, CacheBytesDefault, budgetBytes / 4);
         long watchCacheBytes = ShrinkIfDefault(WatchCacheBytes, WatchCacheBytesDefault, budgetBytes / 32);
         // The node never uses its whole share at once, so calls may overcommit: they get at least a third of the budget.
-        long callBytes = Math.Max(
+        long requestAndResponseBytes = Math.Max(
             budgetBytes / 3,
             budgetBytes - Math.Min(nodeBytes, budgetBytes) - Math.Min(cacheBytes, budgetBytes) - (2 * Math.Min(watchCacheBytes, budgetBytes)));
         return new StoreMemory
@@ -422,12 +422,12 @@ public sealed class KeyValueStoreOptions
             NodeBytes = nodeBytes,
             CacheBytes = cacheBytes,
             WatchCacheBytes = watchCacheBytes,
-            RequestBytes = Math.Max(callBytes / 5 * 2, 2L * RequestBytesMax),
-            AnswerBytes = Math.Max(callBytes / 5 * 3, 4L * RequestBytesMax),
+            RequestBytes = Math.Max(requestAndResponseBytes / 5 * 2, 2L * RequestBytesMax),
+            AnswerBytes = Math.Max(requestAndResponseBytes / 5 * 3, 4L * RequestBytesMax),
         };
 
-        static long ShrinkIfDefault(long bytes, long defaultBytes, long budgetShareBytes) =>
-            bytes == defaultBytes ? Math.Min(bytes, budgetShareBytes) : bytes;
+        static long ShrinkIfDefault(long configuredBytes, long defaultBytes, long budgetShareBytes) =>
+            configuredBytes == defaultBytes ? Math.Min(configuredBytes, budgetShareBytes) : configuredBytes;
     }
 
     /// <summary>
@@ -457,6 +457,6 @@ public sealed class KeyValueStoreOptions
     /// <summary>Returns one message for each invalid option of the key-value layer. The node validates its own options.</summary>
     internal IEnumerable<string> Validate() => _sectionParser.Errors.Concat(Backup?.ValidationErrors() ?? []).Concat(Restore?.Validate() ?? [])
         .Concat(OptionsPropertyTable<KeyValueStoreOptions>.FindErrors(this))
-        .Append(BackupKeyRing.Validate(nameof(BackupEncryptionKey), BackupEncryptionKey))
-        .Append(BackupKeyRing.Validate(nameof(PreviousBackupEncryptionKey), PreviousBackupEncryptionKey)).OfType<string>();
+        .Append(BackupKeyRing.GetValidationError(nameof(BackupEncryptionKey), BackupEncryptionKey))
+        .Append(BackupKeyRing.GetValidationError(nameof(PreviousBackupEncryptionKey), PreviousBackupEncryptionKey)).OfType<string>();
 }

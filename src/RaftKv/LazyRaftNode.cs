@@ -30,7 +30,7 @@ internal sealed class LazyRaftNode : IRaftNode
     // pool is blocked.
     private readonly TaskCompletionSource<IRaftNode?> _openResult = new();
     private volatile IRaftNode? _node;
-    private volatile RaftNodeStatus _status;
+    private volatile RaftNodeStatus _unopenedStatus;
     private Action<NodeId, ReadOnlyMemory<byte>>? _datagramReceiver;
     private OperatorHandler? _operatorHandler;
     private Task? _openAttempt;
@@ -39,15 +39,15 @@ internal sealed class LazyRaftNode : IRaftNode
     public LazyRaftNode(KeyValueStoreOptions options, KeyValueStateMachine machine, bool opensOnDemand)
     {
         (_options, _machine, _opensOnDemand) = (options, machine, opensOnDemand);
-        _status = UnopenedStatus(options.NodeId, NotOpenError("The store is not open yet."));
+        _unopenedStatus = CreateUnopenedStatus(options.NodeId, NotOpenError("The store is not open yet."));
         Time = new ExceptionCatchingTimeProvider(options.ToNodeOptions().GetClock(), ReportTimerFailure);
     }
 
     /// <summary>Wraps a node that is already running.</summary>
-    public LazyRaftNode(KeyValueStoreOptions options, KeyValueStateMachine machine, IRaftNode running)
+    public LazyRaftNode(KeyValueStoreOptions options, KeyValueStateMachine machine, IRaftNode runningNode)
     {
-        (_options, _machine, _node, Time, _openAttempt) = (options, machine, running, running.Time, Task.CompletedTask);
-        _status = UnopenedStatus(options.NodeId, ClosedError());
+        (_options, _machine, _node, Time, _openAttempt) = (options, machine, runningNode, runningNode.Time, Task.CompletedTask);
+        _unopenedStatus = CreateUnopenedStatus(options.NodeId, ClosedError());
         _openedSignal.SetResult();
     }
 
@@ -61,9 +61,9 @@ internal sealed class LazyRaftNode : IRaftNode
 
     public TimeProvider Time { get; }
 
-    public CallTimeout CallTimeout => field ??= new CallTimeout(Time, _options.RequestTimeout, FindOutageError);
+    public CallTimeout CallTimeout => field ??= new CallTimeout(Time, _options.RequestTimeout, CreateErrorIfNoLeader);
 
-    public RaftNodeStatus Status => _node?.Status ?? _status;
+    public RaftNodeStatus Status => _node?.Status ?? _unopenedStatus;
 
     /// <summary>The concrete node, for operations that <see cref="IRaftNode"/> lacks. Null until it is open, and in a simulation.</summary>
     public RaftNode? ConcreteNode => _node as RaftNode;
@@ -75,7 +75,7 @@ internal sealed class LazyRaftNode : IRaftNode
     public Task<RaftKvException?> Stopped => _node?.Stopped ?? WaitForStopAsync();
 
     public ClusterMembers Members =>
-        _node?.Members ?? new ClusterMembers(() => _status.Raft, _ => throw _status.StopReason!);
+        _node?.Members ?? new ClusterMembers(() => _unopenedStatus.Raft, _ => throw _unopenedStatus.StopReason!);
 
     /// <summary>Opens the node, unless it is open. A failed attempt changes nothing and can be repeated.</summary>
     /// <param name="cancellationToken">Cancels opening.</param>
@@ -85,7 +85,7 @@ internal sealed class LazyRaftNode : IRaftNode
         lock (_lock)
         {
             if (_node is null && _openAttempt is not { IsCompleted: false })
-                _openAttempt = TryOpenAsync(cancellationToken);
+                _openAttempt = RunOpenAttemptAsync(cancellationToken);
             return _openAttempt!;
         }
     }
@@ -97,7 +97,7 @@ internal sealed class LazyRaftNode : IRaftNode
         {
             if (_openAttempt is null && _opensOnDemand && !_stopping.IsCancellationRequested)
             {
-                _openAttempt = TryOpenAsync(CancellationToken.None);
+                _openAttempt = RunOpenAttemptAsync(CancellationToken.None);
                 // Observe the exception, so that it is not reported as unobserved. Waiting requests get the failure from the status.
                 _ = _openAttempt.ContinueWith(
                     static task => task.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
@@ -116,7 +116,7 @@ internal sealed class LazyRaftNode : IRaftNode
         }
         catch (TimeoutException)
         {
-            throw NotOpenError(_status.StopReason!.Message);
+            throw NotOpenError(_unopenedStatus.StopReason!.Message);
         }
     }
 
@@ -144,7 +144,7 @@ internal sealed class LazyRaftNode : IRaftNode
 
     public async Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default)
     {
-        StoreCallDeadline deadline = await BeginCallAsync(cancellationToken).InPlace();
+        StoreCallDeadline deadline = await StartDeadlineAndOpenAsync(cancellationToken).InPlace();
         return await deadline.WithDeadline(new ValueTask<NodeId>(_node!.WaitForLeaderAsync(cancellationToken)), WriteOutcome.NotApplied).InPlace();
     }
 
@@ -172,34 +172,34 @@ internal sealed class LazyRaftNode : IRaftNode
 
     public async Task StopAsync(Func<ValueTask> closeMachine)
     {
-        Task attempt;
+        Task openAttempt;
         lock (_lock)
         {
             _stopping.Cancel();
-            attempt = _openAttempt ?? Task.CompletedTask;
+            openAttempt = _openAttempt ?? Task.CompletedTask;
         }
-        await Task.WhenAny(attempt).InPlace();
+        await Task.WhenAny(openAttempt).InPlace();
         if (_node is { } node)
         {
             await node.StopAsync(closeMachine).InPlace();
             return;
         }
         RaftKvException closedError = ClosedError();
-        _status = UnopenedStatus(_options.NodeId, closedError);
+        _unopenedStatus = CreateUnopenedStatus(_options.NodeId, closedError);
         if (_openedSignal.TrySetException(closedError))
             _ = _openedSignal.Task.Exception;
         _openResult.TrySetResult(null);
         await closeMachine().InPlace();
     }
 
-    private async Task TryOpenAsync(CancellationToken cancellationToken)
+    private async Task RunOpenAttemptAsync(CancellationToken cancellationToken)
     {
         using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
         try
         {
-            RaftNode node = await StartAsync(linkedCancellation.Token).InPlace();
+            RaftNode node = await StartNodeAsync(linkedCancellation.Token).InPlace();
             node.ReceiveDatagrams(_datagramReceiver!);
-            RevisionAtOpen = _machine.Signal.Revision;
+            RevisionAtOpen = _machine.RevisionSignal.Revision;
             _node = node;
             if (_operatorHandler is { } operatorHandler)
                 node.ServeOperators(operatorHandler);
@@ -209,7 +209,7 @@ internal sealed class LazyRaftNode : IRaftNode
         }
         catch (RaftKvException failure)
         {
-            _status = UnopenedStatus(_options.NodeId, NotOpenError(failure.Message));
+            _unopenedStatus = CreateUnopenedStatus(_options.NodeId, NotOpenError(failure.Message));
             throw;
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
@@ -218,7 +218,7 @@ internal sealed class LazyRaftNode : IRaftNode
         }
     }
 
-    private async Task<RaftNode> StartAsync(CancellationToken cancellationToken)
+    private async Task<RaftNode> StartNodeAsync(CancellationToken cancellationToken)
     {
         RaftNode? node = null;
         try
@@ -231,7 +231,7 @@ internal sealed class LazyRaftNode : IRaftNode
                     return _machine;
                 },
                 cancellationToken).InPlace();
-            await StoreStartupWaiter.CompleteAsync(node, _machine, _options, cancellationToken).InPlace();
+            await StoreStartupWaiter.WaitForReplayAndRestoreAsync(node, _machine, _options, cancellationToken).InPlace();
             return node;
         }
         catch
@@ -256,24 +256,24 @@ internal sealed class LazyRaftNode : IRaftNode
 
     private async ValueTask<CommandResult> ProposeWhenOpenAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken)
     {
-        StoreCallDeadline deadline = await BeginCallAsync(cancellationToken).InPlace();
+        StoreCallDeadline deadline = await StartDeadlineAndOpenAsync(cancellationToken).InPlace();
         return await deadline.ProposeAsync(_node!, payload, cancellationToken).InPlace();
     }
 
     private async ValueTask ReadBarrierWhenOpenAsync(CancellationToken cancellationToken)
     {
-        StoreCallDeadline deadline = await BeginCallAsync(cancellationToken).InPlace();
+        StoreCallDeadline deadline = await StartDeadlineAndOpenAsync(cancellationToken).InPlace();
         await deadline.WithDeadline(_node!.ReadBarrierAsync(cancellationToken)).InPlace();
     }
 
-    private async ValueTask<StoreCallDeadline> BeginCallAsync(CancellationToken cancellationToken)
+    private async ValueTask<StoreCallDeadline> StartDeadlineAndOpenAsync(CancellationToken cancellationToken)
     {
         StoreCallDeadline deadline = CallTimeout.StartDeadline();
         await WaitUntilOpenAsync(cancellationToken).InPlace();
         return deadline;
     }
 
-    private RaftKvException? FindOutageError() => Leader is not null
+    private RaftKvException? CreateErrorIfNoLeader() => Leader is not null
         ? null
         : new RaftKvException($"No leader was known before the deadline. {ConcreteNode?.ExplainNoLeader()}".TrimEnd(), WriteOutcome.NotApplied)
         {
@@ -285,7 +285,7 @@ internal sealed class LazyRaftNode : IRaftNode
 
     private static RaftKvException NotOpenError(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.NotOpen };
 
-    private static RaftNodeStatus UnopenedStatus(NodeId self, RaftKvException reason) => new()
+    private static RaftNodeStatus CreateUnopenedStatus(NodeId self, RaftKvException reason) => new()
     {
         NodeId = self,
         Raft = new RaftStatus

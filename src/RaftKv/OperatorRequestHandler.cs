@@ -19,7 +19,7 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
     private const int PageBytes = 256 * 1024;
 
     private readonly ILogger _logger = StoreLogMessages.CreateLogger(storeOptions);
-    private readonly AuditTrail _audit = store.CreateAuditTrail(storeOptions.LoggerFactory);
+    private readonly AuditTrail _auditTrail = store.CreateAuditTrail(storeOptions.LoggerFactory);
 
     public void Serve(IOperatorConnection connection, CancellationToken stoppingToken)
     {
@@ -31,16 +31,16 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
         try
         {
             response = AuditTrail.IsStatusQuery(request.Operation) || request.Operation == OperatorRequest.Diagnose
-                ? Respond(request, connection, stoppingToken)
-                : RespondAndAudit(request, connection, stoppingToken);
+                ? ExecuteRequest(request, connection, stoppingToken)
+                : ExecuteAndAuditRequest(request, connection, stoppingToken);
         }
         catch (RaftKvException failure)
         {
             response = new OperatorResponse { Failure = new(failure.Message, failure.Error, failure.Outcome) };
         }
-        catch (Exception invalid) when (invalid is InvalidRequestException or CompactedException or FutureRevisionException)
+        catch (Exception requestError) when (requestError is InvalidRequestException or CompactedException or FutureRevisionException)
         {
-            response = new OperatorResponse { Failure = new(invalid.Message, RaftKvError.Unspecified, WriteOutcome.NotApplied) };
+            response = new OperatorResponse { Failure = new(requestError.Message, RaftKvError.Unspecified, WriteOutcome.NotApplied) };
         }
         catch (Storage.StorageException storageError)
         {
@@ -49,31 +49,31 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
         Send(connection, response);
     }
 
-    private OperatorResponse RespondAndAudit(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
+    private OperatorResponse ExecuteAndAuditRequest(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
     {
-        AuditEntry entry = new("tool", request.Operation ?? "", connection.Remote)
+        AuditEntry auditEntry = new("tool", request.Operation ?? "", connection.Remote)
         {
             User = (connection as OperatorConnection)?.CertificateSubject,
             OsAccount = request.Account,
         };
-        entry.Target.AddJson(JsonSerializer.SerializeToElement(request with { Order = null }, OperatorJsonContext.Default.OperatorRequest));
+        auditEntry.Target.AddJson(JsonSerializer.SerializeToElement(request with { Order = null }, OperatorJsonContext.Default.OperatorRequest));
         if (request.Order is { } membershipChange)
         {
-            entry.Target.AddLiteral("change", membershipChange.Action.ToString());
-            entry.Target.AddJson(
+            auditEntry.Target.AddLiteral("change", membershipChange.Action.ToString());
+            auditEntry.Target.AddJson(
                 JsonSerializer.SerializeToElement(membershipChange with { Action = default }, OperatorJsonContext.Default.MembershipOrder));
         }
         OperatorResponse response;
         try
         {
-            response = Respond(request, connection, stoppingToken);
+            response = ExecuteRequest(request, connection, stoppingToken);
         }
         catch (Exception failure)
         {
-            _audit.Record(entry, failure);
+            _auditTrail.Record(auditEntry, failure);
             throw;
         }
-        _audit.Record(entry, AuditResult.Succeeded);
+        _auditTrail.Record(auditEntry, AuditResult.Succeeded);
         return response;
     }
 
@@ -94,7 +94,7 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
             Error = RaftKvError.FormatNotSpoken,
         };
 
-    private OperatorResponse Respond(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
+    private OperatorResponse ExecuteRequest(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
     {
         switch (request.Operation)
         {
@@ -123,14 +123,14 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
             case OperatorRequest.Erase or OperatorRequest.ErasureStatus or OperatorRequest.DismissFormerMembers:
                 return new OperatorResponse
                 {
-                    Erasure = ErasureStatusJsonWriter.Write(ServeErasureAsync(request, stoppingToken).GetAwaiter().GetResult()),
+                    Erasure = ErasureStatusJsonWriter.Serialize(ServeErasureAsync(request, stoppingToken).GetAwaiter().GetResult()),
                 };
             case OperatorRequest.Read:
                 return ServeRead(request, connection, stoppingToken);
             case OperatorRequest.Backup:
                 return ServeBackup(request, connection, stoppingToken);
             case OperatorRequest.ObjectState or OperatorRequest.ObjectLog or OperatorRequest.SkipObjectCommand:
-                return ServeObject(request, connection, stoppingToken);
+                return ServeObjectRequest(request, connection, stoppingToken);
             case not null when request.IsAboutWork:
                 return new OperatorResponse { Work = ServeJobOrQueueAsync(request, stoppingToken).GetAwaiter().GetResult() };
             default:
@@ -157,31 +157,31 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
         Send(connection, new OperatorResponse { More = true, Count = copy.FileBytes });
         byte[] message = new byte[1 + PageBytes];
         message[0] = OperatorResponse.ChunkMarker;
-        foreach (ReadOnlyMemory<byte> piece in copy.ReadPieces(PageBytes))
+        foreach (ReadOnlyMemory<byte> chunk in copy.ReadPieces(PageBytes))
         {
-            piece.CopyTo(message.AsMemory(1));
-            connection.Send(message.AsSpan(0, 1 + piece.Length));
+            chunk.CopyTo(message.AsMemory(1));
+            connection.Send(message.AsSpan(0, 1 + chunk.Length));
         }
         return new OperatorResponse { Revision = copy.Revision };
     }
 
     // The response is JSON text, sent in raw chunks like a backup.
-    private OperatorResponse ServeObject(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
+    private OperatorResponse ServeObjectRequest(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
     {
-        string name = request.Object ?? "";
+        string objectName = request.Object ?? "";
         if (request.Operation == OperatorRequest.SkipObjectCommand)
         {
-            store.ReplicatedObjects.SkipCommandAsync(name, request.Position ?? "", stoppingToken).GetAwaiter().GetResult();
+            store.ReplicatedObjects.SkipCommandAsync(objectName, request.Position ?? "", stoppingToken).GetAwaiter().GetResult();
             return new OperatorResponse();
         }
         Task<Stream> openTask = request.Operation == OperatorRequest.ObjectState
-            ? store.ReplicatedObjects.ReadStateAsync(name, stoppingToken)
-            : store.ReplicatedObjects.ReadLogAsync(name, stoppingToken);
+            ? store.ReplicatedObjects.ReadStateAsync(objectName, stoppingToken)
+            : store.ReplicatedObjects.ReadLogAsync(objectName, stoppingToken);
         using Stream jsonStream = openTask.GetAwaiter().GetResult();
         byte[] message = new byte[1 + PageBytes];
         message[0] = OperatorResponse.ChunkMarker;
-        while (jsonStream.ReadAtLeast(message.AsSpan(1), PageBytes, throwOnEndOfStream: false) is > 0 and var count)
-            connection.Send(message.AsSpan(0, 1 + count));
+        while (jsonStream.ReadAtLeast(message.AsSpan(1), PageBytes, throwOnEndOfStream: false) is > 0 and var bytesRead)
+            connection.Send(message.AsSpan(0, 1 + bytesRead));
         return new OperatorResponse();
     }
 

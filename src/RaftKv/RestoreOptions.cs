@@ -61,7 +61,7 @@ public sealed record RestoreOptions
         $"RestoreOptions {{ Folder = {LocalPathValidator.Redact(Folder)}, Target = {Target}, "
         + $"Revision = {Revision}, Time = {Time}, History = {History} }}";
 
-    internal BackupKeyRing ReadEncryptionKeys() => new(EncryptionKey, PreviousEncryptionKey);
+    internal BackupKeyRing CreateKeyRing() => new(EncryptionKey, PreviousEncryptionKey);
 
     internal IEnumerable<string> Validate()
     {

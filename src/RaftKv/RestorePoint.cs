@@ -26,7 +26,7 @@ public sealed class RestorePoint
     public DateTimeOffset Time => _plan.LastChangeFile.CapturedAt;
 
     /// <inheritdoc cref="BackupRange.History"/>
-    public string History => BackupFileName.Describe(_plan.History.Id);
+    public string History => BackupFileName.ToDisplayString(_plan.History.Id);
 
     /// <summary>Explains why a newer backup history was skipped, or is null. That happens if its first full backup was never completed.</summary>
     /// <remarks>
@@ -45,14 +45,15 @@ public sealed class RestorePoint
         Find(options, TimeProvider.System, null, null, cancellationToken);
 
     internal static RestorePoint Find(
-        RestoreOptions options, TimeProvider time, RestoreProgressReporter? reporter, BackupKeyRing? keys, CancellationToken cancellationToken)
+        RestoreOptions options, TimeProvider time, RestoreProgressReporter? reporter, BackupKeyRing? decryptionKeys,
+        CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(options);
         if (string.Join(' ', options.Validate()) is { Length: > 0 } errors)
             throw new RaftKvException(errors, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
         BackupReader reader = new(BackupReader.ResolveTarget(options.Folder, options.Target), time, reporter, cancellationToken)
         {
-            DecryptionKeys = keys ?? options.ReadEncryptionKeys(),
+            DecryptionKeys = decryptionKeys ?? options.CreateKeyRing(),
         };
         return new RestorePoint(reader, new BackupCatalog(reader).ChoosePlan(options, time.GetUtcNow()));
     }
@@ -83,12 +84,12 @@ public sealed class RestorePoint
     /// <summary>Builds the member's store, and returns it open.</summary>
     internal MvccStore BuildStore(IStorageDirectory directory, KeyValueStoreOptions options, long revisionBump, Action<long, long>? progress)
     {
-        long firstRevision = checked(_plan.NewestRevision + revisionBump);
-        BackupReader reader = _reader.WithAdditionalKeys(options.ReadBackupKeys());
+        long bumpedRevision = checked(_plan.HighestKnownRevision + revisionBump);
+        BackupReader reader = _reader.WithAdditionalKeys(options.CreateBackupKeyRing());
         RestoredStoreBuilder builder = new(reader, _plan, new MvccOptions { CacheBytes = options.DivideMemoryBudget().CacheBytes }, progress);
         MvccStore store = builder.Build(directory, keepsHistory: revisionBump == 0);
         if (reader.Reporter is null && builder.Warning is { } warning)
             BackupLog.RestoreWarning(StoreLogMessages.CreateLogger(options), options.NodeId, _contentWarning = warning);
-        return RestoredDirectoryBuilder.FinalizeRestoredStore(store, options, revisionBump == 0 ? 0 : Math.Max(1, firstRevision - store.Revision));
+        return RestoredDirectoryBuilder.FinalizeRestoredStore(store, options, revisionBump == 0 ? 0 : Math.Max(1, bumpedRevision - store.Revision));
     }
 }

@@ -23,7 +23,7 @@ namespace RaftKv;
 internal sealed class StoreComponents
 {
     private readonly KeyValueStoreOptions _options;
-    private readonly MaintenanceScheduler _maintenance;
+    private readonly MaintenanceScheduler _maintenanceScheduler;
     private readonly WriteAdmissionController _admissionController;
     private readonly ErasureStarter _erasureStarter;
     private LocalFileEraser? _eraser;
@@ -36,18 +36,18 @@ internal sealed class StoreComponents
         Validator = new StoreRequestValidator(options.KeyBytesMax, options.RequestBytesMax, options.TransactionOperationsMax);
         Reader = new StoreReader(machine, node);
         Memory = options.DivideMemoryBudget();
-        machine.Settings = CreateCommandApplyOptions();
-        HistoryLimitPolicy policy = new(node, Reader, options, () => node.ConcreteNode is { IsConfiguredInitialMember: true });
+        machine.ApplyOptions = CreateCommandApplyOptions();
+        HistoryLimitPolicy historyLimitPolicy = new(node, Reader, options, () => node.ConcreteNode is { IsConfiguredInitialMember: true });
         StoreSpaceMonitor spaceMonitor = new(node, machine, options.StoreBytesMax);
-        _admissionController = new WriteAdmissionController(node, machine, spaceMonitor, policy.CanDropHistoryForWrites);
+        _admissionController = new WriteAdmissionController(node, machine, spaceMonitor, historyLimitPolicy.CanDropHistoryForWrites);
         Proposer = new StoreProposer(node, Validator, _admissionController, node.CallTimeout, Memory.RequestBytes);
         Alarms = new StoreAlarms(node, machine, Proposer);
-        HistoryMonitor = new HistorySizeMonitor(node, Reader, policy, StoreLogMessages.CreateLogger(options));
+        HistoryMonitor = new HistorySizeMonitor(node, Reader, historyLimitPolicy, StoreLogMessages.CreateLogger(options));
         Records = new StoreRecords(Reader, Proposer);
-        if (options.Backup is { } backup)
-            Backups = new BackupScheduler(node, machine, Reader, Records, new BackupSettings(options, backup));
+        if (options.Backup is { } backupOptions)
+            Backups = new BackupScheduler(node, machine, Reader, Records, new BackupSettings(options, backupOptions));
         FormerMemberCleaner = new FormerMemberRecordCleaner(node, Records);
-        _maintenance = new MaintenanceScheduler(node, machine, spaceMonitor, Proposer, HistoryMonitor, options)
+        _maintenanceScheduler = new MaintenanceScheduler(node, machine, spaceMonitor, Proposer, HistoryMonitor, options)
         {
             LimitCompactionRevision = Backups is null ? null : Backups.LimitCompactionRevision,
             OnLeaderTick = FormerMemberCleaner.MergeOldestRecordsIfNeeded,
@@ -58,18 +58,18 @@ internal sealed class StoreComponents
         SharedLeasePool leasePool = new(Leases, CustomLeaseClock ?? node.Time, node.DrawNumber) { CallTimeout = node.CallTimeout };
         ExpiringWrites = new ExpiringWriteRunner(Validator, Proposer, leasePool);
         Proposer.BeforeProposal = Leases.SweepGate.WaitIfReadsKeysAsync;
-        Watches = new WatchHub(Reader, machine.Signal, Memory, node.Time, machine.WaiterTaskOptions);
-        (machine.Signal.OnStoreReplaced, machine.Signal.OnClosed) = (Watches.OnStoreReplaced, Watches.OnStoreClosed);
+        Watches = new WatchHub(Reader, machine.RevisionSignal, Memory, node.Time, machine.WaiterTaskOptions);
+        (machine.RevisionSignal.OnStoreReplaced, machine.RevisionSignal.OnClosed) = (Watches.OnStoreReplaced, Watches.OnStoreClosed);
         machine.Compacting += Watches.CacheChangesBeforeCompaction;
-        _maintenance.OnWitnessTick = Watches.WakeAll;
-        MemberFactsCollector inspector = new(node, machine, Reader, options, () => Status, AddDiagnosticFacts, () => Backups?.Status);
-        Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
-        ObjectScheduler = new ObjectReplicaScheduler(CreateObjectHost());
+        _maintenanceScheduler.OnWitnessTick = Watches.WakeAll;
+        MemberFactsCollector factsCollector = new(node, machine, Reader, options, () => Status, AddDiagnosticFacts, () => Backups?.Status);
+        Diagnostics = new StoreDiagnostics(node, options.ClusterId, factsCollector);
+        ObjectScheduler = new ObjectReplicaScheduler(CreateObjectHostServices());
         ObjectOperations = new ObjectOperations(ObjectScheduler);
         Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms) { Zone = options.Zone };
-        ErasureConditionWaiter waiter = new(node, machine.ErasureProgress);
-        _erasureStarter = new ErasureStarter(node, machine, Reader, Proposer, waiter, Backups, StoreLogMessages.CreateLogger(options));
-        Erasure = new ErasureService(node, Reader, _erasureStarter, waiter, Backups, member => Diagnostics.NameOf(member));
+        ErasureConditionWaiter erasureWaiter = new(node, machine.ErasureProgressSignal);
+        _erasureStarter = new ErasureStarter(node, machine, Reader, Proposer, erasureWaiter, Backups, StoreLogMessages.CreateLogger(options));
+        Erasure = new ErasureService(node, Reader, _erasureStarter, erasureWaiter, Backups, member => Diagnostics.NameOf(member));
         if (node.IsOpen)
             SubscribeToErasures();
         node.ReceiveDatagrams(RouteDatagram);
@@ -152,7 +152,7 @@ internal sealed class StoreComponents
                 Leader = Node.Leader,
                 Committed = status.Raft.Commit,
                 Applied = status.Applied,
-                Revision = Machine.Signal.Revision,
+                Revision = Machine.RevisionSignal.Revision,
                 CompactedRevision = store?.CompactedRevision ?? 0,
                 StoreBytes = store?.FileBytes ?? 0,
                 StoreBytesUsed = store?.UsedBytes ?? 0,
@@ -174,7 +174,7 @@ internal sealed class StoreComponents
     {
         Validator.CheckKey(keyPrefix);
         StoreCallDeadline deadline = Node.CallTimeout.StartDeadline();
-        RecordChange ruleChange = TransientValueRuleRecords.CreateAddChange(keyPrefix, valuePrefix);
+        RecordChange ruleChange = TransientValueRuleRecords.CreateRecordChange(keyPrefix, valuePrefix);
         if (await Records.GetAsync(ruleChange.Name, serializable: false, cancellationToken).InPlace() is null)
             await deadline.WithDeadline(Records.ChangeAsync([ruleChange], cancellationToken), WriteOutcome.Unknown).InPlace();
     }
@@ -198,12 +198,12 @@ internal sealed class StoreComponents
         Journal = _options.Backup is null ? null : new MetadataChangeJournal(BackupState.RecordName),
     };
 
-    private ObjectHostServices CreateObjectHost() => new()
+    private ObjectHostServices CreateObjectHostServices() => new()
     {
         Node = Node,
         Reader = Reader,
         Proposer = Proposer,
-        Signal = Machine.Signal,
+        RevisionSignal = Machine.RevisionSignal,
         WaiterTaskOptions = Machine.WaiterTaskOptions,
         RequestTimeout = _options.RequestTimeout,
         Logger = StoreLogMessages.CreateLogger(_options),
@@ -219,8 +219,8 @@ internal sealed class StoreComponents
     private async Task LimitHistoryOfObjectsAsync(long usedBytes)
     {
         await DropOldValuesAsync(KeyRange.ToUtf8(ObjectKeyLayout.RootPrefix), ObjectValueEnvelope.TransientPrefix, CancellationToken.None).InPlace();
-        if (HistoryMonitor.Policy.CreateObjectsLimitRecord(usedBytes) is { } limitRecord)
-            await Records.ChangeAsync([limitRecord]).InPlace();
+        if (HistoryMonitor.Policy.CreateDefaultHistoryLimitRecord(usedBytes) is { } historyLimitRecord)
+            await Records.ChangeAsync([historyLimitRecord]).InPlace();
     }
 
     // Called once the node is open, because its log does not exist before.
@@ -245,9 +245,9 @@ internal sealed class StoreComponents
     private void RouteDatagram(NodeId from, ReadOnlyMemory<byte> datagram)
     {
         if (DiagnosticsDatagram.IsDiagnosticsDatagram(datagram.Span))
-            Diagnostics.Exchange.Receive(from, datagram);
+            Diagnostics.DiagnosticsExchange.Receive(from, datagram);
         else if (ObjectVersionProber.IsProbeDatagram(datagram.Span))
-            ObjectScheduler.Prober.Receive(from, datagram);
+            ObjectScheduler.VersionProber.Receive(from, datagram);
         else
             Leases.Receive(from, datagram);
     }
@@ -267,7 +267,7 @@ internal sealed class StoreComponents
     {
         if (await Node.Stopped.InPlace() is not { } fault)
             return;
-        Machine.Signal.Close(fault);
+        Machine.RevisionSignal.Close(fault);
         Leases.Close(fault);
         throw fault;
     }
@@ -292,9 +292,9 @@ internal sealed class StoreComponents
 
     private async ValueTask CloseMachineAsync()
     {
-        Machine.Signal.Close(new ObjectDisposedException(nameof(KeyValueStore)));
+        Machine.RevisionSignal.Close(new ObjectDisposedException(nameof(KeyValueStore)));
         Leases.Dispose();
-        _maintenance.Dispose();
+        _maintenanceScheduler.Dispose();
         _erasureStarter.Stop();
         _eraser?.Stop();
         Backups?.Dispose();

@@ -79,19 +79,19 @@ public static class StoreRecovery
         long revision = 0;
         try
         {
-            BackupKeyRing keys = options.ReadBackupKeys();
-            DecryptingStream Decrypt() => new(backup, EncryptedBackupFormat.StandaloneBackupName, keys, "The backup");
+            BackupKeyRing keyRing = options.CreateBackupKeyRing();
+            DecryptingStream OpenDecryptingStream() => new(backup, EncryptedBackupFormat.StandaloneBackupName, keyRing, "The backup");
             if (backup.CanSeek)
             {
                 // Refuse a wrong key before the directory changes. Rewind, so that the caller can use the stream again if the directory is refused.
                 long startPosition = backup.Position;
-                Decrypt().Dispose();
+                OpenDecryptingStream().Dispose();
                 backup.Position = startPosition;
             }
             // After a failure, the directory keeps its bootstrap marker, so that a member cannot start in it with an empty store.
             ClusterRecovery.Found(options.ToNodeOptions(), directory =>
             {
-                using (DecryptingStream content = Decrypt())
+                using (DecryptingStream content = OpenDecryptingStream())
                     ImportBackup(content, directory);
                 using MvccStore store = RestoredDirectoryBuilder.FinalizeRestoredStore(
                     MvccStore.Open(directory, SmallCacheOptions), options, revisionBump);
@@ -99,9 +99,9 @@ public static class StoreRecovery
                 return AppliedPositionOf(store);
             });
         }
-        catch (InvalidDataException damage)
+        catch (InvalidDataException corruptionError)
         {
-            throw BackupCatalog.RestoreError($"The backup cannot be restored: {damage.Message}.", damage);
+            throw BackupCatalog.CreateRestoreError($"The backup cannot be restored: {corruptionError.Message}.", corruptionError);
         }
         return revision;
     }
@@ -132,20 +132,20 @@ public static class StoreRecovery
         ArgumentNullException.ThrowIfNull(fill);
         FormerLog? formerLog = null;
         // The member starts with this format active. If formats are held back, it must be one that the previous release can read.
-        int format = options.ActivatesFormats ? MachineFormat.Newest : MachineFormat.Fifth;
+        int machineFormat = options.ActivatesFormats ? MachineFormat.Newest : MachineFormat.Fifth;
         FoundedGroup group = new(default, [], directory =>
         {
-            using StoreLoad load = new(directory, format);
-            (LogPosition lastCommitted, Term term) = fill(load);
-            load.Complete();
-            formerLog = new FormerLog(term, load.UncommittedCommands);
+            using StoreLoad storeLoad = new(directory, machineFormat);
+            (LogPosition lastCommitted, Term term) = fill(storeLoad);
+            storeLoad.Complete();
+            formerLog = new FormerLog(term, storeLoad.UncommittedCommands);
             return lastCommitted;
         })
         {
             Learners = learners,
             Follows = () => formerLog!,
         };
-        ClusterRecovery.Found(options.ToNodeOptions(format), [group]);
+        ClusterRecovery.Found(options.ToNodeOptions(machineFormat), [group]);
     }
 
     // The copy is verified as a whole before it becomes the store.

@@ -7,7 +7,7 @@ namespace RaftKv;
 /// <summary>Waits until a newly started member has replayed its log, and has completed any restore from a backup.</summary>
 internal static class StoreStartupWaiter
 {
-    public static async Task CompleteAsync(
+    public static async Task WaitForReplayAndRestoreAsync(
         RaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options, CancellationToken cancellationToken)
     {
         await WaitForReplayAsync(node, options, cancellationToken).InPlace();

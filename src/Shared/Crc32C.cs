@@ -35,7 +35,7 @@ internal static class Crc32C
         uint crc = ~salt;
         while (data.Length >= 3 * LaneBytes)
         {
-            crc = SumLanes<TUpdater>(crc, MemoryMarshal.Cast<byte, ulong>(data[..(3 * LaneBytes)]));
+            crc = UpdateCrcWithThreeLanes<TUpdater>(crc, MemoryMarshal.Cast<byte, ulong>(data[..(3 * LaneBytes)]));
             data = data[(3 * LaneBytes)..];
         }
 
@@ -47,7 +47,7 @@ internal static class Crc32C
     }
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    private static uint SumLanes<TUpdater>(uint crc, ReadOnlySpan<ulong> words)
+    private static uint UpdateCrcWithThreeLanes<TUpdater>(uint crc, ReadOnlySpan<ulong> words)
         where TUpdater : struct, ICrcUpdater
     {
         ReadOnlySpan<ulong> firstLane = words[..LaneWords];
@@ -73,14 +73,14 @@ internal static class Crc32C
     private static uint[] BuildLaneShiftTable()
     {
         uint[] table = new uint[4 * 256];
-        for (int position = 0; position < 4; position++)
+        for (int crcByteIndex = 0; crcByteIndex < 4; crcByteIndex++)
         {
             for (uint value = 0; value < 256; value++)
             {
-                uint crc = value << (8 * position);
+                uint crc = value << (8 * crcByteIndex);
                 for (int i = 0; i < LaneWords; i++)
                     crc = BitOperations.Crc32C(crc, 0UL);
-                table[(position * 256) + value] = crc;
+                table[(crcByteIndex * 256) + value] = crc;
             }
         }
 

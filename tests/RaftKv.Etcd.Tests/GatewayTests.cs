@@ -158,7 +158,8 @@ public sealed class GatewayTests
     {
         byte[] json = Encoding.ASCII.GetBytes($$"""{"success":[{{string.Join(',', Enumerable.Repeat("{}", 600_000))}}]}""");
         long before = GC.GetAllocatedBytesForCurrentThread();
-        Grpc.Core.RpcException refusal = Assert.Throws<Grpc.Core.RpcException>(() => Gateway.GatewayJsonSerializer.Read<Wire.TxnRequest>(json));
+        Grpc.Core.RpcException refusal = Assert.Throws<Grpc.Core.RpcException>(
+            () => Gateway.GatewayJsonSerializer.Deserialize<Wire.TxnRequest>(json));
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, json.Length);
         Assert.Equal("etcdserver: too many operations in txn request", refusal.Status.Detail);
     }

@@ -105,7 +105,7 @@ public sealed class GrpcFastPathMiddlewareTests : IDisposable
 
         time.Advance(TimeSpan.FromSeconds(seconds));
 
-        Assert.Equal(remaining, deadline.TryPassToNextHandler() ? http.Request.Headers.GrpcTimeout.ToString() : null);
+        Assert.Equal(remaining, deadline.TryUpdateTimeoutHeader() ? http.Request.Headers.GrpcTimeout.ToString() : null);
         Assert.Equal(remaining is null ? "4" : "", http.Response.Headers.GrpcStatus.ToString());
     }
 

@@ -9,13 +9,13 @@ namespace RaftKv.Hosting.Tests;
 public sealed class CommandOptionTests
 {
     public static TheoryData<string> Commands =>
-        [.. Leaves(OperatorCommandRunner.CreateWithoutOutput(), "").Select(leaf => leaf.Name), "serve", "version", "help"];
+        [.. Leaves(OperatorCommandRunner.CreateSilentRootCommand(), "").Select(leaf => leaf.Name), "serve", "version", "help"];
 
     [Theory]
     [MemberData(nameof(Commands))]
     public async Task An_unknown_option_is_rejected_in_any_position(string name)
     {
-        int arguments = Leaves(OperatorCommandRunner.CreateWithoutOutput(), "").FirstOrDefault(leaf => leaf.Name == name).Command?.Arguments.Count
+        int arguments = Leaves(OperatorCommandRunner.CreateSilentRootCommand(), "").FirstOrDefault(leaf => leaf.Name == name).Command?.Arguments.Count
             ?? 0;
         foreach (string option in (string[])["--bogus", "--bogus=1", "-bogus"])
         {

@@ -51,7 +51,7 @@ public sealed class AllocationTests
     }
 
     private static byte[] Payload(int slot) =>
-        CommandCodec.Write(
+        CommandCodec.Encode(
             new OperationCommand(Operation.Put(_key, _value)), new WriteDeduplicationStamp(0, slot, 1, CreatesSession: true)).ToArray();
 
     private static void AssertBytesEach(long bytesMax, Action request)

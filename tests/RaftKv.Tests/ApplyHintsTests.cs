@@ -18,9 +18,9 @@ public sealed class ApplyHintsTests : IDisposable
     public void Only_a_put_is_hinted_as_quick_to_apply()
     {
         Operation put = Operation.Put("key", "value");
-        Assert.True(Hints.IsQuick(CommandCodec.Write(new OperationCommand(put))));
-        Assert.False(Hints.IsQuick(CommandCodec.Write(new OperationCommand(Operation.Delete(KeyRange.Between("a", "z"))))));
-        Assert.False(Hints.IsQuick(CommandCodec.Write(new OperationCommand(Operation.Nested(Transaction.Always(put))))));
+        Assert.True(Hints.IsQuick(CommandCodec.Encode(new OperationCommand(put))));
+        Assert.False(Hints.IsQuick(CommandCodec.Encode(new OperationCommand(Operation.Delete(KeyRange.Between("a", "z"))))));
+        Assert.False(Hints.IsQuick(CommandCodec.Encode(new OperationCommand(Operation.Nested(Transaction.Always(put))))));
         Assert.False(Hints.IsQuick(default));
     }
 
@@ -36,9 +36,9 @@ public sealed class ApplyHintsTests : IDisposable
     [Fact]
     public async Task TakeObserved_reports_a_watch_for_as_long_as_it_waits()
     {
-        Task waiting = _machine.Signal.WaitForRevisionAsync(2, TestContext.Current.CancellationToken);
+        Task waiting = _machine.RevisionSignal.WaitForRevisionAsync(2, TestContext.Current.CancellationToken);
         Assert.Equal([true, true], [Hints.TakeObserved(), Hints.TakeObserved()]);
-        _machine.Signal.Publish(2);
+        _machine.RevisionSignal.Publish(2);
         await waiting;
         Assert.False(Hints.TakeObserved());
     }

@@ -63,7 +63,7 @@ public sealed class CommandMemoryTests : IDisposable
         cluster.RunUntil(() => writes.All(write => write.IsOver));
         for (int i = 0; i < writes.Length; i++)
         {
-            Assert.Equal(OperationStatus.Done, ResultCodec.TryRead(writes[i].Result!.Value.Payload, out StoreResult response));
+            Assert.Equal(OperationStatus.Done, ResultCodec.TryDecode(writes[i].Result!.Value.Payload, out StoreResult response));
             Assert.Equal(StoreCommandStatus.Applied, response.Status);
             written.Add(response.Revision, first + i);
         }
@@ -76,7 +76,7 @@ public sealed class CommandMemoryTests : IDisposable
         Operation operation = number % 3 == 0
             ? Operation.Nested(Transaction.When(Compare.Version(Key(number)).Less(int.MaxValue)).Then(put, Operation.Range(KeyRange.Prefix("key"))))
             : put;
-        return CommandCodec.Write(new OperationCommand(operation)).Span;
+        return CommandCodec.Encode(new OperationCommand(operation)).Span;
     }
 
     private static string Key(int number) => $"key {number % Keys}";

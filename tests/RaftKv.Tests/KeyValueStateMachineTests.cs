@@ -177,13 +177,13 @@ public sealed class KeyValueStateMachineTests
         LogPosition applied = machine.Applied;
         OperationCommand deletion = new(Operation.Delete(KeyRange.Between("k0001", "k2999")));
         int requested = 0;
-        machine.Settings = new() { HasCloseTimedOut = () => ++requested > 2 };
+        machine.ApplyOptions = new() { HasCloseTimedOut = () => ++requested > 2 };
 
         long given = index;
         Assert.Throws<OperationCanceledException>(() => Apply(machine, [deletion], ref given));
 
         Assert.Equal((applied, Keys + 1), (machine.Applied, machine.Store.Revision));
-        machine.Settings = new();
+        machine.ApplyOptions = new();
         DeleteResult deleted = (DeleteResult)Apply(machine, [deletion], ref index)[0].Operation!;
         Assert.Equal((Keys - 2, Keys + 2), (deleted.Deleted, deleted.Revision));
         Assert.Equal(Keys + 2, machine.Store.Revision);
@@ -208,7 +208,7 @@ public sealed class KeyValueStateMachineTests
     {
         Assert.False(machine.KeepsCommands);
         Command[] batch = new Command[commands.Length];
-        byte[][] memory = [.. commands.Select(command => CommandCodec.Write(command).ToArray())];
+        byte[][] memory = [.. commands.Select(command => CommandCodec.Encode(command).ToArray())];
         for (int i = 0; i < batch.Length; i++)
             batch[i] = new Command(new LogPosition(new Term(3), new LogIndex(++index)), memory[i], format);
         CollectedResults results = new(batch.Length);

@@ -36,7 +36,7 @@ public sealed class StoreSliceHasherTests
             StoreCommand command = entry % 3 == 0
                 ? new GrantLeaseCommand(entry, 5000)
                 : new OperationCommand(Operation.Put($"k{entry % 7}", $"v{entry}"));
-            ReadOnlyMemory<byte> payload = CommandCodec.Write(command, stamp);
+            ReadOnlyMemory<byte> payload = CommandCodec.Encode(command, stamp);
             log.Add(new Command(new LogPosition(new Term(1), new LogIndex(entry)), payload, MachineFormat.Second));
         }
         Assert.Equal(Digests(log.Chunk(1)), Digests(log.Chunk(size)));
@@ -48,7 +48,7 @@ public sealed class StoreSliceHasherTests
         for (int lease = 1; lease <= Leases; lease++)
             commands.Add(new GrantLeaseCommand(lease, lease == Leases ? timeToLive : 5000));
         return Digests([[.. commands.Select((command, at) =>
-            new Command(new LogPosition(new Term(1), new LogIndex(at + 1)), CommandCodec.Write(command), MachineFormat.Second))]]);
+            new Command(new LogPosition(new Term(1), new LogIndex(at + 1)), CommandCodec.Encode(command), MachineFormat.Second))]]);
     }
 
     private static List<byte[]> Digests(IEnumerable<Command[]> batches)

@@ -17,7 +17,7 @@ internal sealed class ClusterConnectionOptions
 {
     private readonly IDictionary _environmentVariables;
     private readonly ServerConnectionOptions _serverOptions;
-    private readonly Option<string> _formatOption = CommandOutputWriter.FormatOption();
+    private readonly Option<string> _formatOption = CommandOutputWriter.CreateFormatOption();
 
     private readonly Option<string?> _peersOption = new("--peers")
     {
@@ -31,14 +31,15 @@ internal sealed class ClusterConnectionOptions
         Description = "applications: the SharedSecret as text; other users can see it, so prefer RAFTKV_SECRET",
     };
 
-    public ClusterConnectionOptions(IDictionary variables)
+    public ClusterConnectionOptions(IDictionary environmentVariables)
     {
-        _environmentVariables = variables;
-        _serverOptions = new ServerConnectionOptions(variables);
+        _environmentVariables = environmentVariables;
+        _serverOptions = new ServerConnectionOptions(environmentVariables);
     }
 
     /// <summary>A command's action on a cluster. It receives the command line and the output format, and returns the exit code.</summary>
-    public delegate Task<int> ActionWithExitCode(IClusterAdmin cluster, ParseResult parsed, string format, CancellationToken cancellationToken);
+    public delegate Task<int> ClusterActionWithExitCode(
+        IClusterAdmin cluster, ParseResult parsed, string format, CancellationToken cancellationToken);
 
     /// <summary>A command's action that succeeds unless it throws.</summary>
     public delegate Task ClusterAction(IClusterAdmin cluster, ParseResult parsed, string format, CancellationToken cancellationToken);
@@ -52,7 +53,7 @@ internal sealed class ClusterConnectionOptions
     });
 
     /// <inheritdoc cref="AddOptionsAndAction"/>
-    public Command AddOptionsAndExitCodeAction(Command command, ActionWithExitCode action)
+    public Command AddOptionsAndExitCodeAction(Command command, ClusterActionWithExitCode action)
     {
         foreach (Option option in (Option[])[_formatOption, _peersOption, _clusterIdOption, _secretFileOption, _secretOption])
             command.Options.Add(option);

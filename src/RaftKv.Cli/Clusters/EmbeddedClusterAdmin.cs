@@ -12,27 +12,27 @@ namespace RaftKv.Cli.Clusters;
 internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses, OperatorAccess access) : IClusterAdmin
 {
     // The members that responded, by ID. Through a tunnel, their addresses differ from the recorded ones.
-    private readonly Dictionary<string, MemberAdminClient> _reachableMembers = [];
-    private StatusResponse? _chosenMemberResponse;
+    private readonly Dictionary<string, MemberAdminClient> _reachableClientsById = [];
+    private StatusQueryResult? _chosenMemberResponse;
 
     public async Task<IReadOnlyList<MemberStatusRow>> GetStatusesAsync(CancellationToken cancellationToken)
     {
-        List<StatusResponse> responses = await QueryAllStatusesAsync(cancellationToken).ConfigureAwait(false);
-        foreach (StatusResponse response in responses.Where(response => response.Status is not null))
-            _reachableMembers[FormatId(response.Status!.Member)] = response.Client;
-        IReadOnlyList<MemberEntry> entries = FindMostAuthoritative(responses)?.Status!.Members ?? [];
+        List<StatusQueryResult> responses = await QueryAllStatusesAsync(cancellationToken).ConfigureAwait(false);
+        foreach (StatusQueryResult response in responses.Where(response => response.Status is not null))
+            _reachableClientsById[FormatId(response.Status!.Member)] = response.Client;
+        IReadOnlyList<MemberEntry> memberEntries = FindMostAuthoritative(responses)?.Status!.Members ?? [];
         List<MemberStatusRow> rows = [];
-        foreach (MemberEntry entry in entries)
+        foreach (MemberEntry entry in memberEntries)
         {
-            StatusResponse? responseById = responses.Find(response => response.Status?.Member == entry.Member);
-            StatusResponse? responseByAddress = responses.Find(response => response.Address == entry.Address);
+            StatusQueryResult? responseById = responses.Find(response => response.Status?.Member == entry.Member);
+            StatusQueryResult? responseByAddress = responses.Find(response => response.Address == entry.Address);
             MemberStatusRow row = responseById is not null
                 ? Describe(responseById, entry)
                 : new MemberStatusRow(entry.Address ?? "") { QueryFailure = responseByAddress?.Failure ?? MemberMissingError(responseByAddress) };
             rows.Add(row with { MembershipEntry = Describe(entry) with { Zone = responseById?.Status!.Zone }, EntriesBehindLeader = entry.Lag });
         }
         // Also list nodes that respond but are not members. Omit unreachable addresses that belong to no member, because they may just be unused.
-        rows.AddRange(responses.Where(response => response.Status is { } status && entries.All(entry => entry.Member != status.Member))
+        rows.AddRange(responses.Where(response => response.Status is { } status && memberEntries.All(entry => entry.Member != status.Member))
             .DistinctBy(response => response.Status!.Member).Select(response => Describe(response, null)));
         return rows.Count > 0 ? rows : [.. responses.Select(response => new MemberStatusRow(response.Address) { QueryFailure = response.Failure })];
     }
@@ -47,7 +47,7 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
     }
 
     public Task<string> GetDiagnosticsJsonAsync(MemberStatusRow member, bool withHashes, CancellationToken cancellationToken) =>
-        _reachableMembers[member.Id].GetDiagnosticsJsonAsync(withHashes, cancellationToken);
+        _reachableClientsById[member.Id].GetDiagnosticsJsonAsync(withHashes, cancellationToken);
 
     public async Task<(string Id, string Next)?> ChangeMembersAsync(MembershipOrder change, CancellationToken cancellationToken)
     {
@@ -58,73 +58,77 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
                 "--id is missing. Give the new member a NodeId that the cluster has never used. If the application uses Peers, skip this command and "
                 + "start the new replica.");
         }
-        MemberAdminClient member = await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false);
+        MemberAdminClient client = await GetAnyMemberClientAsync(cancellationToken).ConfigureAwait(false);
         // Send the removal to another member, because the removed one may stop before it responds.
         if (change.Action == MembershipAction.Remove && _chosenMemberResponse!.Status!.Member == change.Member)
         {
-            List<StatusResponse> responses = await QueryAllStatusesAsync(cancellationToken).ConfigureAwait(false);
-            member = responses.Find(other => other.Status is { Leader: not null } status && status.Member != change.Member)?.Client ?? member;
+            List<StatusQueryResult> responses = await QueryAllStatusesAsync(cancellationToken).ConfigureAwait(false);
+            client = responses.Find(other => other.Status is { Leader: not null } status && status.Member != change.Member)?.Client ?? client;
         }
-        await member.ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
+        await client.ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
         return addsMember ? (FormatId(change.Member), $"Start it with an empty directory, NodeId {change.Member} and JoinsExisting.") : null;
     }
 
     public async Task MoveLeaderAsync(ListedMember member, CancellationToken cancellationToken) =>
-        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).MoveLeaderAsync(member.Id, cancellationToken).ConfigureAwait(false);
+        await (await GetAnyMemberClientAsync(cancellationToken).ConfigureAwait(false)).MoveLeaderAsync(member.Id, cancellationToken)
+            .ConfigureAwait(false);
 
-    public async Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> onPair, CancellationToken cancellationToken) =>
-        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).ReadAsync(
+    public async Task ReadRangeAsync(KeyRange range, RangeOptions options, Action<KeyValue> onPair, CancellationToken cancellationToken) =>
+        await (await GetAnyMemberClientAsync(cancellationToken).ConfigureAwait(false)).ReadAsync(
             range, options, onPair, cancellationToken).ConfigureAwait(false);
 
     public async Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken) =>
-        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).CountAsync(range, cancellationToken).ConfigureAwait(false);
+        await (await GetAnyMemberClientAsync(cancellationToken).ConfigureAwait(false)).CountAsync(range, cancellationToken).ConfigureAwait(false);
 
     public async Task<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken) =>
-        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).PutAsync(key, value, cancellationToken).ConfigureAwait(false);
+        await (await GetAnyMemberClientAsync(cancellationToken).ConfigureAwait(false)).PutAsync(key, value, cancellationToken).ConfigureAwait(false);
 
     public async Task<DeleteResult> DeleteAsync(KeyRange range, CancellationToken cancellationToken) =>
-        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).DeleteAsync(range, cancellationToken).ConfigureAwait(false);
+        await (await GetAnyMemberClientAsync(cancellationToken).ConfigureAwait(false)).DeleteAsync(range, cancellationToken).ConfigureAwait(false);
 
     public async Task CompactAsync(long revision, CancellationToken cancellationToken) =>
-        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).CompactAsync(revision, cancellationToken).ConfigureAwait(false);
+        await (await GetAnyMemberClientAsync(cancellationToken).ConfigureAwait(false)).CompactAsync(revision, cancellationToken)
+            .ConfigureAwait(false);
 
     public async Task<string> StartErasureAsync(bool isForced, CancellationToken cancellationToken) =>
-        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).StartErasureAsync(isForced, cancellationToken).ConfigureAwait(false);
+        await (await GetAnyMemberClientAsync(cancellationToken).ConfigureAwait(false)).StartErasureAsync(isForced, cancellationToken)
+            .ConfigureAwait(false);
 
-    public async Task<string> DismissFormerMembersAsync(long[] members, CancellationToken cancellationToken) =>
-        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).DismissFormerMembersAsync(members, cancellationToken)
+    public async Task<string> DismissFormerMembersAsync(long[] memberIds, CancellationToken cancellationToken) =>
+        await (await GetAnyMemberClientAsync(cancellationToken).ConfigureAwait(false)).DismissFormerMembersAsync(memberIds, cancellationToken)
             .ConfigureAwait(false);
 
     public async Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) =>
-        await (await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false)).GetErasureStatusAsync(cancellationToken).ConfigureAwait(false);
+        await (await GetAnyMemberClientAsync(cancellationToken).ConfigureAwait(false)).GetErasureStatusAsync(cancellationToken).ConfigureAwait(false);
 
     public async Task<IReadOnlyList<string>> DisarmAlarmsAsync(CancellationToken cancellationToken)
     {
-        MemberAdminClient member = await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false);
-        return [.. (await member.DisarmAlarmsAsync(cancellationToken).ConfigureAwait(false)).Select(alarm => alarm.ToString())];
+        MemberAdminClient client = await GetAnyMemberClientAsync(cancellationToken).ConfigureAwait(false);
+        return [.. (await client.DisarmAlarmsAsync(cancellationToken).ConfigureAwait(false)).Select(alarm => alarm.ToString())];
     }
 
     public async Task BackupAsync(Stream destination, bool serializable, Action<long, long> progress, CancellationToken cancellationToken)
     {
-        MemberAdminClient member = await GetAnyMemberAsync(cancellationToken).ConfigureAwait(false);
-        await member.BackupAsync(destination, serializable, progress, cancellationToken).ConfigureAwait(false);
+        MemberAdminClient client = await GetAnyMemberClientAsync(cancellationToken).ConfigureAwait(false);
+        await client.BackupAsync(destination, serializable, progress, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Runs an operation on a replicated object at a member that responded to the survey.</summary>
     public Task RunObjectOperationAsync(MemberStatusRow member, OperatorRequest request, Stream destination, CancellationToken cancellationToken) =>
-        _reachableMembers[member.Id].RunObjectOperationAsync(request, destination, cancellationToken);
+        _reachableClientsById[member.Id].RunObjectOperationAsync(request, destination, cancellationToken);
 
     public async Task<WorkResponse> RunJobOrQueueOperationAsync(OperatorRequest request, CancellationToken cancellationToken)
     {
-        StatusResponse firstMember = await ChooseFirstReadyMemberAsync(cancellationToken).ConfigureAwait(false);
-        Queue<StatusResponse>? otherMembers = null;
-        for (StatusResponse? nextMember = firstMember; ;)
+        StatusQueryResult firstMember = await ChooseFirstReadyMemberAsync(cancellationToken).ConfigureAwait(false);
+        Queue<StatusQueryResult>? otherMembers = null;
+        for (StatusQueryResult? nextMember = firstMember; ;)
         {
             try
             {
                 return await nextMember.Client.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false);
             }
-            catch (RaftKvException unsupported) when (unsupported is { Error: RaftKvError.FormatNotSpoken, Outcome: WriteOutcome.NotApplied })
+            catch (RaftKvException unsupportedError)
+                when (unsupportedError is { Error: RaftKvError.FormatNotSpoken, Outcome: WriteOutcome.NotApplied })
             {
                 // During a rollout, only the upgraded members know the operation.
                 otherMembers ??= new((await QueryAllStatusesAsync(cancellationToken).ConfigureAwait(false))
@@ -137,16 +141,16 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
 
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
-    private async Task<MemberAdminClient> GetAnyMemberAsync(CancellationToken cancellationToken) =>
+    private async Task<MemberAdminClient> GetAnyMemberClientAsync(CancellationToken cancellationToken) =>
         (await ChooseFirstReadyMemberAsync(cancellationToken).ConfigureAwait(false)).Client;
 
     // Chooses the first ready member that responds, so that an unreachable one causes no delay. If none is ready, uses FindMostAuthoritative.
-    private async Task<StatusResponse> ChooseFirstReadyMemberAsync(CancellationToken cancellationToken)
+    private async Task<StatusQueryResult> ChooseFirstReadyMemberAsync(CancellationToken cancellationToken)
     {
         if (_chosenMemberResponse is not null)
             return _chosenMemberResponse;
-        List<StatusResponse> responses = [];
-        await foreach (Task<StatusResponse> query in Task.WhenEach(
+        List<StatusQueryResult> responses = [];
+        await foreach (Task<StatusQueryResult> query in Task.WhenEach(
             seedAddresses.Select(address => QueryStatusAsync(address, cancellationToken))).ConfigureAwait(false))
         {
             responses.Add(await query.ConfigureAwait(false));
@@ -158,9 +162,9 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
             ?? throw MemberErrorAggregator.Combine(responses.Select(response => response.Failure!));
     }
 
-    private async Task<List<StatusResponse>> QueryAllStatusesAsync(CancellationToken cancellationToken)
+    private async Task<List<StatusQueryResult>> QueryAllStatusesAsync(CancellationToken cancellationToken)
     {
-        List<StatusResponse> responses =
+        List<StatusQueryResult> responses =
             [.. await Task.WhenAll(seedAddresses.Select(address => QueryStatusAsync(address, cancellationToken))).ConfigureAwait(false)];
         // The second round finds members that only the leader knew.
         await QueryRemainingMembersAsync(responses, cancellationToken).ConfigureAwait(false);
@@ -168,9 +172,9 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
         return responses;
     }
 
-    private async Task QueryRemainingMembersAsync(List<StatusResponse> responses, CancellationToken cancellationToken)
+    private async Task QueryRemainingMembersAsync(List<StatusQueryResult> responses, CancellationToken cancellationToken)
     {
-        List<Task<StatusResponse>> queries = [];
+        List<Task<StatusQueryResult>> queries = [];
         foreach (MemberEntry entry in FindMostAuthoritative(responses)?.Status!.Members ?? [])
         {
             if (!responses.Exists(response => response.Status?.Member == entry.Member || response.Address == entry.Address)
@@ -182,26 +186,27 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
         responses.AddRange(await Task.WhenAll(queries).ConfigureAwait(false));
     }
 
-    private async Task<StatusResponse> QueryStatusAsync(EndPoint address, CancellationToken cancellationToken)
+    private async Task<StatusQueryResult> QueryStatusAsync(EndPoint address, CancellationToken cancellationToken)
     {
-        MemberAdminClient member = new(address, access);
+        MemberAdminClient client = new(address, access);
         try
         {
-            return new StatusResponse(member, await member.GetStatusAsync(cancellationToken).ConfigureAwait(false), null);
+            return new StatusQueryResult(client, await client.GetStatusAsync(cancellationToken).ConfigureAwait(false), null);
         }
         catch (RaftKvException failure)
         {
-            return new StatusResponse(member, null, failure);
+            return new StatusQueryResult(client, null, failure);
         }
     }
 
     // The most authoritative response: preferably from the latest leader, otherwise from the member that has applied the most.
-    private static StatusResponse? FindMostAuthoritative(List<StatusResponse> responses) => responses.Where(response => response.Status is not null)
+    private static StatusQueryResult? FindMostAuthoritative(List<StatusQueryResult> responses) => responses.Where(
+        response => response.Status is not null)
         .MaxBy(response => (response.Status!.Leader is not null, response.Status.Term, response.Status.Role == Role.Leader, response.Status.Applied));
 
-    private static ListedMember Describe(MemberEntry entry) => ListedMember.Of(entry, FormatId(entry.Member));
+    private static ListedMember Describe(MemberEntry entry) => ListedMember.FromEntry(entry, FormatId(entry.Member));
 
-    private static MemberStatusRow Describe(StatusResponse response, MemberEntry? entry)
+    private static MemberStatusRow Describe(StatusQueryResult response, MemberEntry? entry)
     {
         MemberStatus status = response.Status!;
         string?[] errors =
@@ -223,14 +228,14 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
         };
     }
 
-    private static RaftKvException MemberMissingError(StatusResponse? responseByAddress) =>
+    private static RaftKvException MemberMissingError(StatusQueryResult? responseByAddress) =>
         new(responseByAddress is null ? "The cluster has no address for this "
             + "member." : $"Member {responseByAddress.Status!.Member} responds at this member's address, so the address is probably outdated.",
                 WriteOutcome.NotApplied);
 
     private static string FormatId(long memberId) => memberId.ToString(CultureInfo.InvariantCulture);
 
-    private sealed record StatusResponse(MemberAdminClient Client, MemberStatus? Status, RaftKvException? Failure)
+    private sealed record StatusQueryResult(MemberAdminClient Client, MemberStatus? Status, RaftKvException? Failure)
     {
         public string Address => MemberEndPoint.Format(Client.PeerAddress);
     }

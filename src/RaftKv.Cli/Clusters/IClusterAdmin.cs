@@ -33,7 +33,7 @@ internal interface IClusterAdmin : IAsyncDisposable
     Task MoveLeaderAsync(ListedMember member, CancellationToken cancellationToken);
 
     /// <summary>Reads a range of any size at one revision, in key order.</summary>
-    Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> onPair, CancellationToken cancellationToken);
+    Task ReadRangeAsync(KeyRange range, RangeOptions options, Action<KeyValue> onPair, CancellationToken cancellationToken);
 
     Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken);
 
@@ -47,7 +47,7 @@ internal interface IClusterAdmin : IAsyncDisposable
     Task<string> StartErasureAsync(bool isForced, CancellationToken cancellationToken);
 
     /// <summary>Dismisses former members, and returns the progress of the last erasure as <see cref="ErasureStatusJsonWriter"/>.</summary>
-    Task<string> DismissFormerMembersAsync(long[] members, CancellationToken cancellationToken);
+    Task<string> DismissFormerMembersAsync(long[] memberIds, CancellationToken cancellationToken);
 
     /// <summary>Returns the progress of the last erasure as <see cref="ErasureStatusJsonWriter"/>.</summary>
     Task<string> GetErasureStatusAsync(CancellationToken cancellationToken);

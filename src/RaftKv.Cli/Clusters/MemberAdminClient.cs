@@ -125,7 +125,8 @@ internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
         OperatorRequest request = new(OperatorRequest.Backup) { Serializable = serializable };
         OperatorResponse finalResponse =
             await SendRequestAsync(
-                request, WriteOutcome.NotApplied, head => totalBytes = head.Count, OnChunk, cancellationToken).ConfigureAwait(false);
+                request, WriteOutcome.NotApplied, firstResponse => totalBytes = firstResponse.Count, OnChunk,
+                cancellationToken).ConfigureAwait(false);
         progress(bytesWritten, bytesWritten);
         return new BackupResult { Revision = finalResponse.Revision, Bytes = bytesWritten };
     }
@@ -152,13 +153,13 @@ internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
         SendRequestAsync(request, WriteOutcome.Unknown, onPage: null, onChunk: null, cancellationToken);
 
     private Task<OperatorResponse> SendRequestAsync(
-        OperatorRequest request, WriteOutcome outcomeIfBroken, Action<OperatorResponse>? onPage, Action<ReadOnlyMemory<byte>>? onChunk,
+        OperatorRequest request, WriteOutcome outcomeIfDisconnected, Action<OperatorResponse>? onPage, Action<ReadOnlyMemory<byte>>? onChunk,
         CancellationToken cancellationToken)
     {
         request = request with { Account = AuditEntry.ProcessOsAccount };
-        return Task.Factory.StartNew(Run, cancellationToken, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        return Task.Factory.StartNew(SendAndReadResponses, cancellationToken, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
-        OperatorResponse Run()
+        OperatorResponse SendAndReadResponses()
         {
             TimeSpan timeout = request.Operation == OperatorRequest.Status ? StatusTimeout : RequestTimeout;
             using IOperatorConnection connection = access.Connect(address, timeout, cancellationToken);
@@ -192,7 +193,7 @@ internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 string message = $"The connection to the member at {connection.Remote} broke: {error.Message.TrimEnd('.')}.";
-                throw new RaftKvException(message, outcomeIfBroken, null, error) { Error = RaftKvError.Timeout };
+                throw new RaftKvException(message, outcomeIfDisconnected, null, error) { Error = RaftKvError.Timeout };
             }
         }
     }

@@ -63,23 +63,24 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
 
     public async Task<(string Id, string Next)?> ChangeMembersAsync(MembershipOrder change, CancellationToken cancellationToken)
     {
-        ulong member = unchecked((ulong)change.Member);
+        ulong memberId = unchecked((ulong)change.Member);
         switch (change.Action)
         {
             case MembershipAction.Add or MembershipAction.AddLearner when change.Member != 0:
                 throw new IOException("Servers generate their member IDs; remove --id.");
             case MembershipAction.Add or MembershipAction.AddLearner:
-                return await AddMemberAsync(PeerUrl(change), change.Action == MembershipAction.AddLearner, cancellationToken).ConfigureAwait(false);
+                return await AddMemberAsync(
+                    RequirePeerUrl(change), change.Action == MembershipAction.AddLearner, cancellationToken).ConfigureAwait(false);
             case MembershipAction.Remove when change.Force:
                 throw new IOException("--force is not supported for servers; start them with --strict-reconfig-check=false instead.");
             case MembershipAction.Remove:
-                await ClusterClient.Administration.RemoveMemberAsync(member, cancellationToken).ConfigureAwait(false);
+                await ClusterClient.Administration.RemoveMemberAsync(memberId, cancellationToken).ConfigureAwait(false);
                 return null;
             case MembershipAction.Promote:
-                await ClusterClient.Administration.PromoteMemberAsync(member, cancellationToken).ConfigureAwait(false);
+                await ClusterClient.Administration.PromoteMemberAsync(memberId, cancellationToken).ConfigureAwait(false);
                 return null;
             case MembershipAction.Move:
-                await ClusterClient.Administration.MoveMemberAsync(member, PeerUrl(change), cancellationToken).ConfigureAwait(false);
+                await ClusterClient.Administration.MoveMemberAsync(memberId, RequirePeerUrl(change), cancellationToken).ConfigureAwait(false);
                 return null;
             case MembershipAction.ActivateFormat:
                 throw new IOException(
@@ -99,7 +100,7 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
         await ClientFor(leader.Address).Administration.MoveLeaderAsync(unchecked((ulong)member.Id), cancellationToken).ConfigureAwait(false);
     }
 
-    public async Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> onPair, CancellationToken cancellationToken)
+    public async Task ReadRangeAsync(KeyRange range, RangeOptions options, Action<KeyValue> onPair, CancellationToken cancellationToken)
     {
         await foreach (KeyValue pair in ClusterClient.EnumerateAsync(range, options, cancellationToken).ConfigureAwait(false))
             onPair(pair);
@@ -132,8 +133,8 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
         }
     }
 
-    public Task<string> DismissFormerMembersAsync(long[] members, CancellationToken cancellationToken) =>
-        ClusterClient.Administration.DismissFormerMembersAsync(members, cancellationToken);
+    public Task<string> DismissFormerMembersAsync(long[] memberIds, CancellationToken cancellationToken) =>
+        ClusterClient.Administration.DismissFormerMembersAsync(memberIds, cancellationToken);
 
     public Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) =>
         ClusterClient.Administration.GetErasureStatusAsync(cancellationToken);
@@ -150,7 +151,7 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
     public Task BackupAsync(Stream destination, bool serializable, Action<long, long> progress, CancellationToken cancellationToken) =>
         endpoints is [var url]
             ? ClientFor(url).Administration.BackupWithProgressAsync(destination, progress, cancellationToken)
-            : throw new IOException(ServerConnectionOptions.SingleEndpointMessage);
+            : throw new IOException(ServerConnectionOptions.OneEndpointRequiredMessage);
 
     public async ValueTask DisposeAsync()
     {
@@ -176,9 +177,9 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
     {
         ListedMember listedMember = ToListedMember(member);
         // If any given endpoint uses TLS, never send the password over a connection without TLS.
-        bool needsTls = endpoints.Any(IsSecure);
+        bool needsTls = endpoints.Any(IsHttpsUrl);
         MemberStatusRow? row = polledRows.FirstOrDefault(row => row.Id == listedMember.Name);
-        foreach (string url in member.ClientUrls.Where(url => IsSecure(url) || (!needsTls && url.StartsWith("http://", StringComparison.Ordinal))))
+        foreach (string url in member.ClientUrls.Where(url => IsHttpsUrl(url) || (!needsTls && url.StartsWith("http://", StringComparison.Ordinal))))
         {
             if (row is { QueryFailure: null })
                 break;
@@ -218,11 +219,11 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
             return _memberClients.TryGetValue(url, out RaftKvClient? cachedClient) ? cachedClient : _memberClients[url] = Connect(url, StatusTimeout);
     }
 
-    private RaftKvClient Connect(string urls, TimeSpan timeout, string? command = null) => new(new RaftKvClientOptions
+    private RaftKvClient Connect(string urls, TimeSpan timeout, string? auditCommandName = null) => new(new RaftKvClientOptions
     {
         // Monitoring polls the status of jobs and queues, and its reads would flood the audit trail.
-        OperatorOsAccount = AuditTrail.IsStatusQuery(command) ? null : AuditEntry.ProcessOsAccount,
-        CommandNameForAudit = command,
+        OperatorOsAccount = AuditTrail.IsStatusQuery(auditCommandName) ? null : AuditEntry.ProcessOsAccount,
+        CommandNameForAudit = auditCommandName,
         EndPoints = urls,
         TrustedCaFile = credentials.TrustedRootsFile,
         CertificateFile = credentials.CertificateFile,
@@ -236,7 +237,7 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
     private static MemberStatusRow UnreachableRow(string url, string reason) =>
         new(url) { QueryFailure = new RaftKvException(reason, WriteOutcome.NotApplied) };
 
-    private static ListedMember ToListedMember(ClusterMember member) => ListedMember.Of(
+    private static ListedMember ToListedMember(ClusterMember member) => ListedMember.FromEntry(
         new MemberEntry
         {
             Member = unchecked((long)member.Id),
@@ -246,11 +247,11 @@ internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials cre
         FormatId(member.Id),
         member.Name);
 
-    private static string PeerUrl(MembershipOrder change) => change.Address!.Contains("://", StringComparison.Ordinal)
+    private static string RequirePeerUrl(MembershipOrder change) => change.Address!.Contains("://", StringComparison.Ordinal)
         ? change.Address
         : throw new IOException($"A server's peer address is a URL, such as http://{change.Address}.");
 
-    private static bool IsSecure(string url) => url.StartsWith("https://", StringComparison.Ordinal);
+    private static bool IsHttpsUrl(string url) => url.StartsWith("https://", StringComparison.Ordinal);
 
     private static string FormatId(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);
 }

@@ -7,7 +7,7 @@ namespace RaftKv.Cli.Clusters;
 /// <summary>The options that locate running servers. They have the same names as in etcdctl.</summary>
 internal sealed class ServerConnectionOptions(IDictionary environmentVariables)
 {
-    public const string SingleEndpointMessage = "--endpoints must name one member: the member whose data is copied.";
+    public const string OneEndpointRequiredMessage = "--endpoints must name one member: the member whose data is copied.";
 
     private const string DefaultEndpoint = "127.0.0.1:2379";
 
@@ -75,7 +75,7 @@ internal sealed class ServerConnectionOptions(IDictionary environmentVariables)
 
     /// <summary>Connects to the given endpoint. Fails if there are several.</summary>
     public EtcdConnection ConnectToSingleEndpoint(ParseResult parsed) =>
-        ReadUrls(parsed) is [var url] ? new EtcdConnection(url, ReadCredentials(parsed)) : throw new IOException(SingleEndpointMessage);
+        ReadUrls(parsed) is [var url] ? new EtcdConnection(url, ReadCredentials(parsed)) : throw new IOException(OneEndpointRequiredMessage);
 
     private string? ReadOptionOrEnvironment(ParseResult parsed, Option<string?> option) =>
         parsed.GetValue(option) ?? ReadEnvironmentVariableFor(option);

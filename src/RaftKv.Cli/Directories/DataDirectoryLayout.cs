@@ -17,7 +17,7 @@ internal static class DataDirectoryLayout
     public static readonly string RelativeStorePath = Path.Combine(EtcdDirectory.MemberFolder, StoreFolderName);
 
     /// <summary>The folder that holds the member's whole state.</summary>
-    public static string MemberPath(string dataDirectory) => Path.Combine(dataDirectory, EtcdDirectory.MemberFolder);
+    public static string MemberFolderPath(string dataDirectory) => Path.Combine(dataDirectory, EtcdDirectory.MemberFolder);
 
     /// <summary>The store's directory, which may not exist yet.</summary>
     public static string StorePath(string dataDirectory) => FindLegacyStorePath(dataDirectory) ?? StandardStorePath(dataDirectory);
@@ -42,11 +42,11 @@ internal static class DataDirectoryLayout
             : null;
 
     /// <summary>The path of etcd's database file.</summary>
-    public static string EtcdDatabasePath(string dataDirectory) => Path.Combine(MemberPath(dataDirectory), "snap", "db");
+    public static string EtcdDatabasePath(string dataDirectory) => Path.Combine(MemberFolderPath(dataDirectory), "snap", "db");
 
     /// <summary>Whether the directory holds a member's identity, or etcd files to take over.</summary>
     public static bool ContainsMemberData(string dataDirectory) => File.Exists(IdentityPath(dataDirectory)) || EtcdDirectory.Exists(dataDirectory);
 
     /// <summary>Whether a directory is itself a store, as an application's data directory is.</summary>
-    public static bool IsStore(string directory) => File.Exists(Path.Combine(directory, "identity"));
+    public static bool IsStoreDirectory(string directory) => File.Exists(Path.Combine(directory, "identity"));
 }

@@ -31,18 +31,19 @@ internal static class DataDirectoryLayoutMigrator
     /// <returns>Why the store could not be moved, or null if it is inside <c>member</c>.</returns>
     public static string? MigrateIfLegacyLayout(string dataDirectory)
     {
-        (string? storePath, string? identityPath) =
+        (string? legacyStorePath, string? legacyIdentityPath) =
             (DataDirectoryLayout.FindLegacyStorePath(dataDirectory), DataDirectoryLayout.FindLegacyIdentityPath(dataDirectory));
-        if (storePath is null && identityPath is null)
+        if (legacyStorePath is null && legacyIdentityPath is null)
             return null;
         RequireMemberStopped(DataDirectoryLayout.StorePath(dataDirectory));
-        if (identityPath is not null)
+        if (legacyIdentityPath is not null)
         {
             OwnerOnlyFiles.CreateDirectory(DataDirectoryLayout.StorePath(dataDirectory));
             OwnerOnlyFiles.WriteAtomically(
-                Path.Combine(DataDirectoryLayout.StorePath(dataDirectory), DataDirectoryLayout.IdentityFileName), File.ReadAllBytes(identityPath));
+                Path.Combine(DataDirectoryLayout.StorePath(dataDirectory), DataDirectoryLayout.IdentityFileName),
+                File.ReadAllBytes(legacyIdentityPath));
         }
-        string? moveError = storePath is null ? null : TryMoveStore(storePath, dataDirectory);
+        string? moveError = legacyStorePath is null ? null : MoveStoreOrGetError(legacyStorePath, dataDirectory);
         if (moveError is null)
             ReplaceWithLink(Path.Combine(dataDirectory, DataDirectoryLayout.StoreFolderName), DataDirectoryLayout.RelativeStorePath);
         ReplaceWithLink(Path.Combine(dataDirectory, DataDirectoryLayout.IdentityFileName), Path.Combine(
@@ -66,11 +67,11 @@ internal static class DataDirectoryLayoutMigrator
         }
     }
 
-    private static string? TryMoveStore(string storePath, string dataDirectory)
+    private static string? MoveStoreOrGetError(string storePath, string dataDirectory)
     {
         if (new DirectoryInfo(storePath).LinkTarget is { } target && !Path.IsPathRooted(target))
             return $"{storePath} is a relative link";
-        OwnerOnlyFiles.CreateDirectory(DataDirectoryLayout.MemberPath(dataDirectory));
+        OwnerOnlyFiles.CreateDirectory(DataDirectoryLayout.MemberFolderPath(dataDirectory));
         try
         {
             OwnerOnlyFiles.MoveDurably(storePath, DataDirectoryLayout.StandardStorePath(dataDirectory));

@@ -28,16 +28,16 @@ internal sealed class ExtractedBackupFile : IDisposable
     /// <summary>Copies and verifies the content. Returns null if there is no such file, or if it can be read as it is.</summary>
     /// <param name="path">The file.</param>
     /// <param name="displayName">What messages call the file.</param>
-    /// <param name="keys">The keys to choose from.</param>
+    /// <param name="keyRing">The keys to choose from.</param>
     /// <param name="allowPartial">Whether to return the content that precedes any damage, if that is the start of a store's backup.</param>
     /// <exception cref="IOException">The file is truncated, damaged or renamed, or holds only changes.</exception>
     /// <exception cref="RaftKvException">The file needs another key.</exception>
-    public static ExtractedBackupFile? Open(string path, string displayName, BackupKeyRing keys, bool allowPartial = false)
+    public static ExtractedBackupFile? ExtractIfNeeded(string path, string displayName, BackupKeyRing keyRing, bool allowPartial = false)
     {
         if (!File.Exists(path))
             return null;
-        BackupFileName? name = BackupFileName.Parse(System.IO.Path.GetFileName(path));
-        if (name is { IsFullBackup: false })
+        BackupFileName? chainFileName = BackupFileName.Parse(System.IO.Path.GetFileName(path));
+        if (chainFileName is { IsFullBackup: false })
         {
             throw new IOException(
                 $"{displayName} holds only changes, so it is not a full backup. Specify a .full file, or verify the whole backup chain "
@@ -46,25 +46,25 @@ internal sealed class ExtractedBackupFile : IDisposable
         using FileStream file = File.OpenRead(path);
         try
         {
-            return name is null ? Decrypt(file, displayName, keys, allowPartial) : ExtractToTemporaryFile(allowPartial, copy =>
+            return chainFileName is null ? DecryptIfEncrypted(file, displayName, keyRing, allowPartial) : ExtractToTemporaryFile(allowPartial, copy =>
             {
-                foreach (ReadOnlyMemory<byte> piece in BackupFileCodec.DecodeAndVerify(name, file, keys))
+                foreach (ReadOnlyMemory<byte> piece in BackupFileCodec.DecodeAndVerify(chainFileName, file, keyRing))
                     copy.Write(piece.Span);
             });
         }
         catch (InvalidDataException damage)
         {
             throw new IOException(
-                $"{displayName} cannot be {(name is null ? "decrypted" : "read")}: {damage.Message}. {OriginalNameHint} "
+                $"{displayName} cannot be {(chainFileName is null ? "decrypted" : "read")}: {damage.Message}. {OriginalNameHint} "
                 + "If it was not renamed, use another copy of the file, or another backup.", damage);
         }
     }
 
     public void Dispose() => _folder.Delete(recursive: true);
 
-    private static ExtractedBackupFile? Decrypt(FileStream file, string displayName, BackupKeyRing keys, bool allowPartial)
+    private static ExtractedBackupFile? DecryptIfEncrypted(FileStream file, string displayName, BackupKeyRing keyRing, bool allowPartial)
     {
-        using DecryptingStream content = new(file, EncryptedBackupFormat.StandaloneBackupName, keys, displayName);
+        using DecryptingStream content = new(file, EncryptedBackupFormat.StandaloneBackupName, keyRing, displayName);
         if (content.KeyId != 0)
             return ExtractToTemporaryFile(allowPartial, content.CopyTo);
         Span<byte> leadingBytes = stackalloc byte[UnencryptedChainMagic.Length];

@@ -15,7 +15,7 @@ internal static class RollbackCopyFinder
     public static IEnumerable<string> DescribeCopies(string dataDirectory, string? walDirectory)
     {
         if (EtcdDirectory.Exists(dataDirectory))
-            yield return $"the files of etcd in {DataDirectoryLayout.MemberPath(dataDirectory)} (remove them with raftkv discard-etcd)";
+            yield return $"the files of etcd in {DataDirectoryLayout.MemberFolderPath(dataDirectory)} (remove them with raftkv discard-etcd)";
         if (Directory.Exists(walDirectory) && Directory.EnumerateFiles(walDirectory, EtcdSegmentPattern).Any())
             yield return $"the log of etcd in {walDirectory} (remove it with raftkv discard-etcd --wal-dir, or delete the files *.wal)";
         foreach (string folder in new[]

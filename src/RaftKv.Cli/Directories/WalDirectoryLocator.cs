@@ -17,7 +17,7 @@ internal static class WalDirectoryLocator
     /// <summary>
     /// Returns the log's folder. Returns null without the flag, or if the folder would collide with the store or be inside <c>member</c>.
     /// </summary>
-    public static string? GetPath(string dataDirectory, string? walDirectory) =>
+    public static string? GetLogSubfolderPath(string dataDirectory, string? walDirectory) =>
         walDirectory is null
         || Path.GetRelativePath(dataDirectory, walDirectory)
             .Split(Path.DirectorySeparatorChar)[0] is "." or "member" or DataDirectoryLayout.StoreFolderName
@@ -29,7 +29,7 @@ internal static class WalDirectoryLocator
     {
         string defaultWalPath = Path.Combine(DataDirectoryLayout.StorePath(dataDirectory), "wal");
         bool isLogInStore = Directory.Exists(defaultWalPath) && Directory.EnumerateFiles(defaultWalPath, "*.wal").Any();
-        return GetPath(dataDirectory, walDirectory) is { } folder && (!isLogInStore || Directory.Exists(folder)) ? folder : null;
+        return GetLogSubfolderPath(dataDirectory, walDirectory) is { } folder && (!isLogInStore || Directory.Exists(folder)) ? folder : null;
     }
 
     /// <summary>Finds the log of a stopped member. Returns null if an application uses a custom log store.</summary>
@@ -43,9 +43,9 @@ internal static class WalDirectoryLocator
 
     /// <summary>Moves the log of a superseded store aside, so that the new store can use the folder.</summary>
     /// <returns>The <c>--wal-dir</c> to use for serving the superseded store.</returns>
-    public static string ArchiveSupersededLog(string folder, string name)
+    public static string ArchiveSupersededLog(string folder, string archiveName)
     {
-        string archivePath = Path.Combine(Path.GetDirectoryName(folder)!, RollbackCopyFinder.SupersededFolderName, name);
+        string archivePath = Path.Combine(Path.GetDirectoryName(folder)!, RollbackCopyFinder.SupersededFolderName, archiveName);
         OwnerOnlyFiles.CreateDirectory(archivePath);
         OwnerOnlyFiles.MoveDurably(folder, Path.Combine(archivePath, DataDirectoryLayout.StoreFolderName));
         return archivePath;

@@ -54,7 +54,7 @@ internal sealed class ClusterDiagnosticsRunner(IClusterAdmin cluster, CommandOut
             {
                 string json = await cluster.GetDiagnosticsJsonAsync(
                     member, withHashes && mergedFacts is null, cancellationToken).ConfigureAwait(false);
-                ClusterFacts reportedFacts = Parse(member, json);
+                ClusterFacts reportedFacts = ParseFacts(member, json);
                 mergedFacts ??= reportedFacts;
                 IEnumerable<MemberFacts> listedMemberFacts = reportedFacts.Answers.Where(
                     response => mergedFacts.Members.Any(knownMember => knownMember.Id == response.Id));
@@ -68,7 +68,7 @@ internal sealed class ClusterDiagnosticsRunner(IClusterAdmin cluster, CommandOut
         return mergedFacts ?? throw MemberErrorAggregator.Combine(failures);
     }
 
-    private static ClusterFacts Parse(MemberStatusRow member, string json)
+    private static ClusterFacts ParseFacts(MemberStatusRow member, string json)
     {
         try
         {

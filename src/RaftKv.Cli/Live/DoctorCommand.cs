@@ -41,7 +41,8 @@ internal static class DoctorCommand
             return ([], "The cluster has no leader.");
         try
         {
-            return ((await cluster.RunJobOrQueueOperationAsync(new(JobAndQueueAdminHandler.WorkStatus), cancellationToken).ConfigureAwait(false))
+            return ((await cluster.RunJobOrQueueOperationAsync(
+                new(JobAndQueueAdminHandler.WorkStatusOperation), cancellationToken).ConfigureAwait(false))
                 .Findings!, null);
         }
         catch (Exception failure) when (failure is RaftKvException or InvalidRequestException or CompactedException)
@@ -56,7 +57,7 @@ internal static class DoctorCommand
         ["cluster"] = facts.Cluster,
         ["healthy"] = findings.Count == 0,
         ["failuresTolerated"] = facts.FindHealth()?.FailuresTolerated,
-        ["lastBackupAgeSeconds"] = facts.FindBackup()?.AgeSeconds,
+        ["lastBackupAgeSeconds"] = facts.FindLatestBackupStatus()?.AgeSeconds,
         ["notExamined"] = ToJsonArray(UnreachableMembers(facts)),
         ["workNotExamined"] = jobAndQueueError,
         ["hashed"] = ToJsonArray(MembersWithHashes(factsWithHashes)),
@@ -96,7 +97,7 @@ internal static class DoctorCommand
             : "No hashes: they were skipped, or none was ready in time.";
         foreach ((string member, string reason) in MembersWithoutHashComparison(factsWithHashes, facts))
             yield return $"Member {member} was not compared: {reason}.";
-        yield return facts.FindBackup() switch
+        yield return facts.FindLatestBackupStatus() switch
         {
             null => "No backups are set up.",
             { AgeSeconds: { } age } => $"The last good backup is {FormatDuration(TimeSpan.FromSeconds(age))} old.",

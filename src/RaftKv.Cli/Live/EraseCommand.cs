@@ -18,7 +18,7 @@ internal static class EraseCommand
 
     public static Command Create(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        Option<bool> yesOption = CommandOutputWriter.YesOption();
+        Option<bool> yesOption = CommandOutputWriter.CreateYesOption();
         Option<bool> statusOption = new("--status") { Description = "show the progress of the last erasure, and start none" };
         Option<int> waitOption = new("--wait")
         {
@@ -40,17 +40,18 @@ internal static class EraseCommand
         };
         return options.AddOptionsAndExitCodeAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            int seconds = parsed.GetValue(waitOption) is >= 0 and var value ? value : throw new IOException("--wait takes 0 or more seconds.");
+            int waitSeconds = parsed.GetValue(waitOption) is >= 0 and var value ? value : throw new IOException("--wait takes 0 or more seconds.");
             JsonObject status = await ((parsed.GetValue(statusOption), parsed.GetValue(forceOption), parsed.GetValue(dismissOption)) switch
             {
                 (true, false, null) => ParseStatusAsync(cluster.GetErasureStatusAsync(cancellationToken)),
-                (false, false, { } members) => DismissFormerMembersAsync(output, cluster, parsed.GetValue(yesOption), members, cancellationToken),
+                (false, false, { } idListOrAll) => DismissFormerMembersAsync(
+                    output, cluster, parsed.GetValue(yesOption), idListOrAll, cancellationToken),
                 (false, var isForced, null) =>
-                    EraseAsync(output, cluster, parsed.GetValue(yesOption), isForced, TimeSpan.FromSeconds(seconds), cancellationToken),
+                    EraseAsync(output, cluster, parsed.GetValue(yesOption), isForced, TimeSpan.FromSeconds(waitSeconds), cancellationToken),
                 _ => throw new IOException("Give only one of --status, --force and --dismiss."),
             }).ConfigureAwait(false);
-            output.WriteJsonOrLines(format, status, (string)status[ErasureStatusJsonWriter.SummaryProperty]!);
-            return (bool)status[ErasureStatusJsonWriter.CompleteProperty]! ? 0 : 1;
+            output.WriteJsonOrLines(format, status, (string)status[ErasureStatusJsonWriter.SummaryPropertyName]!);
+            return (bool)status[ErasureStatusJsonWriter.CompletePropertyName]! ? 0 : 1;
         });
     }
 
@@ -61,10 +62,10 @@ internal static class EraseCommand
             confirmed, isForced ? $"{ConfirmationWarning} Revisions that are not backed up yet can never be restored." : ConfirmationWarning);
         JsonObject status = await ParseStatusAsync(cluster.StartErasureAsync(isForced, cancellationToken)).ConfigureAwait(false);
         TimeProvider time = TimeProvider.System;
-        for (long startedAt = time.GetTimestamp(); (bool)status[ErasureStatusJsonWriter.RunningProperty]!
+        for (long startedAt = time.GetTimestamp(); (bool)status[ErasureStatusJsonWriter.RunningPropertyName]!
             && time.GetElapsedTime(startedAt) < timeout;)
         {
-            output.ShowWaitReason((string?)status[ErasureStatusJsonWriter.PendingProperty] ?? "the members are erasing their files");
+            output.ShowWaitReason((string?)status[ErasureStatusJsonWriter.PendingPropertyName] ?? "the members are erasing their files");
             await Task.Delay(PollInterval, time, cancellationToken).ConfigureAwait(false);
             try
             {
@@ -79,12 +80,12 @@ internal static class EraseCommand
     }
 
     private static async Task<JsonObject> DismissFormerMembersAsync(
-        CommandOutputWriter output, IClusterAdmin cluster, bool confirmed, string members, CancellationToken cancellationToken)
+        CommandOutputWriter output, IClusterAdmin cluster, bool confirmed, string idListOrAll, CancellationToken cancellationToken)
     {
         JsonObject status = await ParseStatusAsync(cluster.GetErasureStatusAsync(cancellationToken)).ConfigureAwait(false);
         string[] formerMemberIds =
-            [.. status[ErasureStatusJsonWriter.FormerMembersProperty]?.AsArray().Select(static member => (string)member!["id"]!) ?? []];
-        string[] chosenIds = members == "all" ? formerMemberIds : members.Split(',', StringSplitOptions.TrimEntries);
+            [.. status[ErasureStatusJsonWriter.FormerMembersPropertyName]?.AsArray().Select(static member => (string)member!["id"]!) ?? []];
+        string[] chosenIds = idListOrAll == "all" ? formerMemberIds : idListOrAll.Split(',', StringSplitOptions.TrimEntries);
         if (chosenIds.Except(formerMemberIds).FirstOrDefault() is { } unknownId)
             throw new IOException(
                 $"'{unknownId}' is not the ID of a member that has left. Run raftkv erase --status to list the members that have left.");
@@ -96,5 +97,5 @@ internal static class EraseCommand
         return await ParseStatusAsync(cluster.DismissFormerMembersAsync(ids, cancellationToken)).ConfigureAwait(false);
     }
 
-    private static async Task<JsonObject> ParseStatusAsync(Task<string> json) => JsonNode.Parse(await json.ConfigureAwait(false))!.AsObject();
+    private static async Task<JsonObject> ParseStatusAsync(Task<string> jsonTask) => JsonNode.Parse(await jsonTask.ConfigureAwait(false))!.AsObject();
 }

@@ -16,20 +16,20 @@ internal static class JobCommands
 
     private static readonly JobOrQueueControlCommand[] ControlCommands =
     [
-        new("pause", JobAndQueueAdminHandler.JobPause, "start no further runs"),
-        new("resume", JobAndQueueAdminHandler.JobResume, "end a pause"),
-        new("run", JobAndQueueAdminHandler.JobRun, "request an extra run, or retry a failing run now"),
-        new("cancel", JobAndQueueAdminHandler.JobCancel, "cancel the current run, which then starts again",
+        new("pause", JobAndQueueAdminHandler.PauseJobOperation, "start no further runs"),
+        new("resume", JobAndQueueAdminHandler.ResumeJobOperation, "end a pause"),
+        new("run", JobAndQueueAdminHandler.RunJobOperation, "request an extra run, or retry a failing run now"),
+        new("cancel", JobAndQueueAdminHandler.CancelJobOperation, "cancel the current run, which then starts again",
             "The run starts again, so its effects outside the store may be repeated."),
-        new("remove", JobAndQueueAdminHandler.JobRemove, "delete the state of a job that no replica registers",
+        new("remove", JobAndQueueAdminHandler.RemoveJobOperation, "delete the state of a job that no replica registers",
             "The job's progress is deleted. If it is registered again, it does not make up for missed runs."),
     ];
 
     public static Command Create(CommandOutputWriter output, Func<ClusterConnectionOptions> createOptions)
     {
         Command command = new("jobs", "list, pause, run and cancel scheduled jobs") { CreateListCommand(output, createOptions()) };
-        foreach (JobOrQueueControlCommand change in ControlCommands)
-            command.Add(change.Create(output, createOptions()));
+        foreach (JobOrQueueControlCommand controlCommand in ControlCommands)
+            command.Add(controlCommand.Create(output, createOptions()));
         return command;
     }
 
@@ -38,7 +38,8 @@ internal static class JobCommands
         async (cluster, _, format, cancellationToken) =>
         {
             JobList list =
-                (await cluster.RunJobOrQueueOperationAsync(new(JobAndQueueAdminHandler.JobStatus), cancellationToken).ConfigureAwait(false)).Jobs!;
+                (await cluster.RunJobOrQueueOperationAsync(new(JobAndQueueAdminHandler.JobStatusOperation), cancellationToken).ConfigureAwait(false))
+                    .Jobs!;
             if (format == "json" || list.Jobs.Count == 0)
             {
                 output.WriteJsonOrLines(format, JsonSerializer.SerializeToNode(list, WorkJson.Default.JobList)!.AsObject(), "No job is registered.");

@@ -11,25 +11,29 @@ namespace RaftKv.Cli.Live;
 /// <param name="Name">The subcommand's name.</param>
 /// <param name="Operation">One of <see cref="JobAndQueueAdminHandler.WriteOperations"/>.</param>
 /// <param name="Description">The help text.</param>
-/// <param name="Warning">What the user must confirm, or null.</param>
-internal sealed record JobOrQueueControlCommand(string Name, string Operation, string Description, string? Warning = null)
+/// <param name="ConfirmationWarning">What the user must confirm, or null.</param>
+internal sealed record JobOrQueueControlCommand(string Name, string Operation, string Description, string? ConfirmationWarning = null)
 {
     public Command Create(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        Argument<string> name = new("name") { Description = "the name, as the command list shows it" };
-        Argument<string> id = new("id") { Description = "the item's ID" };
-        Option<bool> yesOption = CommandOutputWriter.YesOption();
-        bool hasId = Operation is JobAndQueueAdminHandler.ItemRetry or JobAndQueueAdminHandler.ItemDelete;
-        Command command = new(Name, Description) { name };
-        if (hasId)
-            command.Add(id);
-        if (Warning is not null)
+        Argument<string> nameArgument = new("name") { Description = "the name, as the command list shows it" };
+        Argument<string> itemIdArgument = new("id") { Description = "the item's ID" };
+        Option<bool> yesOption = CommandOutputWriter.CreateYesOption();
+        bool takesItemId = Operation is JobAndQueueAdminHandler.RetryItemOperation or JobAndQueueAdminHandler.DeleteItemOperation;
+        Command command = new(Name, Description) { nameArgument };
+        if (takesItemId)
+            command.Add(itemIdArgument);
+        if (ConfirmationWarning is not null)
             command.Add(yesOption);
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            if (Warning is not null)
-                output.RequireConfirmation(parsed.GetValue(yesOption), Warning);
-            OperatorRequest request = new(Operation) { Name = parsed.GetValue(name), Id = hasId ? parsed.GetValue(id) : null };
+            if (ConfirmationWarning is not null)
+                output.RequireConfirmation(parsed.GetValue(yesOption), ConfirmationWarning);
+            OperatorRequest request = new(Operation)
+            {
+                Name = parsed.GetValue(nameArgument),
+                Id = takesItemId ? parsed.GetValue(itemIdArgument) : null,
+            };
             WorkChange change = (await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false)).Change!;
             string[] lines = change.Notice is null ? [change.Text] : [change.Text, $"Warning: {change.Notice}"];
             output.WriteJsonOrLines(format, new JsonObject { ["text"] = change.Text, ["notice"] = change.Notice }, lines);

@@ -19,31 +19,31 @@ internal static class KeyCommands
 
     public static Command CreateGetCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        (Argument<string> key, Option<bool> hexOption, Option<long> revisionOption, Option<bool> serializableOption) =
+        (Argument<string> keyArgument, Option<bool> hexOption, Option<long> revisionOption, Option<bool> serializableOption) =
             (KeyArgument(), HexOption(), RevisionOption(), SerializableOption());
-        Option<string?> file = new("--file") { Description = "write the raw value to this file" };
+        Option<string?> fileOption = new("--file") { Description = "write the raw value to this file" };
         Command command = new("get", "read the value of a key; fails if the key does not exist")
         {
-            key,
-            file,
+            keyArgument,
+            fileOption,
             revisionOption,
             serializableOption,
             hexOption,
         };
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(key)!, parsed.GetValue(hexOption));
+            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(keyArgument)!, parsed.GetValue(hexOption));
             RangeOptions readOptions = new() { Revision = parsed.GetValue(revisionOption), Serializable = parsed.GetValue(serializableOption) };
             KeyValue? foundPair = null;
-            await cluster.ReadAsync(KeyRange.Single(keyBytes), readOptions, pair => foundPair = pair, cancellationToken).ConfigureAwait(false);
+            await cluster.ReadRangeAsync(KeyRange.Single(keyBytes), readOptions, pair => foundPair = pair, cancellationToken).ConfigureAwait(false);
             ReadOnlyMemory<byte> value = foundPair?.Value ?? throw new IOException($"There is no key '{TerminalEscaper.Escape(keyBytes)}'.");
-            if (parsed.GetValue(file) is { } path)
+            if (parsed.GetValue(fileOption) is { } path)
             {
-                await AtomicFile.WriteAsync(path, part => part.WriteAsync(value, cancellationToken).AsTask()).ConfigureAwait(false);
-                output.WriteJsonOrLines(format, KeyTextConverter.ToJson(foundPair, hasValue: false), $"Wrote {value.Length} bytes to {path}");
+                await AtomicFile.WriteAsync(path, stream => stream.WriteAsync(value, cancellationToken).AsTask()).ConfigureAwait(false);
+                output.WriteJsonOrLines(format, KeyTextConverter.ToJson(foundPair, includeValue: false), $"Wrote {value.Length} bytes to {path}");
             }
             else if (format == "json")
-                output.Write(format, KeyTextConverter.ToJson(foundPair, hasValue: true));
+                output.Write(format, KeyTextConverter.ToJson(foundPair, includeValue: true));
             else if (output.IsTerminal)
                 output.WriteEscapedLine(TerminalEscaper.Escape(value.Span, keepsLineBreaks: true));
             else
@@ -55,12 +55,12 @@ internal static class KeyCommands
     {
         (Option<bool> hexOption, Option<long> revisionOption, Option<bool> serializableOption) =
             (HexOption(), RevisionOption(), SerializableOption());
-        Argument<string> prefix = new("prefix") { Description = "the key prefix", DefaultValueFactory = _ => "" };
+        Argument<string> prefixArgument = new("prefix") { Description = "the key prefix", DefaultValueFactory = _ => "" };
         Option<bool> valuesOption = new("--values") { Description = "print each key with its value, separated by a tab" };
         Option<int> limitOption = new("--limit") { Description = "the maximum number of keys" };
         Command command = new("list", "list keys, all at one revision")
         {
-            prefix,
+            prefixArgument,
             valuesOption,
             limitOption,
             revisionOption,
@@ -69,7 +69,7 @@ internal static class KeyCommands
         };
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            (bool includeValues, bool usesHex, bool isJson, bool isFirst) =
+            (bool includeValues, bool usesHex, bool isJson, bool isFirstPair) =
                 (parsed.GetValue(valuesOption), parsed.GetValue(hexOption), format == "json", true);
             RangeOptions readOptions = new()
             {
@@ -83,34 +83,34 @@ internal static class KeyCommands
             void PrintPair(KeyValue pair)
             {
                 if (isJson)
-                    output.Write((isFirst ? "{\"keys\":[" : ",") + CommandOutputWriter.FormatJson(KeyTextConverter.ToJson(pair, includeValues)));
+                    output.Write((isFirstPair ? "{\"keys\":[" : ",") + CommandOutputWriter.FormatJson(KeyTextConverter.ToJson(pair, includeValues)));
                 else
                     output.WriteEscapedLine(
                         FormatKey(pair.Key.Span, usesHex) + (includeValues ? $"\t{TerminalEscaper.Escape(pair.Value.Span)}" : ""));
-                isFirst = false;
+                isFirstPair = false;
             }
-            KeyRange range = KeyRange.Prefix(KeyTextConverter.Parse(parsed.GetValue(prefix)!, usesHex));
-            await cluster.ReadAsync(range, readOptions, PrintPair, cancellationToken).ConfigureAwait(false);
+            KeyRange range = KeyRange.Prefix(KeyTextConverter.Parse(parsed.GetValue(prefixArgument)!, usesHex));
+            await cluster.ReadRangeAsync(range, readOptions, PrintPair, cancellationToken).ConfigureAwait(false);
             if (isJson)
-                output.WriteEscapedLine(isFirst ? "{\"keys\":[]}" : "]}");
+                output.WriteEscapedLine(isFirstPair ? "{\"keys\":[]}" : "]}");
         });
     }
 
     public static Command CreatePutCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        (Argument<string> key, Option<bool> hexOption) = (KeyArgument(), HexOption());
-        Argument<string?> text = new("value") { Description = "the value as text", Arity = ArgumentArity.ZeroOrOne };
-        Option<string?> file = new("--file") { Description = "a file with the raw value" };
-        Command command = new("put", "store a value under a key") { key, text, file, hexOption };
+        (Argument<string> keyArgument, Option<bool> hexOption) = (KeyArgument(), HexOption());
+        Argument<string?> valueArgument = new("value") { Description = "the value as text", Arity = ArgumentArity.ZeroOrOne };
+        Option<string?> fileOption = new("--file") { Description = "a file with the raw value" };
+        Command command = new("put", "store a value under a key") { keyArgument, valueArgument, fileOption, hexOption };
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            byte[] value = (parsed.GetValue(text), parsed.GetValue(file)) switch
+            byte[] value = (parsed.GetValue(valueArgument), parsed.GetValue(fileOption)) switch
             {
                 ({ } valueText, null) => Encoding.UTF8.GetBytes(valueText),
-                (null, { } path) => await ReadValueAsync(path, cancellationToken).ConfigureAwait(false),
+                (null, { } path) => await ReadValueFromFileAsync(path, cancellationToken).ConfigureAwait(false),
                 _ => throw new IOException("Specify the value exactly once: either as an argument after the key, or with --file."),
             };
-            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(key)!, parsed.GetValue(hexOption));
+            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(keyArgument)!, parsed.GetValue(hexOption));
             long revision = (await cluster.PutAsync(keyBytes, value, cancellationToken).ConfigureAwait(false)).Revision;
             output.WriteJsonOrLines(format, new JsonObject { ["revision"] = revision }, $"Put at revision {revision}.");
         });
@@ -118,12 +118,13 @@ internal static class KeyCommands
 
     public static Command CreateDeleteCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        (Argument<string> key, Option<bool> hexOption, Option<bool> yesOption) = (KeyArgument(), HexOption(), CommandOutputWriter.YesOption());
+        (Argument<string> keyArgument, Option<bool> hexOption, Option<bool> yesOption) =
+            (KeyArgument(), HexOption(), CommandOutputWriter.CreateYesOption());
         Option<bool> prefixOption = new("--prefix") { Description = "delete all keys with this prefix" };
-        Command command = new("delete", "delete a key, or all keys with a prefix") { key, prefixOption, yesOption, hexOption };
+        Command command = new("delete", "delete a key, or all keys with a prefix") { keyArgument, prefixOption, yesOption, hexOption };
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(key)!, parsed.GetValue(hexOption));
+            byte[] keyBytes = KeyTextConverter.Parse(parsed.GetValue(keyArgument)!, parsed.GetValue(hexOption));
             // An unset variable in a script must not delete all keys.
             if (keyBytes.Length == 0)
                 throw new IOException("The key is empty. To delete all keys, run the command once for each key prefix.");
@@ -142,7 +143,7 @@ internal static class KeyCommands
     }
 
     // Reads in pieces, because a pipe has no length and a device may never end.
-    private static async Task<byte[]> ReadValueAsync(string path, CancellationToken cancellationToken)
+    private static async Task<byte[]> ReadValueFromFileAsync(string path, CancellationToken cancellationToken)
     {
         await using FileStream file = File.OpenRead(path);
         using MemoryStream value = new();

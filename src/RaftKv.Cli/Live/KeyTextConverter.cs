@@ -22,11 +22,11 @@ internal static class KeyTextConverter
     }
 
     /// <summary>Describes a pair as JSON. A key or value that is not UTF-8 is written as <c>keyBase64</c> or <c>valueBase64</c>.</summary>
-    public static JsonObject ToJson(KeyValue pair, bool hasValue)
+    public static JsonObject ToJson(KeyValue pair, bool includeValue)
     {
         JsonObject json = [];
         AddTextOrBase64(json, "key", pair.Key.Span);
-        if (hasValue)
+        if (includeValue)
             AddTextOrBase64(json, "value", pair.Value.Span);
         (json["createRevision"], json["modRevision"], json["version"]) = (pair.CreateRevision, pair.ModRevision, pair.Version);
         if (pair.Lease != 0)

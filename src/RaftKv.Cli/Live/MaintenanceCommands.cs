@@ -11,12 +11,14 @@ internal static class MaintenanceCommands
 {
     public static Command CreateCompactCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        Argument<long> revision = new("revision") { Description = "the oldest revision that stays readable" };
-        Option<bool> yesOption = CommandOutputWriter.YesOption();
-        Command command = new("compact", "discard the history before a revision") { revision, yesOption };
+        Argument<long> revisionArgument = new("revision") { Description = "the oldest revision that stays readable" };
+        Option<bool> yesOption = CommandOutputWriter.CreateYesOption();
+        Command command = new("compact", "discard the history before a revision") { revisionArgument, yesOption };
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            long oldestRevision = parsed.GetValue(revision) is > 0 and var value ? value : throw new IOException("The revision must be 1 or more.");
+            long oldestRevision = parsed.GetValue(revisionArgument) is > 0 and var value
+                ? value
+                : throw new IOException("The revision must be 1 or more.");
             output.RequireConfirmation(parsed.GetValue(yesOption),
                 $"All history before revision {oldestRevision} will be lost, and watches that are further behind will fail.");
             await cluster.CompactAsync(oldestRevision, cancellationToken).ConfigureAwait(false);
@@ -34,7 +36,7 @@ internal static class MaintenanceCommands
 
     public static Command CreateActivateFormatCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        Option<bool> yesOption = CommandOutputWriter.YesOption();
+        Option<bool> yesOption = CommandOutputWriter.CreateYesOption();
         Command command = new("activate-format", "applications with ActivatesFormats off: complete an upgrade") { yesOption };
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {

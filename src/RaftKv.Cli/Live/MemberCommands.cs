@@ -20,7 +20,7 @@ internal static class MemberCommands
         CreateRoleChangeCommand(
             output, options, new("promote", "promote a learner to a voter"), MembershipAction.Promote, "votes once it has caught up"),
         CreateRoleChangeCommand(output, options, new("demote", "applications: demote a voter to a learner"), MembershipAction.Demote, "is a learner"),
-        CreateMoveCommand(output, options),
+        CreateChangeAddressCommand(output, options),
     };
 
     public static Command CreateMoveLeaderCommand(CommandOutputWriter output, ClusterConnectionOptions options)
@@ -29,9 +29,9 @@ internal static class MemberCommands
         Command command = new("move-leader", "transfer leadership to another voter") { memberArg };
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
+            ListedMember member = await ResolveMemberAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
             await cluster.MoveLeaderAsync(member, cancellationToken).ConfigureAwait(false);
-            output.WriteJsonOrLines(format, Describe(member), $"Member {member} leads.");
+            output.WriteJsonOrLines(format, ToJson(member), $"Member {member} leads.");
         });
     }
 
@@ -39,7 +39,7 @@ internal static class MemberCommands
         options.AddOptionsAndAction(new Command("list", "list the members; works without a quorum"), async (cluster, _, format, cancellationToken) =>
         {
             IReadOnlyList<ListedMember> members = await cluster.ListMembersAsync(cancellationToken).ConfigureAwait(false);
-            JsonObject[] rows = [.. members.OrderBy(member => member.Address, StringComparer.Ordinal).Select(Describe)];
+            JsonObject[] rows = [.. members.OrderBy(member => member.Address, StringComparer.Ordinal).Select(ToJson)];
             if (format == "json")
                 output.Write(format, new JsonObject { ["members"] = new JsonArray(rows) });
             else
@@ -48,80 +48,86 @@ internal static class MemberCommands
 
     private static Command CreateAddCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        (Argument<string> address, Option<long> id) = (AddressArgument(), NewMemberIdOption());
+        (Argument<string> addressArgument, Option<long> idOption) = (AddressArgument(), NewMemberIdOption());
         Option<bool> learnerOption = new("--learner") { Description = "add it as a learner, which does not vote until it is promoted" };
-        Command command = new("add", "add a member; start it afterward") { address, id, learnerOption };
+        Command command = new("add", "add a member; start it afterward") { addressArgument, idOption, learnerOption };
         return options.AddOptionsAndAction(command, (cluster, parsed, format, cancellationToken) => AddAsync(
             output, cluster, format,
             new MembershipOrder
             {
                 Action = parsed.GetValue(learnerOption) ? MembershipAction.AddLearner : MembershipAction.Add,
-                Member = parsed.GetValue(id),
-                Address = parsed.GetValue(address),
+                Member = parsed.GetValue(idOption),
+                Address = parsed.GetValue(addressArgument),
             },
             cancellationToken));
     }
 
     private static Command CreateRemoveCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        (Argument<string> memberArg, Option<bool> yesOption) = (MemberArgument(), CommandOutputWriter.YesOption());
+        (Argument<string> memberArg, Option<bool> yesOption) = (MemberArgument(), CommandOutputWriter.CreateYesOption());
         Option<bool> forceOption = new("--force") { Description = "applications: remove it even if the cluster would lose its quorum" };
         Command command = new("remove", "remove a member permanently") { memberArg, forceOption, yesOption };
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
+            ListedMember member = await ResolveMemberAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
             output.RequireConfirmation(parsed.GetValue(yesOption), RemovalWarning(member));
             MembershipOrder change = new() { Action = MembershipAction.Remove, Member = member.Id, Force = parsed.GetValue(forceOption) };
             await cluster.ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
-            output.WriteJsonOrLines(format, Describe(member), $"Member {member} was removed.");
+            output.WriteJsonOrLines(format, ToJson(member), $"Member {member} was removed.");
         });
     }
 
     private static Command CreateReplaceCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        (Argument<string> memberArg, Argument<string> address, Option<long> id, Option<bool> yesOption) =
-            (MemberArgument(), AddressArgument(), NewMemberIdOption(), CommandOutputWriter.YesOption());
-        Command command = new("replace", "applications: replace a member with a new one, in one step") { memberArg, address, id, yesOption };
+        (Argument<string> memberArg, Argument<string> addressArgument, Option<long> idOption, Option<bool> yesOption) =
+            (MemberArgument(), AddressArgument(), NewMemberIdOption(), CommandOutputWriter.CreateYesOption());
+        Command command = new("replace", "applications: replace a member with a new one, in one step")
+        {
+            memberArg,
+            addressArgument,
+            idOption,
+            yesOption,
+        };
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
+            ListedMember member = await ResolveMemberAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
             output.RequireConfirmation(parsed.GetValue(yesOption), RemovalWarning(member));
             MembershipOrder change = new()
             {
                 Action = MembershipAction.Replace,
                 Replaced = member.Id,
-                Member = parsed.GetValue(id),
-                Address = parsed.GetValue(address),
+                Member = parsed.GetValue(idOption),
+                Address = parsed.GetValue(addressArgument),
             };
             await AddAsync(output, cluster, format, change, cancellationToken).ConfigureAwait(false);
         });
     }
 
-    private static Command CreateMoveCommand(CommandOutputWriter output, ClusterConnectionOptions options)
+    private static Command CreateChangeAddressCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        (Argument<string> memberArg, Argument<string> address) = (MemberArgument(), AddressArgument());
-        Command command = new("move", "change a member's address") { memberArg, address };
+        (Argument<string> memberArg, Argument<string> addressArgument) = (MemberArgument(), AddressArgument());
+        Command command = new("move", "change a member's address") { memberArg, addressArgument };
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
-            MembershipOrder change = new() { Action = MembershipAction.Move, Member = member.Id, Address = parsed.GetValue(address) };
+            ListedMember member = await ResolveMemberAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
+            MembershipOrder change = new() { Action = MembershipAction.Move, Member = member.Id, Address = parsed.GetValue(addressArgument) };
             await cluster.ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
             output.WriteJsonOrLines(
-                format, Describe(member with { Address = change.Address! }), $"Member {member.Name} now has the address {change.Address}.");
+                format, ToJson(member with { Address = change.Address! }), $"Member {member.Name} now has the address {change.Address}.");
         });
     }
 
     private static Command CreateRoleChangeCommand(
-        CommandOutputWriter output, ClusterConnectionOptions options, Command command, MembershipAction action, string result)
+        CommandOutputWriter output, ClusterConnectionOptions options, Command command, MembershipAction action, string successText)
     {
         Argument<string> memberArg = MemberArgument();
         command.Arguments.Add(memberArg);
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            ListedMember member = await FindAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
+            ListedMember member = await ResolveMemberAsync(cluster, parsed.GetValue(memberArg)!, cancellationToken).ConfigureAwait(false);
             await cluster.ChangeMembersAsync(new() { Action = action, Member = member.Id }, cancellationToken).ConfigureAwait(false);
             output.WriteJsonOrLines(
-                format, new JsonObject { ["id"] = member.Name, ["address"] = member.Address ?? "" }, $"Member {member} {result}.");
+                format, new JsonObject { ["id"] = member.Name, ["address"] = member.Address ?? "" }, $"Member {member} {successText}.");
         });
     }
 
@@ -133,7 +139,7 @@ internal static class MemberCommands
         output.WriteJsonOrLines(format, resultJson, $"Member {id} at {change.Address} was added.", nextStep);
     }
 
-    private static async Task<ListedMember> FindAsync(IClusterAdmin cluster, string idOrName, CancellationToken cancellationToken)
+    private static async Task<ListedMember> ResolveMemberAsync(IClusterAdmin cluster, string idOrName, CancellationToken cancellationToken)
     {
         IReadOnlyList<ListedMember> members = await cluster.ListMembersAsync(cancellationToken).ConfigureAwait(false);
         ListedMember[] matchingMembers = [.. members.Where(member => member.Name == idOrName)];
@@ -148,7 +154,7 @@ internal static class MemberCommands
         };
     }
 
-    private static JsonObject Describe(ListedMember member) =>
+    private static JsonObject ToJson(ListedMember member) =>
         new()
         {
             ["id"] = member.Name,

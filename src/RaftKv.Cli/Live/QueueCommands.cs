@@ -21,11 +21,12 @@ internal static class QueueCommands
 
     private static readonly JobOrQueueControlCommand[] ControlCommands =
     [
-        new("pause", JobAndQueueAdminHandler.QueuePause, "deliver no further items"),
-        new("resume", JobAndQueueAdminHandler.QueueResume, "end a pause"),
-        new("retry", JobAndQueueAdminHandler.ItemRetry, "make a delayed, dead or running item ready now; a running handler is canceled"),
-        new("delete", JobAndQueueAdminHandler.ItemDelete, "delete an item", "The item is deleted permanently."),
-        new("requeue", JobAndQueueAdminHandler.QueueRequeue, "requeue all dead letters", "All dead letters of the queue are delivered again."),
+        new("pause", JobAndQueueAdminHandler.PauseQueueOperation, "deliver no further items"),
+        new("resume", JobAndQueueAdminHandler.ResumeQueueOperation, "end a pause"),
+        new("retry", JobAndQueueAdminHandler.RetryItemOperation, "make a delayed, dead or running item ready now; a running handler is canceled"),
+        new("delete", JobAndQueueAdminHandler.DeleteItemOperation, "delete an item", "The item is deleted permanently."),
+        new("requeue", JobAndQueueAdminHandler.RequeueDeadLettersOperation, "requeue all dead letters",
+            "All dead letters of the queue are delivered again."),
     ];
 
     public static Command Create(CommandOutputWriter output, Func<ClusterConnectionOptions> createOptions)
@@ -37,18 +38,18 @@ internal static class QueueCommands
             CreateListItemsCommand(output, createOptions(), "delayed", "list the items that wait for a retry or for their due time"),
             CreateListItemsCommand(output, createOptions(), "dead", "list the dead letters"),
         };
-        foreach (JobOrQueueControlCommand change in ControlCommands)
-            command.Add(change.Create(output, createOptions()));
+        foreach (JobOrQueueControlCommand controlCommand in ControlCommands)
+            command.Add(controlCommand.Create(output, createOptions()));
         return command;
     }
 
     private static Command CreateListCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        Argument<string?> name = new("name") { Description = "one queue, which need not be registered", Arity = ArgumentArity.ZeroOrOne };
+        Argument<string?> nameArgument = new("name") { Description = "one queue, which need not be registered", Arity = ArgumentArity.ZeroOrOne };
         return options.AddOptionsAndAction(
-            new Command("list", "show every registered queue") { name }, async (cluster, parsed, format, cancellationToken) =>
+            new Command("list", "show every registered queue") { nameArgument }, async (cluster, parsed, format, cancellationToken) =>
         {
-            OperatorRequest request = new(JobAndQueueAdminHandler.QueueStatus) { Name = parsed.GetValue(name) };
+            OperatorRequest request = new(JobAndQueueAdminHandler.QueueStatusOperation) { Name = parsed.GetValue(nameArgument) };
             QueueList list = (await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false)).Queues!;
             if (format == "json" || list.Queues.Count == 0)
             {
@@ -62,17 +63,17 @@ internal static class QueueCommands
         });
     }
 
-    private static Command CreateListItemsCommand(CommandOutputWriter output, ClusterConnectionOptions options, string state, string description)
+    private static Command CreateListItemsCommand(CommandOutputWriter output, ClusterConnectionOptions options, string itemState, string description)
     {
-        Argument<string> name = new("name") { Description = "the queue's name" };
+        Argument<string> nameArgument = new("name") { Description = "the queue's name" };
         Option<int> limitOption = new("--limit") { Description = "the most items to list, up to 1000", DefaultValueFactory = static _ => 50 };
         Option<string?> afterOption = new("--after") { Description = "continue after the previous page" };
         return options.AddOptionsAndAction(
-            new Command(state, description) { name, limitOption, afterOption }, async (cluster, parsed, format, cancellationToken) =>
+            new Command(itemState, description) { nameArgument, limitOption, afterOption }, async (cluster, parsed, format, cancellationToken) =>
         {
-            OperatorRequest request = new(JobAndQueueAdminHandler.QueueItems)
+            OperatorRequest request = new(JobAndQueueAdminHandler.ListQueueItemsOperation)
             {
-                Name = parsed.GetValue(name), State = state, Limit = parsed.GetValue(limitOption), After = parsed.GetValue(afterOption),
+                Name = parsed.GetValue(nameArgument), State = itemState, Limit = parsed.GetValue(limitOption), After = parsed.GetValue(afterOption),
             };
             QueueItemListing page = (await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false)).Items!;
             if (format == "json")
@@ -81,7 +82,7 @@ internal static class QueueCommands
                 return;
             }
             if (page.Items.Count == 0)
-                output.WriteEscapedLine($"No {state} items.");
+                output.WriteEscapedLine($"No {itemState} items.");
             else
                 output.WriteTable([.. page.Items.Select(ToTableRow)], ItemColumns);
             if (page.Next is not null)

@@ -45,7 +45,7 @@ internal static class ReplicatedObjectCommands
         async (cluster, _, format, cancellationToken) =>
         {
             ClusterFacts facts = (await CollectFactsAsync(cluster, cancellationToken).ConfigureAwait(false)).Facts;
-            (JsonObject[] rows, int unlistedCount) = ([.. ReplicaRows(facts)], ReplicatedObjectChecks.CountUnlistedObjects(facts));
+            (JsonObject[] rows, int unlistedCount) = ([.. ReplicaRows(facts)], ReplicatedObjectChecks.CountUnlistedReplicas(facts));
             string[] unreachableNames = [.. facts.Members.Where(member => facts.FactsOf(member.Id) is null).Select(static member => member.Name)];
             if (format == "json")
             {
@@ -68,11 +68,11 @@ internal static class ReplicatedObjectCommands
 
     private static Command CreateShowCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        Argument<string> name = NameArgument();
+        Argument<string> nameArgument = NameArgument();
         return options.AddOptionsAndAction(
-            new Command("show", "print the current state as JSON") { name }, async (cluster, parsed, _, cancellationToken) =>
+            new Command("show", "print the current state as JSON") { nameArgument }, async (cluster, parsed, _, cancellationToken) =>
         {
-            OperatorRequest request = new(OperatorRequest.ObjectState) { Object = parsed.GetValue(name) };
+            OperatorRequest request = new(OperatorRequest.ObjectState) { Object = parsed.GetValue(nameArgument) };
             foreach (string line in (await RunOnMemberWithObjectAsync(cluster, request, cancellationToken).ConfigureAwait(false)).Split('\n'))
                 output.WriteEscapedLine(line.TrimEnd('\r'));
         });
@@ -80,11 +80,11 @@ internal static class ReplicatedObjectCommands
 
     private static Command CreateLogCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        Argument<string> name = NameArgument();
-        Command command = new("log", "list the commands after the last snapshot") { name };
+        Argument<string> nameArgument = NameArgument();
+        Command command = new("log", "list the commands after the last snapshot") { nameArgument };
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            OperatorRequest request = new(OperatorRequest.ObjectLog) { Object = parsed.GetValue(name) };
+            OperatorRequest request = new(OperatorRequest.ObjectLog) { Object = parsed.GetValue(nameArgument) };
             JsonArray commands = JsonNode.Parse(
                 await RunOnMemberWithObjectAsync(cluster, request, cancellationToken).ConfigureAwait(false))!.AsArray();
             if (format == "json")
@@ -96,12 +96,16 @@ internal static class ReplicatedObjectCommands
 
     private static Command CreateSkipCommand(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        (Argument<string> name, Option<bool> yesOption) = (NameArgument(), CommandOutputWriter.YesOption());
-        Argument<string> position = new("position") { Description = "the command's position from the fault or the log, such as 1042.0" };
-        Command command = new("skip", "discard a command that stops the object") { name, position, yesOption };
+        (Argument<string> nameArgument, Option<bool> yesOption) = (NameArgument(), CommandOutputWriter.CreateYesOption());
+        Argument<string> positionArgument = new("position") { Description = "the command's position from the fault or the log, such as 1042.0" };
+        Command command = new("skip", "discard a command that stops the object") { nameArgument, positionArgument, yesOption };
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            OperatorRequest request = new(OperatorRequest.SkipObjectCommand) { Object = parsed.GetValue(name), Position = parsed.GetValue(position) };
+            OperatorRequest request = new(OperatorRequest.SkipObjectCommand)
+            {
+                Object = parsed.GetValue(nameArgument),
+                Position = parsed.GetValue(positionArgument),
+            };
             output.RequireConfirmation(
                 parsed.GetValue(yesOption), $"The command at {request.Position} is discarded, even if its caller saw it succeed.");
             await RunOnMemberWithObjectAsync(cluster, request, cancellationToken).ConfigureAwait(false);
@@ -132,8 +136,8 @@ internal static class ReplicatedObjectCommands
         MemberStatusRow chosenMember = reachableMembers.MaxBy(member => ReplicatedObjectChecks.ListObjectReplicas(facts)
             .Where(replica => replica.Member == member.Id && replica.Facts.Name == request.Object)
             .Select(static replica => replica.Facts.Fault is null ? 2 : 1).DefaultIfEmpty().Max())!;
-        using MemoryStream text = new();
-        await embeddedCluster.RunObjectOperationAsync(chosenMember, request, text, cancellationToken).ConfigureAwait(false);
-        return Encoding.UTF8.GetString(text.GetBuffer(), 0, (int)text.Length);
+        using MemoryStream responseBuffer = new();
+        await embeddedCluster.RunObjectOperationAsync(chosenMember, request, responseBuffer, cancellationToken).ConfigureAwait(false);
+        return Encoding.UTF8.GetString(responseBuffer.GetBuffer(), 0, (int)responseBuffer.Length);
     }
 }

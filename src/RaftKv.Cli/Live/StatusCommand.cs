@@ -35,16 +35,16 @@ internal static class StatusCommand
                 : (await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false), null);
             if (members.All(member => member.QueryFailure is not null))
                 throw MemberErrorAggregator.Combine(members.Select(member => member.QueryFailure!));
-            MemberStatusRow referenceMember = members.Where(member => member.QueryFailure is null)
+            MemberStatusRow mostAuthoritativeMember = members.Where(member => member.QueryFailure is null)
                 .MaxBy(member => (member.LeaderId is not null, member.Term, member.IsLeader))!;
-            Write(output, format, referenceMember, members);
+            PrintStatus(output, format, mostAuthoritativeMember, members);
             return unmetCondition is not null ? throw new IOException($"Timed out after {parsed.GetValue(timeoutOption)} s: {unmetCondition}")
-                : referenceMember.LeaderId is null ? 1 : 0;
+                : mostAuthoritativeMember.LeaderId is null ? 1 : 0;
         });
     }
 
     private static async Task<(IReadOnlyList<MemberStatusRow> Members, string? Missing)> WaitUntilClusterReadyAsync(
-        IClusterAdmin cluster, int? expectedVoters, int seconds, CommandOutputWriter output, CancellationToken cancellationToken)
+        IClusterAdmin cluster, int? expectedVoters, int timeoutSeconds, CommandOutputWriter output, CancellationToken cancellationToken)
     {
         long startedAt = TimeProvider.System.GetTimestamp();
         // Under load, the members are never at the same revision. So wait for a fixed goal: the highest revision at the moment when all were first
@@ -61,7 +61,7 @@ internal static class StatusCommand
                     ? $"{laggingMember.Address} lacks revision {targetRevision}."
                     : null;
             }
-            if (unmetCondition is null || TimeProvider.System.GetElapsedTime(startedAt).TotalSeconds >= seconds)
+            if (unmetCondition is null || TimeProvider.System.GetElapsedTime(startedAt).TotalSeconds >= timeoutSeconds)
                 return (members, unmetCondition);
             output.ShowWaitReason(unmetCondition);
             await Task.Delay(PollInterval, TimeProvider.System, cancellationToken).ConfigureAwait(false);
@@ -74,8 +74,8 @@ internal static class StatusCommand
         if (members.FirstOrDefault(member => member.QueryFailure is not null) is { } unreachableMember)
             return unreachableMember.QueryFailure!.Message;
         if (members.FirstOrDefault(
-            member => !member.IsReady || member.MembershipEntry is null or { Kind: Node.MemberKind.Joining }) is { } laggingMember)
-            return $"{laggingMember.Address} is not ready. {string.Join(' ', laggingMember.Errors)}".TrimEnd();
+            member => !member.IsReady || member.MembershipEntry is null or { Kind: Node.MemberKind.Joining }) is { } unreadyMember)
+            return $"{unreadyMember.Address} is not ready. {string.Join(' ', unreadyMember.Errors)}".TrimEnd();
         if (members.FirstOrDefault(member => member.IsLeader) is not { } leader || members.Any(member => member.LeaderId != leader.Id))
             return "The members do not follow the same leader.";
         int voterCount = CountVoters(members);
@@ -86,33 +86,37 @@ internal static class StatusCommand
             : null;
     }
 
-    private static void Write(CommandOutputWriter output, string format, MemberStatusRow referenceMember, IReadOnlyList<MemberStatusRow> members)
+    private static void PrintStatus(
+        CommandOutputWriter output, string format, MemberStatusRow mostAuthoritativeMember, IReadOnlyList<MemberStatusRow> members)
     {
         int voterCount = CountVoters(members);
-        int spareVoters = members.Count(member => member is { MembershipEntry.Votes: true, IsReady: true }) - (voterCount / 2) - 1;
+        int readyVotersAboveQuorum = members.Count(member => member is { MembershipEntry.Votes: true, IsReady: true }) - (voterCount / 2) - 1;
         // Prefer the leader's figure, because the leader may reach members that this tool cannot.
-        int? failuresTolerated = referenceMember.LeaderId is null ? null : referenceMember.FailuresTolerated ?? Math.Max(0, spareVoters);
-        JsonObject[] rows = [.. members.OrderBy(member => member.Address, StringComparer.Ordinal).Select(member => Describe(member, format))];
+        int? failuresTolerated = mostAuthoritativeMember.LeaderId is null
+            ? null
+            : mostAuthoritativeMember.FailuresTolerated ?? Math.Max(0, readyVotersAboveQuorum);
+        JsonObject[] rows = [.. members.OrderBy(member => member.Address, StringComparer.Ordinal).Select(member => ToOutputRow(member, format))];
         if (format == "json")
         {
             output.Write(format, new JsonObject
             {
-                ["cluster"] = referenceMember.ClusterId,
-                ["leader"] = referenceMember.LeaderId,
+                ["cluster"] = mostAuthoritativeMember.ClusterId,
+                ["leader"] = mostAuthoritativeMember.LeaderId,
                 ["voters"] = voterCount,
                 ["failuresTolerated"] = failuresTolerated,
-                ["activity"] = referenceMember.ClusterProblemSummary,
+                ["activity"] = mostAuthoritativeMember.ClusterProblemSummary,
                 ["members"] = new JsonArray(rows),
             });
             return;
         }
-        string state = failuresTolerated is null ? "and no leader" : $"of which {failuresTolerated} more may fail";
-        string summary = $"Cluster {referenceMember.ClusterId} has {voterCount} {(voterCount == 1 ? "voter" : "voters")}, {state}.";
-        output.WriteEscapedLine($"{summary} {referenceMember.ClusterProblemSummary}".TrimEnd());
+        string faultToleranceText = failuresTolerated is null ? "and no leader" : $"of which {failuresTolerated} more may fail";
+        string summary =
+            $"Cluster {mostAuthoritativeMember.ClusterId} has {voterCount} {(voterCount == 1 ? "voter" : "voters")}, {faultToleranceText}.";
+        output.WriteEscapedLine($"{summary} {mostAuthoritativeMember.ClusterProblemSummary}".TrimEnd());
         output.WriteTable(rows, Columns);
     }
 
-    private static JsonObject Describe(MemberStatusRow member, string format)
+    private static JsonObject ToOutputRow(MemberStatusRow member, string format)
     {
         bool isJson = format == "json";
         IReadOnlyList<string> errors = member.QueryFailure is { } failure ? [failure.Message] : member.Errors;

@@ -27,8 +27,8 @@ internal static class TopCommand
                 long polledAt = TimeProvider.System.GetTimestamp();
                 IReadOnlyList<MemberStatusRow> members = await cluster.PollStatusesAsync(cancellationToken).ConfigureAwait(false);
                 // Measure the interval, because an unreachable member makes a round take longer than a second.
-                double seconds = TimeProvider.System.GetElapsedTime(previousPollAt, polledAt).TotalSeconds;
-                JsonObject[] rows = [.. members.Select(member => ToTableRow(member, previousRows, seconds))];
+                double secondsSinceLastPoll = TimeProvider.System.GetElapsedTime(previousPollAt, polledAt).TotalSeconds;
+                JsonObject[] rows = [.. members.Select(member => ToTableRow(member, previousRows, secondsSinceLastPoll))];
                 (previousRows, previousPollAt) = (members, polledAt);
                 if (format == "json")
                 {
@@ -42,7 +42,7 @@ internal static class TopCommand
         });
     }
 
-    private static JsonObject ToTableRow(MemberStatusRow member, IReadOnlyList<MemberStatusRow> previousRows, double seconds)
+    private static JsonObject ToTableRow(MemberStatusRow member, IReadOnlyList<MemberStatusRow> previousRows, double secondsSinceLastPoll)
     {
         if (member.QueryFailure is { } failure)
             return new JsonObject { ["endpoint"] = member.Address, ["errors"] = failure.Message };
@@ -55,7 +55,7 @@ internal static class TopCommand
             ["term"] = member.Term,
             ["applied"] = member.AppliedIndex,
             ["revision"] = member.Revision,
-            ["writes/s"] = previousRow is null ? 0 : (long)Math.Round((member.Revision - previousRow.Revision) / seconds),
+            ["writes/s"] = previousRow is null ? 0 : (long)Math.Round((member.Revision - previousRow.Revision) / secondsSinceLastPoll),
             ["MiB"] = Math.Round(member.StoreBytes / Mebibyte, 1),
             ["errors"] = string.Join(' ', member.Errors),
         };

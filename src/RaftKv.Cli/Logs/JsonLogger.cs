@@ -46,13 +46,13 @@ internal sealed class JsonLogger(LogLevel minLevel, IReadOnlyList<TextWriter> ou
             return;
         string timestamp = (time ?? TimeProvider.System.GetUtcNow()).ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
         // Do not rewrite audit messages: a key in them must be logged unchanged, even if it contains a node ID.
-        Func<string, string> rewrite = caller == Audit.AuditTrail.LoggerCategory ? static text => text : MemberIdRewriter.Rewrite;
-        message = rewrite(message);
+        Func<string, string> rewriteMemberIds = caller == Audit.AuditTrail.LoggerCategory ? static text => text : MemberIdRewriter.Rewrite;
+        message = rewriteMemberIds(message);
         // The console format writes the message without quotes, but still escapes control characters.
         string line = UsesConsoleFormat
             ? $"{timestamp}\t{NameOf(level)}\t{caller}\t{JsonEncodedText.Encode(message, WriterOptions.Encoder)}"
-                + (fields.IsEmpty ? "" : "\t" + FormatJson(fields, rewrite))
-            : FormatJson([("level", NameOf(level)), ("ts", timestamp), ("caller", caller), ("msg", message), .. fields], rewrite);
+                + (fields.IsEmpty ? "" : "\t" + FormatJson(fields, rewriteMemberIds))
+            : FormatJson([("level", NameOf(level)), ("ts", timestamp), ("caller", caller), ("msg", message), .. fields], rewriteMemberIds);
         ForEachOutput(output => output.WriteLine(line));
     }
 
@@ -63,14 +63,14 @@ internal sealed class JsonLogger(LogLevel minLevel, IReadOnlyList<TextWriter> ou
             outputs = [.. outputs.Except(OwnedFiles)];
     }
 
-    private static string FormatJson(ReadOnlySpan<(string Name, object? Value)> fields, Func<string, string> rewrite)
+    private static string FormatJson(ReadOnlySpan<(string Name, object? Value)> fields, Func<string, string> rewriteMemberIds)
     {
         using MemoryStream buffer = new();
         using (Utf8JsonWriter json = new(buffer, WriterOptions))
         {
             json.WriteStartObject();
             foreach ((string name, object? value) in fields)
-                WriteField(json, name, value, rewrite);
+                WriteField(json, name, value, rewriteMemberIds);
             json.WriteEndObject();
         }
         return Encoding.UTF8.GetString(buffer.GetBuffer().AsSpan(0, (int)buffer.Length));
@@ -105,7 +105,7 @@ internal sealed class JsonLogger(LogLevel minLevel, IReadOnlyList<TextWriter> ou
         }
     }
 
-    private static void WriteField(Utf8JsonWriter json, string name, object? value, Func<string, string> rewrite)
+    private static void WriteField(Utf8JsonWriter json, string name, object? value, Func<string, string> rewriteMemberIds)
     {
         json.WritePropertyName(name);
         switch (value)
@@ -126,7 +126,7 @@ internal sealed class JsonLogger(LogLevel minLevel, IReadOnlyList<TextWriter> ou
                 json.WriteEndArray();
                 break;
             default:
-                json.WriteStringValue(rewrite(Convert.ToString(value, CultureInfo.InvariantCulture) ?? ""));
+                json.WriteStringValue(rewriteMemberIds(Convert.ToString(value, CultureInfo.InvariantCulture) ?? ""));
                 break;
         }
     }

@@ -6,9 +6,9 @@ namespace RaftKv.Cli.Logs;
 /// <summary>Opens the log outputs that the flags specify.</summary>
 internal static class JsonLoggerFactory
 {
-    public static JsonLogger Open(FlagValues values, Surroundings environment)
+    public static JsonLogger Open(FlagValues flags, Surroundings environment)
     {
-        string level = values.GetText("log-level").ToLowerInvariant();
+        string level = flags.GetText("log-level").ToLowerInvariant();
         LogLevel minLevel = level switch
         {
             "debug" => LogLevel.Debug,
@@ -18,13 +18,13 @@ internal static class JsonLoggerFactory
             "panic" or "fatal" or "dpanic" => LogLevel.Critical,
             _ => throw new SettingsException($"unrecognized level: \"{level}\""),
         };
-        string format = values.GetText("log-format");
+        string format = flags.GetText("log-format");
         if (format is not ("json" or "console" or ""))
             throw new SettingsException($"unknown log format: {format}, supported values json, console");
-        string[] outputNames = values.GetList("log-outputs") is { Length: > 0 } configuredOutputs ? [.. configuredOutputs.Distinct()] : ["default"];
+        string[] outputNames = flags.GetList("log-outputs") is { Length: > 0 } configuredOutputs ? [.. configuredOutputs.Distinct()] : ["default"];
         string[] paths = [.. outputNames.Where(name => FindStandardStream(name, environment) is null)];
-        LogRotationSettings? rotation = values.GetBool("enable-log-rotation")
-            ? LogRotationSettings.Read(values.GetText("log-rotation-config-json"))
+        LogRotationSettings? rotation = flags.GetBool("enable-log-rotation")
+            ? LogRotationSettings.Parse(flags.GetText("log-rotation-config-json"))
             : null;
         TextWriter[] files = [.. paths.Select(path => OpenFile(path, rotation))];
         return new JsonLogger(

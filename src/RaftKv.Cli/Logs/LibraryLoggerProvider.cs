@@ -65,11 +65,11 @@ internal sealed class LibraryLoggerProvider(JsonLogger log, TimeProvider time) :
     private bool IsEnabled(string category, LogLevel level) =>
         log.IsEnabled(level == LogLevel.Debug && category == typeof(KeyValueStore).FullName && !log.IsEnabled(level) ? LogLevel.Information : level);
 
-    private void Enqueue(LogLevel level, string category, int id, string text, (string, object?)[] fields)
+    private void Enqueue(LogLevel level, string category, int eventId, string text, (string, object?)[] fields)
     {
         lock (_lock)
         {
-            _eventsAwaitingMemberIds.Enqueue(new LibraryLogEvent(time.GetUtcNow(), level, category, id, text, fields));
+            _eventsAwaitingMemberIds.Enqueue(new LibraryLogEvent(time.GetUtcNow(), level, category, eventId, text, fields));
             FlushQueue(_ => _eventsAwaitingMemberIds.Count > QueuedEventsMax);
             if (_eventsAwaitingMemberIds.Count == 0 || _isLookingUpMemberIds)
                 return;
@@ -101,9 +101,9 @@ internal sealed class LibraryLoggerProvider(JsonLogger log, TimeProvider time) :
         logEvent.NodeIdsInFields.All(log.MemberIdRewriter.HasEtcdId)
             && (!logEvent.MayMentionNewMembers || _lastMemberIdLookupAt - logEvent.Time >= MemberIdLookupInterval);
 
-    private void FlushQueue(Func<LibraryLogEvent, bool> isDue)
+    private void FlushQueue(Func<LibraryLogEvent, bool> mustWriteNow)
     {
-        while (_eventsAwaitingMemberIds.TryPeek(out LibraryLogEvent? oldestEvent) && (AreMemberIdsKnown(oldestEvent) || isDue(oldestEvent)))
+        while (_eventsAwaitingMemberIds.TryPeek(out LibraryLogEvent? oldestEvent) && (AreMemberIdsKnown(oldestEvent) || mustWriteNow(oldestEvent)))
         {
             foreach (NodeId node in oldestEvent.NodeIdsInFields)
                 log.MemberIdRewriter.UseNodeIdAsFallback(node);
@@ -113,7 +113,7 @@ internal sealed class LibraryLoggerProvider(JsonLogger log, TimeProvider time) :
 
     private sealed class Logger(LibraryLoggerProvider provider, string category) : ILogger
     {
-        private const string TemplateKey = "{OriginalFormat}";
+        private const string MessageTemplateKey = "{OriginalFormat}";
         private const string GrpcCallCategory = "Grpc.AspNetCore.Server.ServerCallHandler";
 
         public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;
@@ -128,7 +128,7 @@ internal sealed class LibraryLoggerProvider(JsonLogger log, TimeProvider time) :
             if (!IsEnabled(logLevel))
                 return;
             IEnumerable<(string, object?)> fields = (state as IReadOnlyList<KeyValuePair<string, object?>> ?? [])
-                .Where(field => field.Key != TemplateKey).Select(field => (ToKebabCase(field.Key), field.Value));
+                .Where(field => field.Key != MessageTemplateKey).Select(field => (ToKebabCase(field.Key), field.Value));
             if (exception is not null)
                 fields = fields.Append(("error", exception.ToString()));
             provider.Enqueue(logLevel, category, eventId.Id, formatter(state, exception), [.. fields]);

@@ -4,17 +4,17 @@ using RaftKv.Cli.Settings;
 namespace RaftKv.Cli.Logs;
 
 /// <summary>The settings for log rotation.</summary>
-/// <param name="BytesMax">The maximum size of a file.</param>
+/// <param name="FileBytesMax">The maximum size of a file.</param>
 /// <param name="AgeDaysMax">How many days a rotated file is kept, or 0 for no limit.</param>
-/// <param name="FilesMax">How many rotated files are kept, or 0 for no limit.</param>
-/// <param name="IsLocalTime">Whether file names use local time instead of UTC.</param>
+/// <param name="RotatedFilesMax">How many rotated files are kept, or 0 for no limit.</param>
+/// <param name="UsesLocalTime">Whether file names use local time instead of UTC.</param>
 /// <param name="CompressesRotatedFiles">Whether rotated files are compressed with gzip.</param>
-internal sealed record LogRotationSettings(long BytesMax, int AgeDaysMax, int FilesMax, bool IsLocalTime, bool CompressesRotatedFiles)
+internal sealed record LogRotationSettings(long FileBytesMax, int AgeDaysMax, int RotatedFilesMax, bool UsesLocalTime, bool CompressesRotatedFiles)
 {
     private const int FileMebibytesMaxDefault = 100;
 
     /// <exception cref="SettingsException">The JSON is not a valid etcd rotation configuration.</exception>
-    public static LogRotationSettings Read(string json)
+    public static LogRotationSettings Parse(string json)
     {
         try
         {

@@ -31,7 +31,7 @@ internal sealed class RotatingLogFile : TextWriter
 
     private string RotatedFilePrefix => Path.ChangeExtension(_path, null) + "-";
 
-    private DateTime Now => (_rotation!.IsLocalTime ? _time.GetLocalNow() : _time.GetUtcNow()).DateTime;
+    private DateTime Now => (_rotation!.UsesLocalTime ? _time.GetLocalNow() : _time.GetUtcNow()).DateTime;
 
     public override void Write(char value) => Write(value.ToString());
 
@@ -40,7 +40,7 @@ internal sealed class RotatingLogFile : TextWriter
     public override void Write(string? value)
     {
         byte[] bytes = Encoding.GetBytes(value ?? "");
-        if (_rotation is not null && _file is { CanSeek: true, Length: > 0 and var length } && length + bytes.Length > _rotation.BytesMax)
+        if (_rotation is not null && _file is { CanSeek: true, Length: > 0 and var length } && length + bytes.Length > _rotation.FileBytesMax)
             Rotate();
         _file ??= Open();
         // Another program, such as logrotate, may have truncated the file.
@@ -88,7 +88,7 @@ internal sealed class RotatingLogFile : TextWriter
         {
             bool isCompressed = path.EndsWith(GzipExtension, StringComparison.Ordinal);
             bool isExpired = _rotation!.AgeDaysMax > 0 && (Now - rotatedAt!.Value).TotalDays > _rotation.AgeDaysMax;
-            if (isExpired || (_rotation.FilesMax > 0 && ++keptCount > _rotation.FilesMax))
+            if (isExpired || (_rotation.RotatedFilesMax > 0 && ++keptCount > _rotation.RotatedFilesMax))
                 RetryingFileOperations.Delete(path);
             else if (_rotation.CompressesRotatedFiles && !isCompressed)
                 Compress(path);

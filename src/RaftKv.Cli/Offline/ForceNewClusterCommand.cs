@@ -18,21 +18,21 @@ internal static class ForceNewClusterCommand
 
     public static Command Create(CommandOutputWriter output)
     {
-        Option<string> directory = new("--data-dir") { Description = "the data directory of the stopped survivor", Required = true };
+        Option<string> dataDirOption = new("--data-dir") { Description = "the data directory of the stopped survivor", Required = true };
         Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
-        Option<string?> name = new("--cluster-id")
+        Option<string?> clusterIdOption = new("--cluster-id")
         {
             Description = "applications: the ClusterId of the new cluster; start the member with it afterward",
         };
-        Option<bool> yesOption = CommandOutputWriter.YesOption();
-        Option<string> formatOption = CommandOutputWriter.FormatOption();
+        Option<bool> yesOption = CommandOutputWriter.CreateYesOption();
+        Option<string> formatOption = CommandOutputWriter.CreateFormatOption();
         Command command = new("force-new-cluster", "turn one survivor into a new cluster, after the quorum is permanently lost")
         {
-            directory, walDirOption, name, yesOption, formatOption,
+            dataDirOption, walDirOption, clusterIdOption, yesOption, formatOption,
         };
         command.SetAction(parsed =>
         {
-            (string dataDirectory, string? clusterName) = (parsed.GetValue(directory)!, parsed.GetValue(name));
+            (string dataDirectory, string? clusterName) = (parsed.GetValue(dataDirOption)!, parsed.GetValue(clusterIdOption));
             string storePath = OfflineMemberFiles.FindStoreDirectory(dataDirectory);
             MemberIdentity? serverIdentity = storePath == dataDirectory ? null : MemberIdentityFile.Read(dataDirectory);
             ValidateArguments(dataDirectory, storePath, serverIdentity, clusterName);
@@ -40,7 +40,7 @@ internal static class ForceNewClusterCommand
                 $"The member in {dataDirectory} uses a custom log store, so the application must call StoreRecovery.ForceNewCluster itself.");
             output.RequireConfirmation(parsed.GetValue(yesOption), ConfirmationWarning);
             JsonObject result = serverIdentity is null
-                ? Describe(
+                ? ToJson(
                     StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { DataDirectory = storePath, LogDirectory = logPath }, clusterName!))
                 : new JsonObject
                 {
@@ -68,7 +68,7 @@ internal static class ForceNewClusterCommand
         }
     }
 
-    private static JsonObject Describe(ForcedCluster forcedCluster) => new()
+    private static JsonObject ToJson(ForcedCluster forcedCluster) => new()
     {
         ["member"] = forcedCluster.NodeId.Value,
         ["old cluster"] = forcedCluster.OldClusterId,

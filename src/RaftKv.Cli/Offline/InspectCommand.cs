@@ -12,18 +12,19 @@ namespace RaftKv.Cli.Offline;
 /// <summary><c>raftkv inspect</c>: summarizes a member's log and store.</summary>
 internal static class InspectCommand
 {
-    public static Command Create(CommandOutputWriter output, BackupKeyFileOptions keys)
+    public static Command Create(CommandOutputWriter output, BackupKeyFileOptions keyFileOptions)
     {
-        Option<string> directory = OfflineMemberFiles.DataDirOption();
+        Option<string> dataDirOption = OfflineMemberFiles.DataDirOption();
         Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
-        Option<string> formatOption = CommandOutputWriter.FormatOption();
-        Command command = new("inspect", "summarize the log and the store of a stopped member") { directory, walDirOption, formatOption };
+        Option<string> formatOption = CommandOutputWriter.CreateFormatOption();
+        Command command = new("inspect", "summarize the log and the store of a stopped member") { dataDirOption, walDirOption, formatOption };
         command.SetAction(parsed =>
         {
-            using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed));
-            JsonObject summary = files.Stores is [var onlyStore] ? Describe(onlyStore.Files, []) : new JsonObject
+            using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(dataDirOption)!, () => keyFileOptions.ReadKeys(parsed));
+            JsonObject summary = files.Stores is [var onlyStore] ? AddStoreSummary(onlyStore.Files, []) : new JsonObject
             {
-                ["stores"] = new JsonArray([.. files.Stores.Select(store => Describe(store.Files, new JsonObject { ["folder"] = store.Name }))]),
+                ["stores"] = new JsonArray(
+                    [.. files.Stores.Select(store => AddStoreSummary(store.Files, new JsonObject { ["folder"] = store.Name }))]),
             };
             if (files.OpenLog(parsed.GetValue(walDirOption)) is { } walDirectory)
             {
@@ -36,20 +37,20 @@ internal static class InspectCommand
             }
             output.Write(parsed.GetValue(formatOption)!, summary);
         });
-        return keys.AddTo(command);
+        return keyFileOptions.AddTo(command);
     }
 
-    private static JsonObject Describe(IStorageDirectory files, JsonObject summary)
+    private static JsonObject AddStoreSummary(IStorageDirectory storeDirectory, JsonObject summary)
     {
-        StoreInspection store = StoreInspector.Inspect(files);
-        summary["revision"] = store.Revision;
-        summary["compacted"] = store.CompactedRevision;
-        summary["keys"] = store.Keys;
-        summary["older versions"] = store.OlderVersions;
-        summary["store bytes"] = store.FileBytes;
-        summary["free bytes"] = store.FreeBytes;
-        summary["checkpoint"] = store.Checkpoint;
-        summary["applied"] = store.Applied.Index;
+        StoreInspection inspection = StoreInspector.Inspect(storeDirectory);
+        summary["revision"] = inspection.Revision;
+        summary["compacted"] = inspection.CompactedRevision;
+        summary["keys"] = inspection.Keys;
+        summary["older versions"] = inspection.OlderVersions;
+        summary["store bytes"] = inspection.FileBytes;
+        summary["free bytes"] = inspection.FreeBytes;
+        summary["checkpoint"] = inspection.Checkpoint;
+        summary["applied"] = inspection.Applied.Index;
         return summary;
     }
 }

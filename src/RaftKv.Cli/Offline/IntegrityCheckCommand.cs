@@ -12,22 +12,22 @@ namespace RaftKv.Cli.Offline;
 /// <summary><c>raftkv check</c>: reads every byte of a member's log and store.</summary>
 internal static class IntegrityCheckCommand
 {
-    public static Command Create(CommandOutputWriter output, BackupKeyFileOptions keys)
+    public static Command Create(CommandOutputWriter output, BackupKeyFileOptions keyFileOptions)
     {
-        Option<string> directory = OfflineMemberFiles.DataDirOption();
+        Option<string> dataDirOption = OfflineMemberFiles.DataDirOption();
         Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
-        Option<string> formatOption = CommandOutputWriter.FormatOption();
-        Command command = new("check", "check the files of a stopped member for damage") { directory, walDirOption, formatOption };
+        Option<string> formatOption = CommandOutputWriter.CreateFormatOption();
+        Command command = new("check", "check the files of a stopped member for damage") { dataDirOption, walDirOption, formatOption };
         command.SetAction(parsed =>
         {
-            using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed));
+            using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(dataDirOption)!, () => keyFileOptions.ReadKeys(parsed));
             WalVerification? walVerification = files.OpenLog(parsed.GetValue(walDirOption)) is { } walDirectory
                 ? WalInspector.Verify(walDirectory, progress => output.ShowProgress("log", progress.SegmentsDone, progress.Segments))
                 : null;
             List<string> defects = [];
-            foreach ((string name, IStorageDirectory store) in files.Stores)
+            foreach ((string name, IStorageDirectory storeDirectory) in files.Stores)
             {
-                CheckReport report = StoreInspector.Check(store, progress => output.ShowProgress(name, progress.Done, progress.Total));
+                CheckReport report = StoreInspector.Check(storeDirectory, progress => output.ShowProgress(name, progress.Done, progress.Total));
                 defects.AddRange(report.Defects.Select(defect => files.Stores.Count > 1 ? $"{name}: {defect}" : defect));
             }
             bool isIntact = walVerification?.IsSound != false && defects.Count == 0;
@@ -41,6 +41,6 @@ internal static class IntegrityCheckCommand
             });
             return isIntact ? 0 : 1;
         });
-        return keys.AddTo(command);
+        return keyFileOptions.AddTo(command);
     }
 }

@@ -41,31 +41,34 @@ internal sealed class OfflineMemberFiles : IDisposable
     /// <exception cref="IOException">There is no store. The message describes what was found instead.</exception>
     public static string FindStoreDirectory(string dataDirectory)
     {
-        if (DataDirectoryLayout.IsStore(dataDirectory))
+        if (DataDirectoryLayout.IsStoreDirectory(dataDirectory))
             return dataDirectory;
-        if (DataDirectoryLayout.StorePath(dataDirectory) is var store && DataDirectoryLayout.IsStore(store))
-            return store;
+        if (DataDirectoryLayout.StorePath(dataDirectory) is var storePath && DataDirectoryLayout.IsStoreDirectory(storePath))
+            return storePath;
         if (File.Exists(dataDirectory))
             throw new IOException($"{dataDirectory} is a file. If it is a snapshot, use raftkv snapshot status or raftkv snapshot restore.");
         if (EtcdDirectory.Exists(dataDirectory))
             throw new IOException($"{dataDirectory} holds etcd data that RaftKv has not imported yet; use raftkv check-etcd to check that data.");
         string[] subdirectories = Directory.Exists(dataDirectory) ? Directory.GetDirectories(dataDirectory) : [];
-        string? suggestion = subdirectories.Order(StringComparer.Ordinal).FirstOrDefault(
-            child => DataDirectoryLayout.IsStore(child) || DataDirectoryLayout.ContainsMemberData(child));
-        throw new IOException($"{dataDirectory} holds no member{(suggestion is null ? "" : $", but {suggestion} does; specify that directory")}.");
+        string? suggestedDirectory = subdirectories.Order(StringComparer.Ordinal).FirstOrDefault(
+            child => DataDirectoryLayout.IsStoreDirectory(child) || DataDirectoryLayout.ContainsMemberData(child));
+        throw new IOException(
+            $"{dataDirectory} holds no member{(suggestedDirectory is null ? "" : $", but {suggestedDirectory} does; specify that directory")}.");
     }
 
     /// <summary>Opens the files below a data directory, or a backup.</summary>
     /// <param name="path">The directory or the file.</param>
-    /// <param name="readKeys">Returns the keys for an encrypted backup.</param>
+    /// <param name="readEncryptionKeys">Returns the keys for an encrypted backup.</param>
     /// <param name="allowPartial">Whether to open a backup that can be unwrapped only in part. See <see cref="DamageReason"/>.</param>
     /// <exception cref="IOException">A member is running in the directory, or the directory holds no member.</exception>
-    public static OfflineMemberFiles Open(string path, Func<BackupKeyRing> readKeys, bool allowPartial = false)
+    public static OfflineMemberFiles Open(string path, Func<BackupKeyRing> readEncryptionKeys, bool allowPartial = false)
     {
         OfflineMemberFiles files = new(path);
         try
         {
-            ExtractedBackupFile? extractedBackup = File.Exists(path) ? ExtractedBackupFile.Open(path, path, readKeys(), allowPartial) : null;
+            ExtractedBackupFile? extractedBackup = File.Exists(path)
+                ? ExtractedBackupFile.ExtractIfNeeded(path, path, readEncryptionKeys(), allowPartial)
+                : null;
             if (extractedBackup is not null)
                 files._openResources.Add(extractedBackup);
             files.DamageReason = extractedBackup?.DamageReason;

@@ -11,25 +11,26 @@ namespace RaftKv.Cli.Offline;
 /// <summary><c>raftkv salvage</c>: copies the readable data out of a damaged store.</summary>
 internal static class SalvageCommand
 {
-    public static Command Create(CommandOutputWriter output, BackupKeyFileOptions keys)
+    public static Command Create(CommandOutputWriter output, BackupKeyFileOptions keyFileOptions)
     {
-        Option<string> directory = OfflineMemberFiles.DataDirOption();
+        Option<string> dataDirOption = OfflineMemberFiles.DataDirOption();
         Option<string> outputOption = new("--output") { Description = "the output folder; restore it with raftkv snapshot restore", Required = true };
-        Option<string> formatOption = CommandOutputWriter.FormatOption();
+        Option<string> formatOption = CommandOutputWriter.CreateFormatOption();
         Command command = new("salvage", "copy the readable data out of a damaged store; a last resort without other members or backups")
         {
-            directory, outputOption, formatOption,
+            dataDirOption, outputOption, formatOption,
         };
         command.SetAction(parsed =>
         {
-            using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed), allowPartial: true);
-            IStorageDirectory store = files.RequireSingleStore();
+            using OfflineMemberFiles files = OfflineMemberFiles.Open(
+                parsed.GetValue(dataDirOption)!, () => keyFileOptions.ReadKeys(parsed), allowPartial: true);
+            IStorageDirectory storeDirectory = files.RequireSingleStore();
             using IStorageDirectory outputDirectory = OsDirectory.Open(parsed.GetValue(outputOption)!);
             if (outputDirectory.Exists(MvccStore.FileName))
                 throw new IOException($"{outputDirectory.Path} already holds a store; specify another folder.");
             StoreSalvageReport report = StoreSalvage.Copy(
-                store, outputDirectory, progress => output.ShowProgress("copying", progress.Done, progress.Total));
-            List<string> losses = [.. report.Losses.Where(loss => !files.IsBackup || !IsUnwrittenMetaPage(store, loss)).Select(Describe)];
+                storeDirectory, outputDirectory, progress => output.ShowProgress("copying", progress.Done, progress.Total));
+            List<string> losses = [.. report.Losses.Where(loss => !files.IsBackup || !IsUnwrittenMetaPage(storeDirectory, loss)).Select(Describe)];
             if (files.DamageReason is { } damage)
                 losses.Insert(0, $"The rest of {files.Path} was not read: {damage}");
             output.Write(parsed.GetValue(formatOption)!, new JsonObject
@@ -42,15 +43,15 @@ internal static class SalvageCommand
             });
             return losses.Count == 0 ? 0 : 1;
         });
-        return keys.AddTo(command);
+        return keyFileOptions.AddTo(command);
     }
 
     // A backup has only one checkpoint. Its second meta page is all zeros, which is not damage.
-    private static bool IsUnwrittenMetaPage(IStorageDirectory store, StoreSalvageLoss loss)
+    private static bool IsUnwrittenMetaPage(IStorageDirectory storeDirectory, StoreSalvageLoss loss)
     {
         if (loss.Part != StoreSalvagePart.Checkpoint)
             return false;
-        using IStorageFile file = store.Open(MvccStore.FileName);
+        using IStorageFile file = storeDirectory.Open(MvccStore.FileName);
         Span<byte> sector = stackalloc byte[512];
         file.ReadExactly(loss.Offset, sector);
         return !sector.ContainsAnyExcept((byte)0);
@@ -59,7 +60,8 @@ internal static class SalvageCommand
     // Keys are binary, so they are URL-encoded.
     private static string Describe(StoreSalvageLoss loss)
     {
-        static string FormatKey(ReadOnlyMemory<byte> key, string otherwise) => key.IsEmpty ? otherwise : $"'{HttpUtility.UrlEncode(key.ToArray())}'";
+        static string FormatKey(ReadOnlyMemory<byte> key, string textIfEmpty) =>
+            key.IsEmpty ? textIfEmpty : $"'{HttpUtility.UrlEncode(key.ToArray())}'";
         string lostEntriesText = loss.Entries == 0
             ? ""
             : $"; {loss.Entries} entries from {FormatKey(loss.FirstKey, "the start")} to {FormatKey(loss.EndKey, "the end")}";

@@ -23,13 +23,14 @@ internal static class ClientApiHostBuilder
     private const string WebConsolePath = "/console";
 
     public static WebApplication Build(
-        ServerSettings settings, KeyValueStore store, IReadOnlyList<EtcdMember> initialMembers, ClientPortBinder ports, ILoggerFactory loggers)
+        ServerSettings settings, KeyValueStore store, IReadOnlyList<EtcdMember> initialMembers, ClientPortBinder portBinder,
+        ILoggerFactory loggerFactory)
     {
         // The empty builder ignores ASP.NET Core's own files and variables, so only the flags configure the server.
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore();
         builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(new ConnectionBufferPool(Math.Min(store.Memory.BudgetBytes / 6, 32 << 20)));
-        builder.Services.AddSingleton(loggers);
+        builder.Services.AddSingleton(loggerFactory);
         builder.Services.AddSingleton(store);
         builder.Services.AddEtcdApi(api =>
         {
@@ -42,14 +43,14 @@ internal static class ClientApiHostBuilder
         {
             // This saves one system call per read, at the cost of a buffer for each idle connection.
             sockets.WaitForDataBeforeAllocatingBuffer = false;
-            sockets.CreateBoundListenSocket = ports.Bind;
+            sockets.CreateBoundListenSocket = portBinder.Bind;
         });
-        builder.WebHost.ConfigureKestrel(ports.Listen);
+        builder.WebHost.ConfigureKestrel(portBinder.Listen);
         WebApplication app = builder.Build();
         store.Diagnostics.ServerNameOf = app.Services.GetRequiredService<EtcdMemberRegistry>().NameOf;
         GrpcFastPathMiddleware fastPath = app.Services.GetRequiredService<GrpcFastPathMiddleware>();
         app.Use(next => http => ClientPortBinder.ServesGrpc(http) ? fastPath.ServeAsync(http, next) : next(http)).UseRouting();
-        ports.UseTrafficFilter(app);
+        portBinder.UseTrafficFilter(app);
         app.MapEtcdApi();
         if (settings.IsWebConsoleEnabled)
         {

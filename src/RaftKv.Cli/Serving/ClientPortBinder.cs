@@ -90,18 +90,18 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
         HttpRequest request = context.Request;
         bool isGrpc = context.GetEndpoint()?.Metadata.GetMetadata<Grpc.AspNetCore.Server.GrpcMethodMetadata>() is not null;
         string trafficKind = context.Features.GetRequiredFeature<ClientListenAddress>().TrafficKind;
-        bool isServed = trafficKind switch
+        bool isServedOnThisPort = trafficKind switch
         {
             ClientListenAddress.MetricsTraffic => MonitoringPaths.Any(request.Path.StartsWithSegments),
             ClientListenAddress.GrpcTraffic => isGrpc,
             ClientListenAddress.HttpTraffic => !isGrpc,
             _ => true,
         };
-        if (!isServed)
+        if (!isServedOnThisPort)
             return RefuseAsync(context, StatusCodes.Status404NotFound, "404 page not found\n");
         // Protects against DNS rebinding, where a web page's host name is made to resolve to this server.
-        bool checksHost = _allowedHosts.Length > 0 && !isGrpc && !request.IsHttps && trafficKind != ClientListenAddress.MetricsTraffic;
-        return checksHost && !_allowedHosts.Contains(request.Host.Host.Trim('[', ']'), StringComparer.OrdinalIgnoreCase)
+        bool mustCheckHostName = _allowedHosts.Length > 0 && !isGrpc && !request.IsHttps && trafficKind != ClientListenAddress.MetricsTraffic;
+        return mustCheckHostName && !_allowedHosts.Contains(request.Host.Host.Trim('[', ']'), StringComparer.OrdinalIgnoreCase)
             ? RefuseAsync(context, StatusCodes.Status421MisdirectedRequest, "This host name is not in --host-whitelist; add it, or use TLS.\n")
             : next(context);
     }

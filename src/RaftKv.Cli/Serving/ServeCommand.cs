@@ -23,9 +23,9 @@ internal static class ServeCommand
         JsonLogger log = new(LogLevel.Information, [environment.Errors], environment.Errors);
         try
         {
-            FlagValues values = SettingsReader.Read(args, environment.Variables);
-            log = JsonLoggerFactory.Open(values, environment);
-            ServerSettings settings = new(values) { RequestTimeout = environment.ServerRequestTimeout };
+            FlagValues flags = SettingsReader.Read(args, environment.Variables);
+            log = JsonLoggerFactory.Open(flags, environment);
+            ServerSettings settings = new(flags) { RequestTimeout = environment.ServerRequestTimeout };
             return await new Server(settings, log, environment.Stop).RunAsync().ConfigureAwait(false);
         }
         catch (UsageException e)

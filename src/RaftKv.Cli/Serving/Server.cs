@@ -15,7 +15,7 @@ using RaftKv.Node.Transport;
 namespace RaftKv.Cli;
 
 /// <summary>Runs one member and its API, from startup to shutdown.</summary>
-internal sealed class Server(ServerSettings settings, JsonLogger log, CancellationToken stop)
+internal sealed class Server(ServerSettings settings, JsonLogger log, CancellationToken stopToken)
 {
     /// <returns>The process's exit code.</returns>
     public async Task<int> RunAsync()
@@ -44,7 +44,7 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
             KeyValueStoreOptions options = settings.CreateStoreOptions(identity, certificates, loggerFactory);
             if (settings.WalDirectory is not null && options.LogDirectory is null)
                 WarnWalDirUnused();
-            await using KeyValueStore store = await KeyValueStore.OpenAsync(options, stop).ConfigureAwait(false);
+            await using KeyValueStore store = await KeyValueStore.OpenAsync(options, stopToken).ConfigureAwait(false);
             // Use the store's peer URLs before the initial ones, because an initial member's URL may have switched to TLS since the bootstrap.
             settings.PeerUrlResolver.UseUrlsFromStore(store);
             settings.PeerUrlResolver.AddFallbackUrls(initialMembers);
@@ -55,7 +55,7 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
             await using WebApplication app = ClientApiHostBuilder.Build(settings, store, initialMembers, portBinder, loggerFactory);
             return await ServeAsync(store, app, loggerProvider).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        catch (OperationCanceledException) when (stopToken.IsCancellationRequested)
         {
             return 0;
         }
@@ -65,7 +65,7 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
         }
         catch (Exception e) when (e is RaftKvException or IOException or UnauthorizedAccessException or CryptographicException or SocketException)
         {
-            log.Fatal("failed to start etcd", ("error", Describe(e)));
+            log.Fatal("failed to start etcd", ("error", DescribeStartupError(e)));
             return 1;
         }
     }
@@ -83,7 +83,7 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
 
     private void WarnWalDirUnused()
     {
-        string remedy = WalDirectoryLocator.GetPath(settings.DataDirectory, settings.WalDirectory) is { } folder
+        string remedy = WalDirectoryLocator.GetLogSubfolderPath(settings.DataDirectory, settings.WalDirectory) is { } folder
             ? $"to move it there, create the folder {folder} and restart the server"
             : "specify a directory outside the member's own files";
         log.Warn($"the log stays in the data directory although --wal-dir is given; {remedy}", ("wal-dir", settings.WalDirectory!));
@@ -112,7 +112,7 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
             log.Info("received signal; shutting down", ("signal", signal));
             lifetime.StopApplication();
         });
-        using CancellationTokenRegistration stopRegistration = stop.Register(lifetime.StopApplication);
+        using CancellationTokenRegistration stopRegistration = stopToken.Register(lifetime.StopApplication);
         try
         {
             await app.StartAsync().ConfigureAwait(false);
@@ -125,14 +125,15 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
         foreach (ClientListenAddress listenAddress in settings.ClientListenAddresses.Where(
             listenAddress => listenAddress.TrafficKind == ClientListenAddress.MetricsTraffic))
             log.Info("serving metrics", ("address", listenAddress.Address));
-        Task shutdownTask = Task.WhenAny(Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, lifetime.ApplicationStopping), store.Completion);
+        Task shutdownRequested = Task.WhenAny(
+            Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, lifetime.ApplicationStopping), store.Completion);
         Task apiReadyTask = app.WaitUntilEtcdApiServesAsync();
-        if (await Task.WhenAny(apiReadyTask, shutdownTask).ConfigureAwait(false) == apiReadyTask && apiReadyTask.IsCompletedSuccessfully)
+        if (await Task.WhenAny(apiReadyTask, shutdownRequested).ConfigureAwait(false) == apiReadyTask && apiReadyTask.IsCompletedSuccessfully)
         {
             await loggerProvider.LoadMemberIdsAsync().ConfigureAwait(false);
-            await ReportWhenReadyAsync(store, shutdownTask).ConfigureAwait(false);
+            await ReportWhenReadyAsync(store, shutdownRequested).ConfigureAwait(false);
         }
-        await shutdownTask.ConfigureAwait(false);
+        await shutdownRequested.ConfigureAwait(false);
         bool hasFailed = store.Completion.IsFaulted;
         SystemdNotifier.Send("STOPPING=1");
         // Members that stop together then keep their quorum until all have drained and the last backup is saved.
@@ -146,11 +147,11 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
 
     // A rolling restart under systemd stops the next member when this member reports ready. So report ready only once this member is part of the
     // quorum.
-    private async Task ReportWhenReadyAsync(KeyValueStore store, Task shutdownTask)
+    private async Task ReportWhenReadyAsync(KeyValueStore store, Task shutdownRequested)
     {
-        while (!store.Status.IsReady && !shutdownTask.IsCompleted)
-            await Task.WhenAny(Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System), shutdownTask).ConfigureAwait(false);
-        if (!shutdownTask.IsCompleted)
+        while (!store.Status.IsReady && !shutdownRequested.IsCompleted)
+            await Task.WhenAny(Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System), shutdownRequested).ConfigureAwait(false);
+        if (!shutdownRequested.IsCompleted)
             ReportReady(store);
     }
 
@@ -181,7 +182,7 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
         return 1;
     }
 
-    private static string Describe(Exception error)
+    private static string DescribeStartupError(Exception error)
     {
         const string AddressInUseMessage = "address already in use";
         for (Exception? cause = error; cause is not null; cause = cause.InnerException)

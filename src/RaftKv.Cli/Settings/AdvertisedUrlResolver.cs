@@ -9,15 +9,15 @@ namespace RaftKv.Cli.Settings;
 /// </summary>
 internal static class AdvertisedUrlResolver
 {
-    public static string[] ForPeers(FlagValues values) => Read(values, "initial-advertise-peer-urls", "listen-peer-urls");
+    public static string[] ForPeers(FlagValues flags) => Resolve(flags, "initial-advertise-peer-urls", "listen-peer-urls");
 
-    public static string[] ForClients(FlagValues values) => Read(values, "advertise-client-urls", "listen-client-urls");
+    public static string[] ForClients(FlagValues flags) => Resolve(flags, "advertise-client-urls", "listen-client-urls");
 
-    private static string[] Read(FlagValues values, string advertiseFlag, string listenFlag) =>
-        !values.IsSet(advertiseFlag) && values.GetUrls(listenFlag) is [var firstUrl, ..] && new Uri(firstUrl) is { Host: "0.0.0.0" } wildcard
+    private static string[] Resolve(FlagValues flags, string advertiseFlag, string listenFlag) =>
+        !flags.IsSet(advertiseFlag) && flags.GetUrls(listenFlag) is [var firstUrl, ..] && new Uri(firstUrl) is { Host: "0.0.0.0" } wildcard
             && FindDefaultRouteAddress() is { } address
             ? [$"http://{address}:{wildcard.Port}"]
-            : values.GetUrls(advertiseFlag);
+            : flags.GetUrls(advertiseFlag);
 
     private static IPAddress? FindDefaultRouteAddress() => NetworkInterface.GetAllNetworkInterfaces().Select(nic => nic.GetIPProperties())
         .Where(nic => nic.GatewayAddresses.Any(gateway => IsSpecificIPv4Address(gateway.Address)))

@@ -8,7 +8,7 @@ internal static class AuthTokenFlagParser
     private static readonly string[] KnownOptions = ["sign-method", "priv-key", "pub-key", "ttl"];
 
     /// <returns>The options; null for simple tokens.</returns>
-    public static JwtOptions? Read(string text)
+    public static JwtOptions? Parse(string text)
     {
         // The messages do not quote the text, because users mistake this flag for a token or paste a key into it.
         string[] parts = text.Split(',');

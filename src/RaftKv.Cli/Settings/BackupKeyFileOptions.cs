@@ -15,9 +15,9 @@ internal sealed class BackupKeyFileOptions(IDictionary environmentVariables)
 
     /// <summary>Reads the server's keys.</summary>
     /// <exception cref="SettingsException">A file cannot be read, or holds no valid key.</exception>
-    public static (string? Current, string? Previous) Read(FlagValues values) =>
-        (ReadKeyFile($"--{CurrentKeyFlag}", values.GetTextOrNull(CurrentKeyFlag)), ReadKeyFile(
-            $"--{PreviousKeyFlag}", values.GetTextOrNull(PreviousKeyFlag)));
+    public static (string? Current, string? Previous) ReadKeys(FlagValues flags) =>
+        (ReadKeyFile($"--{CurrentKeyFlag}", flags.GetTextOrNull(CurrentKeyFlag)), ReadKeyFile(
+            $"--{PreviousKeyFlag}", flags.GetTextOrNull(PreviousKeyFlag)));
 
     public Command AddTo(Command command)
     {
@@ -27,37 +27,37 @@ internal sealed class BackupKeyFileOptions(IDictionary environmentVariables)
     }
 
     /// <summary>Reads a command's keys.</summary>
-    /// <inheritdoc cref="Read(FlagValues)"/>
-    public BackupKeyRing Read(ParseResult parsed) => new(
+    /// <inheritdoc cref="ReadKeys(FlagValues)"/>
+    public BackupKeyRing ReadKeys(ParseResult parsed) => new(
         ResolveKey(parsed, _currentKeyOption, nameof(KeyValueStoreOptions.BackupEncryptionKey)),
         ResolveKey(parsed, _previousKeyOption, nameof(KeyValueStoreOptions.PreviousBackupEncryptionKey)));
 
-    private static string? ReadKeyFile(string setting, string? path)
+    private static string? ReadKeyFile(string settingName, string? path)
     {
-        if (SecretFileValidator.FindError(setting, path) is { } error)
+        if (SecretFileValidator.FindError(settingName, path) is { } error)
             throw new SettingsException(error);
         try
         {
-            return path is null ? null : ValidateKey($"The key in {setting}", File.ReadAllText(path));
+            return path is null ? null : ValidateKey($"The key in {settingName}", File.ReadAllText(path));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new SettingsException($"{setting} cannot be read: {e.Message}");
+            throw new SettingsException($"{settingName} cannot be read: {e.Message}");
         }
     }
 
-    private static string? ValidateKey(string setting, string? key) =>
-        BackupKeyRing.Validate(setting, key) is { } error ? throw new SettingsException(error) : key;
+    private static string? ValidateKey(string settingName, string? key) =>
+        BackupKeyRing.GetValidationError(settingName, key) is { } error ? throw new SettingsException(error) : key;
 
     // Tries the option, this tool's environment variables, and then those of a server and an application, so that it works in their containers.
-    private string? ResolveKey(ParseResult parsed, Option<string?> option, string setting)
+    private string? ResolveKey(ParseResult parsed, Option<string?> option, string settingName)
     {
         string variableSuffix = option.Name[2..].Replace('-', '_').ToUpperInvariant();
         string? ReadKeyFromFileVariable(string variable) => ReadKeyFile(variable, ReadEnvironmentVariable(variable));
         string? ReadKeyFromTextVariable(string variable) => ValidateKey(variable, ReadEnvironmentVariable(variable));
         return ReadKeyFile(option.Name, parsed.GetValue(option))
             ?? ReadKeyFromTextVariable($"RAFTKV_{variableSuffix[..^"_FILE".Length]}") ?? ReadKeyFromFileVariable($"RAFTKV_{variableSuffix}")
-            ?? ReadKeyFromFileVariable($"ETCD_{variableSuffix}") ?? ReadKeyFromTextVariable($"RaftKv__{setting}");
+            ?? ReadKeyFromFileVariable($"ETCD_{variableSuffix}") ?? ReadKeyFromTextVariable($"RaftKv__{settingName}");
     }
 
     private string? ReadEnvironmentVariable(string name) => environmentVariables[name] is string { Length: > 0 } value ? value : null;

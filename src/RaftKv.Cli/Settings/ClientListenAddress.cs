@@ -15,16 +15,16 @@ internal sealed record ClientListenAddress(EndPoint Address, bool IsSecure, stri
     public const string HttpTraffic = "http";
     public const string MetricsTraffic = "metrics";
 
-    public static ClientListenAddress[] Read(FlagValues values)
+    public static ClientListenAddress[] ListFromFlags(FlagValues flags)
     {
-        string[] httpUrls = values.GetUrls("listen-client-http-urls");
-        if (values.GetUrls("listen-client-urls").Length == 0)
+        string[] httpUrls = flags.GetUrls("listen-client-http-urls");
+        if (flags.GetUrls("listen-client-urls").Length == 0)
             throw new SettingsException("--listen-client-urls is empty; give an address, or remove the flag");
         ClientListenAddress[] addresses =
         [
-            .. values.GetUrls("listen-client-urls").Select(url => FromUrl(url, httpUrls.Length == 0 ? GrpcAndHttpTraffic : GrpcTraffic)),
+            .. flags.GetUrls("listen-client-urls").Select(url => FromUrl(url, httpUrls.Length == 0 ? GrpcAndHttpTraffic : GrpcTraffic)),
             .. httpUrls.Select(url => FromUrl(url, HttpTraffic)),
-            .. values.GetUrls("listen-metrics-urls").Select(url => FromUrl(url, MetricsTraffic)),
+            .. flags.GetUrls("listen-metrics-urls").Select(url => FromUrl(url, MetricsTraffic)),
         ];
         // Remove duplicates: localhost is the same socket as 127.0.0.1, and 0.0.0.0 the same as [::].
         return [.. addresses.DistinctBy(listener => listener with { Address = ToDualStack(listener.Address) })];

@@ -14,9 +14,9 @@ internal sealed class PeerUrlResolver
     private volatile KeyValueStore? _store;
 
     /// <exception cref="SettingsException"><c>--listen-peer-urls</c> is empty.</exception>
-    public PeerUrlResolver(FlagValues values)
+    public PeerUrlResolver(FlagValues flags)
     {
-        _listeners = [.. values.GetUrls("listen-peer-urls").Select(url => (EtcdUrlParser.ToListenAddress(url), EtcdUrlParser.IsSecure(url)))];
+        _listeners = [.. flags.GetUrls("listen-peer-urls").Select(url => (EtcdUrlParser.ToListenAddress(url), EtcdUrlParser.IsSecure(url)))];
         IPEndPoint[] distinctAddresses = [.. _listeners.Select(listener => listener.Address).Distinct()];
         ListenAddresses =
         [

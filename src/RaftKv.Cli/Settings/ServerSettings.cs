@@ -11,7 +11,7 @@ internal sealed class ServerSettings
 {
     private const long QuotaBytesMax = long.MaxValue / 2;
 
-    private static readonly Dictionary<string, (int Min, int Max)> FlagRanges = new()
+    private static readonly Dictionary<string, (int Min, int Max)> ValidRangesByFlag = new()
     {
         ["max-txn-ops"] = (1, StoreOptionLimits.TransactionOperationsMax),
         ["max-request-bytes"] = (StoreOptionLimits.RequestBytesMin, StoreOptionLimits.RequestBytesMax),
@@ -19,33 +19,34 @@ internal sealed class ServerSettings
 
     private static readonly string[] DirectoryFlags = ["data-dir", "wal-dir"];
 
-    private readonly FlagValues _values;
+    private readonly FlagValues _flags;
     private readonly AutoCompactionSettings _autoCompaction;
     private readonly BackupOptions? _backupOptions;
     private readonly RestoreOptions? _restoreOptions;
-    private readonly (string? Current, string? Previous) _backupKeys;
+    private readonly (string? Current, string? Previous) _backupEncryptionKeys;
 
     /// <exception cref="SettingsException">The flags contradict each other, or request an unsupported feature.</exception>
-    public ServerSettings(FlagValues values)
+    public ServerSettings(FlagValues flags)
     {
-        _values = values;
+        _flags = flags;
         Validate();
-        ReportedEtcdVersion = ReadReportedEtcdVersion(values);
-        _autoCompaction = AutoCompactionSettings.Read(values);
-        _backupOptions = BackupFlagReader.Read<BackupOptions>(values, "backup-folder");
-        (_restoreOptions, _backupKeys) = (BackupFlagReader.Read<RestoreOptions>(values, "restore-folder"), BackupKeyFileOptions.Read(values));
-        DataDirectory = ReadDataDirectory(values);
-        ClientListenAddresses = ClientListenAddress.Read(values);
-        Tls = new TlsSettings(values, DataDirectory);
-        Tracing = TracingSettings.Read(values);
-        PeerUrlResolver = new PeerUrlResolver(values);
+        ReportedEtcdVersion = ReadReportedEtcdVersion(flags);
+        _autoCompaction = AutoCompactionSettings.FromFlags(flags);
+        _backupOptions = BackupFlagReader.Read<BackupOptions>(flags, "backup-folder");
+        (_restoreOptions, _backupEncryptionKeys) =
+            (BackupFlagReader.Read<RestoreOptions>(flags, "restore-folder"), BackupKeyFileOptions.ReadKeys(flags));
+        DataDirectory = ReadDataDirectory(flags);
+        ClientListenAddresses = ClientListenAddress.ListFromFlags(flags);
+        Tls = new TlsSettings(flags, DataDirectory);
+        Tracing = TracingSettings.FromFlags(flags);
+        PeerUrlResolver = new PeerUrlResolver(flags);
     }
 
     /// <summary>The cluster to bootstrap or join. Use it only at a member's first start, because these flags may be stale later.</summary>
     /// <exception cref="SettingsException">The flags do not describe a valid cluster.</exception>
-    public InitialClusterFlags InitialCluster => field ??= InitialClusterFlags.Read(_values);
+    public InitialClusterFlags InitialCluster => field ??= InitialClusterFlags.Read(_flags);
 
-    public string MemberName => _values.GetText("name");
+    public string MemberName => _flags.GetText("name");
 
     public string DataDirectory { get; }
 
@@ -57,28 +58,28 @@ internal sealed class ServerSettings
 
     /// <summary>The maximum number of concurrent calls on one connection.</summary>
     public int ConcurrentStreamsMax =>
-        _values.GetNumber("max-concurrent-streams") is > 0 and < int.MaxValue and var limit ? (int)limit : int.MaxValue;
+        _flags.GetNumber("max-concurrent-streams") is > 0 and < int.MaxValue and var limit ? (int)limit : int.MaxValue;
 
     /// <summary>Whether other processes may listen at the ports for clients too.</summary>
-    public bool UsesSocketReusePort => _values.GetBool("socket-reuse-port");
+    public bool UsesSocketReusePort => _flags.GetBool("socket-reuse-port");
 
     public IReadOnlyList<ClientListenAddress> ClientListenAddresses { get; }
 
     public TlsSettings Tls { get; }
 
     /// <summary>The names by which HTTP without TLS may reach the server; empty for any.</summary>
-    public string[] AllowedHosts => _values.GetAllowList("host-whitelist");
+    public string[] AllowedHosts => _flags.GetAllowList("host-whitelist");
 
     /// <summary>The idle time before a client is pinged, and the timeout for its response. Null if pings are disabled.</summary>
     public (TimeSpan Interval, TimeSpan Timeout)? KeepAlive =>
-        _values.GetDuration("grpc-keepalive-interval") is { Ticks: > 0 } interval
-            && _values.GetDuration("grpc-keepalive-timeout") is { Ticks: > 0 } timeout
+        _flags.GetDuration("grpc-keepalive-interval") is { Ticks: > 0 } interval
+            && _flags.GetDuration("grpc-keepalive-timeout") is { Ticks: > 0 } timeout
             ? (interval, timeout)
             : null;
 
     public PeerUrlResolver PeerUrlResolver { get; }
 
-    public TimeSpan ElectionTimeout => TimeSpan.FromMilliseconds(_values.GetNumber("election-timeout"));
+    public TimeSpan ElectionTimeout => TimeSpan.FromMilliseconds(_flags.GetNumber("election-timeout"));
 
     /// <summary>The request timeout, or null to derive it from the election timeout.</summary>
     public TimeSpan? RequestTimeout { get; init; }
@@ -90,13 +91,13 @@ internal sealed class ServerSettings
     /// precaution.
     /// </summary>
     public IEnumerable<(string Flag, int Used)> ClampedFlags =>
-        FlagRanges.Where(limit => _values.GetNumber(limit.Key) > limit.Value.Max).Select(limit => (limit.Key, limit.Value.Max));
+        ValidRangesByFlag.Where(limit => _flags.GetNumber(limit.Key) > limit.Value.Max).Select(limit => (limit.Key, limit.Value.Max));
 
     /// <summary>The settings that have no effect, each with the reason.</summary>
     public IEnumerable<(string Name, string Reason)> IgnoredSettings =>
     [
-        .. FlagTable.IgnoredFlags.Where(flag => _values.GetText(flag.Name).Length > 0).Select(flag => ($"--{flag.Name}", flag.Help)),
-        .. _values.IgnoredSettings,
+        .. FlagTable.IgnoredFlags.Where(flag => _flags.GetText(flag.Name).Length > 0).Select(flag => ($"--{flag.Name}", flag.Help)),
+        .. _flags.IgnoredSettings,
         .. Tls.RestrictionsIgnoredWithoutTls,
         .. ValuesEtcdAlsoIgnores(),
     ];
@@ -109,29 +110,29 @@ internal sealed class ServerSettings
     public string StoreDirectory => Directories.DataDirectoryLayout.StorePath(DataDirectory);
 
     /// <summary>The value of <c>--wal-dir</c>, or null. It locates both this server's log and the log of an etcd that is taken over.</summary>
-    public string? WalDirectory => _values.GetTextOrNull("wal-dir");
+    public string? WalDirectory => _flags.GetTextOrNull("wal-dir");
 
     /// <summary>The shortest time for which a lease is granted.</summary>
     public TimeSpan LeaseTtlMin => TimeSpan.FromSeconds(Math.Ceiling(1.5 * ElectionTimeout.TotalSeconds));
 
     /// <summary>Whether to turn this member's data into a one-member cluster.</summary>
-    public bool ForcesNewCluster => _values.GetBool("force-new-cluster");
+    public bool ForcesNewCluster => _flags.GetBool("force-new-cluster");
 
     /// <summary>Whether the member was added to a cluster that exists.</summary>
-    public bool JoinsExistingCluster => _values.GetText("initial-cluster-state") == "existing";
+    public bool JoinsExistingCluster => _flags.GetText("initial-cluster-state") == "existing";
 
     /// <summary>Whether a new format becomes active as soon as all members support it.</summary>
-    public bool AutoActivatesFormats => _values.GetBool("activate-formats");
+    public bool AutoActivatesFormats => _flags.GetBool("activate-formats");
 
     /// <summary>The store size at which puts are rejected. A negative value means no quota.</summary>
-    public long QuotaBytes => _values.GetNumber("quota-backend-bytes") is not 0 and var bytes ? bytes : new EtcdApiOptions().QuotaBytes;
+    public long QuotaBytes => _flags.GetNumber("quota-backend-bytes") is not 0 and var bytes ? bytes : new EtcdApiOptions().QuotaBytes;
 
     /// <summary>Creates the store's options.</summary>
     public KeyValueStoreOptions CreateStoreOptions(MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggerFactory) =>
-        OptionsFlagBinder<KeyValueStoreOptions>.Apply(CreateDerivedOptions(identity, certificates, loggerFactory), _values);
+        OptionsFlagBinder<KeyValueStoreOptions>.Apply(CreateOptionsFromEtcdFlags(identity, certificates, loggerFactory), _flags);
 
     // The options that are converted from flags of etcd, or are fixed for a server.
-    private KeyValueStoreOptions CreateDerivedOptions(
+    private KeyValueStoreOptions CreateOptionsFromEtcdFlags(
         MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggerFactory) => new()
     {
         DataDirectory = StoreDirectory,
@@ -151,7 +152,7 @@ internal sealed class ServerSettings
         TransactionOperationsMax = ClampToLimit("max-txn-ops"),
         MemoryBytesMax = Math.Max(
             new KeyValueStoreOptions().MemoryBytesMax,
-            2 * MinimumMemoryCalculator.RequiredBytes(RequestBytesMax, Math.Max(identity.Founders.Count, _values.GetList("initial-cluster").Length))),
+            2 * MinimumMemoryCalculator.RequiredBytes(RequestBytesMax, Math.Max(identity.Founders.Count, _flags.GetList("initial-cluster").Length))),
         LoggerFactory = loggerFactory,
         HistoryRevisionsMax = _autoCompaction.RetainedRevisions,
         HistoryTimeMax = _autoCompaction.RetentionTime,
@@ -160,17 +161,17 @@ internal sealed class ServerSettings
         StoreBytesMax = QuotaBytes is < 0 or > QuotaBytesMax ? 0 : Math.Max(StoreOptionLimits.StoreBytesMin, QuotaBytes + (QuotaBytes / 7)),
         AlarmsStay = true,
         // A new cluster has nothing to roll back to, and cannot serve the etcd API in the first format.
-        ActivatesFormats = AutoActivatesFormats || !(identity.Joined || Directories.DataDirectoryLayout.IsStore(StoreDirectory)),
+        ActivatesFormats = AutoActivatesFormats || !(identity.Joined || Directories.DataDirectoryLayout.IsStoreDirectory(StoreDirectory)),
         Backup = _backupOptions,
         Restore = _restoreOptions,
-        BackupEncryptionKey = _backupKeys.Current,
-        PreviousBackupEncryptionKey = _backupKeys.Previous,
+        BackupEncryptionKey = _backupEncryptionKeys.Current,
+        PreviousBackupEncryptionKey = _backupEncryptionKeys.Previous,
         // Operators must use the etcd API, which enforces authentication and permissions.
         ServesOperators = false,
     };
 
     /// <summary>Whether the web console is enabled.</summary>
-    public bool IsWebConsoleEnabled => _values.GetBool("enable-console");
+    public bool IsWebConsoleEnabled => _flags.GetBool("enable-console");
 
     /// <summary>
     /// Returns the initial members for the etcd API. The list is empty for a member that joined, which reads the members from the store.
@@ -201,36 +202,36 @@ internal sealed class ServerSettings
         api.Version = ReportedEtcdVersion;
         api.WaitsForCluster = true;
         api.RequestBytesMax = RequestBytesMax;
-        api.ServesJson = _values.GetBool("enable-grpc-gateway");
-        if (_values.GetDuration("watch-progress-notify-interval") is { Ticks: > 0 } progressInterval)
+        api.ServesJson = _flags.GetBool("enable-grpc-gateway");
+        if (_flags.GetDuration("watch-progress-notify-interval") is { Ticks: > 0 } progressInterval)
             api.WatchProgressInterval = TimeSpan.FromMilliseconds(Math.Clamp(progressInterval.TotalMilliseconds, 100, int.MaxValue));
         api.LeaseTimeMin = LeaseTtlMin;
         (api.QuotaBytes, api.EnforcesQuota) = (QuotaBytes, QuotaBytes > 0);
-        api.MeasuresCallDurations = _values.GetText("metrics") == "extensive";
+        api.MeasuresCallDurations = _flags.GetText("metrics") == "extensive";
         api.LeaderLossPatience = 3 * ElectionTimeout;
-        api.SlowRequestTime = _values.GetDuration("warning-apply-duration");
-        api.SlowCallTime = _values.GetDuration("warning-unary-request-duration");
+        api.SlowRequestTime = _flags.GetDuration("warning-apply-duration");
+        api.SlowCallTime = _flags.GetDuration("warning-unary-request-duration");
         api.Name = MemberName;
         api.TemporaryFolder = DataDirectory;
-        foreach (string url in AdvertisedUrlResolver.ForClients(_values))
+        foreach (string url in AdvertisedUrlResolver.ForClients(_flags))
             api.ClientUrls.Add(url);
         foreach (EtcdMember member in initialMembers)
             api.Members.Add(member);
-        api.LearnersMax = (int)Math.Clamp(_values.GetNumber("max-learners"), 0, int.MaxValue);
-        api.ChecksReconfiguration = _values.GetBool("strict-reconfig-check");
-        api.PasswordCost = _values.GetNumber("bcrypt-cost") is >= 4 and <= 31 and var cost ? (int)cost : api.PasswordCost;
-        api.TokenTime = TimeSpan.FromSeconds(_values.GetNumber("auth-token-ttl"));
-        api.TakesUsersFromCertificates = _values.GetBool("client-cert-auth");
-        foreach (string origin in _values.GetAllowList("cors"))
+        api.LearnersMax = (int)Math.Clamp(_flags.GetNumber("max-learners"), 0, int.MaxValue);
+        api.ChecksReconfiguration = _flags.GetBool("strict-reconfig-check");
+        api.PasswordCost = _flags.GetNumber("bcrypt-cost") is >= 4 and <= 31 and var cost ? (int)cost : api.PasswordCost;
+        api.TokenTime = TimeSpan.FromSeconds(_flags.GetNumber("auth-token-ttl"));
+        api.TakesUsersFromCertificates = _flags.GetBool("client-cert-auth");
+        foreach (string origin in _flags.GetAllowList("cors"))
             api.AllowedOrigins.Add(origin);
-        api.Jwt = AuthTokenFlagParser.Read(_values.GetText("auth-token"));
+        api.Jwt = AuthTokenFlagParser.Parse(_flags.GetText("auth-token"));
     }
 
-    private static string ReadReportedEtcdVersion(FlagValues values)
+    private static string ReadReportedEtcdVersion(FlagValues flags)
     {
         try
         {
-            return new EtcdApiOptions { Version = values.GetText("stated-version") }.Version;
+            return new EtcdApiOptions { Version = flags.GetText("stated-version") }.Version;
         }
         catch (ArgumentException e)
         {
@@ -239,46 +240,46 @@ internal sealed class ServerSettings
     }
 
     // Release 0.1.0 took YAML's null literally, as a name. A member whose data is under that name keeps using that directory.
-    private static string ReadDataDirectory(FlagValues values)
+    private static string ReadDataDirectory(FlagValues flags)
     {
-        string intendedPath = values.GetTextOrNull("data-dir") ?? $"{values.GetText("name")}.etcd";
-        string literalPath = values.GetTextOrNull("data-dir") ?? values.YamlNullLiteralsByFlag.GetValueOrDefault("data-dir")
-            ?? $"{values.YamlNullLiteralsByFlag.GetValueOrDefault("name") ?? values.GetText("name")}.etcd";
-        return !Directory.Exists(intendedPath) && Directories.DataDirectoryLayout.ContainsMemberData(literalPath) ? literalPath : intendedPath;
+        string intendedPath = flags.GetTextOrNull("data-dir") ?? $"{flags.GetText("name")}.etcd";
+        string legacyPath = flags.GetTextOrNull("data-dir") ?? flags.YamlNullLiteralsByFlag.GetValueOrDefault("data-dir")
+            ?? $"{flags.YamlNullLiteralsByFlag.GetValueOrDefault("name") ?? flags.GetText("name")}.etcd";
+        return !Directory.Exists(intendedPath) && Directories.DataDirectoryLayout.ContainsMemberData(legacyPath) ? legacyPath : intendedPath;
     }
 
     // Values that etcd also accepts but ignores.
     private IEnumerable<(string, string)> ValuesEtcdAlsoIgnores()
     {
-        if (_values.GetNumber("bcrypt-cost") is < 4 or > 31)
+        if (_flags.GetNumber("bcrypt-cost") is < 4 or > 31)
             yield return ("--bcrypt-cost", "it must be 4 to 31");
-        if (_values.GetText("auto-compaction-mode") == "revision"
-            && GoFlagParser.ParseDuration(_values.GetText("auto-compaction-retention")) > TimeSpan.Zero)
+        if (_flags.GetText("auto-compaction-mode") == "revision"
+            && GoFlagParser.ParseDuration(_flags.GetText("auto-compaction-retention")) > TimeSpan.Zero)
             yield return ("--auto-compaction-retention", "the mode revision takes a number of revisions, so all history is kept");
     }
 
-    private int ClampToLimit(string flag) => (int)Math.Min(_values.GetNumber(flag), FlagRanges[flag].Max);
+    private int ClampToLimit(string flag) => (int)Math.Min(_flags.GetNumber(flag), ValidRangesByFlag[flag].Max);
 
     private void Validate()
     {
-        foreach ((string flag, (int min, int _)) in FlagRanges)
+        foreach ((string flag, (int min, int _)) in ValidRangesByFlag)
         {
-            if (_values.GetNumber(flag) < min)
-                throw new SettingsException($"--{flag} must be at least {min} (set to {_values.GetNumber(flag)})");
+            if (_flags.GetNumber(flag) < min)
+                throw new SettingsException($"--{flag} must be at least {min} (set to {_flags.GetNumber(flag)})");
         }
-        if ((BackupFlagReader.FindLocationError(_values)
-            ?? DirectoryFlags.Select(flag => LocalPathValidator.FindErrorUnlessExists($"--{flag}", _values.GetTextOrNull(flag)))
+        if ((BackupFlagReader.FindLocationError(_flags)
+            ?? DirectoryFlags.Select(flag => LocalPathValidator.FindErrorUnlessExists($"--{flag}", _flags.GetTextOrNull(flag)))
                 .FirstOrDefault(found => found is not null))
             is { } error)
         {
             throw new SettingsException(error);
         }
-        if (_values.GetText("proxy") is not ("off" or ""))
+        if (_flags.GetText("proxy") is not ("off" or ""))
             throw new SettingsException("--proxy is not supported by this server");
-        if (_values.ConfigFilePath is null && _values.IsSet("listen-client-urls") && !_values.IsSet("advertise-client-urls"))
+        if (_flags.ConfigFilePath is null && _flags.IsSet("listen-client-urls") && !_flags.IsSet("advertise-client-urls"))
             throw new SettingsException("--advertise-client-urls is required when --listen-client-urls is set explicitly");
-        long heartbeatMilliseconds = _values.GetNumber("heartbeat-interval");
-        long electionTimeoutMilliseconds = _values.GetNumber("election-timeout");
+        long heartbeatMilliseconds = _flags.GetNumber("heartbeat-interval");
+        long electionTimeoutMilliseconds = _flags.GetNumber("election-timeout");
         if (heartbeatMilliseconds <= 0)
             throw new SettingsException($"--heartbeat-interval must be >0 (set to {heartbeatMilliseconds}ms)");
         if (electionTimeoutMilliseconds <= 0)
@@ -289,6 +290,6 @@ internal sealed class ServerSettings
                     + $"--heartbeat-interval[{heartbeatMilliseconds}ms]");
         if (electionTimeoutMilliseconds > 50_000)
             throw new SettingsException($"--election-timeout[{electionTimeoutMilliseconds}ms] is too long, and should be set less than 50000ms");
-        AuthTokenFlagParser.Read(_values.GetText("auth-token"));
+        AuthTokenFlagParser.Parse(_flags.GetText("auth-token"));
     }
 }

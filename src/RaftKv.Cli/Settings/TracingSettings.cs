@@ -15,20 +15,20 @@ internal sealed record TracingSettings(Uri CollectorUrl, string ServiceName, str
 
     /// <returns>The settings, or null if tracing is disabled.</returns>
     /// <exception cref="SettingsException">The address or the sampling rate is invalid.</exception>
-    public static TracingSettings? Read(FlagValues values)
+    public static TracingSettings? FromFlags(FlagValues flags)
     {
-        if (!values.GetBool("enable-distributed-tracing"))
+        if (!flags.GetBool("enable-distributed-tracing"))
             return null;
-        long rate = values.GetNumber("distributed-tracing-sampling-rate");
-        if (rate is < 0 or > Million)
-            throw new SettingsException($"--distributed-tracing-sampling-rate is {rate}, but must be between 0 and {Million}");
-        string address = values.GetText("distributed-tracing-address");
+        long samplesPerMillion = flags.GetNumber("distributed-tracing-sampling-rate");
+        if (samplesPerMillion is < 0 or > Million)
+            throw new SettingsException($"--distributed-tracing-sampling-rate is {samplesPerMillion}, but must be between 0 and {Million}");
+        string address = flags.GetText("distributed-tracing-address");
         if (!Uri.TryCreate(address.Contains("://", StringComparison.Ordinal) ? address : $"http://{address}", UriKind.Absolute, out Uri? collector)
             || collector.Scheme is not ("http" or "https"))
             throw new SettingsException($"--distributed-tracing-address is \"{address}\", but must have the form host:port");
-        string service = values.GetTextOrNull("distributed-tracing-service-name")
+        string service = flags.GetTextOrNull("distributed-tracing-service-name")
             ?? FlagTable.FlagsByName["distributed-tracing-service-name"].Default;
-        return new TracingSettings(collector, service, values.GetTextOrNull("distributed-tracing-instance-id"), (double)rate / Million);
+        return new TracingSettings(collector, service, flags.GetTextOrNull("distributed-tracing-instance-id"), (double)samplesPerMillion / Million);
     }
 
     /// <summary>Sends traces until the result is disposed of.</summary>

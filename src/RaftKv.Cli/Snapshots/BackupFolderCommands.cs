@@ -22,7 +22,7 @@ internal sealed class BackupFolderCommands
     {
         Description = "folders: restore the last state that was saved by this time, such as 2026-03-01T12:00:00Z",
     };
-    private readonly Option<string?> _historyOption = new("--history")
+    private readonly Option<string?> _historyIdOption = new("--history")
     {
         Description = "folders: which cluster to restore, if the folder has backups of several",
     };
@@ -33,7 +33,7 @@ internal sealed class BackupFolderCommands
     {
         string folder = source.PathOrUrl;
         BackupReport report = BackupReport.Examine(
-            BackupSource.CreateReader(BackupReader.ResolveTarget(folder, null), output, cancellationToken).WithAdditionalKeys(source.Keys),
+            BackupSource.CreateReader(BackupReader.ResolveTarget(folder, null), output, cancellationToken).WithAdditionalKeys(source.KeyRing),
             (done, total) => output.ShowProgress("checking", done, total));
         JsonObject summary = new()
         {
@@ -60,7 +60,7 @@ internal sealed class BackupFolderCommands
         }
     }
 
-    public static string? Describe(RestorePoint? point) =>
+    public static string? DescribeRestorePoint(RestorePoint? point) =>
         point is null ? null : $"The content is that of revision {point.Revision}, saved at {FormatTime(point.Time)}. {point.Warning}".TrimEnd();
 
     /// <summary>
@@ -79,9 +79,9 @@ internal sealed class BackupFolderCommands
     /// <param name="directory">The data directory.</param>
     /// <param name="self">The member that owns the directory.</param>
     /// <param name="members">All initial members.</param>
-    /// <param name="restore">Creates the store, and returns its revision.</param>
+    /// <param name="restoreStore">Creates the store, and returns its revision.</param>
     public static long CreateServerDirectory(
-        string directory, EtcdMemberInfo self, EtcdMemberInfo[] members, Func<KeyValueStoreOptions, long> restore)
+        string directory, EtcdMemberInfo self, EtcdMemberInfo[] members, Func<KeyValueStoreOptions, long> restoreStore)
     {
         MemberIdentity identity = new(
             MemberIdentityResolver.InitialClusterName,
@@ -92,17 +92,17 @@ internal sealed class BackupFolderCommands
         {
             FounderUrls = members.ToDictionary(member => member.Id, member => member.PeerUrls.ToArray()),
         };
-        string store = DataDirectoryLayout.StandardStorePath(directory);
-        long revision = restore(new KeyValueStoreOptions
+        string storePath = DataDirectoryLayout.StandardStorePath(directory);
+        long revision = restoreStore(new KeyValueStoreOptions
         {
-            DataDirectory = store,
+            DataDirectory = storePath,
             ClusterId = identity.StoreName,
             NodeId = new NodeId(identity.NodeId),
             Members = identity.GetInitialAddresses(),
             // Nothing listens during a restore, but options with members require a listen address.
             Listen = new IPEndPoint(IPAddress.Loopback, 0),
         });
-        MemberIdentityFile.WriteToStoreDirectory(store, identity);
+        MemberIdentityFile.WriteToStoreDirectory(storePath, identity);
         return revision;
     }
 
@@ -110,7 +110,7 @@ internal sealed class BackupFolderCommands
     {
         command.Add(_revisionOption);
         command.Add(_timeOption);
-        command.Add(_historyOption);
+        command.Add(_historyIdOption);
     }
 
     /// <summary>Finds the restore point that the options select. Returns null if the source is a file.</summary>
@@ -119,7 +119,7 @@ internal sealed class BackupFolderCommands
         if (!source.IsFolder)
         {
             return Array.Find<Option>(
-                [_revisionOption, _timeOption, _historyOption], option => parsed.GetResult(option) is not null) is { } specifiedOption
+                [_revisionOption, _timeOption, _historyIdOption], option => parsed.GetResult(option) is not null) is { } specifiedOption
                 ? throw new SettingsException(
                     $"{specifiedOption.Name} applies only to a backup folder, but {source.PathOrUrl} is not a backup folder; remove the option")
                 : null;
@@ -132,10 +132,10 @@ internal sealed class BackupFolderCommands
         {
             Folder = source.PathOrUrl,
             Revision = parsed.GetValue(_revisionOption) ?? 0,
-            Time = FlagValues.ParseTime(_timeOption.Name, parsed.GetValue(_timeOption)),
-            History = parsed.GetValue(_historyOption),
+            Time = FlagValues.ParseTimestamp(_timeOption.Name, parsed.GetValue(_timeOption)),
+            History = parsed.GetValue(_historyIdOption),
         };
-        return RestorePoint.Find(options, TimeProvider.System, BackupSource.CreateReporter(output), source.Keys, cancellationToken);
+        return RestorePoint.Find(options, TimeProvider.System, BackupSource.CreateProgressReporter(output), source.KeyRing, cancellationToken);
     }
 
     private static string FormatTime(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);

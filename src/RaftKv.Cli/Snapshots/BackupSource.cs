@@ -7,7 +7,7 @@ using RaftKv.Encryption;
 namespace RaftKv.Cli.Snapshots;
 
 /// <summary>A command's input: a backup folder or a single file, on disk or in a bucket. A file is downloaded and decrypted first.</summary>
-internal sealed class BackupSource(string location, bool isFolder, BackupKeyRing keys, DirectoryInfo? downloadFolder = null) : IDisposable
+internal sealed class BackupSource(string location, bool isFolder, BackupKeyRing keyRing, DirectoryInfo? downloadFolder = null) : IDisposable
 {
     private ExtractedBackupFile? _decryptedFile;
 
@@ -16,31 +16,34 @@ internal sealed class BackupSource(string location, bool isFolder, BackupKeyRing
 
     public bool IsFolder => isFolder;
 
-    public BackupKeyRing Keys => keys;
+    public BackupKeyRing KeyRing => keyRing;
 
     /// <exception cref="SettingsException">It is one file of a backup chain, which cannot be used alone.</exception>
-    public static BackupSource Open(string pathOrUrl, BackupKeyRing keys, CommandOutputWriter output, CancellationToken cancellationToken)
+    public static BackupSource Open(string pathOrUrl, BackupKeyRing keyRing, CommandOutputWriter output, CancellationToken cancellationToken)
     {
         if (!BucketUrlResolver.IsBucketUrl(pathOrUrl))
         {
             if (Directory.Exists(pathOrUrl))
-                return new BackupSource(pathOrUrl, isFolder: true, keys);
+                return new BackupSource(pathOrUrl, isFolder: true, keyRing);
             RejectBackupChainFile(pathOrUrl, Path.GetFileName(pathOrUrl), () => Path.GetDirectoryName(Path.GetFullPath(pathOrUrl)));
-            return new BackupSource(pathOrUrl, isFolder: false, keys) { _decryptedFile = ExtractedBackupFile.Open(pathOrUrl, pathOrUrl, keys) };
+            return new BackupSource(pathOrUrl, isFolder: false, keyRing)
+            {
+                _decryptedFile = ExtractedBackupFile.ExtractIfNeeded(pathOrUrl, pathOrUrl, keyRing),
+            };
         }
         // Buckets have no directories, so a URL counts as a folder if any object has it as a prefix.
         if (BucketSnapshotFile.FromUrl(pathOrUrl) is not { } file
             || CreateReader(BucketUrlResolver.CreateBackupTarget(pathOrUrl), output, cancellationToken).ListFileNames().Count > 0)
-            return new BackupSource(pathOrUrl, isFolder: true, keys);
+            return new BackupSource(pathOrUrl, isFolder: true, keyRing);
         RejectBackupChainFile(file.ToString(), file.Name, file.Folder.ToString);
         DirectoryInfo downloadFolder = ScratchFolder.Create("download");
         try
         {
             string path = Path.Combine(downloadFolder.FullName, "snapshot");
             file.Download(CreateReader(file.Folder, output, cancellationToken), path);
-            return new BackupSource(path, isFolder: false, keys, downloadFolder)
+            return new BackupSource(path, isFolder: false, keyRing, downloadFolder)
             {
-                _decryptedFile = ExtractedBackupFile.Open(path, file.ToString(), keys),
+                _decryptedFile = ExtractedBackupFile.ExtractIfNeeded(path, file.ToString(), keyRing),
             };
         }
         catch
@@ -51,11 +54,11 @@ internal sealed class BackupSource(string location, bool isFolder, BackupKeyRing
     }
 
     /// <summary>Reports the progress and the retries of a restore on the error stream.</summary>
-    public static RestoreProgressReporter CreateReporter(CommandOutputWriter output) =>
+    public static RestoreProgressReporter CreateProgressReporter(CommandOutputWriter output) =>
         new(TimeProvider.System, step => output.WriteErrorLine($"The restore {step}."), output.WriteErrorLine);
 
     public static BackupReader CreateReader(IBackupTarget target, CommandOutputWriter output, CancellationToken cancellationToken) =>
-        new(target, TimeProvider.System, CreateReporter(output), cancellationToken);
+        new(target, TimeProvider.System, CreateProgressReporter(output), cancellationToken);
 
     public void Dispose()
     {

@@ -16,7 +16,7 @@ using Command = System.CommandLine.Command;
 namespace RaftKv.Cli.Snapshots;
 
 /// <summary><c>raftkv snapshot restore</c>: creates data directories for servers or applications from an etcd snapshot or from backups.</summary>
-internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOptions keys)
+internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOptions keyFileOptions)
 {
     // Prevents an overflow when the existing and future revisions are added.
     private const long RevisionBumpMax = long.MaxValue / 2;
@@ -76,7 +76,7 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
     {
         Description = "required with --bump-revision: marks the earlier history as compacted",
     };
-    private readonly Option<string> _formatOption = CommandOutputWriter.FormatOption();
+    private readonly Option<string> _formatOption = CommandOutputWriter.CreateFormatOption();
 
     public Command Create()
     {
@@ -91,19 +91,20 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
         command.SetAction(async (parsed, cancellationToken) =>
         {
             ValidateFlags(parsed);
-            using BackupSource source = BackupSource.Open(parsed.GetValue(_fileArgument)!, keys.Read(parsed), output, cancellationToken);
+            using BackupSource source = BackupSource.Open(
+                parsed.GetValue(_fileArgument)!, keyFileOptions.ReadKeys(parsed), output, cancellationToken);
             if (!parsed.GetValue(_embeddedOption) && !source.IsFolder
                 && parsed.GetValue(_revisionBumpOption) > 0 != parsed.GetValue(_markCompactedOption))
                 throw new SettingsException("--bump-revision and --mark-compacted must be given together");
-            RestorePoint? point = _backupFolderCommands.FindRestorePoint(parsed, source, output, cancellationToken);
+            RestorePoint? restorePoint = _backupFolderCommands.FindRestorePoint(parsed, source, output, cancellationToken);
             try
             {
                 (IReadOnlyList<string> directories, long? revision) = parsed.GetValue(_embeddedOption)
-                    ? RestoreEmbeddedMembers(parsed, source.PathOrUrl, point)
-                    : point is not null ? RestoreServersFromPoint(parsed, point)
+                    ? RestoreEmbeddedMembers(parsed, source.PathOrUrl, restorePoint)
+                    : restorePoint is not null ? RestoreServersFromBackupFolder(parsed, restorePoint)
                     : (await RestoreServersFromFileAsync(parsed, source.PathOrUrl, cancellationToken), null);
                 output.ReportWrittenDirectories(
-                    parsed.GetValue(_formatOption)!, "Restored", directories, revision, BackupFolderCommands.Describe(point));
+                    parsed.GetValue(_formatOption)!, "Restored", directories, revision, BackupFolderCommands.DescribeRestorePoint(restorePoint));
             }
             catch (RaftKvException failure) when (BackupFileDirectoryAdapter.IsStoreBackup(source.PathOrUrl)
                 && failure.InnerException is StorageCorruptException)
@@ -113,7 +114,7 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
                     + "if you have none, run raftkv salvage to recover the readable data.", failure);
             }
         });
-        return keys.AddTo(command);
+        return keyFileOptions.AddTo(command);
     }
 
     private void ValidateFlags(ParseResult parsed)
@@ -145,64 +146,67 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
                 PeerUrls = [.. member.Value],
             }),
         ];
-        EtcdMemberInfo? self = parsed.GetValue(_nameOption) is not { } name
+        EtcdMemberInfo? selectedMember = parsed.GetValue(_nameOption) is not { } name
             ? null
             : Array.Find(members, member => member.Name == name) ?? throw new SettingsException($"--initial-cluster has no member \"{name}\"");
-        return (members, self);
+        return (members, selectedMember);
     }
 
-    private (IReadOnlyList<string> Directories, long? Revision) RestoreServersFromPoint(ParseResult parsed, RestorePoint point)
+    private (IReadOnlyList<string> Directories, long? Revision) RestoreServersFromBackupFolder(ParseResult parsed, RestorePoint restorePoint)
     {
-        (EtcdMemberInfo[] members, EtcdMemberInfo? self) = ParseServerMembers(parsed);
-        BackupFolderCommands.RejectSingleMemberRestore(_nameOption, self is not null && members.Length > 1);
+        (EtcdMemberInfo[] members, EtcdMemberInfo? selectedMember) = ParseServerMembers(parsed);
+        BackupFolderCommands.RejectSingleMemberRestore(_nameOption, selectedMember is not null && members.Length > 1);
         if (parsed.GetValue(_walDirectoryOption) is { } walDirectory)
             RestoredWalMover.Create(walDirectory, members.Length);
         string folder = parsed.GetValue(_dataDirectoryOption)!;
         string[] directories = [.. members.Select(member => members.Length == 1 ? folder : Path.Combine(folder, member.Name))];
         if (Array.Find(
             directories, directory =>
-                DataDirectoryLayout.ContainsMemberData(directory) || DataDirectoryLayout.IsStore(directory)) is { } occupiedDirectory)
+                DataDirectoryLayout.ContainsMemberData(directory) || DataDirectoryLayout.IsStoreDirectory(directory)) is { } occupiedDirectory)
             throw new IOException($"{occupiedDirectory} holds the data of a member; specify a directory that does not exist yet.");
         long revision = 0;
         foreach ((EtcdMemberInfo member, string directory) in members.Zip(directories))
-            revision = BackupFolderCommands.CreateServerDirectory(directory, member, members, options => Restore(parsed, point, options));
-        if (WalDirectoryLocator.GetPath(folder, parsed.GetValue(_walDirectoryOption)) is { } logPath)
+            revision = BackupFolderCommands.CreateServerDirectory(
+                directory, member, members, options => RestoreStoreFromBackupFolder(parsed, restorePoint, options));
+        if (WalDirectoryLocator.GetLogSubfolderPath(folder, parsed.GetValue(_walDirectoryOption)) is { } logPath)
             OwnerOnlyFiles.CreateDirectory(logPath);
         return (directories, revision);
     }
 
-    private long Restore(ParseResult parsed, RestorePoint point, KeyValueStoreOptions options) =>
-        point.Restore(
+    private long RestoreStoreFromBackupFolder(ParseResult parsed, RestorePoint restorePoint, KeyValueStoreOptions options) =>
+        restorePoint.Restore(
             options, parsed.GetValue(_revisionBumpOption)
                 ?? StoreRecovery.RevisionBump, (done, total) => output.ShowProgress("restoring", done, total));
 
     private async Task<IReadOnlyList<string>> RestoreServersFromFileAsync(ParseResult parsed, string file, CancellationToken cancellationToken)
     {
         string folder = parsed.GetValue(_dataDirectoryOption)!;
-        (EtcdMemberInfo[] members, EtcdMemberInfo? self) = ParseServerMembers(parsed);
+        (EtcdMemberInfo[] members, EtcdMemberInfo? selectedMember) = ParseServerMembers(parsed);
         RestoredWalMover? walMover = parsed.GetValue(_walDirectoryOption) is { } logPath
-            ? RestoredWalMover.Create(logPath, self is null ? members.Length : 1)
+            ? RestoredWalMover.Create(logPath, selectedMember is null ? members.Length : 1)
             : null;
         ulong clusterId = EtcdIds.Cluster(members.Select(member => member.Id));
         using TemporaryEtcdSnapshot? convertedSnapshot = BackupFileDirectoryAdapter.IsStoreBackup(file)
             ? await TemporaryEtcdSnapshot.CreateAsync(file, cancellationToken)
             : null;
-        using EtcdSnapshotFile snapshot = EtcdSnapshotFile.Open(
+        using EtcdSnapshotFile etcdSnapshot = EtcdSnapshotFile.Open(
             convertedSnapshot?.SnapshotPath ?? file, !parsed.GetValue(_skipHashCheckOption), parsed.GetValue(_revisionBumpOption) ?? 0,
             (done, total) => output.ShowProgress("checking", done, total));
         void ReportProgress(long done, long total) => output.ShowProgress("restoring", done, total);
-        IReadOnlyList<string> directories = self is null ? EtcdFolders.Write(folder, clusterId, members, snapshot, ReportProgress) : [folder];
-        if (self is not null)
-            EtcdDirectoryWriter.Write(folder, clusterId, self.Id, members, snapshot, ReportProgress);
+        IReadOnlyList<string> directories = selectedMember is null
+            ? EtcdFolders.Write(folder, clusterId, members, etcdSnapshot, ReportProgress)
+            : [folder];
+        if (selectedMember is not null)
+            EtcdDirectoryWriter.Write(folder, clusterId, selectedMember.Id, members, etcdSnapshot, ReportProgress);
         walMover?.MoveFrom(directories[0]);
         return directories;
     }
 
-    private (IReadOnlyList<string> Directories, long? Revision) RestoreEmbeddedMembers(ParseResult parsed, string file, RestorePoint? point)
+    private (IReadOnlyList<string> Directories, long? Revision) RestoreEmbeddedMembers(ParseResult parsed, string file, RestorePoint? restorePoint)
     {
         string folder = parsed.GetValue(_dataDirectoryOption)!;
         long revisionBump = parsed.GetValue(_revisionBumpOption) ?? StoreRecovery.RevisionBump;
-        IReadOnlyDictionary<NodeId, EndPoint> members = ReadMembers(parsed.GetValue(_membersOption) ?? "");
+        IReadOnlyDictionary<NodeId, EndPoint> members = ParseEmbeddedMembers(parsed.GetValue(_membersOption) ?? "");
         NodeId[] nodeIds = parsed.GetValue(_nodeIdOption) is { } nodeId
             ? [new NodeId(nodeId)]
             : members.Count > 0 ? [.. members.Keys.Order()] : [new NodeId(1)];
@@ -211,9 +215,9 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
         string[] directories = [.. nodeIds.Select(member => nodeIds.Length == 1 ? folder : Path.Combine(folder, member.ToString()))];
         if (Array.Find(directories, DataDirectoryLayout.ContainsMemberData) is { } occupiedDirectory)
             throw new IOException($"{occupiedDirectory} holds the data of a server; specify a directory that does not exist yet.");
-        BackupFolderCommands.RejectSingleMemberRestore(_nodeIdOption, point is not null && nodeIds.Length < members.Count);
-        bool isBackup = point is null && BackupFileDirectoryAdapter.IsStoreBackup(file);
-        using EtcdSnapshotFile? snapshot = isBackup || point is not null
+        BackupFolderCommands.RejectSingleMemberRestore(_nodeIdOption, restorePoint is not null && nodeIds.Length < members.Count);
+        bool isStoreBackupFile = restorePoint is null && BackupFileDirectoryAdapter.IsStoreBackup(file);
+        using EtcdSnapshotFile? etcdSnapshot = isStoreBackupFile || restorePoint is not null
             ? null
             : EtcdSnapshotFile.Open(file, !parsed.GetValue(_skipHashCheckOption), 0, (done, total) => output.ShowProgress("checking", done, total));
         long revision = 0;
@@ -229,16 +233,16 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
                 // Nothing listens during a restore, but options with members require a listen address.
                 Listen = members.Count > 0 ? new IPEndPoint(IPAddress.Loopback, 0) : null,
             };
-            using FileStream? backup = isBackup ? File.OpenRead(file) : null;
-            revision = point is not null ? Restore(parsed, point, options)
-                : backup is null ? EtcdTakeover.Restore(snapshot!, options, revisionBump)
+            using FileStream? backup = isStoreBackupFile ? File.OpenRead(file) : null;
+            revision = restorePoint is not null ? RestoreStoreFromBackupFolder(parsed, restorePoint, options)
+                : backup is null ? EtcdTakeover.Restore(etcdSnapshot!, options, revisionBump)
                 : StoreRecovery.Restore(options, backup, revisionBump);
         }
         output.ShowProgress("restoring", nodeIds.Length, nodeIds.Length);
         return (directories, revision);
     }
 
-    private static IReadOnlyDictionary<NodeId, EndPoint> ReadMembers(string text)
+    private static IReadOnlyDictionary<NodeId, EndPoint> ParseEmbeddedMembers(string text)
     {
         try
         {

@@ -24,7 +24,7 @@ internal sealed class RestoredWalMover
     /// <summary>Moves the log out of a newly restored directory. The log is small: it has one entry per member.</summary>
     public void MoveFrom(string dataDirectory)
     {
-        string defaultWalPath = Path.Combine(DataDirectoryLayout.MemberPath(dataDirectory), "wal");
+        string defaultWalPath = Path.Combine(DataDirectoryLayout.MemberFolderPath(dataDirectory), "wal");
         if (Path.GetRelativePath(defaultWalPath, _walDirectory) == ".")
             return;
         OwnerOnlyFiles.CreateDirectory(_walDirectory);

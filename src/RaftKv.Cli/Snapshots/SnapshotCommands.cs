@@ -15,70 +15,71 @@ namespace RaftKv.Cli.Snapshots;
 /// <summary><c>raftkv snapshot</c>: the snapshot commands of etcd's tools, for both etcd snapshots and store backups.</summary>
 internal static class SnapshotCommands
 {
-    public static Command Create(CommandOutputWriter output, ClusterConnectionOptions cluster, BackupKeyFileOptions keys) =>
+    public static Command Create(CommandOutputWriter output, ClusterConnectionOptions connectionOptions, BackupKeyFileOptions keyFileOptions) =>
         new("snapshot", "save, inspect and restore snapshots and backups")
         {
-            CreateSaveCommand(output, cluster, keys),
-            CreateStatusCommand(output, keys),
-            new RestoreCommand(output, keys).Create(),
+            CreateSaveCommand(output, connectionOptions, keyFileOptions),
+            CreateStatusCommand(output, keyFileOptions),
+            new RestoreCommand(output, keyFileOptions).Create(),
         };
 
-    private static Command CreateSaveCommand(CommandOutputWriter output, ClusterConnectionOptions options, BackupKeyFileOptions keys)
+    private static Command CreateSaveCommand(CommandOutputWriter output, ClusterConnectionOptions options, BackupKeyFileOptions keyFileOptions)
     {
-        Argument<string> file = new("file") { Description = "the path or URL of the file to write; it is written atomically" };
+        Argument<string> fileArgument = new("file") { Description = "the path or URL of the file to write; it is written atomically" };
         Option<bool> serializableOption = new("--serializable")
         {
             Description = "applications: save the member's local copy; works without a quorum, but may be stale",
         };
-        Command command = new("save", "save the data of a running member to a file") { file, serializableOption };
-        return options.AddOptionsAndAction(keys.AddTo(command), async (cluster, parsed, format, cancellationToken) =>
+        Command command = new("save", "save the data of a running member to a file") { fileArgument, serializableOption };
+        return options.AddOptionsAndAction(keyFileOptions.AddTo(command), async (cluster, parsed, format, cancellationToken) =>
         {
-            string path = parsed.GetValue(file)!;
+            string path = parsed.GetValue(fileArgument)!;
             void ReportProgress(long done, long total) => output.ShowProgress("saving", done, total);
-            BackupKey? key = keys.Read(parsed).Current;
+            BackupKey? encryptionKey = keyFileOptions.ReadKeys(parsed).Current;
             async Task WriteBackupAsync(FileStream partialFile)
             {
-                await using EncryptingStream? encryptingStream = key is null ? null : new(partialFile, key);
+                await using EncryptingStream? encryptingStream = encryptionKey is null ? null : new(partialFile, encryptionKey);
                 await cluster.BackupAsync(
                     encryptingStream
                         ?? (Stream)partialFile, parsed.GetValue(serializableOption), ReportProgress, cancellationToken).ConfigureAwait(false);
                 encryptingStream?.Complete();
             }
-            long bytes;
+            long fileLength;
             try
             {
-                (path, bytes) = await WriteAsync(path, WriteBackupAsync, cancellationToken).ConfigureAwait(false);
+                (path, fileLength) = await WriteToFileOrBucketAsync(path, WriteBackupAsync, cancellationToken).ConfigureAwait(false);
             }
-            catch (RaftKvException busy) when (busy.Error == RaftKvError.Busy)
+            catch (RaftKvException busyError) when (busyError.Error == RaftKvError.Busy)
             {
                 throw new IOException(
-                    $"{busy.Message}. A member with little memory computes one snapshot or hash at a time: try again later, or use another member.");
+                    $"{busyError.Message}. A member with little memory computes one snapshot or hash at a time: try again later, "
+                        + "or use another member.");
             }
-            output.WriteJsonOrLines(format, new JsonObject { ["file"] = path, ["bytes"] = bytes }, $"Snapshot saved at {path}");
+            output.WriteJsonOrLines(format, new JsonObject { ["file"] = path, ["bytes"] = fileLength }, $"Snapshot saved at {path}");
         });
     }
 
-    private static async Task<(string Location, long Bytes)> WriteAsync(
-        string location, Func<FileStream, Task> fill, CancellationToken cancellationToken)
+    private static async Task<(string Location, long Bytes)> WriteToFileOrBucketAsync(
+        string location, Func<FileStream, Task> writeContent, CancellationToken cancellationToken)
     {
         if (BucketUrlResolver.IsBucketUrl(location))
         {
             BucketSnapshotFile file = BucketSnapshotFile.FromUrl(location)
                 ?? throw new SettingsException($"{UrlRedactor.RedactAllUrls(location)} has no file name; end its path with a name, such as a.db");
-            return (file.ToString(), await file.UploadAsync(fill, cancellationToken).ConfigureAwait(false));
+            return (file.ToString(), await file.UploadAsync(writeContent, cancellationToken).ConfigureAwait(false));
         }
-        await AtomicFile.WriteAsync(location, fill).ConfigureAwait(false);
+        await AtomicFile.WriteAsync(location, writeContent).ConfigureAwait(false);
         return (location, new FileInfo(location).Length);
     }
 
-    private static Command CreateStatusCommand(CommandOutputWriter output, BackupKeyFileOptions keys)
+    private static Command CreateStatusCommand(CommandOutputWriter output, BackupKeyFileOptions keyFileOptions)
     {
-        Argument<string> file = new("file") { Description = "path or URL of an etcd snapshot or database, a backup, or a backup folder" };
-        Option<string> formatOption = CommandOutputWriter.FormatOption();
-        Command command = new("status", "summarize a snapshot or a backup") { file, formatOption };
+        Argument<string> fileArgument = new("file") { Description = "path or URL of an etcd snapshot or database, a backup, or a backup folder" };
+        Option<string> formatOption = CommandOutputWriter.CreateFormatOption();
+        Command command = new("status", "summarize a snapshot or a backup") { fileArgument, formatOption };
         command.SetAction((parsed, cancellationToken) => Task.Run(() =>
         {
-            using BackupSource source = BackupSource.Open(parsed.GetValue(file)!, keys.Read(parsed), output, cancellationToken);
+            using BackupSource source = BackupSource.Open(parsed.GetValue(fileArgument)!, keyFileOptions.ReadKeys(parsed), output, cancellationToken);
             if (source.IsFolder)
             {
                 BackupFolderCommands.Verify(source, parsed.GetValue(formatOption)!, output, cancellationToken);
@@ -105,25 +106,25 @@ internal static class SnapshotCommands
             output.WriteEscapedLine(string.Create(
                 CultureInfo.InvariantCulture, $"{status.Hash:x}, {status.Revision}, {status.TotalKeys}, {status.TotalBytes}"));
         }, cancellationToken));
-        return keys.AddTo(command);
+        return keyFileOptions.AddTo(command);
     }
 
     // Runs the same check as a restore.
-    private static JsonObject VerifyBackup(string backup, CommandOutputWriter output)
+    private static JsonObject VerifyBackup(string backupPath, CommandOutputWriter output)
     {
-        using BackupFileDirectoryAdapter file = new(backup);
-        CheckReport report = StoreInspector.Check(file, progress => output.ShowProgress("checking", progress.Done, progress.Total));
+        using BackupFileDirectoryAdapter backupAsDirectory = new(backupPath);
+        CheckReport report = StoreInspector.Check(backupAsDirectory, progress => output.ShowProgress("checking", progress.Done, progress.Total));
         if (!report.IsClean)
             throw new IOException(
-                $"{backup} is damaged: {report.Defects[0]}. Take another backup, or run raftkv salvage to recover the readable data.");
-        StoreInspection store = StoreInspector.Inspect(file);
+                $"{backupPath} is damaged: {report.Defects[0]}. Take another backup, or run raftkv salvage to recover the readable data.");
+        StoreInspection inspection = StoreInspector.Inspect(backupAsDirectory);
         return new JsonObject
         {
             ["format"] = "raftkv",
-            ["revision"] = store.Revision,
-            ["compacted"] = store.CompactedRevision,
-            ["totalKey"] = store.Keys,
-            ["totalSize"] = store.FileBytes,
+            ["revision"] = inspection.Revision,
+            ["compacted"] = inspection.CompactedRevision,
+            ["totalKey"] = inspection.Keys,
+            ["totalSize"] = inspection.FileBytes,
         };
     }
 }

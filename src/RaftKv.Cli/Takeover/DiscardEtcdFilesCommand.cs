@@ -20,38 +20,39 @@ internal static class DiscardEtcdFilesCommand
 
     public static Command Create(CommandOutputWriter output)
     {
-        Option<string> folder = new("--data-dir") { Description = "the directory that was taken over", Required = true };
+        Option<string> dataDirOption = new("--data-dir") { Description = "the directory that was taken over", Required = true };
         Option<string?> walDirOption = new("--wal-dir") { Description = "etcd's log directory, if it is separate; the server's own log is kept" };
         Option<bool> forceOption = new("--force")
         {
             Description = "remove them even if etcd has run since the takeover or a backup was restored there; that data is lost",
         };
-        Option<string> formatOption = CommandOutputWriter.FormatOption();
+        Option<string> formatOption = CommandOutputWriter.CreateFormatOption();
         Command command = new("discard-etcd", "remove the files of an etcd whose data was taken over")
         {
-            folder,
+            dataDirOption,
             walDirOption,
             forceOption,
             formatOption,
         };
         command.SetAction(parsed =>
         {
-            string directory = parsed.GetValue(folder)!;
+            string dataDirectory = parsed.GetValue(dataDirOption)!;
             string? walDirectory = parsed.GetValue(walDirOption);
-            string etcdMemberPath = DataDirectoryLayout.MemberPath(directory);
-            if (!EtcdDirectory.Exists(directory))
+            string etcdMemberPath = DataDirectoryLayout.MemberFolderPath(dataDirectory);
+            if (!EtcdDirectory.Exists(dataDirectory))
                 throw new IOException($"{etcdMemberPath} holds no etcd files; there is nothing to remove.");
-            if (MemberIdentityFile.Read(directory) is not { } identity || !DataDirectoryLayout.IsStore(DataDirectoryLayout.StorePath(directory)))
+            if (MemberIdentityFile.Read(dataDirectory) is not { } identity
+                || !DataDirectoryLayout.IsStoreDirectory(DataDirectoryLayout.StorePath(dataDirectory)))
             {
                 throw new IOException(
                     $"The etcd files in {etcdMemberPath} were not removed, because they are the only copy of the data. To import the data "
-                    + $"into RaftKv, start raftkv serve on {directory} first.");
+                    + $"into RaftKv, start raftkv serve on {dataDirectory} first.");
             }
-            if (!parsed.GetValue(forceOption) && EtcdFileChangeDetector.MayBeNewerThanStore(directory, walDirectory))
+            if (!parsed.GetValue(forceOption) && EtcdFileChangeDetector.MayBeNewerThanStore(dataDirectory, walDirectory))
             {
                 throw new IOException(
                     $"The etcd files in {etcdMemberPath} were not removed, because they have changed since RaftKv imported them. To import the "
-                    + $"changes, start raftkv serve on {directory} first. To discard the changes, add --force.");
+                    + $"changes, start raftkv serve on {dataDirectory} first. To discard the changes, add --force.");
             }
             bool isLogInDataDirectory = ContainsEtcdWal(Path.Combine(etcdMemberPath, "wal"));
             string? separateLogPath = ContainsEtcdWal(walDirectory) ? walDirectory : null;
@@ -59,13 +60,13 @@ internal static class DiscardEtcdFilesCommand
                 && EtcdIds.Node(EtcdLog.Read(separateLogPath, static _ => false).NodeId).Value != identity.NodeId)
             {
                 throw new IOException(
-                    $"{separateLogPath} holds the log of a different member than {directory}; specify this member's --wal-dir, "
+                    $"{separateLogPath} holds the log of a different member than {dataDirectory}; specify this member's --wal-dir, "
                     + "or add --force to delete that log anyway.");
             }
-            RemoveEtcdFiles(directory);
+            RemoveEtcdFiles(dataDirectory);
             if (ContainsEtcdWal(separateLogPath))
                 DeleteEtcdWalFiles(separateLogPath);
-            Report(output, parsed.GetValue(formatOption)!, etcdMemberPath, separateLogPath, isLogInDataDirectory);
+            ReportRemovedFiles(output, parsed.GetValue(formatOption)!, etcdMemberPath, separateLogPath, isLogInDataDirectory);
         });
         return command;
     }
@@ -73,7 +74,8 @@ internal static class DiscardEtcdFilesCommand
     private static bool ContainsEtcdWal([NotNullWhen(true)] string? folder) =>
         Directory.Exists(folder) && Directory.EnumerateFiles(folder, WalSegmentPattern).Any();
 
-    private static void Report(CommandOutputWriter output, string format, string etcdMemberPath, string? separateLogPath, bool wasLogInDataDirectory)
+    private static void ReportRemovedFiles(
+        CommandOutputWriter output, string format, string etcdMemberPath, string? separateLogPath, bool wasLogInDataDirectory)
     {
         JsonObject result = new() { ["removed from"] = etcdMemberPath };
         List<string> lines = [$"Removed the files of etcd in {etcdMemberPath}"];
@@ -99,9 +101,9 @@ internal static class DiscardEtcdFilesCommand
     }
 
     // Delete the database first. Without it, a starting server ignores the remaining files.
-    private static void RemoveEtcdFiles(string directory)
+    private static void RemoveEtcdFiles(string dataDirectory)
     {
-        string databasePath = DataDirectoryLayout.EtcdDatabasePath(directory);
+        string databasePath = DataDirectoryLayout.EtcdDatabasePath(dataDirectory);
         string databaseFolder = Path.GetDirectoryName(databasePath)!;
         if (File.Exists(databasePath))
         {
@@ -111,7 +113,7 @@ internal static class DiscardEtcdFilesCommand
             OwnerOnlyFiles.FlushDirectory(databaseFolder);
         }
         OfflineStoreCopy.DeleteFolder(databaseFolder);
-        OfflineStoreCopy.DeleteFolder(Path.Combine(DataDirectoryLayout.MemberPath(directory), "wal"));
-        EtcdOrigin.Delete(DataDirectoryLayout.StorePath(directory));
+        OfflineStoreCopy.DeleteFolder(Path.Combine(DataDirectoryLayout.MemberFolderPath(dataDirectory), "wal"));
+        EtcdOrigin.Delete(DataDirectoryLayout.StorePath(dataDirectory));
     }
 }

@@ -18,7 +18,7 @@ namespace RaftKv.Cli.Takeover;
 internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificateSource? certificates, JsonLogger log)
 {
     private readonly string _dataDirectory = settings.DataDirectory;
-    private readonly string _etcdMemberPath = DataDirectoryLayout.MemberPath(settings.DataDirectory);
+    private readonly string _etcdMemberPath = DataDirectoryLayout.MemberFolderPath(settings.DataDirectory);
     private readonly string _stagingPath = DataDirectoryLayout.StandardStorePath(settings.DataDirectory) + ".new";
 
     private string StorePath => DataDirectoryLayout.StorePath(_dataDirectory);
@@ -31,7 +31,7 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
         {
             RequireServerDirectory();
             DataDirectoryLayoutMigrator.RecoverInterruptedTakeover(_dataDirectory);
-            if (!DataDirectoryLayout.IsStore(StorePath) ? EtcdDirectory.Exists(_dataDirectory) : !IsStoreNewerThanEtcd())
+            if (!DataDirectoryLayout.IsStoreDirectory(StorePath) ? EtcdDirectory.Exists(_dataDirectory) : !IsStoreNewerThanEtcd())
                 await TakeOverAsync().ConfigureAwait(false);
             MigrateLayout();
         }
@@ -46,7 +46,7 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
     {
         if (DataDirectoryLayout.ContainsMemberData(_dataDirectory))
             return;
-        if (DataDirectoryLayout.IsStore(_dataDirectory))
+        if (DataDirectoryLayout.IsStoreDirectory(_dataDirectory))
         {
             throw new IOException(
                 $"{_dataDirectory} is an application's data directory, not a server's; "
@@ -78,15 +78,15 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
 
     private async Task TakeOverAsync()
     {
-        using EtcdDirectory source = EtcdDirectory.Open(_dataDirectory, settings.WalDirectory);
+        using EtcdDirectory etcdDirectory = EtcdDirectory.Open(_dataDirectory, settings.WalDirectory);
         DataDirectoryLayoutMigrator.RequireMemberStopped(StorePath);
-        await RequireNoRunningEtcdPeerAsync(source).ConfigureAwait(false);
-        log.Info("taking over the data of an etcd", ("data-dir", _dataDirectory), ("member-id", $"{source.Log.NodeId:x}"),
-            ("cluster-id", $"{source.Log.ClusterId:x}"), ("last-entry", (long)source.Log.LastIndex));
+        await RequireNoRunningEtcdPeerAsync(etcdDirectory).ConfigureAwait(false);
+        log.Info("taking over the data of an etcd", ("data-dir", _dataDirectory), ("member-id", $"{etcdDirectory.Log.NodeId:x}"),
+            ("cluster-id", $"{etcdDirectory.Log.ClusterId:x}"), ("last-entry", (long)etcdDirectory.Log.LastIndex));
         try
         {
-            (EtcdOrigin currentOrigin, EtcdSummary summary) = BuildStagedStore(source);
-            if (DataDirectoryLayout.IsStore(StorePath) && EtcdOrigin.Read(StorePath) is var recordedOrigin
+            (EtcdOrigin currentOrigin, EtcdSummary summary) = BuildStagedStore(etcdDirectory);
+            if (DataDirectoryLayout.IsStoreDirectory(StorePath) && EtcdOrigin.Read(StorePath) is var recordedOrigin
                 && !await ShouldReplaceStoreAsync(currentOrigin, recordedOrigin).ConfigureAwait(false))
             {
                 log.Warn("etcd has run on this directory and changed nothing; the store is served as it was", ("etcd-files", _etcdMemberPath));
@@ -107,15 +107,16 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
         }
     }
 
-    private (EtcdOrigin Files, EtcdSummary Summary) BuildStagedStore(EtcdDirectory source)
+    private (EtcdOrigin Files, EtcdSummary Summary) BuildStagedStore(EtcdDirectory etcdDirectory)
     {
         try
         {
             RemoveStagedStore();
             EtcdSummary summary = StoreFromEtcdFilesBuilder.Build(
-                source, _stagingPath, settings.PeerUrlResolver.ListenAddresses[0], settings.LeaseTtlMin, settings.AutoActivatesFormats,
+                etcdDirectory, _stagingPath, settings.PeerUrlResolver.ListenAddresses[0], settings.LeaseTtlMin, settings.AutoActivatesFormats,
                 count => log.Info("taking over versions of keys", ("count", count)));
-            EtcdOrigin origin = EtcdOrigin.FromCurrentFiles(_dataDirectory, EtcdOrigin.GetBackupFingerprint(source), StoreStateSummary.Of(summary));
+            EtcdOrigin origin = EtcdOrigin.FromCurrentFiles(
+                _dataDirectory, EtcdOrigin.GetBackupFingerprint(etcdDirectory), StoreStateSummary.Of(summary));
             origin.Write(_stagingPath);
             return (origin, summary);
         }
@@ -142,7 +143,7 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
             await OfflineStoreCopy.OpenAsync(_stagingPath, null, Path.Combine(_stagingPath + ".copies", "theirs")).ConfigureAwait(false);
         if (await etcdCopy.IsContinuationOfAsync(storeCopy).ConfigureAwait(false))
             return true;
-        string logHint = WalDirectoryLocator.GetPath(_dataDirectory, settings.WalDirectory) is { } folder && Directory.Exists(folder)
+        string logHint = WalDirectoryLocator.GetLogSubfolderPath(_dataDirectory, settings.WalDirectory) is { } folder && Directory.Exists(folder)
             ? $" and its log {folder} out of {settings.WalDirectory}"
             : "";
         string walDirFlag = settings.WalDirectory is null ? "" : $" --wal-dir={settings.WalDirectory}";
@@ -158,17 +159,17 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
     {
         string timestamp = TimeProvider.System.GetUtcNow().ToString("yyyyMMdd'T'HHmmss.fff'Z'", CultureInfo.InvariantCulture);
         string archivePath = Path.Combine(_dataDirectory, RollbackCopyFinder.SupersededFolderName, timestamp);
-        OwnerOnlyFiles.CreateDirectory(DataDirectoryLayout.MemberPath(archivePath));
+        OwnerOnlyFiles.CreateDirectory(DataDirectoryLayout.MemberFolderPath(archivePath));
         OwnerOnlyFiles.MoveDurably(StorePath, DataDirectoryLayout.StandardStorePath(archivePath));
         log.Warn("the files of etcd are newer than the store, which is set aside; remove it when it is not needed", ("set-aside", archivePath));
-        if (WalDirectoryLocator.GetPath(_dataDirectory, settings.WalDirectory) is { } folder && Directory.Exists(folder))
+        if (WalDirectoryLocator.GetLogSubfolderPath(_dataDirectory, settings.WalDirectory) is { } folder && Directory.Exists(folder))
             log.Warn("its log is set aside too", ("wal-dir", WalDirectoryLocator.ArchiveSupersededLog(folder, timestamp)));
     }
 
     // The new store is built with its log inside. When it starts, it moves the log into this folder.
     private void MakeLogFolder()
     {
-        if (WalDirectoryLocator.GetPath(_dataDirectory, settings.WalDirectory) is not { } folder)
+        if (WalDirectoryLocator.GetLogSubfolderPath(_dataDirectory, settings.WalDirectory) is not { } folder)
             return;
         try
         {
@@ -203,16 +204,17 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
         }
     }
 
-    private async Task RequireNoRunningEtcdPeerAsync(EtcdDirectory source)
+    private async Task RequireNoRunningEtcdPeerAsync(EtcdDirectory etcdDirectory)
     {
         if (settings.ForcesNewCluster)
             return;
         EtcdPeerDetector detector = new(certificates);
-        EtcdMemberInfo[] otherMembers = [.. source.Members.Members.Where(member => member.Id != source.Log.NodeId)];
-        string?[] versions = await Task.WhenAll(otherMembers.Select(other => detector.FindVersionAsync(other.PeerUrls[0]))).ConfigureAwait(false);
+        EtcdMemberInfo[] otherMembers = [.. etcdDirectory.Members.Members.Where(member => member.Id != etcdDirectory.Log.NodeId)];
+        string?[] etcdVersions = await Task.WhenAll(
+            otherMembers.Select(other => detector.ProbeEtcdVersionAsync(other.PeerUrls[0]))).ConfigureAwait(false);
         for (int index = 0; index < otherMembers.Length; index++)
         {
-            if (versions[index] is { } version)
+            if (etcdVersions[index] is { } version)
             {
                 throw new IOException(
                     $"member {otherMembers[index].Name} at {otherMembers[index].PeerUrls[0]} still runs as etcd {version}, "

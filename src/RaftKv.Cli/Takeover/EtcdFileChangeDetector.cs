@@ -35,39 +35,40 @@ internal static class EtcdFileChangeDetector
     {
         bool isModified = IsModifiedAfterTakeover(
             DataDirectoryLayout.EtcdDatabasePath(dataDirectory), storePath, File.GetLastWriteTimeUtc(identityFile));
-        EtcdDirectory source;
+        EtcdDirectory etcdDirectory;
         try
         {
-            source = EtcdDirectory.Open(dataDirectory, logDirectory);
+            etcdDirectory = EtcdDirectory.Open(dataDirectory, logDirectory);
         }
         catch (EtcdFileException) when (!isModified)
         {
             return EtcdOrigin.FromCurrentFiles(dataDirectory, null, null);        // Some files were removed, or --wal-dir is no longer given.
         }
-        using (source)
+        using (etcdDirectory)
         {
             MemberIdentity identity = MemberIdentityFile.Read(dataDirectory)!;
             // A takeover starts the store's log after the last entry that etcd knew to be committed.
-            ulong? logStart = ReadIndexBeforeFirstEntry(storePath);
-            if (identity.Joined || identity.NodeId != EtcdIds.Node(source.Log.NodeId).Value || logStart < source.Known
-                || logStart > source.Log.LastIndex)
+            ulong? indexBeforeFirstEntry = ReadIndexBeforeFirstEntry(storePath);
+            if (identity.Joined || identity.NodeId != EtcdIds.Node(etcdDirectory.Log.NodeId).Value || indexBeforeFirstEntry < etcdDirectory.Known
+                || indexBeforeFirstEntry > etcdDirectory.Log.LastIndex)
                 return null;
-            string? backupFingerprint = EtcdOrigin.GetBackupFingerprint(source);
-            if (!isModified || (backupFingerprint is null && logStart == source.Log.LastIndex))
+            string? backupFingerprint = EtcdOrigin.GetBackupFingerprint(etcdDirectory);
+            if (!isModified || (backupFingerprint is null && indexBeforeFirstEntry == etcdDirectory.Log.LastIndex))
                 return EtcdOrigin.FromCurrentFiles(dataDirectory, backupFingerprint, null);
             return backupFingerprint is null ? null : throw new IOException(
-                $"{DataDirectoryLayout.MemberPath(dataDirectory)} holds a restored backup that was written or copied after {storePath} was created. "
-                + $"To serve the backup, move {storePath} out of {dataDirectory}; to keep the current store, run raftkv discard-etcd --force.");
+                $"{DataDirectoryLayout.MemberFolderPath(dataDirectory)} holds a restored backup that was written or copied after "
+                + $"{storePath} was created. To serve the backup, move {storePath} out of {dataDirectory}; to keep the current store, "
+                + "run raftkv discard-etcd --force.");
         }
     }
 
     // Whether the database was modified after the takeover. Copying a directory resets the modification times, so they are trusted only if the store
     // has files from both before and after the takeover. Otherwise the database must be newer by more than TimestampTolerance.
-    private static bool IsModifiedAfterTakeover(string database, string storePath, DateTime takeoverTime)
+    private static bool IsModifiedAfterTakeover(string databasePath, string storePath, DateTime takeoverTime)
     {
         DateTime[] writeTimes = [.. Directory.GetFiles(storePath, "*", SearchOption.AllDirectories).Select(File.GetLastWriteTimeUtc)];
         bool areTimesReliable = writeTimes.Any(time => time < takeoverTime) && writeTimes.Any(time => time > takeoverTime);
-        return File.GetLastWriteTimeUtc(database) - takeoverTime > (areTimesReliable ? TimeSpan.Zero : TimestampTolerance);
+        return File.GetLastWriteTimeUtc(databasePath) - takeoverTime > (areTimesReliable ? TimeSpan.Zero : TimestampTolerance);
     }
 
     // Returns the index just before the first entry of the store's log, or null if the first segment is gone.

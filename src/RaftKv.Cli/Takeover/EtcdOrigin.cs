@@ -55,12 +55,13 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
         // Only a restore writes a vote in term 1. A bootstrapped etcd has no vote in that term, and its first leader has a later term.
         if (source.Log is not { LastTerm: 1, State: { Term: 1, Vote: not 0 } })
             return null;
-        byte[] lastVersion = [];
+        byte[] lastKeyVersionBytes = [];
         BoltCursor versionCursor = source.Database.Read(EtcdDatabase.Keys);
         while (versionCursor.MoveNext())
-            lastVersion = [.. versionCursor.Key, .. versionCursor.Value];
+            lastKeyVersionBytes = [.. versionCursor.Key, .. versionCursor.Value];
         ulong authRevision = EtcdDatabase.NumberIn(EtcdDatabase.ReadSmall(source.Database, EtcdDatabase.Auth), "authRevision");
-        return $"{source.Log.ClusterId:x} {source.Log.NodeId:x} {Math.Max(1, authRevision)} {Convert.ToHexStringLower(SHA256.HashData(lastVersion))}";
+        return $"{source.Log.ClusterId:x} {source.Log.NodeId:x} {Math.Max(1, authRevision)} "
+            + $"{Convert.ToHexStringLower(SHA256.HashData(lastKeyVersionBytes))}";
     }
 
     public void Write(string storePath) =>

@@ -13,7 +13,7 @@ internal sealed class EtcdPeerDetector(ICertificateSource? certificates)
 
     /// <summary>Returns the version of the etcd at a peer URL, or null if no etcd responds.</summary>
     [SuppressMessage("Security", "CA5359", Justification = "Nothing is told to whoever answers, and nothing is believed but that it is an etcd.")]
-    public async Task<string?> FindVersionAsync(string peerUrl)
+    public async Task<string?> ProbeEtcdVersionAsync(string peerUrl)
     {
         SslClientAuthenticationOptions tlsOptions = new() { RemoteCertificateValidationCallback = static (_, _, _, _) => true };
         if (certificates?.CurrentForDialing().Certificate is { } certificate)

@@ -16,39 +16,39 @@ namespace RaftKv.Cli.Takeover;
 /// </summary>
 internal static class EtcdTakeoverDryRunCommand
 {
-    public static Command Create(CommandOutputWriter output, ServerConnectionOptions server)
+    public static Command Create(CommandOutputWriter output, ServerConnectionOptions serverOptions)
     {
-        Option<string> folder = new("--data-dir") { Description = "the data directory of an etcd", Required = true };
+        Option<string> dataDirOption = new("--data-dir") { Description = "the data directory of an etcd", Required = true };
         Option<string?> walDirOption = new("--wal-dir") { Description = "etcd's log directory, if it is separate" };
         Option<long> quotaOption = new("--quota-backend-bytes") { Description = "the server's quota; 0 for the default of 2 GiB, negative for none" };
-        Option<bool> activateFormats = new("--activate-formats")
+        Option<bool> activateFormatsOption = new("--activate-formats")
         {
             Description = "false if the server will run with --activate-formats=false",
             DefaultValueFactory = _ => true,
         };
-        Option<string> formatOption = CommandOutputWriter.FormatOption();
+        Option<string> formatOption = CommandOutputWriter.CreateFormatOption();
         Command command = new("check-etcd", "check that an etcd member can be taken over; changes nothing, and etcd may be running")
         {
-            folder, walDirOption, quotaOption, activateFormats, formatOption,
+            dataDirOption, walDirOption, quotaOption, activateFormatsOption, formatOption,
         };
-        server.AddTo(command);
+        serverOptions.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            (string directory, string? walDirectory) = (parsed.GetValue(folder)!, parsed.GetValue(walDirOption));
+            (string directory, string? walDirectory) = (parsed.GetValue(dataDirOption)!, parsed.GetValue(walDirOption));
             string scratchPath = ScratchFolder.Create("check").FullName;
             try
             {
                 using EtcdDirectory source = IsInUse(DataDirectoryLayout.EtcdDatabasePath(directory))
                     ? await CopyRunningMemberAsync(
-                        directory, walDirectory, server.ConnectToSingleEndpoint(parsed), scratchPath, cancellationToken).ConfigureAwait(false)
+                        directory, walDirectory, serverOptions.ConnectToSingleEndpoint(parsed), scratchPath, cancellationToken).ConfigureAwait(false)
                     : EtcdDirectory.Open(directory, walDirectory);
-                string store = Path.Combine(scratchPath, "store");
+                string storePath = Path.Combine(scratchPath, "store");
                 EtcdSummary summary =
                     StoreFromEtcdFilesBuilder.Build(
-                        source, store, new IPEndPoint(IPAddress.Loopback, 0), TimeSpan.Zero, parsed.GetValue(activateFormats), null);
+                        source, storePath, new IPEndPoint(IPAddress.Loopback, 0), TimeSpan.Zero, parsed.GetValue(activateFormatsOption), null);
                 StoreFromEtcdFilesBuilder.RequireBelowQuota(
-                    summary, InferQuotaBytes(parsed.GetValue(quotaOption), source), parsed.GetValue(activateFormats));
-                output.Write(parsed.GetValue(formatOption)!, Describe(source, summary, store));
+                    summary, InferQuotaBytes(parsed.GetValue(quotaOption), source), parsed.GetValue(activateFormatsOption));
+                output.Write(parsed.GetValue(formatOption)!, ToJsonReport(source, summary, storePath));
             }
             catch (EtcdFileException e)
             {
@@ -85,9 +85,9 @@ internal static class EtcdTakeoverDryRunCommand
     // Only etcd can copy its database consistently while it runs. The snapshot files, the database and the log are copied in that order, because each
     // must be at least as recent as the one before.
     private static async Task<EtcdDirectory> CopyRunningMemberAsync(
-        string directory, string? log, EtcdConnection member, string scratchPath, CancellationToken cancellationToken)
+        string directory, string? walDirectory, EtcdConnection memberConnection, string scratchPath, CancellationToken cancellationToken)
     {
-        using EtcdConnection connection = member;
+        using EtcdConnection connection = memberConnection;
         string databasePath = DataDirectoryLayout.EtcdDatabasePath(scratchPath);
         OfflineStoreCopy.CopyFolder(
             Path.GetDirectoryName(DataDirectoryLayout.EtcdDatabasePath(directory))!, Path.GetDirectoryName(databasePath)!, "*.snap");
@@ -103,8 +103,8 @@ internal static class EtcdTakeoverDryRunCommand
             throw new IOException(
                 $"etcd is running on {directory}, so its database must be fetched over the API; give its URL in --endpoints. {e.Message}", e);
         }
-        string copiedLogPath = Path.Combine(DataDirectoryLayout.MemberPath(scratchPath), "wal");
-        OfflineStoreCopy.CopyFolder(log ?? Path.Combine(DataDirectoryLayout.MemberPath(directory), "wal"), copiedLogPath, "*.wal");
+        string copiedLogPath = Path.Combine(DataDirectoryLayout.MemberFolderPath(scratchPath), "wal");
+        OfflineStoreCopy.CopyFolder(walDirectory ?? Path.Combine(DataDirectoryLayout.MemberFolderPath(directory), "wal"), copiedLogPath, "*.wal");
         ulong logOwnerId = EtcdFiles.Log.EtcdLog.Read(copiedLogPath, static _ => false).NodeId;
         return logOwnerId == responderId
             ? EtcdDirectory.Open(scratchPath)
@@ -112,7 +112,7 @@ internal static class EtcdTakeoverDryRunCommand
                 + "give that member's URL in --endpoints.");
     }
 
-    private static JsonObject Describe(EtcdDirectory source, EtcdSummary summary, string store) => new()
+    private static JsonObject ToJsonReport(EtcdDirectory source, EtcdSummary summary, string storePath) => new()
     {
         ["can be taken over"] = true,
         ["member"] = $"{source.Log.NodeId:x}",
@@ -120,7 +120,7 @@ internal static class EtcdTakeoverDryRunCommand
         ["revision"] = summary.Revision,
         ["authentication"] = summary.IsAuthEnabled,
         ["store bytes"] = summary.StoreBytesUsed,
-        ["bytes needed"] = new DirectoryInfo(store).EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Length),
+        ["bytes needed"] = new DirectoryInfo(storePath).EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Length),
         ["members"] = new JsonArray(
         [
             .. summary.Members.Select(member => new JsonObject

@@ -17,7 +17,7 @@ internal static class ExportToEtcdCommand
     private const string OldLogWarning =
         "If etcd has a --wal-dir, remove the files *.wal in it and move those of member/wal there, or etcd replays its old log.";
 
-    public static Command Create(CommandOutputWriter output, ServerConnectionOptions server)
+    public static Command Create(CommandOutputWriter output, ServerConnectionOptions serverOptions)
     {
         Option<string> outputOption = new("--output")
         {
@@ -29,7 +29,7 @@ internal static class ExportToEtcdCommand
             Description = "the data directory of a stopped member; by default, the data comes from a running member",
         };
         Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
-        Option<string> formatOption = CommandOutputWriter.FormatOption();
+        Option<string> formatOption = CommandOutputWriter.CreateFormatOption();
         Command command = new("export", "write data directories for etcd, to migrate back")
         {
             outputOption,
@@ -37,16 +37,16 @@ internal static class ExportToEtcdCommand
             walDirOption,
             formatOption,
         };
-        server.AddTo(command);
+        serverOptions.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            string folder = parsed.GetValue(outputOption)!;
+            string outputFolder = parsed.GetValue(outputOption)!;
             void ReportProgress(long done, long total) => output.ShowProgress("writing", done, total);
-            (IReadOnlyList<string> directories, long revision) = parsed.GetValue(dataDirOption) is { } directory
+            (IReadOnlyList<string> directories, long revision) = parsed.GetValue(dataDirOption) is { } dataDirectory
                 ? await ExportStoppedMemberAsync(
-                    directory, parsed.GetValue(walDirOption), folder, ReportProgress, cancellationToken).ConfigureAwait(false)
+                    dataDirectory, parsed.GetValue(walDirOption), outputFolder, ReportProgress, cancellationToken).ConfigureAwait(false)
                 : await ExportRunningMemberAsync(
-                    server.ConnectToSingleEndpoint(parsed), folder, ReportProgress, cancellationToken).ConfigureAwait(false);
+                    serverOptions.ConnectToSingleEndpoint(parsed), outputFolder, ReportProgress, cancellationToken).ConfigureAwait(false);
             output.ReportWrittenDirectories(parsed.GetValue(formatOption)!, "Wrote", directories, revision, OldLogWarning);
         });
         return command;
@@ -54,38 +54,40 @@ internal static class ExportToEtcdCommand
 
     // Opens the store as the server would, so that the export includes entries that are only in the log.
     private static async Task<(IReadOnlyList<string> Directories, long Revision)> ExportStoppedMemberAsync(
-        string directory, string? walDirectory, string folder, Action<long, long> progress, CancellationToken cancellationToken)
+        string dataDirectory, string? walDirectory, string outputFolder, Action<long, long> progress, CancellationToken cancellationToken)
     {
-        if (DataDirectoryLayout.IsStore(directory))
+        if (DataDirectoryLayout.IsStoreDirectory(dataDirectory))
         {
-            throw new IOException($"{directory} is an application's data directory. To create directories for etcd, back up its store and run raftkv "
+            throw new IOException(
+                $"{dataDirectory} is an application's data directory. To create directories for etcd, back up its store and run raftkv "
                 + "snapshot restore.");
         }
-        MemberIdentity identity = MemberIdentityFile.Read(directory)
-            ?? throw new IOException($"{directory} holds no member: {MemberIdentityFile.Name} is missing. Specify a server's data directory.");
-        if (EtcdFileChangeDetector.MayBeNewerThanStore(directory, null))
+        MemberIdentity identity = MemberIdentityFile.Read(dataDirectory)
+            ?? throw new IOException($"{dataDirectory} holds no member: {MemberIdentityFile.Name} is missing. Specify a server's data directory.");
+        if (EtcdFileChangeDetector.MayBeNewerThanStore(dataDirectory, null))
         {
-            throw new IOException($"The etcd files in {directory} have changed since RaftKv imported them, and an export would lose the changes. To "
+            throw new IOException(
+                $"The etcd files in {dataDirectory} have changed since RaftKv imported them, and an export would lose the changes. To "
                 + "import the changes, start raftkv serve on that directory first.");
         }
         await using KeyValueStore store = await OfflineStoreOpener.OpenAsync(
-            directory, walDirectory, identity, cancellationToken).ConfigureAwait(false);
-        return await EtcdExport.WriteAsync(store, folder, progress, cancellationToken).ConfigureAwait(false);
+            dataDirectory, walDirectory, identity, cancellationToken).ConfigureAwait(false);
+        return await EtcdExport.WriteAsync(store, outputFolder, progress, cancellationToken).ConfigureAwait(false);
     }
 
     private static async Task<(IReadOnlyList<string> Directories, long Revision)> ExportRunningMemberAsync(
-        EtcdConnection member, string folder, Action<long, long> progress, CancellationToken cancellationToken)
+        EtcdConnection memberConnection, string outputFolder, Action<long, long> progress, CancellationToken cancellationToken)
     {
-        using EtcdConnection connection = member;
+        using EtcdConnection connection = memberConnection;
         ulong clusterId = (await connection.GetStatusAsync(cancellationToken).ConfigureAwait(false)).ClusterId;
         IReadOnlyList<EtcdMemberInfo> members = await connection.ListMembersAsync(cancellationToken).ConfigureAwait(false);
-        string snapshotPath = $"{Path.TrimEndingDirectorySeparator(folder)}.{Guid.NewGuid():N}.snapshot";
+        string snapshotPath = $"{Path.TrimEndingDirectorySeparator(outputFolder)}.{Guid.NewGuid():N}.snapshot";
         try
         {
             await using (FileStream file = OwnerOnlyFiles.Create(snapshotPath))
                 await connection.SaveSnapshotAsync(file, null, cancellationToken).ConfigureAwait(false);
             using EtcdSnapshotFile snapshotFile = EtcdSnapshotFile.Open(snapshotPath, requiresDigest: true);
-            return (EtcdFolders.Write(folder, clusterId, members, snapshotFile, progress), snapshotFile.Examine().Revision);
+            return (EtcdFolders.Write(outputFolder, clusterId, members, snapshotFile, progress), snapshotFile.Examine().Revision);
         }
         finally
         {

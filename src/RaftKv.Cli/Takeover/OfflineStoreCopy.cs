@@ -63,7 +63,8 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
             return false;
         try
         {
-            return await HashAsync(revision).ConfigureAwait(false) == await earlierCopy.HashAsync(revision).ConfigureAwait(false);
+            return await HashKeyValuesAtAsync(revision).ConfigureAwait(false) == await earlierCopy.HashKeyValuesAtAsync(revision)
+                .ConfigureAwait(false);
         }
         catch (CompactedException)
         {
@@ -107,7 +108,7 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
         }
     }
 
-    private async Task<string> HashAsync(long revision)
+    private async Task<string> HashKeyValuesAtAsync(long revision)
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         await foreach (KeyValue pair in _store.EnumerateAsync(KeyRange.All, new RangeOptions { Revision = revision }).ConfigureAwait(false))

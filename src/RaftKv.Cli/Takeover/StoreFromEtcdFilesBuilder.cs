@@ -15,7 +15,7 @@ internal static class StoreFromEtcdFilesBuilder
     /// <returns>A summary of the store's content.</returns>
     /// <exception cref="IOException">The files cannot be taken over, or the folder cannot be written.</exception>
     public static EtcdSummary Build(
-        EtcdDirectory source, string folder, IPEndPoint listen, TimeSpan leaseTimeMin, bool activatesFormats, Action<long>? progress)
+        EtcdDirectory source, string storePath, IPEndPoint listenAddress, TimeSpan leaseTtlMin, bool activatesFormats, Action<long>? progress)
     {
         if (source.Members.Members.All(member => member.Id != source.Log.NodeId))
         {
@@ -30,15 +30,15 @@ internal static class StoreFromEtcdFilesBuilder
                 member => EtcdIds.Node(member.Id).Value, member => MemberEndPoint.Format(EtcdUrlParser.ToDialAddress(member.PeerUrls[0]))));
         KeyValueStoreOptions options = new()
         {
-            DataDirectory = folder,
+            DataDirectory = storePath,
             ClusterId = identity.StoreName,
             NodeId = new NodeId(identity.NodeId),
-            Listen = listen,
+            Listen = listenAddress,
             Members = identity.GetInitialAddresses(),
             ActivatesFormats = activatesFormats,
         };
-        EtcdSummary summary = EtcdTakeover.Load(source, options, leaseTimeMin, progress);
-        MemberIdentityFile.WriteToStoreDirectory(folder, identity);
+        EtcdSummary summary = EtcdTakeover.Load(source, options, leaseTtlMin, progress);
+        MemberIdentityFile.WriteToStoreDirectory(storePath, identity);
         return summary;
     }
 

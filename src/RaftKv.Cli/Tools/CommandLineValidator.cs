@@ -25,12 +25,12 @@ internal static class CommandLineValidator
         {
             // Skip the values of options, which may begin with a dash, as in the password -abc. The value in --name=value is skipped too, because it
             // is not a separate element of args.
-            bool isValue = previousToken is { Type: TokenType.Option } && !token.Value.StartsWith("--", StringComparison.Ordinal)
+            bool isOptionValue = previousToken is { Type: TokenType.Option } && !token.Value.StartsWith("--", StringComparison.Ordinal)
                 && command.Options.Any(option => option.Name == previousToken.Value && option.Arity.MinimumNumberOfValues > 0);
-            if (token.Type == TokenType.Argument && !isValue && args.Contains(token.Value)
-                && OptionNamePattern.Match(token.Value) is { Success: true } name)
+            if (token.Type == TokenType.Argument && !isOptionValue && args.Contains(token.Value)
+                && OptionNamePattern.Match(token.Value) is { Success: true } optionMatch)
             {
-                return $"{NameOf(parsed.CommandResult)} has no option {name.Groups[1].Value}; --help lists its options. "
+                return $"{FullCommandName(parsed.CommandResult)} has no option {optionMatch.Groups[1].Value}; --help lists its options. "
                     + "To pass an argument that begins with a dash, put -- before it.";
             }
             previousToken = token;
@@ -59,9 +59,9 @@ internal static class CommandLineValidator
     /// <returns>The message, or null if there is no such argument.</returns>
     public static string? FindUnquotedSecretError(ParseResult parsed) =>
         parsed.UnmatchedTokens.Count > 0 && parsed.Tokens.FirstOrDefault(token => SecretOptionNames.Contains(token.Value)) is { } option
-            ? $"{NameOf(parsed.CommandResult)} has too many arguments. If the value of {option.Value} contains spaces, put it in quotes."
+            ? $"{FullCommandName(parsed.CommandResult)} has too many arguments. If the value of {option.Value} contains spaces, put it in quotes."
             : null;
 
-    private static string NameOf(CommandResult command) =>
-        command.Parent is CommandResult parent ? $"{NameOf(parent)} {command.Command.Name}" : "raftkv";
+    private static string FullCommandName(CommandResult command) =>
+        command.Parent is CommandResult parent ? $"{FullCommandName(parent)} {command.Command.Name}" : "raftkv";
 }

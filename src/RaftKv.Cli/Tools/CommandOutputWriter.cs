@@ -8,7 +8,7 @@ namespace RaftKv.Cli.Tools;
 /// <summary>The output of a command: results as text or JSON, and progress if the error stream is a terminal.</summary>
 internal sealed class CommandOutputWriter(TextWriter output, TextWriter errors)
 {
-    private const int FullPercent = 100;
+    private const int HundredPercent = 100;
 
     private static readonly JsonSerializerOptions JsonOptions = new()
     {
@@ -21,7 +21,7 @@ internal sealed class CommandOutputWriter(TextWriter output, TextWriter errors)
     private string? _lastWaitReason;
 
     /// <summary>Creates the option that selects the output format.</summary>
-    public static Option<string> FormatOption()
+    public static Option<string> CreateFormatOption()
     {
         Option<string> format = new("--write-out", "-w", "-o")
         {
@@ -81,17 +81,17 @@ internal sealed class CommandOutputWriter(TextWriter output, TextWriter errors)
     public void WriteTable(IReadOnlyList<JsonObject> rows, string[] columns, bool showsEmptyColumns = false)
     {
         static string FormatCell(JsonObject row, string name) => TerminalEscaper.Escape($"{row[name]}");
-        string[] names = [.. columns.Where(name => showsEmptyColumns || rows.Any(row => $"{row[name]}".Length > 0))];
-        int[] widths = [.. names.Select(name => rows.Select(row => FormatCell(row, name).Length).Append(name.Length).Max())];
+        string[] visibleColumns = [.. columns.Where(name => showsEmptyColumns || rows.Any(row => $"{row[name]}".Length > 0))];
+        int[] widths = [.. visibleColumns.Select(name => rows.Select(row => FormatCell(row, name).Length).Append(name.Length).Max())];
         string FormatLine(Func<string, string> getCell) =>
-            string.Join("  ", names.Select((name, index) => getCell(name).PadRight(widths[index]))).TrimEnd();
+            string.Join("  ", visibleColumns.Select((name, index) => getCell(name).PadRight(widths[index]))).TrimEnd();
         output.WriteLine(FormatLine(name => name));
         foreach (JsonObject row in rows)
             output.WriteLine(FormatLine(name => FormatCell(row, name)));
     }
 
     /// <summary>Creates the <c>--yes</c> option, with which scripts skip <see cref="RequireConfirmation"/>.</summary>
-    public static Option<bool> YesOption() => new("--yes", "-y") { Description = "do not ask for confirmation" };
+    public static Option<bool> CreateYesOption() => new("--yes", "-y") { Description = "do not ask for confirmation" };
 
     /// <summary>Prompts the user for confirmation. Returns false if there is no interactive terminal.</summary>
     public bool PromptForConfirmation(string warning)
@@ -118,12 +118,12 @@ internal sealed class CommandOutputWriter(TextWriter output, TextWriter errors)
 
     /// <summary>Writes a line to the error stream, below any unfinished line of progress.</summary>
     public void WriteErrorLine(string line) =>
-        errors.WriteLine($"{(_lastProgressPercent is >= 0 and < FullPercent ? "\n" : "")}{TerminalEscaper.Escape(line)}");
+        errors.WriteLine($"{(_lastProgressPercent is >= 0 and < HundredPercent ? "\n" : "")}{TerminalEscaper.Escape(line)}");
 
     /// <summary>Shows progress on a terminal.</summary>
     public void ShowProgress(string label, long done, long total)
     {
-        long percent = total <= 0 ? FullPercent : done * FullPercent / total;
+        long percent = total <= 0 ? HundredPercent : done * HundredPercent / total;
         if (!_isStderrTerminal || percent == _lastProgressPercent)
             return;
         _lastProgressPercent = percent;

@@ -19,8 +19,8 @@ internal static class TerminalEscaper
         StringBuilder escaped = new();
         while (!bytes.IsEmpty)
         {
-            bool isText = Rune.DecodeFromUtf8(bytes, out Rune rune, out int length) == OperationStatus.Done;
-            if (isText && (!Rune.IsControl(rune) || (keepsLineBreaks && rune.Value is '\n' or '\t')))
+            bool isValidUtf8 = Rune.DecodeFromUtf8(bytes, out Rune rune, out int length) == OperationStatus.Done;
+            if (isValidUtf8 && (!Rune.IsControl(rune) || (keepsLineBreaks && rune.Value is '\n' or '\t')))
             {
                 escaped.Append(rune.ToString());
             }

@@ -18,10 +18,10 @@ public sealed class ClusterAdministration
     private readonly RetryingCallRunner _callRunner;
     private readonly ClientAuthenticator _authenticator;
 
-    internal ClusterAdministration(EndpointBalancer connections, RetryingCallRunner calls, ClientAuthenticator authenticator)
+    internal ClusterAdministration(EndpointBalancer balancer, RetryingCallRunner callRunner, ClientAuthenticator authenticator)
     {
-        (_balancer, _callRunner, _authenticator) = (connections, calls, authenticator);
-        Users = new UserAdministration(calls);
+        (_balancer, _callRunner, _authenticator) = (balancer, callRunner, authenticator);
+        Users = new UserAdministration(callRunner);
     }
 
     /// <summary>Manages users, roles and permissions.</summary>
@@ -81,8 +81,8 @@ public sealed class ClusterAdministration
     public async Task MoveLeaderAsync(ulong id, CancellationToken cancellationToken = default)
     {
         IReadOnlyList<EndPointStatus> statuses = await GetStatusAsync(waits: false, cancellationToken).ConfigureAwait(false);
-        string? leader = statuses.FirstOrDefault(status => status.Failure is null && status.MemberId == status.LeaderId)?.EndPoint;
-        EndpointConnection endpoint = _balancer.Connections.FirstOrDefault(connection => connection.Address == leader)
+        string? leaderAddress = statuses.FirstOrDefault(status => status.Failure is null && status.MemberId == status.LeaderId)?.EndPoint;
+        EndpointConnection endpoint = _balancer.Connections.FirstOrDefault(connection => connection.Address == leaderAddress)
             ?? throw statuses.FirstOrDefault(status => status.Failure?.Error == RaftKvError.AccessDenied)?.Failure
                 ?? new RaftKvException("None of the endpoints is the leader. Add the leader's address to the endpoints, or wait until a leader is "
                     + "elected.", WriteOutcome.NotApplied) { Error = RaftKvError.NotLeader };
@@ -173,7 +173,7 @@ public sealed class ClusterAdministration
             .ConfigureAwait(false);
         try
         {
-            Metadata headers = (await _authenticator.GetHeadersAfterLoginAsync(endpoint, cancellationToken).ConfigureAwait(false))
+            Metadata headers = (await _authenticator.GetHeadersEnsuringLoginAsync(endpoint, cancellationToken).ConfigureAwait(false))
                 .LeaderOptionalMetadata;
             using AsyncServerStreamingCall<SnapshotResponse> call =
                 endpoint.MaintenanceClient.Snapshot(new SnapshotRequest(), new CallOptions(headers, cancellationToken: cancellationToken));
@@ -182,27 +182,27 @@ public sealed class ClusterAdministration
         catch (RpcException error)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            throw RetryingCallRunner.CreateException(endpoint, error, RpcErrorClassifier.Classify(error), mayHaveHappened: false);
+            throw RetryingCallRunner.CreateException(endpoint, error, RpcErrorClassifier.Classify(error), mayHaveBeenApplied: false);
         }
     }
 
     // The last message is the SHA-256 of all earlier ones.
     private static async Task<long> CopyAndVerifySnapshotAsync(
-        IAsyncStreamReader<SnapshotResponse> parts, Stream destination, Action<long, long>? progress, CancellationToken cancellationToken)
+        IAsyncStreamReader<SnapshotResponse> responseStream, Stream destination, Action<long, long>? progress, CancellationToken cancellationToken)
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         ByteString lastChunk = ByteString.Empty;
-        long length = 0;
-        while (await parts.MoveNext(cancellationToken).ConfigureAwait(false))
+        long bytesWritten = 0;
+        while (await responseStream.MoveNext(cancellationToken).ConfigureAwait(false))
         {
             hash.AppendData(lastChunk.Span);
-            lastChunk = parts.Current.Blob;
-            length += lastChunk.Length;
+            lastChunk = responseStream.Current.Blob;
+            bytesWritten += lastChunk.Length;
             await destination.WriteAsync(lastChunk.Memory, cancellationToken).ConfigureAwait(false);
-            progress?.Invoke(length, length + (long)parts.Current.RemainingBytes);
+            progress?.Invoke(bytesWritten, bytesWritten + (long)responseStream.Current.RemainingBytes);
         }
         return lastChunk.Length == ChecksumBytes && lastChunk.Span.SequenceEqual(hash.GetHashAndReset())
-            ? length
+            ? bytesWritten
             : throw new InvalidDataException("The backup was damaged in transit: its checksum does not match. Take it again.");
     }
 
@@ -215,11 +215,11 @@ public sealed class ClusterAdministration
         IsLearner = member.IsLearner,
     };
 
-    private async Task<EndPointStatus> QueryStatusAsync(EndpointConnection endpoint, bool waits, CancellationToken cancellationToken)
+    private async Task<EndPointStatus> QueryStatusAsync(EndpointConnection endpoint, bool retriesUntilTimeout, CancellationToken cancellationToken)
     {
         try
         {
-            if (!waits)
+            if (!retriesUntilTimeout)
                 await endpoint.EnsureConnectedAsync(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false);
             StatusResponse status = await _callRunner.RunAsync(
                 CallRetryKind.LocalRead, attempt =>
@@ -248,7 +248,8 @@ public sealed class ClusterAdministration
         catch (RpcException error)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            RaftKvException failure = RetryingCallRunner.CreateException(endpoint, error, RpcErrorClassifier.Classify(error), mayHaveHappened: false);
+            RaftKvException failure = RetryingCallRunner.CreateException(
+                endpoint, error, RpcErrorClassifier.Classify(error), mayHaveBeenApplied: false);
             return new EndPointStatus { EndPoint = endpoint.Address, Failure = failure };
         }
     }
@@ -260,7 +261,7 @@ public sealed class ClusterAdministration
 
     // Makes a call that etcd's API does not have.
     private async Task<T> CallRaftKvExtensionAsync<T>(
-        CallRetryKind kind, Func<CallAttempt, Task<T>> call, string limitation, CancellationToken cancellationToken)
+        CallRetryKind kind, Func<CallAttempt, Task<T>> call, string missingFeatureText, CancellationToken cancellationToken)
     {
         try
         {
@@ -268,7 +269,7 @@ public sealed class ClusterAdministration
         }
         catch (RaftKvException e) when (e.InnerException is RpcException { StatusCode: StatusCode.Unimplemented })
         {
-            string message = $"The server is etcd or an older release of RaftKv, so it {limitation}.";
+            string message = $"The server is etcd or an older release of RaftKv, so it {missingFeatureText}.";
             throw new RaftKvException(message, WriteOutcome.NotApplied, inner: e) { Error = RaftKvError.FormatNotSpoken };
         }
     }

@@ -28,7 +28,7 @@ public sealed class UserAdministration
 {
     private readonly RetryingCallRunner _callRunner;
 
-    internal UserAdministration(RetryingCallRunner calls) => _callRunner = calls;
+    internal UserAdministration(RetryingCallRunner callRunner) => _callRunner = callRunner;
 
     /// <summary>Adds a user.</summary>
     public Task AddAsync(string user, string password, CancellationToken cancellationToken = default) =>

@@ -23,7 +23,7 @@ internal sealed class ClientAuthenticator(string? user, string? password, bool h
     public bool MustLogInBeforeUsing(AuthHeaders headers) => hasCertificate && HasUser && !headers.HasToken && !_isAuthDisabled;
 
     /// <summary>Returns the headers for a request that cannot be retried. It logs in first if there is a user but no token.</summary>
-    public async Task<AuthHeaders> GetHeadersAfterLoginAsync(EndpointConnection connection, CancellationToken cancellationToken)
+    public async Task<AuthHeaders> GetHeadersEnsuringLoginAsync(EndpointConnection connection, CancellationToken cancellationToken)
     {
         if (HasUser && !CurrentHeaders.HasToken)
         {
@@ -60,12 +60,12 @@ internal sealed class ClientAuthenticator(string? user, string? password, bool h
         public bool HasToken => token is not null;
 
         /// <summary>Headers that make a member without a leader reject the request immediately, so that the client can fail over.</summary>
-        public Metadata LeaderRequiredMetadata { get; } = Create(token, needsLeader: true);
+        public Metadata LeaderRequiredMetadata { get; } = CreateMetadata(token, needsLeader: true);
 
         /// <summary>Headers for requests that need no leader.</summary>
-        public Metadata LeaderOptionalMetadata { get; } = Create(token, needsLeader: false);
+        public Metadata LeaderOptionalMetadata { get; } = CreateMetadata(token, needsLeader: false);
 
-        private static Metadata Create(string? token, bool needsLeader)
+        private static Metadata CreateMetadata(string? token, bool needsLeader)
         {
             Metadata headers = [];
             if (token is not null)

@@ -29,7 +29,7 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
     private readonly Scheduler _scheduler = Scheduler.FromTimeProvider(time);
     private readonly Lock _lock = new();
     private readonly Queue<WaitingRead> _waitingReads = [];
-    private int _inFlightCount;
+    private int _inFlightRequestCount;
     private long _lastProgressTimestamp;
     private int _adaptiveBatchSizeMax = BatchSizeMax;
     private int _averageValueBytes;
@@ -51,11 +51,11 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
             RangeResponse? batchedResponse;
             using (cancellationToken.UnsafeRegister(static (read, token) => ((WaitingRead)read!).Cancel(token), waitingRead))
                 batchedResponse = await waitingRead.Task.ConfigureAwait(false);
-            return batchedResponse ?? await SendSingleAsync(request, startedAt, cancellationToken).ConfigureAwait(false);
+            return batchedResponse ?? await SendUnbatchedAsync(request, startedAt, cancellationToken).ConfigureAwait(false);
         }
         try
         {
-            return await SendSingleAsync(request, startedAt, cancellationToken).ConfigureAwait(false);
+            return await SendUnbatchedAsync(request, startedAt, cancellationToken).ConfigureAwait(false);
         }
         finally
         {
@@ -69,18 +69,18 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
         WaitingRead waitingRead;
         lock (_lock)
         {
-            bool isStuck = IsPastStallTimeout(startedAt);
-            if (_inFlightCount < InFlightRequestsMax || _adaptiveBatchSizeMax == 0)
+            bool isStalled = IsPastStallTimeout(startedAt);
+            if (_inFlightRequestCount < InFlightRequestsMax || _adaptiveBatchSizeMax == 0)
             {
-                _inFlightCount++;
+                _inFlightRequestCount++;
                 _lastProgressTimestamp = startedAt;
                 return null;
             }
             waitingRead = new WaitingRead(request, startedAt, _scheduler);
             _waitingReads.Enqueue(waitingRead);
-            if (!isStuck)
+            if (!isStalled)
                 return waitingRead;
-            _inFlightCount++;
+            _inFlightRequestCount++;
             _lastProgressTimestamp = startedAt;
         }
         StartBatchLoop();
@@ -113,11 +113,11 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
         {
             long now = time.GetTimestamp();
             // More requests than the limit means that an extra one was started during a stall. It has taken over this request's slot.
-            bool isSurplusSlot = _inFlightCount > InFlightRequestsMax && !IsPastStallTimeout(now);
+            bool isSurplusSlot = _inFlightRequestCount > InFlightRequestsMax && !IsPastStallTimeout(now);
             _lastProgressTimestamp = now;
             if (_waitingReads.Count > 0 && !isSurplusSlot)
                 return false;
-            _inFlightCount--;
+            _inFlightRequestCount--;
             return true;
         }
     }
@@ -147,7 +147,7 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
         try
         {
             TxnResponse response = await callRunner.RunAsync(
-                CallRetryKind.Read, attempt => attempt.Endpoint.KvClient.TxnAsync(request, attempt.Options).ResponseAsync, endpoint: null,
+                CallRetryKind.Read, attempt => attempt.Endpoint.KvClient.TxnAsync(request, attempt.Options).ResponseAsync, pinnedEndpoint: null,
                 reads[0].StartTimestamp,
                 CancellationToken.None).ConfigureAwait(false);
             long valueBytes = 0;
@@ -163,7 +163,7 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
         }
         catch (Exception error)
         {
-            AdjustBatchLimits(error, reads.Count);
+            ShrinkBatchesIfTooLarge(error, reads.Count);
             using DedicatedThreadContext.SynchronizationContextScope schedulerScope = _scheduler.MarkCurrentThread();
             foreach (WaitingRead read in reads)
             {
@@ -176,12 +176,12 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
         }
     }
 
-    private void AdjustBatchLimits(Exception error, int count)
+    private void ShrinkBatchesIfTooLarge(Exception error, int failedBatchSize)
     {
         if (error is InvalidRequestException { Error: RequestError.TooManyOperations })
         {
             lock (_lock)
-                _adaptiveBatchSizeMax = Math.Min(_adaptiveBatchSizeMax, count / 2);
+                _adaptiveBatchSizeMax = Math.Min(_adaptiveBatchSizeMax, failedBatchSize / 2);
         }
         else if (error is RaftKvException { Error: RaftKvError.AnswerTooLarge })
         {
@@ -189,9 +189,9 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
         }
     }
 
-    private ValueTask<RangeResponse> SendSingleAsync(
+    private ValueTask<RangeResponse> SendUnbatchedAsync(
         RangeRequest request, long startedAt, CancellationToken cancellationToken) => callRunner.RunAsync(
-        CallRetryKind.Read, attempt => attempt.Endpoint.KvClient.RangeAsync(request, attempt.Options).ResponseAsync, endpoint: null, startedAt,
+        CallRetryKind.Read, attempt => attempt.Endpoint.KvClient.RangeAsync(request, attempt.Options).ResponseAsync, pinnedEndpoint: null, startedAt,
         cancellationToken);
 
     /// <summary>A read that waits for a batch. A null result means that it must be retried alone.</summary>

@@ -9,20 +9,20 @@ namespace RaftKv.Client.Calls;
 /// </summary>
 /// <param name="balancer">The endpoints.</param>
 /// <param name="authenticator">The client's credentials.</param>
-/// <param name="timeout">How long a request may take.</param>
+/// <param name="requestTimeout">How long a request may take.</param>
 /// <param name="time">The client's clock.</param>
 /// <param name="metrics">The client's metrics.</param>
-/// <param name="stopping">Canceled when the client is closed, which closes all connections.</param>
+/// <param name="clientClosedToken">Canceled when the client is closed, which closes all connections.</param>
 internal sealed class RetryingCallRunner(
-    EndpointBalancer balancer, ClientAuthenticator authenticator, TimeSpan timeout, TimeProvider time, ClientMetrics metrics,
-    CancellationToken stopping)
+    EndpointBalancer balancer, ClientAuthenticator authenticator, TimeSpan requestTimeout, TimeProvider time, ClientMetrics metrics,
+    CancellationToken clientClosedToken)
 {
     private const int TokenRenewalsMax = 3;
 
-    private readonly TimeoutTokenSourcePool _deadlinePool = new(time);
+    private readonly TimeoutTokenSourcePool _timeoutPool = new(time);
 
     // No attempt starts after this much of the timeout. The deadline would interrupt such an attempt, and leave its outcome unknown.
-    private readonly TimeSpan _retryWindow = timeout * 0.95;
+    private readonly TimeSpan _retryWindow = requestTimeout * 0.95;
 
     /// <summary>Sends a request, and retries it as its kind allows.</summary>
     /// <param name="kind">Determines whether the request may be retried.</param>
@@ -32,47 +32,47 @@ internal sealed class RetryingCallRunner(
     /// The requested revision is unavailable: <see cref="RpcErrorClassifier.IsCompacted"/> or <see cref="RpcErrorClassifier.IsFutureRevision"/>.
     /// </exception>
     public ValueTask<T> RunAsync<T>(CallRetryKind kind, Func<CallAttempt, Task<T>> send, CancellationToken cancellationToken) =>
-        RunAsync(kind, send, endpoint: null, cancellationToken);
+        RunAsync(kind, send, pinnedEndpoint: null, cancellationToken);
 
     /// <inheritdoc cref="RunAsync{T}(CallRetryKind, Func{CallAttempt, Task{T}}, CancellationToken)"/>
     /// <param name="kind">Determines whether the request may be retried.</param>
     /// <param name="send">Makes one attempt.</param>
-    /// <param name="endpoint">The only endpoint to use, or null for any.</param>
+    /// <param name="pinnedEndpoint">The only endpoint to use, or null for any.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public ValueTask<T> RunAsync<T>(
-        CallRetryKind kind, Func<CallAttempt, Task<T>> send, EndpointConnection? endpoint, CancellationToken cancellationToken) =>
-        RunAsync(kind, send, endpoint, time.GetTimestamp(), cancellationToken);
+        CallRetryKind kind, Func<CallAttempt, Task<T>> send, EndpointConnection? pinnedEndpoint, CancellationToken cancellationToken) =>
+        RunAsync(kind, send, pinnedEndpoint, time.GetTimestamp(), cancellationToken);
 
     /// <inheritdoc cref="RunAsync{T}(CallRetryKind, Func{CallAttempt, Task{T}}, CancellationToken)"/>
     /// <param name="kind">Determines whether the request may be retried.</param>
     /// <param name="send">Makes one attempt.</param>
-    /// <param name="endpoint">The only endpoint to use, or null for any.</param>
+    /// <param name="pinnedEndpoint">The only endpoint to use, or null for any.</param>
     /// <param name="startedAt">The timestamp from which the timeout runs.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<T> RunAsync<T>(
-        CallRetryKind kind, Func<CallAttempt, Task<T>> send, EndpointConnection? endpoint, long startedAt, CancellationToken cancellationToken)
+        CallRetryKind kind, Func<CallAttempt, Task<T>> send, EndpointConnection? pinnedEndpoint, long startedAt, CancellationToken cancellationToken)
     {
-        bool mayHaveHappened = false;
+        bool mayHaveBeenApplied = false;
         int tokenRenewals = 0;
         for (int attempts = 1; ; attempts++)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            EndpointConnection connection = endpoint ?? balancer.NextConnection();
+            EndpointConnection connection = pinnedEndpoint ?? balancer.NextConnection();
             ClientAuthenticator.AuthHeaders headers = authenticator.CurrentHeaders;
-            using TimeoutTokenSourcePool.PooledTimeout deadline = _deadlinePool.StartDeadline(AttemptTimeout(kind, startedAt), cancellationToken);
+            using TimeoutTokenSourcePool.PooledTimeout deadline = _timeoutPool.StartTimeout(AttemptTimeout(kind, startedAt), cancellationToken);
             RpcException error;
             try
             {
-                if (stopping.IsCancellationRequested)
-                    throw CreateClientClosedError(mayHaveHappened, null);
-                TimeSpan connectTimeout = endpoint is null ? balancer.ProbeTimeout : timeout;
+                if (clientClosedToken.IsCancellationRequested)
+                    throw CreateClientClosedError(mayHaveBeenApplied, null);
+                TimeSpan connectTimeout = pinnedEndpoint is null ? balancer.ProbeTimeout : requestTimeout;
                 if (!connection.IsConnected && kind != CallRetryKind.LeaseRenewal)
                     await connection.EnsureConnectedAsync(connectTimeout, deadline.Token).ConfigureAwait(false);
                 if (authenticator.MustLogInBeforeUsing(headers))
-                    headers = await authenticator.GetHeadersAfterLoginAsync(connection, deadline.Token).ConfigureAwait(false);
+                    headers = await authenticator.GetHeadersEnsuringLoginAsync(connection, deadline.Token).ConfigureAwait(false);
                 Metadata metadata = kind == CallRetryKind.LocalRead ? headers.LeaderOptionalMetadata : headers.LeaderRequiredMetadata;
                 CallOptions options = new(metadata, cancellationToken: deadline.Token);
-                T response = await send(new CallAttempt(connection, options, mayHaveHappened)).ConfigureAwait(false);
+                T response = await send(new CallAttempt(connection, options, mayHaveBeenApplied)).ConfigureAwait(false);
                 connection.ResetBackoff();
                 metrics.RecordRequest(time, startedAt);
                 return response;
@@ -87,32 +87,32 @@ internal sealed class RetryingCallRunner(
                 // A broken stream does not always come with a status.
                 error = new RpcException(new Status(StatusCode.Unavailable, e.Message, e));
             }
-            catch (ObjectDisposedException closed) when (stopping.IsCancellationRequested)
+            catch (ObjectDisposedException disposedError) when (clientClosedToken.IsCancellationRequested)
             {
-                throw CreateClientClosedError(mayHaveHappened, closed);
+                throw CreateClientClosedError(mayHaveBeenApplied, disposedError);
             }
             cancellationToken.ThrowIfCancellationRequested();
             if (RpcErrorClassifier.IsCompacted(error) || RpcErrorClassifier.IsFutureRevision(error))
                 throw error;
             // Report an invalid request only if no earlier attempt may have been applied. Another member, with other limits, may have accepted one.
-            if (!mayHaveHappened && RpcErrorClassifier.AsInvalidRequest(error) is { } invalidRequestError)
+            if (!mayHaveBeenApplied && RpcErrorClassifier.AsInvalidRequest(error) is { } invalidRequestError)
                 throw invalidRequestError;
             RetryDecision decision = RpcErrorClassifier.Classify(error);
             if (kind < CallRetryKind.RetryableWrite || error is UnsentException)
                 decision = decision with { Outcome = WriteOutcome.NotApplied };
-            mayHaveHappened = decision.LeavesOutcomeUnknown(mayHaveHappened);
-            if (stopping.IsCancellationRequested)
-                throw CreateClientClosedError(mayHaveHappened, error);
+            mayHaveBeenApplied = decision.LeavesOutcomeUnknown(mayHaveBeenApplied);
+            if (clientClosedToken.IsCancellationRequested)
+                throw CreateClientClosedError(mayHaveBeenApplied, error);
             metrics.RecordFailedAttempt(connection.Address, decision.Error);
             if (decision.Error is RaftKvError.Timeout or RaftKvError.Stopped or RaftKvError.NoLeader)
                 connection.StartBackoff(DescribeFailure(error));
             if (decision.RetryMode == RetryMode.WithNewToken && authenticator.HasUser && tokenRenewals++ < TokenRenewalsMax
-                && await TryRenewTokenAsync(headers, connection, mayHaveHappened, deadline.Token).ConfigureAwait(false))
+                && await TryRenewTokenAsync(headers, connection, mayHaveBeenApplied, deadline.Token).ConfigureAwait(false))
                 continue;
             TimeSpan retryDelay = balancer.RetryDelay(attempts);
-            if (!MayRetry(kind, decision, attempts, mayHaveHappened) || time.GetElapsedTime(startedAt) + retryDelay >= _retryWindow)
+            if (!MayRetry(kind, decision, attempts, mayHaveBeenApplied) || time.GetElapsedTime(startedAt) + retryDelay >= _retryWindow)
             {
-                RaftKvException failure = CreateException(connection, error, decision, mayHaveHappened);
+                RaftKvException failure = CreateException(connection, error, decision, mayHaveBeenApplied);
                 metrics.RecordRequest(time, startedAt, failure.Outcome);
                 throw failure;
             }
@@ -127,25 +127,25 @@ internal sealed class RetryingCallRunner(
     {
         if (retryDelay == TimeSpan.Zero)
             return;
-        using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, stopping);
+        using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, clientClosedToken);
         await Task.Delay(retryDelay, time, linkedSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     // A retryable request gets half of the remaining time, so that it can fail over if the endpoint hangs.
     private TimeSpan AttemptTimeout(CallRetryKind kind, long startedAt)
     {
-        TimeSpan remaining = timeout - time.GetElapsedTime(startedAt);
+        TimeSpan remaining = requestTimeout - time.GetElapsedTime(startedAt);
         TimeSpan attemptTimeout = kind != CallRetryKind.Write && balancer.Count > 1 ? remaining / 2 : remaining;
         return attemptTimeout > TimeSpan.FromMilliseconds(1) ? attemptTimeout : TimeSpan.FromMilliseconds(1);
     }
 
-    private bool MayRetry(CallRetryKind kind, RetryDecision decision, int attempts, bool mayHaveHappened) =>
-        (kind != CallRetryKind.Write || !mayHaveHappened)
+    private bool MayRetry(CallRetryKind kind, RetryDecision decision, int attempts, bool mayHaveBeenApplied) =>
+        (kind != CallRetryKind.Write || !mayHaveBeenApplied)
         && (decision.RetryMode == RetryMode.Later || (decision.RetryMode == RetryMode.OnAnotherMember && attempts < balancer.Count));
 
     // If logging in fails permanently, the request fails with that error.
     private async Task<bool> TryRenewTokenAsync(
-        ClientAuthenticator.AuthHeaders rejectedHeaders, EndpointConnection connection, bool mayHaveHappened, CancellationToken cancellationToken)
+        ClientAuthenticator.AuthHeaders rejectedHeaders, EndpointConnection connection, bool mayHaveBeenApplied, CancellationToken cancellationToken)
     {
         try
         {
@@ -158,7 +158,7 @@ internal sealed class RetryingCallRunner(
         }
         catch (RpcException error)
         {
-            throw CreateException(connection, error, RpcErrorClassifier.Classify(error), mayHaveHappened);
+            throw CreateException(connection, error, RpcErrorClassifier.Classify(error), mayHaveBeenApplied);
         }
         catch (OperationCanceledException)
         {
@@ -167,15 +167,15 @@ internal sealed class RetryingCallRunner(
     }
 
     /// <summary>Creates the exception for the caller, which includes the endpoint and the reason.</summary>
-    public static RaftKvException CreateException(EndpointConnection connection, RpcException error, RetryDecision decision, bool mayHaveHappened)
+    public static RaftKvException CreateException(EndpointConnection connection, RpcException error, RetryDecision decision, bool mayHaveBeenApplied)
     {
-        WriteOutcome outcome = decision.OutcomeFor(mayHaveHappened);
+        WriteOutcome outcome = decision.GetFinalOutcome(mayHaveBeenApplied);
         string outcomeNote = outcome == WriteOutcome.Unknown ? " The write may have happened." : "";
         string advice = error.StatusCode == StatusCode.Cancelled ? " If the cluster is overloaded, send fewer concurrent requests or raise "
             + "RequestTimeout." : "";
         string reason = DescribeFailure(error);
-        string fullStop = outcomeNote.Length > 0 && !reason.EndsWith('.') ? "." : "";
-        return new RaftKvException($"{connection.Address}: {reason}{fullStop}{outcomeNote}{advice}", outcome, inner: error)
+        string trailingPeriod = outcomeNote.Length > 0 && !reason.EndsWith('.') ? "." : "";
+        return new RaftKvException($"{connection.Address}: {reason}{trailingPeriod}{outcomeNote}{advice}", outcome, inner: error)
         {
             Error = decision.Error,
         };
@@ -187,8 +187,11 @@ internal sealed class RetryingCallRunner(
         : error.Status.DebugException is { } cause ? Innermost(cause).Message
         : error.Status.Detail;
 
-    private static RaftKvException CreateClientClosedError(bool mayHaveHappened, Exception? inner) =>
-        new("The client was closed.", mayHaveHappened ? WriteOutcome.Unknown : WriteOutcome.NotApplied, inner: inner) { Error = RaftKvError.Stopped };
+    private static RaftKvException CreateClientClosedError(bool mayHaveBeenApplied, Exception? inner) =>
+        new("The client was closed.", mayHaveBeenApplied ? WriteOutcome.Unknown : WriteOutcome.NotApplied, inner: inner)
+        {
+            Error = RaftKvError.Stopped,
+        };
 
     private static Exception Innermost(Exception cause) => cause.InnerException is { } inner ? Innermost(inner) : cause;
 }

@@ -31,13 +31,14 @@ internal static class RpcErrorClassifier
     /// <summary>Returns an exception if the call failed because the request is invalid, otherwise null.</summary>
     public static InvalidRequestException? AsInvalidRequest(RpcException exception)
     {
-        string text = exception.Status.Detail;
-        if (RequestErrorsByText.TryGetValue(text, out RequestError error))
-            return new InvalidRequestException(error, text);
-        if (exception.StatusCode == StatusCode.ResourceExhausted && text.StartsWith(MessageSizeErrorRewriter.EtcdMessage, StringComparison.Ordinal))
-            return new InvalidRequestException(RequestError.RequestTooLarge, text);
-        return exception.StatusCode == StatusCode.InvalidArgument && text.Contains("(KeyBytesMax)", StringComparison.Ordinal)
-            ? new InvalidRequestException(RequestError.KeyTooLong, text)
+        string statusDetail = exception.Status.Detail;
+        if (RequestErrorsByText.TryGetValue(statusDetail, out RequestError error))
+            return new InvalidRequestException(error, statusDetail);
+        if (exception.StatusCode == StatusCode.ResourceExhausted
+            && statusDetail.StartsWith(MessageSizeErrorRewriter.EtcdTooLargeText, StringComparison.Ordinal))
+            return new InvalidRequestException(RequestError.RequestTooLarge, statusDetail);
+        return exception.StatusCode == StatusCode.InvalidArgument && statusDetail.Contains("(KeyBytesMax)", StringComparison.Ordinal)
+            ? new InvalidRequestException(RequestError.KeyTooLong, statusDetail)
             : null;
     }
 
@@ -45,7 +46,7 @@ internal static class RpcErrorClassifier
     {
         if (exception.Status.DebugException is { } cause)
             return ClassifyConnectionError(cause);
-        if (Find(exception.Status.Detail) is { } knownDecision)
+        if (FindDecision(exception.Status.Detail) is { } knownDecision)
             return knownDecision;
         return exception.StatusCode switch
         {
@@ -66,9 +67,9 @@ internal static class RpcErrorClassifier
     }
 
     // Whether the response exceeded the client's receive limit or the server's send limit.
-    private static bool IsResponseTooLarge(string text) =>
-        text is MessageSizeErrorRewriter.DotNetMessage or "Sending message exceeds the maximum configured message size."
-        || text.Contains("trying to send message larger than max", StringComparison.Ordinal);
+    private static bool IsResponseTooLarge(string statusDetail) =>
+        statusDetail is MessageSizeErrorRewriter.DotNetTooLargeText or "Sending message exceeds the maximum configured message size."
+        || statusDetail.Contains("trying to send message larger than max", StringComparison.Ordinal);
 
     // If connecting failed, the request was never sent. The only timeout below gRPC is the connect timeout.
     private static RetryDecision ClassifyConnectionError(Exception cause) => cause switch

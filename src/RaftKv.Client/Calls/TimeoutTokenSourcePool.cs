@@ -11,7 +11,7 @@ internal sealed class TimeoutTokenSourcePool(TimeProvider clock)
     /// <summary>Begins an attempt.</summary>
     /// <param name="timeout">The attempt's timeout.</param>
     /// <param name="cancellationToken">Cancels the attempt early.</param>
-    public PooledTimeout StartDeadline(TimeSpan timeout, CancellationToken cancellationToken)
+    public PooledTimeout StartTimeout(TimeSpan timeout, CancellationToken cancellationToken)
     {
         if (!_pool.TryDequeue(out CancellationTokenSource? source))
             source = new CancellationTokenSource(Timeout.InfiniteTimeSpan, clock);

@@ -27,7 +27,7 @@ internal sealed class EndpointConnection : IDisposable
     private volatile Task<Exception?>? _probeTask;
     private volatile bool _isDisposed;
     private long _backoffStartTimestamp;
-    private long _failureCount;
+    private long _consecutiveFailureCount;
 
     public EndpointConnection(Uri address, RaftKvClientOptions options, ChannelFactory channelFactory, TimeProvider time, ILogger log)
     {
@@ -74,7 +74,7 @@ internal sealed class EndpointConnection : IDisposable
     public Erasures.ErasuresClient ErasuresClient { get; }
 
     /// <summary>Whether the endpoint is in backoff after a failure. Other endpoints are then preferred.</summary>
-    public bool IsInBackoff => Volatile.Read(ref _failureCount) is > 0 and var failureCount
+    public bool IsInBackoff => Volatile.Read(ref _consecutiveFailureCount) is > 0 and var failureCount
         && _time.GetElapsedTime(Volatile.Read(ref _backoffStartTimestamp)) < Backoff.DelayAfterFailures(BackoffMin, BackoffMax, failureCount);
 
     /// <summary>Whether the server has responded on the current connection.</summary>
@@ -103,7 +103,7 @@ internal sealed class EndpointConnection : IDisposable
     /// <summary>Ends the backoff after a response.</summary>
     public void ResetBackoff()
     {
-        if (Volatile.Read(ref _failureCount) != 0 && Interlocked.Exchange(ref _failureCount, 0) != 0)
+        if (Volatile.Read(ref _consecutiveFailureCount) != 0 && Interlocked.Exchange(ref _consecutiveFailureCount, 0) != 0)
             ClientLog.Answers(_log, Address);
     }
 
@@ -114,9 +114,9 @@ internal sealed class EndpointConnection : IDisposable
         // Concurrent requests see the same failure, which must extend the backoff only once.
         if (IsInBackoff)
             return;
-        long previousFailureCount = Volatile.Read(ref _failureCount);
+        long previousFailureCount = Volatile.Read(ref _consecutiveFailureCount);
         Volatile.Write(ref _backoffStartTimestamp, _time.GetTimestamp());
-        if (Interlocked.Exchange(ref _failureCount, previousFailureCount + 1) == 0)
+        if (Interlocked.Exchange(ref _consecutiveFailureCount, previousFailureCount + 1) == 0)
             ClientLog.Rests(_log, Address, reason);
     }
 

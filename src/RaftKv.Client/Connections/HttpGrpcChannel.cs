@@ -13,7 +13,7 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
     private readonly HttpClient _http;
     private readonly ClientTlsHandshaker? _tlsHandshaker;
     private readonly Uri _probeAddress;
-    private readonly TimeSpan _keepAliveTimeout;
+    private readonly TimeSpan _tcpKeepAliveTimeout;
     private readonly Action _onConnectionClosed;
 
     public HttpGrpcChannel(Uri address, RaftKvClientOptions options, Action onClosed)
@@ -21,7 +21,7 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
         _onConnectionClosed = onClosed;
         _probeAddress = new Uri(address, "/grpc.health.v1.Health/Check");
         _tlsHandshaker = address.Scheme == Uri.UriSchemeHttps ? new ClientTlsHandshaker(options) : null;
-        _keepAliveTimeout = options.KeepAliveInterval / 2;
+        _tcpKeepAliveTimeout = options.KeepAliveInterval / 2;
         SocketsHttpHandler handler = new()
         {
             ConnectCallback = ConnectAsync,
@@ -35,7 +35,7 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
         };
         _http = new HttpClient(new MessageSizeErrorRewriter(handler)) { Timeout = Timeout.InfiniteTimeSpan };
         if (options.OperatorOsAccount is { } account)
-            _http.DefaultRequestHeaders.Add(Audit.AuditEntry.CliOperatorHeaderName, Uri.EscapeDataString(account));
+            _http.DefaultRequestHeaders.Add(Audit.AuditEntry.CliOsAccountHeaderName, Uri.EscapeDataString(account));
         if (options.CommandNameForAudit is { } command)
             _http.DefaultRequestHeaders.Add(Audit.AuditEntry.CliCommandHeaderName, command);
         _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
@@ -76,7 +76,7 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
             ? [address]
             : await Dns.GetHostAddressesAsync(endPoint.Host, cancellationToken).ConfigureAwait(false);
         Socket socket = await ParallelSocketDialer.DialAsync(addresses, endPoint.Port, cancellationToken).ConfigureAwait(false);
-        TcpKeepaliveConfigurator.Enable(socket, _keepAliveTimeout);
+        TcpKeepaliveConfigurator.Enable(socket, _tcpKeepAliveTimeout);
         CloseNotifyingStream plainStream = new(socket, _onConnectionClosed);
         // Set up TLS here and not in the handler, which would keep using the certificates that it loaded at startup.
         return _tlsHandshaker is null

@@ -8,8 +8,8 @@ namespace RaftKv.Client.Connections;
 /// </summary>
 internal sealed class MessageSizeErrorRewriter(HttpMessageHandler inner) : DelegatingHandler(inner)
 {
-    public const string DotNetMessage = "Received message exceeds the maximum configured message size.";
-    public const string EtcdMessage = "grpc: received message larger than max";
+    public const string DotNetTooLargeText = "Received message exceeds the maximum configured message size.";
+    public const string EtcdTooLargeText = "grpc: received message larger than max";
 
     private const string MessageHeaderName = "grpc-message";
 
@@ -18,10 +18,10 @@ internal sealed class MessageSizeErrorRewriter(HttpMessageHandler inner) : Deleg
         HttpResponseMessage response = await base.SendAsync(request, cancellationToken).ConfigureAwait(false);
         // An error that precedes any response has its status in the headers instead of the trailers.
         if (response.Headers.NonValidated.TryGetValues(MessageHeaderName, out HeaderStringValues text)
-            && Uri.UnescapeDataString(text.ToString()) == DotNetMessage)
+            && Uri.UnescapeDataString(text.ToString()) == DotNetTooLargeText)
         {
             response.Headers.Remove(MessageHeaderName);
-            response.Headers.TryAddWithoutValidation(MessageHeaderName, EtcdMessage);
+            response.Headers.TryAddWithoutValidation(MessageHeaderName, EtcdTooLargeText);
         }
         return response;
     }

@@ -6,18 +6,18 @@ internal static class ClientRequestValidator
     public static void Check(RangeOptions options)
     {
         if (options.Limit < 0)
-            throw OutOfRange($"The limit is {options.Limit}; it must be 0 for no limit, or a number of keys.");
+            throw OutOfRangeError($"The limit is {options.Limit}; it must be 0 for no limit, or a number of keys.");
         if (options.SortBy > SortBy.Value)
             throw new InvalidRequestException(RequestError.Contradiction, $"SortBy is {options.SortBy}, which is not a valid sort field.");
         if ((options.ModRevisionMin | options.ModRevisionMax | options.CreateRevisionMin | options.CreateRevisionMax) < 0)
-            throw OutOfRange("A revision filter is negative. Use a revision, or 0 for no filter.");
+            throw OutOfRangeError("A revision filter is negative. Use a revision, or 0 for no filter.");
     }
 
     public static void CheckPagingOptions(RangeOptions options)
     {
         Check(options);
         if (options.PageSize is < 1 or > 100_000)
-            throw OutOfRange($"PageSize is {options.PageSize}, but must be between 1 and 100,000.");
+            throw OutOfRangeError($"PageSize is {options.PageSize}, but must be between 1 and 100,000.");
         if (options.SortBy != SortBy.Key || options.Descending || options.CountOnly)
         {
             throw new InvalidRequestException(RequestError.Contradiction,
@@ -35,7 +35,7 @@ internal static class ClientRequestValidator
     public static void CheckBatchBytes(int batchBytes)
     {
         if (batchBytes is < 1024 or > 64 * 1024 * 1024)
-            throw OutOfRange($"BatchBytesMax is {batchBytes}, but must be between 1 KiB and 64 MiB.");
+            throw OutOfRangeError($"BatchBytesMax is {batchBytes}, but must be between 1 KiB and 64 MiB.");
     }
 
     /// <summary>Converts a lease's time to live to whole seconds, as servers require. It rounds up.</summary>
@@ -49,5 +49,5 @@ internal static class ClientRequestValidator
         return (long)Math.Ceiling(timeToLive.TotalSeconds);
     }
 
-    private static InvalidRequestException OutOfRange(string message) => new(RequestError.LimitOutOfRange, message);
+    private static InvalidRequestException OutOfRangeError(string message) => new(RequestError.LimitOutOfRange, message);
 }

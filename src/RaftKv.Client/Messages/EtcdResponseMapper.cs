@@ -35,8 +35,8 @@ internal static class EtcdResponseMapper
     public static TransactionResult ToTransactionResult(TxnResponse response)
     {
         long revision = response.Header.Revision;
-        long currentRevision = HasChanges(response) ? revision - 1 : revision;
-        return ToTransactionResult(response, revision, ref currentRevision);
+        long operationRevision = HasChanges(response) ? revision - 1 : revision;
+        return ToTransactionResult(response, revision, ref operationRevision);
     }
 
     public static WatchEvent ToWatchEvent(Event change) => new()
@@ -58,23 +58,23 @@ internal static class EtcdResponseMapper
         return keyValues;
     }
 
-    private static TransactionResult ToTransactionResult(TxnResponse response, long revision, ref long currentRevision)
+    private static TransactionResult ToTransactionResult(TxnResponse response, long revision, ref long operationRevision)
     {
         OperationResult[] results = new OperationResult[response.Responses.Count];
         for (int index = 0; index < results.Length; index++)
         {
             ResponseOp operation = response.Responses[index];
-            currentRevision = IsChange(operation) ? revision : currentRevision;
+            operationRevision = IsChange(operation) ? revision : operationRevision;
             results[index] = operation.ResponseCase switch
             {
-                ResponseOp.ResponseOneofCase.ResponsePut => ToPutResult(operation.ResponsePut, currentRevision),
-                ResponseOp.ResponseOneofCase.ResponseDeleteRange => ToDeleteResult(operation.ResponseDeleteRange, currentRevision),
-                ResponseOp.ResponseOneofCase.ResponseRange => ToRangeResult(operation.ResponseRange, currentRevision),
-                ResponseOp.ResponseOneofCase.ResponseTxn => ToTransactionResult(operation.ResponseTxn, revision, ref currentRevision),
+                ResponseOp.ResponseOneofCase.ResponsePut => ToPutResult(operation.ResponsePut, operationRevision),
+                ResponseOp.ResponseOneofCase.ResponseDeleteRange => ToDeleteResult(operation.ResponseDeleteRange, operationRevision),
+                ResponseOp.ResponseOneofCase.ResponseRange => ToRangeResult(operation.ResponseRange, operationRevision),
+                ResponseOp.ResponseOneofCase.ResponseTxn => ToTransactionResult(operation.ResponseTxn, revision, ref operationRevision),
                 _ => throw new UnreachableException(),
             };
         }
-        return new TransactionResult { Revision = currentRevision, Succeeded = response.Succeeded, Results = results };
+        return new TransactionResult { Revision = operationRevision, Succeeded = response.Succeeded, Results = results };
     }
 
     private static bool HasChanges(TxnResponse response) => response.Responses.Any(operation =>

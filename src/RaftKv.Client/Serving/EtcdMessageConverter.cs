@@ -29,13 +29,13 @@ internal static class EtcdMessageConverter
         Lease = hidesLease ? 0 : pair.Lease,
     };
 
-    public static Event ToWireEvent(WatchEvent change) => new()
+    public static Event ToWireEvent(WatchEvent watchEvent) => new()
     {
-        Type = change.Kind == WatchEventKind.Delete ? Wire.Event.Types.EventType.Delete : Wire.Event.Types.EventType.Put,
-        Kv = change.Current is { } current
+        Type = watchEvent.Kind == WatchEventKind.Delete ? Wire.Event.Types.EventType.Delete : Wire.Event.Types.EventType.Put,
+        Kv = watchEvent.Current is { } current
             ? ToWireKeyValue(current)
-            : new Wire.KeyValue { Key = ToByteString(change.Key), ModRevision = change.Revision },
-        PrevKv = change.Previous is { } previous ? ToWireKeyValue(previous) : null,
+            : new Wire.KeyValue { Key = ToByteString(watchEvent.Key), ModRevision = watchEvent.Revision },
+        PrevKv = watchEvent.Previous is { } previous ? ToWireKeyValue(previous) : null,
     };
 
     public static PutResponse ToPutResponse(PutResult result, ResponseHeader header) => new()

@@ -19,9 +19,9 @@ internal static class SessionWriteExecutor
         {
             // Clients of release 0.1 know only two of these texts. Send the others as Aborted, which those clients report as unknown and do not
             // retry.
-            string text = WriteStatusMessages.ForLostResponse(error, operation);
-            bool isKnownToOldClients = text is WriteStatusMessages.ResponseNotKept or WriteStatusMessages.ResponseTooLarge;
-            throw new Status(isKnownToOldClients ? StatusCode.ResourceExhausted : StatusCode.Aborted, text).ToException();
+            string statusDetail = WriteStatusMessages.ForLostResponse(error, operation);
+            bool isKnownToOldClients = statusDetail is WriteStatusMessages.ResponseNotKept or WriteStatusMessages.ResponseTooLarge;
+            throw new Status(isKnownToOldClients ? StatusCode.ResourceExhausted : StatusCode.Aborted, statusDetail).ToException();
         }
         catch (RaftKvException error) when (WriteStatusMessages.ErrorToReport(error) == RaftKvError.Busy)
         {

@@ -10,75 +10,78 @@ internal static class TxnRequestConverter
 {
     private static readonly PutOptions DefaultPutOptions = new();
 
-    public static Transaction Read(TxnRequest request) =>
-        Transaction.When([.. request.Compare.Select(Read)]).Then([.. request.Success.Select(Read)]).Else([.. request.Failure.Select(Read)]);
+    public static Transaction FromWire(TxnRequest request) =>
+        Transaction.When([.. request.Compare.Select(FromWire)]).Then([.. request.Success.Select(FromWire)])
+            .Else([.. request.Failure.Select(FromWire)]);
 
-    public static PutOptions ToOptions(PutRequest put)
+    public static PutOptions ToOptions(PutRequest putRequest)
     {
-        if (put.Key.IsEmpty)
+        if (putRequest.Key.IsEmpty)
             throw EtcdErrorStatus.KeyNotProvided.ToException();
-        if (put.IgnoreValue && !put.Value.IsEmpty)
+        if (putRequest.IgnoreValue && !putRequest.Value.IsEmpty)
             throw EtcdErrorStatus.ValueProvided.ToException();
-        if (put.IgnoreLease && put.Lease != 0)
+        if (putRequest.IgnoreLease && putRequest.Lease != 0)
             throw EtcdErrorStatus.LeaseProvided.ToException();
-        if (put is { PrevKv: false, Lease: 0, IgnoreValue: false, IgnoreLease: false })
+        if (putRequest is { PrevKv: false, Lease: 0, IgnoreValue: false, IgnoreLease: false })
             return DefaultPutOptions;
         return new PutOptions
         {
-            ReturnPrevious = put.PrevKv,
-            Lease = put.Lease,
-            KeepsValue = put.IgnoreValue,
-            KeepsLease = put.IgnoreLease,
+            ReturnPrevious = putRequest.PrevKv,
+            Lease = putRequest.Lease,
+            KeepsValue = putRequest.IgnoreValue,
+            KeepsLease = putRequest.IgnoreLease,
         };
     }
 
-    public static RangeOptions ToOptions(RangeRequest range)
+    public static RangeOptions ToOptions(RangeRequest rangeRequest)
     {
-        if (!Enum.IsDefined(range.SortOrder) || !Enum.IsDefined(range.SortTarget))
+        if (!Enum.IsDefined(rangeRequest.SortOrder) || !Enum.IsDefined(rangeRequest.SortTarget))
             throw EtcdErrorStatus.InvalidSortOption.ToException();
         return new RangeOptions
         {
-            Limit = (int)Math.Clamp(range.Limit, 0, int.MaxValue),
-            Revision = Math.Max(0, range.Revision),
-            Serializable = range.Serializable,
-            KeysOnly = range.KeysOnly,
-            CountOnly = range.CountOnly,
+            Limit = (int)Math.Clamp(rangeRequest.Limit, 0, int.MaxValue),
+            Revision = Math.Max(0, rangeRequest.Revision),
+            Serializable = rangeRequest.Serializable,
+            KeysOnly = rangeRequest.KeysOnly,
+            CountOnly = rangeRequest.CountOnly,
             // The two enums have the same values.
-            SortBy = (SortBy)range.SortTarget,
-            Descending = range.SortOrder == RangeRequest.Types.SortOrder.Descend,
+            SortBy = (SortBy)rangeRequest.SortTarget,
+            Descending = rangeRequest.SortOrder == RangeRequest.Types.SortOrder.Descend,
             // A negative minimum matches all keys. A negative maximum matches none, like 1, because no key has revision 1.
-            ModRevisionMin = Math.Max(0, range.MinModRevision),
-            ModRevisionMax = range.MaxModRevision < 0 ? 1 : range.MaxModRevision,
-            CreateRevisionMin = Math.Max(0, range.MinCreateRevision),
-            CreateRevisionMax = range.MaxCreateRevision < 0 ? 1 : range.MaxCreateRevision,
+            ModRevisionMin = Math.Max(0, rangeRequest.MinModRevision),
+            ModRevisionMax = rangeRequest.MaxModRevision < 0 ? 1 : rangeRequest.MaxModRevision,
+            CreateRevisionMin = Math.Max(0, rangeRequest.MinCreateRevision),
+            CreateRevisionMax = rangeRequest.MaxCreateRevision < 0 ? 1 : rangeRequest.MaxCreateRevision,
         };
     }
 
-    private static Operation Read(RequestOp operation) => operation.RequestCase switch
+    private static Operation FromWire(RequestOp operation) => operation.RequestCase switch
     {
-        RequestOp.RequestOneofCase.RequestRange => Read(operation.RequestRange),
+        RequestOp.RequestOneofCase.RequestRange => FromWire(operation.RequestRange),
         RequestOp.RequestOneofCase.RequestPut =>
             Operation.Put(operation.RequestPut.Key.Memory, operation.RequestPut.Value.Memory, ToOptions(operation.RequestPut)),
-        RequestOp.RequestOneofCase.RequestDeleteRange => Read(operation.RequestDeleteRange),
-        RequestOp.RequestOneofCase.RequestTxn => Operation.Nested(Read(operation.RequestTxn)),
+        RequestOp.RequestOneofCase.RequestDeleteRange => FromWire(operation.RequestDeleteRange),
+        RequestOp.RequestOneofCase.RequestTxn => Operation.Nested(FromWire(operation.RequestTxn)),
         _ => throw EtcdErrorStatus.KeyNotFound.ToException(),
     };
 
-    private static Operation Read(RangeRequest range) => Operation.Range(EtcdMessageConverter.Range(range.Key, range.RangeEnd), ToOptions(range));
+    private static Operation FromWire(RangeRequest rangeRequest) =>
+        Operation.Range(EtcdMessageConverter.Range(rangeRequest.Key, rangeRequest.RangeEnd), ToOptions(rangeRequest));
 
-    private static Operation Read(DeleteRangeRequest delete) =>
-        Operation.Delete(EtcdMessageConverter.Range(delete.Key, delete.RangeEnd), new DeleteOptions { ReturnPrevious = delete.PrevKv });
+    private static Operation FromWire(DeleteRangeRequest deleteRequest) =>
+        Operation.Delete(
+            EtcdMessageConverter.Range(deleteRequest.Key, deleteRequest.RangeEnd), new DeleteOptions { ReturnPrevious = deleteRequest.PrevKv });
 
-    private static Compare Read(Wire.Compare compare)
+    private static Compare FromWire(Wire.Compare compare)
     {
-        KeyRange keys = EtcdMessageConverter.Range(compare.Key, compare.RangeEnd);
+        KeyRange keyRange = EtcdMessageConverter.Range(compare.Key, compare.RangeEnd);
         return compare.Target switch
         {
-            Wire.Compare.Types.CompareTarget.Version => ToCompare(Compare.Version(keys), compare, compare.Version),
-            Wire.Compare.Types.CompareTarget.Create => ToCompare(Compare.CreateRevision(keys), compare, compare.CreateRevision),
-            Wire.Compare.Types.CompareTarget.Mod => ToCompare(Compare.ModRevision(keys), compare, compare.ModRevision),
-            Wire.Compare.Types.CompareTarget.Value => ToCompare(Compare.Value(keys), compare),
-            _ => ToCompare(Compare.Lease(keys), compare, compare.Lease),
+            Wire.Compare.Types.CompareTarget.Version => ToCompare(Compare.Version(keyRange), compare, compare.Version),
+            Wire.Compare.Types.CompareTarget.Create => ToCompare(Compare.CreateRevision(keyRange), compare, compare.CreateRevision),
+            Wire.Compare.Types.CompareTarget.Mod => ToCompare(Compare.ModRevision(keyRange), compare, compare.ModRevision),
+            Wire.Compare.Types.CompareTarget.Value => ToCompare(Compare.Value(keyRange), compare),
+            _ => ToCompare(Compare.Lease(keyRange), compare, compare.Lease),
         };
     }
 

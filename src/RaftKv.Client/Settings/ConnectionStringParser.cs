@@ -6,7 +6,7 @@ namespace RaftKv.Client.Settings;
 /// </summary>
 internal static class ConnectionStringParser
 {
-    private const string Scheme = "etcd://";
+    private const string ConnectionStringPrefix = "etcd://";
     private const string TlsOptionName = "tls";
 
     private const string RedactedOptionMessage = "An option after the '?' is unknown or invalid. It is not shown, as it may be part of a password. "
@@ -19,29 +19,30 @@ internal static class ConnectionStringParser
     public static RaftKvClientOptions ExpandConnectionString(RaftKvClientOptions options)
     {
         string text = options.EndPoints.Trim();
-        if (!text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
+        if (!text.StartsWith(ConnectionStringPrefix, StringComparison.OrdinalIgnoreCase))
             return options;
         RaftKvClientOptions resolvedOptions = options.Copy();
-        (string address, string query) = SplitAt(text[Scheme.Length..], text.IndexOf('?', StringComparison.Ordinal) - Scheme.Length);
-        if (address.LastIndexOf('@') is >= 0 and var index)
+        (string authority, string query) = SplitAt(
+            text[ConnectionStringPrefix.Length..], text.IndexOf('?', StringComparison.Ordinal) - ConnectionStringPrefix.Length);
+        if (authority.LastIndexOf('@') is >= 0 and var atSignIndex)
         {
-            (string credentials, address) = SplitAt(address, index);
+            (string credentials, authority) = SplitAt(authority, atSignIndex);
             (string user, string password) = SplitAt(credentials, credentials.IndexOf(':', StringComparison.Ordinal));
             (resolvedOptions.User, resolvedOptions.Password) = (Uri.UnescapeDataString(user), Uri.UnescapeDataString(password));
         }
-        string? scheme = null;
+        string? endPointScheme = null;
         foreach (string setting in query.Split('&', StringSplitOptions.RemoveEmptyEntries))
         {
             (string name, string value) = SplitAt(setting, setting.IndexOf('=', StringComparison.Ordinal));
             (name, value) = (Uri.UnescapeDataString(name), Uri.UnescapeDataString(value));
             if (name.Equals(TlsOptionName, StringComparison.OrdinalIgnoreCase))
-                scheme = (SettingValueParser.ParseBool(value) ?? throw InvalidOptionsError("'tls' after the '?' must be true or false."))
+                endPointScheme = (SettingValueParser.ParseBool(value) ?? throw InvalidOptionsError("'tls' after the '?' must be true or false."))
                     ? "https://"
                     : "http://";
             else if (ClientOptionBinder.SetOrGetError(resolvedOptions, name, value) is { } error)
                 throw InvalidOptionsError(MayContainPassword(query) ? RedactedOptionMessage : $"'{name}' after the '?' {error}");
         }
-        resolvedOptions.EndPoints = string.Join(',', address.TrimEnd('/').Split(',').Select(endPoint => scheme + endPoint.Trim()));
+        resolvedOptions.EndPoints = string.Join(',', authority.TrimEnd('/').Split(',').Select(endPoint => endPointScheme + endPoint.Trim()));
         return resolvedOptions;
     }
 

@@ -10,14 +10,14 @@ internal sealed class ClientMetrics : IDisposable
 
     private readonly Meter _meter = new(MeterName);
     private readonly Histogram<double> _requestDuration;
-    private readonly Counter<long> _failureCounter;
+    private readonly Counter<long> _failedAttemptCounter;
     private readonly Counter<long> _watchStreamsStarted;
     private int _activeWatchCount;
 
     public ClientMetrics()
     {
         _requestDuration = _meter.CreateHistogram<double>("raftkv.client.request.duration", "s");
-        _failureCounter = _meter.CreateCounter<long>("raftkv.client.failures", "{attempt}");
+        _failedAttemptCounter = _meter.CreateCounter<long>("raftkv.client.failures", "{attempt}");
         _watchStreamsStarted = _meter.CreateCounter<long>("raftkv.client.watch.streams", "{stream}");
         _meter.CreateObservableGauge("raftkv.client.watches", () => Volatile.Read(ref _activeWatchCount), "{watch}");
     }
@@ -42,7 +42,7 @@ internal sealed class ClientMetrics : IDisposable
 
     /// <summary>Counts a failed attempt. The request may still succeed at another endpoint.</summary>
     public void RecordFailedAttempt(string endPoint, RaftKvError error) =>
-        _failureCounter.Add(1, new TagList { { "raftkv.endpoint", endPoint }, { "raftkv.error", error.ToString() } });
+        _failedAttemptCounter.Add(1, new TagList { { "raftkv.endpoint", endPoint }, { "raftkv.error", error.ToString() } });
 
     /// <summary>Counts a new watch stream.</summary>
     public void RecordWatchStreamStarted(string endPoint) =>

@@ -60,18 +60,18 @@ internal sealed class ClientWatchStream(EndpointConnection connection)
             // Progress applies only to the watches that the server had created when it sent the notification.
             long firstPendingId = _pendingCreateIds.TryPeek(out long oldestId) ? oldestId : long.MaxValue;
             foreach (RemoteWatch createdWatch in _watches.Values.Where(createdWatch => createdWatch.IdOnCurrentStream < firstPendingId))
-                createdWatch.Receive(response);
+                createdWatch.HandleResponse(response);
             return null;
         }
         if (!_watches.TryGetValue(id, out RemoteWatch? watch))
             return null;
         if (response.Canceled)
             return (watch, !TryEndWatch(watch, response));
-        watch.Receive(response);
+        watch.HandleResponse(response);
         if (watch.IsBufferFull)
         {
             CancelWatch(watch);
-            if (!watch.Pause())
+            if (!watch.TryPause())
                 CreateWatch(watch);
         }
         return null;
@@ -90,12 +90,13 @@ internal sealed class ClientWatchStream(EndpointConnection connection)
         }
         // Such as "rpc error: code = PermissionDenied desc = etcdserver: permission denied".
         string reason = response.CancelReason;
-        string text = reason[(reason.LastIndexOf("desc = ", StringComparison.Ordinal) is >= 0 and var start ? start + "desc = ".Length : 0)..];
-        RpcException rejection = new(new Status(StatusCode.FailedPrecondition, text));
+        string statusDetail =
+            reason[(reason.LastIndexOf("desc = ", StringComparison.Ordinal) is >= 0 and var start ? start + "desc = ".Length : 0)..];
+        RpcException rejection = new(new Status(StatusCode.FailedPrecondition, statusDetail));
         RetryDecision decision = RpcErrorClassifier.Classify(rejection);
         if (decision.RetryMode == RetryMode.WithNewToken)
-            return _watches.Keys.Any(earlier => earlier < id) ? false : throw rejection;
-        watch.End(RetryingCallRunner.CreateException(connection, rejection, decision, mayHaveHappened: false));
+            return _watches.Keys.Any(otherWatchId => otherWatchId < id) ? false : throw rejection;
+        watch.End(RetryingCallRunner.CreateException(connection, rejection, decision, mayHaveBeenApplied: false));
         return true;
     }
 }

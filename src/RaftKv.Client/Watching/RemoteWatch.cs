@@ -9,7 +9,7 @@ namespace RaftKv.Client.Watching;
 /// One watch. It tracks the next revision that its consumer needs, so it can resume on any stream. The hub's lock guards everything except the
 /// consumer's queue.
 /// </summary>
-internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long startRevision, int bufferBytes)
+internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long startRevision, int bufferBytesMax)
 {
     private readonly EtcdKeyRange _wireRange = EtcdKeyRange.Of(range);
     private readonly List<WatchEvent> _pendingEvents = [];
@@ -28,7 +28,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
     public long IdOnCurrentStream { get; set; }
 
     /// <summary>Whether the buffer is full, so that the watch must pause.</summary>
-    public bool IsBufferFull => Volatile.Read(ref _bufferedBytes) > bufferBytes;
+    public bool IsBufferFull => Volatile.Read(ref _bufferedBytes) > bufferBytesMax;
 
     /// <summary>Whether the watch is paused until the consumer has caught up.</summary>
     public bool IsPaused => Volatile.Read(ref _isPaused) != 0;
@@ -57,14 +57,14 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
     }
 
     /// <summary>Handles a response. A response without events is a progress notification.</summary>
-    public void Receive(WatchResponse response)
+    public void HandleResponse(WatchResponse response)
     {
         if (response.Events.Count == 0)
         {
             if (response.Header.Revision < NextRevisionToBuffer || _pendingEvents.Count > 0)
                 return;
             if (options.ReportsProgress)
-                Deliver([], response.Header.Revision, 0);
+                BufferBatch([], response.Header.Revision, 0);
             NextRevisionToBuffer = response.Header.Revision + 1;
             return;
         }
@@ -74,7 +74,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
                 _pendingEvents.Add(EtcdResponseMapper.ToWatchEvent(change));
         }
         if (_pendingEvents.Count > 0)
-            DeliverCompleteRevisions(isLastRevisionComplete: !response.Fragment);
+            BufferCompleteRevisions(isLastRevisionComplete: !response.Fragment);
     }
 
     /// <summary>Ends the watch. The consumer first receives the batches that are already queued.</summary>
@@ -82,7 +82,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
 
     /// <summary>Marks the watch as paused until the consumer has caught up.</summary>
     /// <returns>False if the consumer has already caught up and may have missed the flag. The caller must then resume the watch.</returns>
-    public bool Pause()
+    public bool TryPause()
     {
         Interlocked.Exchange(ref _isPaused, 1);
         return Interlocked.Read(ref _bufferedBytes) > 0 || !TryResume();
@@ -94,7 +94,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
     /// <summary>Returns the next batch. Only the consumer calls it.</summary>
     /// <param name="resume">Resumes a paused watch at a server.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    public async ValueTask<WatchBatch> ReadAsync(Action<RemoteWatch> resume, CancellationToken cancellationToken)
+    public async ValueTask<WatchBatch> ReadNextBatchAsync(Action<RemoteWatch> resume, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -111,29 +111,29 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
     }
 
     // Delivers only complete revisions. The last revision of a fragment may continue in the next response.
-    private void DeliverCompleteRevisions(bool isLastRevisionComplete)
+    private void BufferCompleteRevisions(bool isLastRevisionComplete)
     {
         int startIndex = 0;
-        long bytes = 0;
+        long batchBytes = 0;
         for (int index = 0; index < _pendingEvents.Count; index++)
         {
-            bytes += EventBytes(_pendingEvents[index]);
-            bool isLast = index + 1 == _pendingEvents.Count;
-            bool isRevisionComplete = isLast ? isLastRevisionComplete : _pendingEvents[index + 1].Revision != _pendingEvents[index].Revision;
-            if (!isRevisionComplete || (!isLast && bytes < options.BatchBytesMax))
+            batchBytes += EventBytes(_pendingEvents[index]);
+            bool isLastEvent = index + 1 == _pendingEvents.Count;
+            bool isRevisionComplete = isLastEvent ? isLastRevisionComplete : _pendingEvents[index + 1].Revision != _pendingEvents[index].Revision;
+            if (!isRevisionComplete || (!isLastEvent && batchBytes < options.BatchBytesMax))
                 continue;
-            Deliver(_pendingEvents.GetRange(startIndex, index + 1 - startIndex), _pendingEvents[index].Revision, bytes);
-            (startIndex, bytes) = (index + 1, 0);
+            BufferBatch(_pendingEvents.GetRange(startIndex, index + 1 - startIndex), _pendingEvents[index].Revision, batchBytes);
+            (startIndex, batchBytes) = (index + 1, 0);
         }
         _pendingEvents.RemoveRange(0, startIndex);
     }
 
-    private void Deliver(List<WatchEvent> events, long revision, long bytes)
+    private void BufferBatch(List<WatchEvent> events, long revision, long batchBytes)
     {
         // Add one byte, so that progress batches without events also fill the buffer.
-        bytes++;
-        Interlocked.Add(ref _bufferedBytes, bytes);
-        _bufferedBatches.Writer.TryWrite((new WatchBatch { Revision = revision, Events = events }, bytes));
+        batchBytes++;
+        Interlocked.Add(ref _bufferedBytes, batchBytes);
+        _bufferedBatches.Writer.TryWrite((new WatchBatch { Revision = revision, Events = events }, batchBytes));
         NextRevisionToBuffer = revision + 1;
     }
 

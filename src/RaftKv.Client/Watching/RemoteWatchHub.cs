@@ -14,7 +14,8 @@ namespace RaftKv.Client.Watching;
 /// a new group. Moving an idle watch would resume it from its last event, which may be compacted by then.
 /// </remarks>
 internal sealed class RemoteWatchHub(
-    EndpointBalancer balancer, ClientAuthenticator authenticator, int bufferBytes, ClientMetrics metrics, ILogger log, CancellationToken stopping)
+    EndpointBalancer balancer, ClientAuthenticator authenticator, int bufferBytesMax, ClientMetrics metrics, ILogger log,
+    CancellationToken clientClosedToken)
 {
     // Also guards the groups and their watches.
     private readonly Lock _lock = new();
@@ -34,13 +35,13 @@ internal sealed class RemoteWatchHub(
         // Servers reject an empty range. Nothing can change in it, so wait until the client closes. Joining then fails.
         if (EtcdKeyRange.IsEmpty(range))
             await _closedSignal.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
-        RemoteWatch watch = new(range, options, firstRevision, bufferBytes);
+        RemoteWatch watch = new(range, options, firstRevision, bufferBytesMax);
         AddToGroup(watch);
         metrics.AddActiveWatches(1);
         try
         {
             while (true)
-                yield return await watch.ReadAsync(Resume, cancellationToken).ConfigureAwait(false);
+                yield return await watch.ReadNextBatchAsync(ResumeWatch, cancellationToken).ConfigureAwait(false);
         }
         finally
         {
@@ -73,7 +74,7 @@ internal sealed class RemoteWatchHub(
             if (_groups is not [.., { IsDraining: false }])
             {
                 _groups.RemoveAll(group => group.HasEnded);
-                _groups.Add(new SharedStreamWatchGroup(_lock, balancer, authenticator, metrics, log, reassign: AddToGroup, stopping));
+                _groups.Add(new SharedStreamWatchGroup(_lock, balancer, authenticator, metrics, log, moveToNewGroup: AddToGroup, clientClosedToken));
             }
             (_groupByWatch[watch] = _groups[^1]).Add(watch);
         }
@@ -88,7 +89,7 @@ internal sealed class RemoteWatchHub(
         }
     }
 
-    private void Resume(RemoteWatch watch)
+    private void ResumeWatch(RemoteWatch watch)
     {
         lock (_lock)
             _groupByWatch[watch].Resume(watch);

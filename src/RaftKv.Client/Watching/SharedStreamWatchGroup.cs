@@ -18,12 +18,13 @@ namespace RaftKv.Client.Watching;
 /// <param name="authenticator">The client's credentials.</param>
 /// <param name="metrics">The client's metrics.</param>
 /// <param name="log">The logger for resumed streams.</param>
-/// <param name="reassign">Moves a watch to a new group when the stream's token has expired.</param>
-/// <param name="closing">Canceled when the client is closed.</param>
+/// <param name="moveToNewGroup">Moves a watch to a new group when the stream's token has expired.</param>
+/// <param name="clientClosedToken">Canceled when the client is closed.</param>
 [SuppressMessage("Design", "CA1001", Justification = "A source of tokens without a timer holds nothing.")]
 internal sealed class SharedStreamWatchGroup(
-    Lock hubLock, EndpointBalancer balancer, ClientAuthenticator authenticator, ClientMetrics metrics, ILogger log, Action<RemoteWatch> reassign,
-    CancellationToken closing)
+    Lock hubLock, EndpointBalancer balancer, ClientAuthenticator authenticator, ClientMetrics metrics, ILogger log,
+    Action<RemoteWatch> moveToNewGroup,
+    CancellationToken clientClosedToken)
 {
     private readonly HashSet<RemoteWatch> _watches = [];
     private readonly CancellationTokenSource _stopSource = new();
@@ -80,9 +81,9 @@ internal sealed class SharedStreamWatchGroup(
     private async Task RunAsync()
     {
         TraceSuppressor.Suppress();
-        using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(closing, _stopSource.Token);
-        CancellationToken stopping = linkedSource.Token;
-        for (int failureCount = 0; !stopping.IsCancellationRequested;)
+        using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(clientClosedToken, _stopSource.Token);
+        CancellationToken stopToken = linkedSource.Token;
+        for (int failureCount = 0; !stopToken.IsCancellationRequested;)
         {
             await WaitUntilWatchAddedAsync().ConfigureAwait(false);
             if (_stopSource.IsCancellationRequested)
@@ -91,25 +92,25 @@ internal sealed class SharedStreamWatchGroup(
             ClientAuthenticator.AuthHeaders headers = authenticator.CurrentHeaders;
             try
             {
-                await connection.EnsureConnectedAsync(balancer.ProbeTimeout, stopping).ConfigureAwait(false);
+                await connection.EnsureConnectedAsync(balancer.ProbeTimeout, stopToken).ConfigureAwait(false);
                 if (authenticator.MustLogInBeforeUsing(headers))
-                    headers = await authenticator.GetHeadersAfterLoginAsync(connection, stopping).ConfigureAwait(false);
+                    headers = await authenticator.GetHeadersEnsuringLoginAsync(connection, stopToken).ConfigureAwait(false);
                 await RunStreamAsync(connection, headers, () =>
                 {
                     if (failureCount > 0)
                         ClientLog.WatchesGoOn(log, connection.Address, CountWatches());
                     failureCount = 0;
-                }, stopping).ConfigureAwait(false);
+                }, stopToken).ConfigureAwait(false);
             }
-            catch (RpcException error) when (!stopping.IsCancellationRequested)
+            catch (RpcException error) when (!stopToken.IsCancellationRequested)
             {
-                await RecoverFromStreamErrorAsync(connection, headers, error, failureCount, stopping).ConfigureAwait(false);
+                await RecoverFromStreamErrorAsync(connection, headers, error, failureCount, stopToken).ConfigureAwait(false);
             }
-            catch (Exception e) when (!stopping.IsCancellationRequested && e is IOException or HttpRequestException)
+            catch (Exception e) when (!stopToken.IsCancellationRequested && e is IOException or HttpRequestException)
             {
                 connection.StartBackoff(e.Message);
             }
-            catch (Exception e) when (!stopping.IsCancellationRequested)
+            catch (Exception e) when (!stopToken.IsCancellationRequested)
             {
                 // After an unexpected error, fail the watches instead of leaving them waiting forever.
                 lock (hubLock)
@@ -121,7 +122,7 @@ internal sealed class SharedStreamWatchGroup(
             }
             failureCount++;
             TimeSpan retryDelay = balancer.RetryDelay(failureCount);
-            await Task.Delay(retryDelay, balancer.TimeProvider, stopping).ContinueWith(static _ => { }, TaskScheduler.Default).ConfigureAwait(false);
+            await Task.Delay(retryDelay, balancer.TimeProvider, stopToken).ContinueWith(static _ => { }, TaskScheduler.Default).ConfigureAwait(false);
         }
     }
 
@@ -145,9 +146,9 @@ internal sealed class SharedStreamWatchGroup(
 
     // Returns when the server ends the stream. The watches then resume on a new stream.
     private async Task RunStreamAsync(
-        EndpointConnection connection, ClientAuthenticator.AuthHeaders headers, Action onResponse, CancellationToken stopping)
+        EndpointConnection connection, ClientAuthenticator.AuthHeaders headers, Action onResponse, CancellationToken stopToken)
     {
-        using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(stopToken);
         // This header makes a RaftKv server report progress every second, so that an idle watch does not resume from a compacted revision.
         Metadata metadata = [.. headers.LeaderRequiredMetadata, new Metadata.Entry("raftkv-progress", "true")];
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = connection.WatchClient.Watch(
@@ -164,15 +165,15 @@ internal sealed class SharedStreamWatchGroup(
             }
             _stream = stream;
         }
-        Task sendTask = SendAsync(stream, call.RequestStream, cancellation);
+        Task sendTask = SendQueuedRequestsAsync(stream, call.RequestStream, cancellation);
         try
         {
-            while (await call.ResponseStream.MoveNext(stopping).ConfigureAwait(false))
+            while (await call.ResponseStream.MoveNext(stopToken).ConfigureAwait(false))
             {
                 connection.ResetBackoff();
                 onResponse();
                 lock (hubLock)
-                    Handle(stream, call.ResponseStream.Current);
+                    HandleResponse(stream, call.ResponseStream.Current);
             }
         }
         finally
@@ -189,19 +190,20 @@ internal sealed class SharedStreamWatchGroup(
         }
     }
 
-    private void Handle(ClientWatchStream stream, WatchResponse response)
+    private void HandleResponse(ClientWatchStream stream, WatchResponse response)
     {
-        if (stream.RouteResponseToWatch(response) is not var (watch, needsToken) || !_watches.Remove(watch))
+        if (stream.RouteResponseToWatch(response) is not var (watch, needsNewToken) || !_watches.Remove(watch))
             return;
-        if (needsToken)
+        if (needsNewToken)
         {
             IsDraining = true;
-            reassign(watch);
+            moveToNewGroup(watch);
         }
         EndIfDrained();
     }
 
-    private static async Task SendAsync(ClientWatchStream stream, IClientStreamWriter<WatchRequest> requests, CancellationTokenSource cancellation)
+    private static async Task SendQueuedRequestsAsync(
+        ClientWatchStream stream, IClientStreamWriter<WatchRequest> requests, CancellationTokenSource cancellation)
     {
         try
         {
@@ -218,29 +220,29 @@ internal sealed class SharedStreamWatchGroup(
     // Transient errors are retried indefinitely. A permanent error ends the watches with that error.
     private async Task RecoverFromStreamErrorAsync(
         EndpointConnection connection, ClientAuthenticator.AuthHeaders rejectedHeaders, RpcException error, int failureCount,
-        CancellationToken stopping)
+        CancellationToken stopToken)
     {
         RetryDecision decision = RpcErrorClassifier.Classify(error);
         if (decision.RetryMode == RetryMode.WithNewToken && authenticator.HasUser)
         {
             try
             {
-                await authenticator.RenewTokenAsync(rejectedHeaders, connection, stopping).ConfigureAwait(false);
+                await authenticator.RenewTokenAsync(rejectedHeaders, connection, stopToken).ConfigureAwait(false);
                 return;
             }
-            catch (RpcException denied)
+            catch (RpcException loginError)
             {
-                (error, decision) = (denied, RpcErrorClassifier.Classify(denied));
+                (error, decision) = (loginError, RpcErrorClassifier.Classify(loginError));
             }
         }
         connection.StartBackoff(RetryingCallRunner.DescribeFailure(error));
-        bool isFinal = decision.Outcome != WriteOutcome.Unknown
+        bool isPermanentError = decision.Outcome != WriteOutcome.Unknown
             && (decision.RetryMode is RetryMode.Never or RetryMode.WithNewToken
                 || (decision.RetryMode == RetryMode.OnAnotherMember && failureCount + 1 >= balancer.Count));
-        if (!isFinal)
+        if (!isPermanentError)
             return;
         lock (hubLock)
-            EndAllWatches(RetryingCallRunner.CreateException(connection, error, decision, mayHaveHappened: false));
+            EndAllWatches(RetryingCallRunner.CreateException(connection, error, decision, mayHaveBeenApplied: false));
     }
 
     private void EndAllWatches(Exception reason)

@@ -20,23 +20,24 @@ internal sealed class CachePrefixDeclarer(RetryingCallRunner callRunner, TimePro
             return;
         DeclareCacheRequest request = new() { KeyPrefix = ByteString.CopyFrom(prefix.Span) };
         // Send the declaration as a read: it is safe to retry, and if it fails, the caller's put was definitely not applied.
-        if (await callRunner.RunAsync(CallRetryKind.Read, attempt => SendAsync(request, attempt), token).ConfigureAwait(false) is not { } refusal)
+        if (await callRunner.RunAsync(CallRetryKind.Read, attempt => SendOrGetRefusalAsync(request, attempt), token)
+            .ConfigureAwait(false) is not { } refusal)
             _prefixTracker.MarkDeclared(prefix);
         else if (_prefixTracker.RecordDeclarationRefused())
             ClientLog.CacheStaysInHistory(log, refusal);
     }
 
-    private static async Task<string?> SendAsync(DeclareCacheRequest request, CallAttempt attempt)
+    private static async Task<string?> SendOrGetRefusalAsync(DeclareCacheRequest request, CallAttempt attempt)
     {
         try
         {
             await attempt.Endpoint.WritesClient.DeclareCacheAsync(request, attempt.Options).ConfigureAwait(false);
             return null;
         }
-        catch (RpcException failed) when (failed.Status.DebugException is null
-            && RpcErrorClassifier.Classify(failed).RetryMode is RetryMode.Never or RetryMode.OnAnotherMember)
+        catch (RpcException rejection) when (rejection.Status.DebugException is null
+            && RpcErrorClassifier.Classify(rejection).RetryMode is RetryMode.Never or RetryMode.OnAnotherMember)
         {
-            return failed.Status.Detail;
+            return rejection.Status.Detail;
         }
     }
 }

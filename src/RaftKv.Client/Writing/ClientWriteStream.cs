@@ -34,14 +34,15 @@ internal sealed class ClientWriteStream
     /// <param name="headers">The request headers, including the user's token.</param>
     /// <param name="timeout">The timeout of a write.</param>
     /// <param name="scheduler">Runs the stream.</param>
-    /// <param name="stopping">Canceled when the client is closed.</param>
-    public ClientWriteStream(EndpointConnection connection, Metadata headers, TimeSpan timeout, Scheduler scheduler, CancellationToken stopping)
+    /// <param name="clientClosedToken">Canceled when the client is closed.</param>
+    public ClientWriteStream(
+        EndpointConnection connection, Metadata headers, TimeSpan timeout, Scheduler scheduler, CancellationToken clientClosedToken)
     {
         Headers = headers;
         _scheduler = scheduler;
         _timeoutMs = (int)Math.Clamp(timeout.TotalMilliseconds, 1, int.MaxValue);
         // The stream outlives the caller that starts it, so it must not become part of that caller's trace.
-        scheduler.Post(() => _ = RunAsync(connection, stopping));
+        scheduler.Post(() => _ = RunAsync(connection, clientClosedToken));
     }
 
     public Metadata Headers { get; }
@@ -59,18 +60,19 @@ internal sealed class ClientWriteStream
         _sendQueue.Writer.TryComplete();
     }
 
-    private async Task RunAsync(EndpointConnection connection, CancellationToken stopping)
+    private async Task RunAsync(EndpointConnection connection, CancellationToken clientClosedToken)
     {
         TraceSuppressor.Suppress();
         Status endStatus = new(StatusCode.Unavailable, "The server closed the write stream.");
         Task sendTask = Task.CompletedTask;
         try
         {
-            using AsyncDuplexStreamingCall<WriteBatch, ResultBatch> call = connection.WritesClient.Stream(Headers, cancellationToken: stopping);
+            using AsyncDuplexStreamingCall<WriteBatch, ResultBatch> call = connection.WritesClient.Stream(
+                Headers, cancellationToken: clientClosedToken);
             // Wait for the server's first message before sending, so that a rejected stream leaves no write with an unknown outcome.
             if (await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
             {
-                sendTask = SendAsync(call.RequestStream);
+                sendTask = SendQueuedWritesAsync(call.RequestStream);
                 while (await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
                     DeliverResults(call.ResponseStream.Current);
             }
@@ -89,7 +91,7 @@ internal sealed class ClientWriteStream
             inFlightWrite.FailOnStreamEnd(endStatus);
     }
 
-    private async Task SendAsync(IClientStreamWriter<WriteBatch> requests)
+    private async Task SendQueuedWritesAsync(IClientStreamWriter<WriteBatch> requestStream)
     {
         WriteBatch batch = new() { TimeoutMs = _timeoutMs };
         long lastWriteId = 0;
@@ -99,10 +101,10 @@ internal sealed class ClientWriteStream
             await new SchedulerYieldAwaitable(_scheduler);
             FillBatch(batch, ref lastWriteId);
             if (batch.Writes.Count > 0)
-                await requests.WriteAsync(batch).ConfigureAwait(false);
+                await requestStream.WriteAsync(batch).ConfigureAwait(false);
             batch.Writes.Clear();
         }
-        await requests.CompleteAsync().ConfigureAwait(false);
+        await requestStream.CompleteAsync().ConfigureAwait(false);
     }
 
     private void FillBatch(WriteBatch batch, ref long lastWriteId)

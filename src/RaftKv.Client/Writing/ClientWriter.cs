@@ -15,7 +15,7 @@ namespace RaftKv.Client.Writing;
 /// store applies it only once. Otherwise it is sent as a plain etcd call, and is never retried if it may have arrived.
 /// </summary>
 internal sealed class ClientWriter(
-    RetryingCallRunner callRunner, TimeSpan timeout, int responseBytesMax, TimeProvider time, CancellationToken stopping)
+    RetryingCallRunner callRunner, TimeSpan timeout, int responseBytesMax, TimeProvider time, CancellationToken clientClosedToken)
 {
     // Sessions are tried again after this time, because servers can be upgraded while the client runs.
     private static readonly TimeSpan SessionRetryInterval = TimeSpan.FromMinutes(1);
@@ -32,7 +32,7 @@ internal sealed class ClientWriter(
     /// <summary>Whether the servers have refused every request for a session, as etcd does.</summary>
     public bool AreSessionsUnsupported => _sessionRefusedAt.IsSet && Volatile.Read(ref _session) is null;
 
-    private ClientWriteSession? Session => Volatile.Read(ref _session) is { IsEvicted: false } openSession ? openSession : null;
+    private ClientWriteSession? ActiveSession => Volatile.Read(ref _session) is { IsEvicted: false } openSession ? openSession : null;
 
     private bool WasSessionRefusedRecently => _sessionRefusedAt.Elapsed(time) < SessionRetryInterval;
 
@@ -41,14 +41,14 @@ internal sealed class ClientWriter(
     public async ValueTask<SessionResult> WriteAsync(SessionWrite write, CancellationToken cancellationToken)
     {
         long startedAt = time.GetTimestamp();
-        write.UsesReserve = ReservedSpaceAccessScope.CurrentUse != ReservedSpaceAccessReason.None;
+        write.UsesReserve = ReservedSpaceAccessScope.CurrentReason != ReservedSpaceAccessReason.None;
         if (!WasSessionRefusedRecently)
         {
-            SessionWriteRetryState state = new(this, write);
+            SessionWriteRetryState retryState = new(this, write);
             try
             {
                 return await callRunner.RunAsync(
-                    CallRetryKind.RetryableWrite, state.SendAsync, endpoint: null, startedAt, cancellationToken).ConfigureAwait(false);
+                    CallRetryKind.RetryableWrite, retryState.SendAsync, pinnedEndpoint: null, startedAt, cancellationToken).ConfigureAwait(false);
             }
             catch (NoSessionException)
             {
@@ -56,11 +56,11 @@ internal sealed class ClientWriter(
             }
             finally
             {
-                state.ReleaseSessionSlot();
+                retryState.ReleaseSessionSlot();
             }
         }
         return await callRunner.RunAsync(
-            CallRetryKind.Write, attempt => SendWithoutSessionAsync(write, attempt), endpoint: null, startedAt, cancellationToken)
+            CallRetryKind.Write, attempt => SendWithoutSessionAsync(write, attempt), pinnedEndpoint: null, startedAt, cancellationToken)
             .ConfigureAwait(false);
     }
 
@@ -88,7 +88,7 @@ internal sealed class ClientWriter(
         }
         try
         {
-            if (Session is { } existingSession)
+            if (ActiveSession is { } existingSession)
                 return existingSession;
             if (WasSessionRefusedRecently)
                 throw new NoSessionException();
@@ -133,20 +133,21 @@ internal sealed class ClientWriter(
             if (_streams.TryGetValue(connection, out stream) && !stream.IsClosed && stream.Headers == headers)
                 return stream;
             stream?.Close();
-            return _streams[connection] = new ClientWriteStream(connection, headers, timeout, _scheduler, stopping);
+            return _streams[connection] = new ClientWriteStream(connection, headers, timeout, _scheduler, clientClosedToken);
         }
     }
 
     private async ValueTask<SessionResult> SendAsync(SessionWrite write, CallAttempt attempt)
     {
         // A traced write uses a separate call, which propagates its trace to the server.
-        int bytes = write.CalculateSize();
-        if (bytes > ClientWriteStream.StreamedWriteBytesMax || !SessionWriteLimits.ReturnsNoKeyValues(write) || Activity.Current is { Recorded: true }
+        int writeSizeBytes = write.CalculateSize();
+        if (writeSizeBytes > ClientWriteStream.StreamedWriteBytesMax || !SessionWriteLimits.ReturnsNoKeyValues(write)
+            || Activity.Current is { Recorded: true }
             || responseBytesMax < ClientWriteStream.RequiredResponseLimitBytes)
         {
             return await attempt.Endpoint.WritesClient.WriteAsync(write, attempt.Options).ConfigureAwait(false);
         }
-        StreamedWriteAttempt streamedWrite = new(write, bytes, _scheduler);
+        StreamedWriteAttempt streamedWrite = new(write, writeSizeBytes, _scheduler);
         if (!GetOrOpenStream(attempt.Endpoint, attempt.Options.Headers!).TryEnqueue(streamedWrite))
             throw new UnsentException(new Status(StatusCode.Unavailable, "The stream of writes has ended."));
         using CancellationTokenRegistration registration =
@@ -168,10 +169,10 @@ internal sealed class ClientWriter(
                 if (_wasSendAttempted)
                     write = write.Clone();
                 _wasSendAttempted = true;
-                if (!_slot.IsTaken)
+                if (!_slot.IsAcquired)
                 {
-                    ClientWriteSession session = owner.Session ?? await owner.OpenSessionAsync(attempt).ConfigureAwait(false);
-                    (write.Session, write.Slot, write.Sequence) = _slot.TryTake(session) ? _slot.Id : throw new NoSessionException();
+                    ClientWriteSession session = owner.ActiveSession ?? await owner.OpenSessionAsync(attempt).ConfigureAwait(false);
+                    (write.Session, write.Slot, write.Sequence) = _slot.TryAcquire(session) ? _slot.Id : throw new NoSessionException();
                 }
                 try
                 {

@@ -5,36 +5,36 @@ using RaftKv.Transactions;
 namespace RaftKv.Client.Writing;
 
 /// <summary>Sends puts and transactions with a lease in place of each <see cref="PutOptions.TimeToLive"/>, which the etcd API lacks.</summary>
-internal sealed class LeaseBackedTtlWriter(ClientWriter writer, SharedLeasePool leases)
+internal sealed class LeaseBackedTtlWriter(ClientWriter writer, SharedLeasePool leasePool)
 {
     public ValueTask<SessionResult> PutAsync(PutRequest request, PutOptions? options, CancellationToken cancellationToken)
     {
         if (options?.TimeToLive is not { } timeToLive)
             return writer.WriteAsync(new SessionWrite { Put = request }, cancellationToken);
         StoreRequestValidator.CheckTimeToLive(timeToLive, options.Lease, options.KeepsLease);
-        return leases.WriteAsync(
+        return leasePool.WriteAsync(
             [ExpiringPut.Of(request.Key.Span, timeToLive)],
-            ids => writer.WriteAsync(new SessionWrite { Put = new PutRequest(request) { Lease = ids[0] } }, cancellationToken),
+            leaseIds => writer.WriteAsync(new SessionWrite { Put = new PutRequest(request) { Lease = leaseIds[0] } }, cancellationToken),
             cancellationToken);
     }
 
     public ValueTask<SessionResult> TransactAsync(TxnRequest request, Transaction transaction, CancellationToken cancellationToken)
     {
-        List<ExpiringPut> puts = [];
+        List<ExpiringPut> expiringPuts = [];
         foreach ((PutOperation put, _) in FindPutsWithTtl(transaction, request))
         {
             StoreRequestValidator.CheckTimeToLive(put.TimeToLive, put.Lease, put.KeepsLease);
-            puts.Add(ExpiringPut.Of(put.Key.Span, put.TimeToLive!.Value));
+            expiringPuts.Add(ExpiringPut.Of(put.Key.Span, put.TimeToLive!.Value));
         }
-        if (puts.Count == 0)
+        if (expiringPuts.Count == 0)
             return writer.WriteAsync(new SessionWrite { Txn = request }, cancellationToken);
-        return leases.WriteAsync(
-            puts,
-            ids =>
+        return leasePool.WriteAsync(
+            expiringPuts,
+            leaseIds =>
             {
                 TxnRequest requestCopy = request.Clone();
-                foreach (((_, PutRequest putRequest), long id) in FindPutsWithTtl(transaction, requestCopy).Zip(ids))
-                    putRequest.Lease = id;
+                foreach (((_, PutRequest putRequest), long leaseId) in FindPutsWithTtl(transaction, requestCopy).Zip(leaseIds))
+                    putRequest.Lease = leaseId;
                 return writer.WriteAsync(new SessionWrite { Txn = requestCopy }, cancellationToken);
             },
             cancellationToken);

@@ -6,7 +6,7 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Client.Writing;
 
 /// <summary>One attempt of a write on a stream. It is either claimed for sending or failed before it is sent, never both.</summary>
-internal sealed class StreamedWriteAttempt(SessionWrite write, int bytes, Scheduler scheduler) : TaskCompletionSource<SessionResult>
+internal sealed class StreamedWriteAttempt(SessionWrite write, int sizeBytes, Scheduler scheduler) : TaskCompletionSource<SessionResult>
 {
     private const int WaitingState = 0;
     private const int ClaimedState = 1;
@@ -16,7 +16,7 @@ internal sealed class StreamedWriteAttempt(SessionWrite write, int bytes, Schedu
 
     public SessionWrite Write => write;
 
-    public int SizeBytes => bytes;
+    public int SizeBytes => sizeBytes;
 
     /// <summary>Claims the write for sending. Returns false if it has already failed as unsent.</summary>
     public bool TryClaimForSending() => Interlocked.CompareExchange(ref _sendState, ClaimedState, WaitingState) == WaitingState;

@@ -9,7 +9,7 @@ using RaftKv.WebConsole.Responses;
 namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>Changes jobs, queues and items. Each route has the name under which the tool's request appears in the audit trail.</summary>
-internal sealed class JobAndQueueControlEndpoints(JobAndQueueAdminHandler operations, ConsoleRequestGuard guard)
+internal sealed class JobAndQueueControlEndpoints(JobAndQueueAdminHandler adminHandler, ConsoleRequestGuard guard)
 {
     public void Map(RouteGroupBuilder console)
     {
@@ -24,7 +24,7 @@ internal sealed class JobAndQueueControlEndpoints(JobAndQueueAdminHandler operat
         string kind = operation.StartsWith(CheckNames.Job, StringComparison.Ordinal) ? CheckNames.Job : CheckNames.Queue;
         string name = await JobAndQueueAccessPolicy.RequireAccessAsync(guard, context, kind, actionRequest.Name).ConfigureAwait(false);
         OperatorRequest request = new(operation) { Name = name, Id = actionRequest.Id, FencingToken = actionRequest.FencingToken };
-        WorkChange change = await operations.RunWriteOperationAsync(request, context.RequestAborted).ConfigureAwait(false);
+        WorkChange change = await adminHandler.RunWriteOperationAsync(request, context.RequestAborted).ConfigureAwait(false);
         await ConsoleRequestGuard.SendJsonAsync(context, change, WorkJson.Default.WorkChange).ConfigureAwait(false);
     }
 }

@@ -35,8 +35,8 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
     /// <summary>Reads bytes from the query string: UTF-8 text from <c>name</c>, or base64url from <c>nameId</c>.</summary>
     public static byte[] ReadQueryBytes(HttpRequest request, string name)
     {
-        string? id = request.Query[name + "Id"];
-        return id is null ? Encoding.UTF8.GetBytes(request.Query[name].ToString()) : Base64Url.DecodeFromChars(id);
+        string? base64UrlValue = request.Query[name + "Id"];
+        return base64UrlValue is null ? Encoding.UTF8.GetBytes(request.Query[name].ToString()) : Base64Url.DecodeFromChars(base64UrlValue);
     }
 
     private async Task ListAsync(HttpContext context)
@@ -58,7 +58,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
         // Even the names of confidential keys are hidden, because cache keys often contain tokens.
         IAsyncEnumerable<KeyValue> visiblePairs = (await guard.GetHiddenKeysAsync(context).ConfigureAwait(false)).VisibleSubranges(range)
             .ToAsyncEnumerable()
-            .SelectMany(part => store.EnumerateAsync(part, options, context.RequestAborted));
+            .SelectMany(visibleRange => store.EnumerateAsync(visibleRange, options, context.RequestAborted));
         await foreach (KeyValue pair in visiblePairs.ConfigureAwait(false))
         {
             hasMore = matchingKeys.Count == KeysPerPage || scannedKeyCount == KeysScannedPerSearchMax;
@@ -85,7 +85,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
     {
         ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         KeyPageResponse response = await new KeyFolderLister(store, hiddenKeys, context.RequestAborted)
-            .ReadAsync(
+            .ListPageAsync(
                 ReadQueryBytes(context.Request, "prefix"), ReadQueryBytes(context.Request, "after"), KeysPerPage,
                 ValuePreviewBytes).ConfigureAwait(false);
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.KeyPageResponse).ConfigureAwait(false);
@@ -94,7 +94,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
     private async Task GetAsync(HttpContext context)
     {
         byte[] key = ReadQueryBytes(context.Request, "key");
-        await guard.RequireAccessAsync(context, key).ConfigureAwait(false);
+        await guard.RequireAccessToKeyAsync(context, key).ConfigureAwait(false);
         if (await store.GetAsync(key, new ReadOptions { Serializable = true }, context.RequestAborted).ConfigureAwait(false) is { } pair)
             await ConsoleRequestGuard.SendJsonAsync(
                 context, KeyResponse.Of(pair, DisplayedValueBytesMax), ConsoleJsonContext.Default.KeyResponse).ConfigureAwait(false);
@@ -105,7 +105,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
     private async Task GetHistoryAsync(HttpContext context)
     {
         byte[] key = ReadQueryBytes(context.Request, "key");
-        await guard.RequireAccessAsync(context, key).ConfigureAwait(false);
+        await guard.RequireAccessToKeyAsync(context, key).ConfigureAwait(false);
         if (!long.TryParse(context.Request.Query["before"], CultureInfo.InvariantCulture, out long beforeRevision))
             beforeRevision = store.Status.Revision + 1;
         List<KeyResponse> versions = [];
@@ -135,24 +135,25 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleRequestGuard guar
 
     private async Task EditKeyAsync(HttpContext context)
     {
-        KeyEditRequest change = await ConsoleRequestGuard.ReadBodyAsync(context, ConsoleJsonContext.Default.KeyEditRequest).ConfigureAwait(false);
-        byte[] key = Base64Url.DecodeFromChars(change.Key);
-        await guard.RequireAccessAsync(context, key).ConfigureAwait(false);
+        KeyEditRequest editRequest = await ConsoleRequestGuard.ReadBodyAsync(
+            context, ConsoleJsonContext.Default.KeyEditRequest).ConfigureAwait(false);
+        byte[] key = Base64Url.DecodeFromChars(editRequest.Key);
+        await guard.RequireAccessToKeyAsync(context, key).ConfigureAwait(false);
         KeyRange range = KeyRange.Single(key);
-        Operation operation = change.Text is { } text
-            ? Operation.Put(key, Encoding.UTF8.GetBytes(text), new PutOptions { KeepsLease = change.Revision != 0 })
+        Operation operation = editRequest.Text is { } text
+            ? Operation.Put(key, Encoding.UTF8.GetBytes(text), new PutOptions { KeepsLease = editRequest.Revision != 0 })
             : Operation.Delete(range);
         TransactionResult result = await store.TransactAsync(
-            Transaction.When(Compare.ModRevision(range).Equal(change.Revision)).Then(operation), context.RequestAborted).ConfigureAwait(false);
+            Transaction.When(Compare.ModRevision(range).Equal(editRequest.Revision)).Then(operation), context.RequestAborted).ConfigureAwait(false);
         if (result.Succeeded)
         {
-            SuccessResponse response = new(change.Text is null ? "The key was deleted." : "The value was saved.", result.Revision);
+            SuccessResponse response = new(editRequest.Text is null ? "The key was deleted." : "The value was saved.", result.Revision);
             await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.SuccessResponse).ConfigureAwait(false);
             return;
         }
         await ConsoleRequestGuard.SendErrorAsync(
             context, StatusCodes.Status409Conflict,
-            change.Revision == 0
+            editRequest.Revision == 0
                 ? "The key already exists. Nothing was written."
                 : "The key was changed or deleted after you opened it. Nothing was written.").ConfigureAwait(false);
     }

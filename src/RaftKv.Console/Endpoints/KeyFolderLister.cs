@@ -16,7 +16,7 @@ internal sealed class KeyFolderLister(KeyValueStore store, ConfidentialKeyRanges
     /// <param name="afterKey">The last key or folder of the previous page, or empty for the first page.</param>
     /// <param name="entriesMax">The maximum number of keys and folders.</param>
     /// <param name="previewBytes">The maximum number of bytes to show of each value.</param>
-    public async Task<KeyPageResponse> ReadAsync(byte[] prefix, byte[] afterKey, int entriesMax, int previewBytes)
+    public async Task<KeyPageResponse> ListPageAsync(byte[] prefix, byte[] afterKey, int entriesMax, int previewBytes)
     {
         if (afterKey.Length > 0 && !afterKey.AsSpan().StartsWith(prefix))
         {
@@ -26,11 +26,11 @@ internal sealed class KeyFolderLister(KeyValueStore store, ConfidentialKeyRanges
         List<KeyResponse> keys = [];
         List<FolderDto> folders = [];
         int scannedKeyCount = 0;
-        for (int entries = 0; ; entries++)
+        for (int entryCount = 0; ; entryCount++)
         {
             KeyValue? nextPair = await EnumerateVisibleKeys(RemainingRange(prefix, afterKey), pageSize: 1).FirstOrDefaultAsync(cancellationToken)
                 .ConfigureAwait(false);
-            if (nextPair is null || entries == entriesMax)
+            if (nextPair is null || entryCount == entriesMax)
             {
                 string? continuationToken = nextPair is null ? null : Base64Url.EncodeToString(afterKey);
                 return new KeyPageResponse { Items = keys, Folders = folders, Next = continuationToken, Searched = scannedKeyCount };
@@ -65,6 +65,7 @@ internal sealed class KeyFolderLister(KeyValueStore store, ConfidentialKeyRanges
     private IAsyncEnumerable<KeyValue> EnumerateVisibleKeys(KeyRange range, int pageSize)
     {
         RangeOptions options = new() { Serializable = true, KeysOnly = true, PageSize = pageSize };
-        return hiddenKeys.VisibleSubranges(range).ToAsyncEnumerable().SelectMany(part => store.EnumerateAsync(part, options, cancellationToken));
+        return hiddenKeys.VisibleSubranges(range).ToAsyncEnumerable().SelectMany(
+            visibleRange => store.EnumerateAsync(visibleRange, options, cancellationToken));
     }
 }

@@ -25,17 +25,17 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard gua
 
     private async Task ListAsync(HttpContext context)
     {
-        IReadOnlyList<long> ids = await store.Leases.ListAsync(context.RequestAborted).ConfigureAwait(false);
+        IReadOnlyList<long> leaseIds = await store.Leases.ListAsync(context.RequestAborted).ConfigureAwait(false);
         ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
-        ILookup<long, LeaseOwnerDto> owners = await FindLeaseOwnersAsync(context.RequestAborted).ConfigureAwait(false);
+        ILookup<long, LeaseOwnerDto> ownersByLeaseId = await FindLeaseOwnersAsync(context.RequestAborted).ConfigureAwait(false);
         List<LeaseDto> leases = [];
         List<KeyValue> lockKeys = [];
-        foreach (long id in ids.Take(ListedLeasesMax))
+        foreach (long id in leaseIds.Take(ListedLeasesMax))
         {
             if (await store.Leases.GetAsync(id, withKeys: true, context.RequestAborted).ConfigureAwait(false) is not { } lease)
                 continue;
             ReadOnlyMemory<byte>[] visibleKeys = [.. lease.Keys.Where(key => !hiddenKeys.Contains(key))];
-            leases.Add(ToLeaseDto(lease, visibleKeys, owners[id].FirstOrDefault()));
+            leases.Add(ToLeaseDto(lease, visibleKeys, ownersByLeaseId[id].FirstOrDefault()));
             foreach (ReadOnlyMemory<byte> key in visibleKeys.Where(key => LockNameLength(key.Span, id) > 0))
             {
                 if (!await IsJobOrQueueKeyAsync(key[..LockNameLength(key.Span, id)], context.RequestAborted).ConfigureAwait(false)
@@ -43,7 +43,7 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard gua
                     lockKeys.Add(lockKey);
             }
         }
-        LeasesResponse response = new() { Count = ids.Count, Leases = leases, Lines = BuildWaitQueues(lockKeys, owners) };
+        LeasesResponse response = new() { Count = leaseIds.Count, Leases = leases, Lines = BuildWaitQueues(lockKeys, ownersByLeaseId) };
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.LeasesResponse).ConfigureAwait(false);
     }
 
@@ -84,19 +84,19 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard gua
         return key.EndsWith(suffix) ? key.Length - suffix.Length : 0;
     }
 
-    private static List<WaitQueueDto> BuildWaitQueues(List<KeyValue> lockKeys, ILookup<long, LeaseOwnerDto> owners) =>
+    private static List<WaitQueueDto> BuildWaitQueues(List<KeyValue> lockKeys, ILookup<long, LeaseOwnerDto> ownersByLeaseId) =>
     [
         .. lockKeys.GroupBy(static lockKey => Convert.ToHexString(lockKey.Key.Span[..LockNameLength(lockKey.Key.Span, lockKey.Lease)]))
             .OrderBy(static waitQueue => waitQueue.Key, StringComparer.Ordinal)
             .Select(waitQueue => new WaitQueueDto
             {
                 Name = BytesPreviewDto.OfKey(Convert.FromHexString(waitQueue.Key)),
-                Places = BuildContenders([.. waitQueue.OrderBy(static lockKey => lockKey.CreateRevision)], owners),
+                Places = BuildContenders([.. waitQueue.OrderBy(static lockKey => lockKey.CreateRevision)], ownersByLeaseId),
             }),
     ];
 
     // The first contender is a holder. If it holds a shared lock, the shared contenders that directly follow it are holders too.
-    private static List<LockContenderDto> BuildContenders(List<KeyValue> waitQueue, ILookup<long, LeaseOwnerDto> owners)
+    private static List<LockContenderDto> BuildContenders(List<KeyValue> waitQueue, ILookup<long, LeaseOwnerDto> ownersByLeaseId)
     {
         int sharedHolderCount = waitQueue.TakeWhile(static lockKey => lockKey.Value.Span.SequenceEqual(SharedLockValue)).Count();
         return
@@ -104,7 +104,7 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard gua
             .. waitQueue.Select((lockKey, index) => new LockContenderDto(
                 BytesPreviewDto.OfKey(lockKey.Key.Span), BytesPreviewDto.OfValue(lockKey.Value.Span, ValuePreviewBytes),
                 LeaseDto.FormatId(lockKey.Lease),
-                lockKey.CreateRevision, index < Math.Max(1, sharedHolderCount), owners[lockKey.Lease].FirstOrDefault())),
+                lockKey.CreateRevision, index < Math.Max(1, sharedHolderCount), ownersByLeaseId[lockKey.Lease].FirstOrDefault())),
         ];
     }
 }

@@ -21,7 +21,7 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleRequestGuard
 
     private async Task TransferLeadershipAsync(HttpContext context)
     {
-        NodeId member = MemberOf(
+        NodeId member = RequireExistingMember(
             await ConsoleRequestGuard.ReadBodyAsync(context, ConsoleJsonContext.Default.AdminActionRequest).ConfigureAwait(false));
         string name = store.Diagnostics.LabelOf(member);
         if (store.Status.Health?.Absent.Contains(member) == true)
@@ -34,12 +34,12 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleRequestGuard
     {
         AdminActionRequest actionRequest = await ConsoleRequestGuard.ReadBodyAsync(
             context, ConsoleJsonContext.Default.AdminActionRequest).ConfigureAwait(false);
-        NodeId member = MemberOf(actionRequest);
+        NodeId member = RequireExistingMember(actionRequest);
         string name = store.Diagnostics.LabelOf(member);
-        MembershipOrder removal = new() { Action = MembershipAction.Remove, Member = member.Value, Force = actionRequest.Force };
+        MembershipOrder removeRequest = new() { Action = MembershipAction.Remove, Member = member.Value, Force = actionRequest.Force };
         try
         {
-            await store.Operations.ChangeMembersAsync(removal, context.RequestAborted).ConfigureAwait(false);
+            await store.Operations.ChangeMembersAsync(removeRequest, context.RequestAborted).ConfigureAwait(false);
         }
         catch (RaftKvException error) when (error.Error == RaftKvError.UnhealthyCluster)
         {
@@ -62,9 +62,9 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleRequestGuard
     private async Task BackUpAsync(HttpContext context)
     {
         await guard.RequireAccessToBackupAsync(context).ConfigureAwait(false);
-        string name = string.Create(CultureInfo.InvariantCulture, $"raftkv-{time.GetUtcNow():yyyyMMdd-HHmmss}.backup");
+        string fileName = string.Create(CultureInfo.InvariantCulture, $"raftkv-{time.GetUtcNow():yyyyMMdd-HHmmss}.backup");
         context.Response.ContentType = "application/octet-stream";
-        context.Response.Headers.ContentDisposition = $"attachment; filename={name}";
+        context.Response.Headers.ContentDisposition = $"attachment; filename={fileName}";
         try
         {
             await store.BackupAsync(context.Response.Body, cancellationToken: context.RequestAborted).ConfigureAwait(false);
@@ -82,7 +82,7 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleRequestGuard
         }
     }
 
-    private NodeId MemberOf(AdminActionRequest actionRequest)
+    private NodeId RequireExistingMember(AdminActionRequest actionRequest)
     {
         NodeId member = new(actionRequest.Member);
         return store.Members.List().Any(known => known.NodeId == member)

@@ -10,7 +10,7 @@ using RaftKv.WebConsole.Responses;
 namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>Shows queues and their items, and requeues or deletes a dead letter.</summary>
-internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueAdminHandler operations, ConsoleRequestGuard guard)
+internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueAdminHandler adminHandler, ConsoleRequestGuard guard)
 {
     private const int ListedQueuesMax = 100;
     private const int ListedDeadLettersMax = 50;
@@ -36,7 +36,7 @@ internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueAdminHandle
     private async Task ListAsync(HttpContext context)
     {
         ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
-        QueueList list = await operations.ListQueuesAsync(
+        QueueList list = await adminHandler.ListQueuesAsync(
             ListedQueuesMax, name => JobAndQueueAccessPolicy.IsVisible(CheckNames.Queue, name, hiddenKeys), context.RequestAborted)
             .ConfigureAwait(false);
         await ConsoleRequestGuard.SendJsonAsync(context, list, WorkJson.Default.QueueList).ConfigureAwait(false);
@@ -45,8 +45,8 @@ internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueAdminHandle
     private async Task SendQueueDetailsAsync(HttpContext context)
     {
         string name = await RequireAccessAsync(context, context.Request.Query["name"]).ConfigureAwait(false);
-        OperatorRequest request = new(JobAndQueueAdminHandler.QueueItems) { Name = name, State = "dead", Limit = ListedDeadLettersMax };
-        QueueItemListing deadLetters = await operations.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
+        OperatorRequest request = new(JobAndQueueAdminHandler.ListQueueItemsOperation) { Name = name, State = "dead", Limit = ListedDeadLettersMax };
+        QueueItemListing deadLetters = await adminHandler.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
         QueueSummary queue = await QueueSummary.ReadAsync(store, name, context.RequestAborted).ConfigureAwait(false);
         QueueResponse response = new(queue) { Letters = [.. deadLetters.Items.Select(ToItemDto)] };
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.QueueResponse).ConfigureAwait(false);
@@ -56,27 +56,28 @@ internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueAdminHandle
     {
         IQueryCollection query = context.Request.Query;
         string name = await RequireAccessAsync(context, query["name"]).ConfigureAwait(false);
-        OperatorRequest request = new(JobAndQueueAdminHandler.QueueItems)
+        OperatorRequest request = new(JobAndQueueAdminHandler.ListQueueItemsOperation)
         {
             Name = name,
             State = query["state"],
             After = query["after"],
             Limit = ItemsPerPage,
         };
-        QueueItemListing page = await operations.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
+        QueueItemListing page = await adminHandler.ListItemsAsync(request, context.RequestAborted).ConfigureAwait(false);
         QueueItemsResponse response = new([.. page.Items.Select(ToItemDto)], page.Next);
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.QueueItemsResponse).ConfigureAwait(false);
     }
 
-    private async Task ChangeDeadLetterAsync(HttpContext context, Func<string, string, CancellationToken, ValueTask<bool>> change, string verb)
+    private async Task ChangeDeadLetterAsync(
+        HttpContext context, Func<string, string, CancellationToken, ValueTask<bool>> applyAction, string pastTenseVerb)
     {
         DeadLetterParameters parameters = await ConsoleRequestGuard.ReadBodyAsync(
             context, ConsoleJsonContext.Default.DeadLetterParameters).ConfigureAwait(false);
         string name = await RequireAccessAsync(context, parameters.Queue).ConfigureAwait(false);
-        if (!await change(name, parameters.Id ?? "", context.RequestAborted).ConfigureAwait(false))
+        if (!await applyAction(name, parameters.Id ?? "", context.RequestAborted).ConfigureAwait(false))
             throw new BadHttpRequestException($"The queue '{name}' has no such dead letter. Reload the list.", StatusCodes.Status404NotFound);
         await ConsoleRequestGuard.SendJsonAsync(
-            context, new SuccessResponse($"The dead letter was {verb}."), ConsoleJsonContext.Default.SuccessResponse).ConfigureAwait(false);
+            context, new SuccessResponse($"The dead letter was {pastTenseVerb}."), ConsoleJsonContext.Default.SuccessResponse).ConfigureAwait(false);
     }
 
     private Task<string> RequireAccessAsync(HttpContext context, string? name) =>

@@ -15,11 +15,11 @@ internal sealed class ReplicatedObjectEndpoints(KeyValueStore store, ConsoleRequ
     private const string ObjectKeyPrefix = "raftkv/objects/";
     private const string RedactedText = "The text is shown only to users who may read confidential keys.";
 
-    public static async Task<bool> MayReadAsync(ConsoleRequestGuard guard, HttpContext context) =>
+    public static async Task<bool> MayReadObjectStateAsync(ConsoleRequestGuard guard, HttpContext context) =>
         !(await guard.GetHiddenKeysAsync(context).ConfigureAwait(false)).Overlaps(KeyRange.Prefix(ObjectKeyPrefix));
 
     /// <summary>The findings without the texts of objects' warnings and faults.</summary>
-    public static IReadOnlyList<Finding> Redact(ClusterDiagnosisResult diagnosis) =>
+    public static IReadOnlyList<Finding> RedactObjectFindings(ClusterDiagnosisResult diagnosis) =>
     [
         .. diagnosis.Findings.Select(static finding => finding.Check == CheckNames.Object
             ? finding with { Text = $"{finding.Text[..finding.Text.IndexOf(':', StringComparison.Ordinal)]}. {RedactedText}" }
@@ -36,7 +36,7 @@ internal sealed class ReplicatedObjectEndpoints(KeyValueStore store, ConsoleRequ
     {
         string json = await store.Diagnostics.CollectAsync(withHashes: false, context.RequestAborted).ConfigureAwait(false);
         ClusterFacts facts = ClusterFacts.Parse(json);
-        bool mayRead = await MayReadAsync(guard, context).ConfigureAwait(false);
+        bool mayRead = await MayReadObjectStateAsync(guard, context).ConfigureAwait(false);
         string? RedactUnlessPermitted(string? text) => mayRead || text is null ? text : RedactedText;
         ObjectReplicaDto[] replicas =
         [
@@ -48,7 +48,7 @@ internal sealed class ReplicatedObjectEndpoints(KeyValueStore store, ConsoleRequ
                         Fault = RedactUnlessPermitted(replica.Facts.Fault),
                     })),
         ];
-        ObjectsResponse response = new(replicas, ReplicatedObjectChecks.CountUnlistedObjects(facts), mayRead);
+        ObjectsResponse response = new(replicas, ReplicatedObjectChecks.CountUnlistedReplicas(facts), mayRead);
         await ConsoleRequestGuard.SendJsonAsync(context, response, ConsoleJsonContext.Default.ObjectsResponse).ConfigureAwait(false);
     }
 

@@ -12,7 +12,7 @@ namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>The cluster overview. It comes from this member's state and the other members' reports, so it works without a leader.</summary>
 internal sealed class StatusEndpoint(
-    KeyValueStore store, ConsoleEventAndChartPoller monitor, ClusterDiagnosisCache diagnosisCache, ConsoleRequestGuard guard)
+    KeyValueStore store, ConsoleEventAndChartPoller poller, ClusterDiagnosisCache diagnosisCache, ConsoleRequestGuard guard)
 {
     public void Map(RouteGroupBuilder console) => console.MapGet("api/status", guard.WrapReadHandler(SendStatusAsync));
 
@@ -20,8 +20,8 @@ internal sealed class StatusEndpoint(
     {
         ClusterDiagnosisResult diagnosis = await diagnosisCache.GetAsync().WaitAsync(context.RequestAborted).ConfigureAwait(false);
         bool mayWrite = await guard.MayWriteAsync(context).ConfigureAwait(false);
-        if (!await ReplicatedObjectEndpoints.MayReadAsync(guard, context).ConfigureAwait(false))
-            diagnosis = diagnosis with { Findings = ReplicatedObjectEndpoints.Redact(diagnosis) };
+        if (!await ReplicatedObjectEndpoints.MayReadObjectStateAsync(guard, context).ConfigureAwait(false))
+            diagnosis = diagnosis with { Findings = ReplicatedObjectEndpoints.RedactObjectFindings(diagnosis) };
         ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         diagnosis = diagnosis with
         {
@@ -30,10 +30,10 @@ internal sealed class StatusEndpoint(
                     finding => finding.Subject is null || JobAndQueueAccessPolicy.IsVisible(finding.Check, finding.Subject, hiddenKeys))],
         };
         await ConsoleRequestGuard.SendJsonAsync(
-            context, Describe(diagnosis, mayWrite), ConsoleJsonContext.Default.ClusterStatusResponse).ConfigureAwait(false);
+            context, ToDto(diagnosis, mayWrite), ConsoleJsonContext.Default.ClusterStatusResponse).ConfigureAwait(false);
     }
 
-    private ClusterStatusResponse Describe(ClusterDiagnosisResult diagnosis, bool mayWrite)
+    private ClusterStatusResponse ToDto(ClusterDiagnosisResult diagnosis, bool mayWrite)
     {
         KeyValueStoreStatus status = store.Status;
         return new ClusterStatusResponse
@@ -49,19 +49,19 @@ internal sealed class StatusEndpoint(
             Activity = status.Conflict
                 ?? (status.Health is { IsDegraded: true } health ? health.Activity : status.Fault is null ? status.NotReadyReason : null),
             MayWrite = mayWrite,
-            Members = [.. store.Members.List().Select(member => Describe(MemberEntry.Of(member), status, diagnosis.Facts))],
-            Alarms = [.. store.Alarms.Current.Select(monitor.EventRecorder.Describe)],
+            Members = [.. store.Members.List().Select(member => ToDto(MemberEntry.Of(member), status, diagnosis.Facts))],
+            Alarms = [.. store.Alarms.Current.Select(poller.EventRecorder.DescribeAlarm)],
             Findings = diagnosis.Findings,
-            Backup = diagnosis.Facts.FindBackup(),
-            Samples = monitor.ChartRecorder.ListSamples(),
-            Events = monitor.EventRecorder.ListEvents(),
+            Backup = diagnosis.Facts.FindLatestBackupStatus(),
+            Samples = poller.ChartRecorder.ListSamples(),
+            Events = poller.EventRecorder.ListEvents(),
         };
     }
 
-    private MemberDto Describe(MemberEntry entry, KeyValueStoreStatus status, ClusterFacts facts)
+    private MemberDto ToDto(MemberEntry entry, KeyValueStoreStatus status, ClusterFacts facts)
     {
         NodeId id = new(entry.Member);
-        ListedMember member = ListedMember.Of(entry, store.Diagnostics.LabelOf(id));
+        ListedMember member = ListedMember.FromEntry(entry, store.Diagnostics.LabelOf(id));
         bool isSelf = id == status.NodeId;
         MemberFacts? memberFacts = facts.FactsOf(member.Id);
         bool isReachable = isSelf || (!status.Health?.Absent.Contains(id) ?? memberFacts is not null);

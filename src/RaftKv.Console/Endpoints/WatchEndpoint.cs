@@ -13,10 +13,10 @@ namespace RaftKv.WebConsole.Endpoints;
 /// The application authorizes only the start of a request. So a stream ends after <see cref="StreamLifetime"/>, and the browser must pass
 /// authorization again. The browser resumes from the stream's last event ID, so it misses no change.
 /// </remarks>
-internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard guard, TimeProvider time, CancellationToken stopping)
+internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard guard, TimeProvider time, CancellationToken applicationStopping)
 {
     private const int ValuePreviewBytes = 160;
-    private const int BatchBytes = 64 * 1024;
+    private const int WatchBatchBytesMax = 64 * 1024;
 
     private static readonly TimeSpan StreamLifetime = TimeSpan.FromSeconds(30);
     private static readonly byte[] ServerSentEventPrefix = "data: "u8.ToArray();
@@ -30,17 +30,17 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard gua
     {
         using CancellationTokenSource expirySource = new(StreamLifetime, time);
         // End the stream at shutdown, so that an open page does not delay it.
-        using CancellationTokenSource abortSource = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
+        using CancellationTokenSource abortSource = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, applicationStopping);
         using CancellationTokenSource abortOrExpiry = CancellationTokenSource.CreateLinkedTokenSource(abortSource.Token, expirySource.Token);
         bool isResuming = long.TryParse(
-            context.Request.Headers["Last-Event-ID"], NumberStyles.None, CultureInfo.InvariantCulture, out long sentRevision);
-        bool isAlreadyAudited = isResuming && _resumptionTracker.TryConsumeResumption(context, sentRevision);
-        if (!isResuming || sentRevision < store.Status.CompactedRevision || sentRevision is 0 or long.MaxValue)
-            sentRevision = store.Status.Revision;
+            context.Request.Headers["Last-Event-ID"], NumberStyles.None, CultureInfo.InvariantCulture, out long lastSentRevision);
+        bool isAlreadyAudited = isResuming && _resumptionTracker.TryConsumeResumption(context, lastSentRevision);
+        if (!isResuming || lastSentRevision < store.Status.CompactedRevision || lastSentRevision is 0 or long.MaxValue)
+            lastSentRevision = store.Status.Revision;
         KeyRange range = KeyRange.Prefix(KeyEndpoints.ReadQueryBytes(context.Request, "prefix"));
         ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         // The revision is 0 until the store has opened.
-        WatchOptions options = new() { FromRevision = sentRevision == 0 ? 0 : sentRevision + 1, BatchBytesMax = BatchBytes };
+        WatchOptions options = new() { FromRevision = lastSentRevision == 0 ? 0 : lastSentRevision + 1, BatchBytesMax = WatchBatchBytesMax };
         IAsyncEnumerable<WatchBatch> changes = store.WatchAsync(range, options, abortOrExpiry.Token);
         if (!isAlreadyAudited)
             guard.AuditStreamStart(context);
@@ -54,7 +54,7 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard gua
             await foreach (WatchBatch batch in changes.ConfigureAwait(false))
             {
                 expirySource.Token.ThrowIfCancellationRequested();
-                sentRevision = batch.Events is [.., var lastEvent] ? lastEvent.Revision : sentRevision;
+                lastSentRevision = batch.Events is [.., var lastEvent] ? lastEvent.Revision : lastSentRevision;
                 ChangesResponse response = new() { Items = [.. batch.Events.Where(change => !hiddenKeys.Contains(change.Key)).Select(ToChangeDto)] };
                 if (response.Items.Count == 0)
                     continue;
@@ -71,9 +71,9 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleRequestGuard gua
         }
         catch (OperationCanceledException) when (expirySource.IsCancellationRequested)
         {
-            _resumptionTracker.ExpectResumption(context, sentRevision);
+            _resumptionTracker.ExpectResumption(context, lastSentRevision);
             await context.Response.WriteAsync(
-                FormattableString.Invariant($"retry: 250\nid: {sentRevision}\n\n"), abortSource.Token).ConfigureAwait(false);
+                FormattableString.Invariant($"retry: 250\nid: {lastSentRevision}\n\n"), abortSource.Token).ConfigureAwait(false);
         }
     }
 

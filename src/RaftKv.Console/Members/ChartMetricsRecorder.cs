@@ -8,7 +8,7 @@ internal sealed class ChartMetricsRecorder : IDisposable
 {
     private const int SamplesMax = 150;
 
-    private static readonly TimeSpan SampleInterval = TimeSpan.FromSeconds(1.5);
+    private static readonly TimeSpan SampleIntervalMin = TimeSpan.FromSeconds(1.5);
 
     private readonly KeyValueStore _store;
     private readonly TimeProvider _time;
@@ -43,20 +43,20 @@ internal sealed class ChartMetricsRecorder : IDisposable
     }
 
     /// <summary>Called each second; takes a sample at every other call.</summary>
-    public void TakeSample()
+    public void TakeSampleIfDue()
     {
         KeyValueStoreStatus status = _store.Status;
         Volatile.Write(ref _memberId, status.NodeId.Value);
         // Wait until the member is ready, because catching up after startup would inflate the write rate.
         if (status.Fault is not null || (_lastSample is null && !status.IsReady))
             return;
-        if (_lastSample is var (sampledAt, revision))
+        if (_lastSample is var (sampledAt, previousRevision))
         {
             TimeSpan elapsed = _time.GetElapsedTime(sampledAt);
-            if (elapsed < SampleInterval)
+            if (elapsed < SampleIntervalMin)
                 return;
             Add(new ChartSampleDto(
-                _time.GetUtcNow().ToUnixTimeMilliseconds(), Math.Round(Math.Max(0, status.Revision - revision) / elapsed.TotalSeconds, 1),
+                _time.GetUtcNow().ToUnixTimeMilliseconds(), Math.Round(Math.Max(0, status.Revision - previousRevision) / elapsed.TotalSeconds, 1),
                 _writeDurations.GetQuantileMillisAndReset(0.99), _flushDurations.GetQuantileMillisAndReset(0.99), status.StoreBytesUsed));
         }
         _lastSample = (_time.GetTimestamp(), status.Revision);

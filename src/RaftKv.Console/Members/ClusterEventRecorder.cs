@@ -12,7 +12,7 @@ internal sealed class ClusterEventRecorder(KeyValueStore store, TimeProvider tim
 
     private readonly Lock _lock = new();
     private readonly LinkedList<ClusterEventDto> _events = new();
-    private NodeId? _leader;
+    private NodeId? _lastKnownLeader;
     private HashSet<NodeId> _members = [];
     private HashSet<NodeId> _unreachableMembers = [];
     private HashSet<string> _alarms = [];
@@ -52,7 +52,7 @@ internal sealed class ClusterEventRecorder(KeyValueStore store, TimeProvider tim
                 AddEvent($"Member {DisplayNameOf(recoveredMember)} is reachable again.");
             _unreachableMembers = [.. health.Absent];
         }
-        HashSet<string> alarms = [.. store.Alarms.Current.Select(Describe)];
+        HashSet<string> alarms = [.. store.Alarms.Current.Select(DescribeAlarm)];
         foreach (string raisedAlarm in alarms.Except(_alarms))
             AddEvent($"Alarm: {raisedAlarm}", isProblem: true);
         foreach (string clearedAlarm in _alarms.Except(alarms))
@@ -61,7 +61,7 @@ internal sealed class ClusterEventRecorder(KeyValueStore store, TimeProvider tim
     }
 
     /// <summary>Describes an alarm in one sentence.</summary>
-    public string Describe(StoreAlarm alarm) => alarm.Kind switch
+    public string DescribeAlarm(StoreAlarm alarm) => alarm.Kind switch
     {
         AlarmKind.NoSpace => $"The store of member {DisplayNameOf(alarm.Member)} has reached its quota; puts are rejected.",
         AlarmKind.Corrupt => $"The state of member {DisplayNameOf(alarm.Member)} differs from the others; puts are rejected.",
@@ -71,17 +71,17 @@ internal sealed class ClusterEventRecorder(KeyValueStore store, TimeProvider tim
     private void RecordLeaderChange(LeaderChange change)
     {
         string leaderText = change.Leader is { } leader ? $"Member {DisplayNameOf(leader)} leads in term {change.Term}" : "No leader is known";
-        string previousLeader = _leader is { } lastLeader ? $"member {DisplayNameOf(lastLeader)}" : "the leader";
+        string previousLeaderText = _lastKnownLeader is { } lastLeader ? $"member {DisplayNameOf(lastLeader)}" : "the leader";
         string? reason = change.Reason switch
         {
-            LeaderChangeReason.LeaderSilent => $"{previousLeader} stopped sending heartbeats",
+            LeaderChangeReason.LeaderSilent => $"{previousLeaderText} stopped sending heartbeats",
             LeaderChangeReason.QuorumLost => "the quorum was lost",
-            LeaderChangeReason.DiskStuck => $"the disk of {previousLeader} stalled",
-            LeaderChangeReason.HandedOver => $"{previousLeader} transferred leadership, or other members lost contact with it",
+            LeaderChangeReason.DiskStuck => $"the disk of {previousLeaderText} stalled",
+            LeaderChangeReason.HandedOver => $"{previousLeaderText} transferred leadership, or other members lost contact with it",
             LeaderChangeReason.MemberStopped => "this member has stopped",
             _ => null,
         };
-        _leader = change.Leader ?? _leader;
+        _lastKnownLeader = change.Leader ?? _lastKnownLeader;
         AddEvent(reason is null ? $"{leaderText}." : $"{leaderText}: {reason}.", isProblem: change.Leader is null && reason is not null);
     }
 

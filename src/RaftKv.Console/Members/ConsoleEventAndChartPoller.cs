@@ -23,7 +23,7 @@ internal sealed class ConsoleEventAndChartPoller(KeyValueStore store, TimeProvid
         do
         {
             EventRecorder.RecordMemberAndAlarmChanges();
-            ChartRecorder.TakeSample();
+            ChartRecorder.TakeSampleIfDue();
         }
         while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false));
     }

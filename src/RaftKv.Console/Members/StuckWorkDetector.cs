@@ -4,7 +4,7 @@ using RaftKv.Hosting.Work;
 namespace RaftKv.WebConsole.Members;
 
 /// <summary>Looks for stuck work on demand. Reading queues needs a quorum, so the overview waits only briefly. Not thread-safe.</summary>
-internal sealed class StuckWorkDetector(JobAndQueueAdminHandler operations, TimeProvider time)
+internal sealed class StuckWorkDetector(JobAndQueueAdminHandler adminHandler, TimeProvider time)
 {
     // Longer than the interval of the members' examination, because counting a long queue reads all its keys.
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromSeconds(3);
@@ -29,7 +29,7 @@ internal sealed class StuckWorkDetector(JobAndQueueAdminHandler operations, Time
     {
         try
         {
-            _latestFindings = await operations.FindStuckWorkAsync(CancellationToken.None).ConfigureAwait(false);
+            _latestFindings = await adminHandler.FindStuckWorkAsync(CancellationToken.None).ConfigureAwait(false);
         }
         catch (Exception failure)
         {

@@ -14,9 +14,9 @@ internal sealed class ByteCountingMarshaller(EtcdMetrics metrics)
     private const int SingleSpanWriteBytesMax = 1024;
 
     public Marshaller<T> CreateMarshaller<T>() where T : class, IMessage<T>, new() =>
-        Marshallers.Create<T>(Write, context => Read<T>(context.PayloadAsReadOnlySequence()));
+        Marshallers.Create<T>(Write, context => Decode<T>(context.PayloadAsReadOnlySequence()));
 
-    public T Read<T>(ReadOnlySequence<byte> payload) where T : IMessage, new()
+    public T Decode<T>(ReadOnlySequence<byte> payload) where T : IMessage, new()
     {
         T message = new();
         message.MergeFrom(payload);

@@ -14,7 +14,7 @@ using RaftKv.Etcd.Wire;
 namespace RaftKv.Etcd.Calls;
 
 /// <summary>Records calls in the audit trail. It lists the calls that are exempt, so that a new call is audited by default.</summary>
-internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker accessChecker, ILoggerFactory loggers)
+internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker accessChecker, ILoggerFactory loggerFactory)
 {
     private const string KvServicePrefix = "/etcdserverpb.KV/";
 
@@ -22,14 +22,14 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
     private static readonly string[] UnauditedServicePrefixes =
         [KvServicePrefix, "/etcdserverpb.Lease/", "/etcdserverpb.Watch/", "/raftkvpb.Writes/", "/v3lockpb.", "/v3electionpb.", "/grpc."];
 
-    private readonly AuditTrail _trail = store.CreateAuditTrail(loggers);
+    private readonly AuditTrail _trail = store.CreateAuditTrail(loggerFactory);
 
     /// <summary>
     /// Describes a call before it runs, because the call may change its own user or modify its request. Returns null if the call is exempt.
     /// </summary>
     /// <param name="context">The call.</param>
     /// <param name="request">Its request, or null for a stream of requests.</param>
-    public AuditEntry? BeginEntry(ServerCallContext context, object? request)
+    public AuditEntry? CreateEntryUnlessExempt(ServerCallContext context, object? request)
     {
         if (IsOperatorAction(context, request))
             return CreateEntry(context, request, isKeyWrite: false);
@@ -45,7 +45,9 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
             _trail.Record(entry, AuditResult.Succeeded, response is TxnResponse { Succeeded: false } ? "the failure branch ran" : "");
     }
 
-    /// <summary>Records a call that has failed, perhaps before <see cref="BeginEntry"/>. A denial is recorded for exempt calls too.</summary>
+    /// <summary>
+    /// Records a call that has failed, perhaps before <see cref="CreateEntryUnlessExempt"/>. A denial is recorded for exempt calls too.
+    /// </summary>
     public void RecordFailure(AuditEntry? entry, ServerCallContext context, object? request, Status status)
     {
         if (entry is null or { IsKeyWrite: true } && ResultOf(status) == AuditResult.Denied && !IsOperatorAction(context, request))
@@ -53,7 +55,7 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
             RecordDenial(context, request, status, entry?.User);
             return;
         }
-        entry ??= BeginEntry(context, request);
+        entry ??= CreateEntryUnlessExempt(context, request);
         // Do not record the message of an unexpected error, because it may quote a value.
         if (entry is not null)
             _trail.Record(entry, ResultOf(status), status.StatusCode == StatusCode.Unknown ? nameof(StatusCode.Unknown) : status.Detail);
@@ -78,7 +80,7 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
     {
         string method = context.Method;
         if (method.StartsWith(KvServicePrefix, StringComparison.Ordinal))
-            return request is CompactionRequest || context.GetHeader(AuditEntry.CliOperatorHeaderName) is not null;
+            return request is CompactionRequest || context.GetHeader(AuditEntry.CliOsAccountHeaderName) is not null;
         foreach (string servicePrefix in UnauditedServicePrefixes)
         {
             if (method.StartsWith(servicePrefix, StringComparison.Ordinal))
@@ -97,49 +99,49 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
         _ => AuditResult.Failed,
     };
 
-    private static void AddFields(AuditTargetBuilder target, IMessage message, string prefix)
+    private static void AddFields(AuditTargetBuilder target, IMessage message, string fieldPathPrefix)
     {
         foreach (FieldDescriptor field in message.Descriptor.Fields.InFieldNumberOrder())
         {
             object? fieldValue = field.Accessor.GetValue(message);
             foreach (object? item in fieldValue as IList ?? new[] { fieldValue })
-                AddField(target, prefix + field.Name, item);
+                AddField(target, fieldPathPrefix + field.Name, item);
         }
     }
 
-    private static void AddField(AuditTargetBuilder target, string path, object? fieldValue)
+    private static void AddField(AuditTargetBuilder target, string fieldPath, object? fieldValue)
     {
         switch (fieldValue)
         {
             case IMessage nested:
-                AddFields(target, nested, $"{path}.");
+                AddFields(target, nested, $"{fieldPath}.");
                 break;
             case ByteString bytes:
-                target.AddTextIfLoggable(path, bytes.Span);
+                target.AddTextIfLoggable(fieldPath, bytes.Span);
                 break;
             case string text:
-                target.AddTextIfLoggable(path, Encoding.UTF8.GetBytes(text));
+                target.AddTextIfLoggable(fieldPath, Encoding.UTF8.GetBytes(text));
                 break;
             // Member IDs are unsigned, and operators know them in hexadecimal.
             case ulong id and not 0:
-                target.AddLiteral(path, id.ToString("x", CultureInfo.InvariantCulture));
+                target.AddLiteral(fieldPath, id.ToString("x", CultureInfo.InvariantCulture));
                 break;
             case true:
-                target.AddLiteral(path, "true");
+                target.AddLiteral(fieldPath, "true");
                 break;
             case (long and not 0L) or (int and not 0) or Enum:
-                target.AddLiteral(path, Convert.ToString(fieldValue, CultureInfo.InvariantCulture)!);
+                target.AddLiteral(fieldPath, Convert.ToString(fieldValue, CultureInfo.InvariantCulture)!);
                 break;
         }
     }
 
     private AuditEntry CreateEntry(ServerCallContext context, object? request, bool isKeyWrite, string? user = null)
     {
-        string? account = context.GetHeader(AuditEntry.CliOperatorHeaderName);
-        AuditEntry entry = new(account is null ? "etcd" : "tool", context.Method, HttpCallerIdentity.RemoteAddressOf(context.ResolveHttpContext()))
+        string? osAccount = context.GetHeader(AuditEntry.CliOsAccountHeaderName);
+        AuditEntry entry = new(osAccount is null ? "etcd" : "tool", context.Method, HttpCallerIdentity.RemoteAddressOf(context.ResolveHttpContext()))
         {
             User = user ?? accessChecker.FindUser(context)?.Name.ToStringUtf8() ?? HttpCallerIdentity.UserOf(context.ResolveHttpContext()),
-            OsAccount = account is null ? null : Uri.UnescapeDataString(account),
+            OsAccount = osAccount is null ? null : Uri.UnescapeDataString(osAccount),
             IsKeyWrite = isKeyWrite,
         };
         entry.Target.AddTextIfLoggable("command", Encoding.UTF8.GetBytes(context.GetHeader(AuditEntry.CliCommandHeaderName) ?? ""));

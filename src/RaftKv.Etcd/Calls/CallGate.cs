@@ -22,7 +22,7 @@ namespace RaftKv.Etcd.Calls;
 internal sealed class CallGate(
     KeyValueStore store, EtcdAlarmAdapter alarms, RequestAuthorizer authorizer, EtcdMetrics metrics, IOptions<EtcdApiOptions> options,
     TimeProvider time,
-    MemberStartupService startup, CallAuditRecorder audit, ILogger<CallGate> logger)
+    MemberStartupService startup, CallAuditRecorder auditRecorder, ILogger<CallGate> logger)
 {
     /// <summary>The path prefix of the KV service.</summary>
     public const string KvServicePrefix = "/etcdserverpb.KV/";
@@ -40,41 +40,41 @@ internal sealed class CallGate(
     /// <summary>Runs a unary call.</summary>
     /// <exception cref="RpcException">The call failed.</exception>
     public async Task<TResponse> RunAsync<TRequest, TResponse>(
-        ServerCallContext context, TRequest request, Func<TRequest, ServerCallContext, Task<TResponse>> call)
+        ServerCallContext context, TRequest request, Func<TRequest, ServerCallContext, Task<TResponse>> handler)
         where TRequest : class
     {
         // This is the hot path, so it duplicates RunStreamingCallAsync instead of calling it.
         RequestMemoryLimiter.MarkRequestReceived(context);
-        using CallMetricsRecorder recorder = metrics.Calls.BeginCall(context);
-        AuditEntry? entry = null;
+        using CallMetricsRecorder metricsRecorder = metrics.Calls.BeginCall(context);
+        AuditEntry? auditEntry = null;
         try
         {
             await AdmitAsync(context).ConfigureAwait(false);
-            recorder.RecordReceived(request);
+            metricsRecorder.RecordReceived(request);
             long startedAt = time.GetTimestamp();
             bool needsReadBarrier = ReadBarrierPolicy.IsNeeded(request, authorizer.IsAuthEnabled);
             if (needsReadBarrier)
                 await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
-            entry = audit.BeginEntry(context, request);
+            auditEntry = auditRecorder.CreateEntryUnlessExempt(context, request);
             await authorizer.AuthorizeAsync(context, request).ConfigureAwait(false);
             // This modifies the request, so it follows the check. A denial is then audited as the client sent it.
             if (needsReadBarrier)
-                ReadBarrierPolicy.MarkPassed(context, request);
+                ReadBarrierPolicy.MarkBarrierPassed(context, request);
             // A client's writes never count as releases. Those extend the reserve, so any client could then exceed the quota without limit.
             using ReservedSpaceAccessScope? reserveScope = UsesSpaceReserve(context, request) ? new(ReservedSpaceAccessReason.CleanupStep) : null;
             if (reserveScope is null)
                 CheckStorageQuota(request);
-            TResponse response = await call(request, context).ConfigureAwait(false);
+            TResponse response = await handler(request, context).ConfigureAwait(false);
             LogIfSlow(context, time.GetElapsedTime(startedAt));
-            recorder.RecordSent(response);
-            recorder.Code = StatusCode.OK;
-            audit.RecordSuccess(entry, response);
+            metricsRecorder.RecordSent(response);
+            metricsRecorder.Code = StatusCode.OK;
+            auditRecorder.RecordSuccess(auditEntry, response);
             return response;
         }
         catch (Exception e)
         {
-            RpcException failure = await HandleFailureAsync(e, context, recorder).ConfigureAwait(false);
-            audit.RecordFailure(entry, context, request, failure.Status);
+            RpcException failure = await HandleFailureAsync(e, context, metricsRecorder).ConfigureAwait(false);
+            auditRecorder.RecordFailure(auditEntry, context, request, failure.Status);
             throw failure;
         }
     }
@@ -83,52 +83,54 @@ internal sealed class CallGate(
     /// <exception cref="RpcException">The call failed.</exception>
     public Task RunAsync<TRequest, TResponse>(
         ServerCallContext context, TRequest request, IServerStreamWriter<TResponse> responses,
-        Func<TRequest, IServerStreamWriter<TResponse>, ServerCallContext, Task> call)
+        Func<TRequest, IServerStreamWriter<TResponse>, ServerCallContext, Task> handler)
         where TRequest : class =>
-        RunStreamingCallAsync(context, request, async recorder =>
+        RunStreamingCallAsync(context, request, async metricsRecorder =>
         {
-            recorder.RecordReceived(request);
+            metricsRecorder.RecordReceived(request);
             object effectiveRequest = request;
-            if (request is Wire.RangeRequest { Serializable: false } range)
+            if (request is Wire.RangeRequest { Serializable: false } rangeRequest)
             {
                 await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
-                effectiveRequest = new Wire.RangeRequest(range) { Serializable = true };
+                effectiveRequest = new Wire.RangeRequest(rangeRequest) { Serializable = true };
             }
             await authorizer.AuthorizeAsync(context, request).ConfigureAwait(false);
-            AuthorizingStreamWriter<TResponse> writer = new(new CountingStreamWriter<TResponse>(responses, recorder), authorizer, context, request);
-            await call((TRequest)effectiveRequest, writer, context).ConfigureAwait(false);
+            AuthorizingStreamWriter<TResponse> writer = new(
+                new CountingStreamWriter<TResponse>(responses, metricsRecorder), authorizer, context, request);
+            await handler((TRequest)effectiveRequest, writer, context).ConfigureAwait(false);
         });
 
     /// <summary>Runs a bidirectional streaming call.</summary>
     /// <exception cref="RpcException">The call failed.</exception>
     public Task RunAsync<TRequest, TResponse>(
         ServerCallContext context, IAsyncStreamReader<TRequest> requests, IServerStreamWriter<TResponse> responses,
-        Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> call) =>
+        Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> handler) =>
         RunStreamingCallAsync(
             context, request: null,
-            recorder =>
-                call(new CountingStreamReader<TRequest>(requests, recorder), new CountingStreamWriter<TResponse>(responses, recorder), context));
+            metricsRecorder =>
+                handler(new CountingStreamReader<TRequest>(requests, metricsRecorder),
+                    new CountingStreamWriter<TResponse>(responses, metricsRecorder), context));
 
     /// <summary>Whether the client requires the member to have a leader (etcd's <c>hasleader</c> header).</summary>
     public static bool ClientRequiresLeader(ServerCallContext context) => context.GetHeader("hasleader") == "true";
 
-    private async Task RunStreamingCallAsync(ServerCallContext context, object? request, Func<CallMetricsRecorder, Task> call)
+    private async Task RunStreamingCallAsync(ServerCallContext context, object? request, Func<CallMetricsRecorder, Task> handler)
     {
         RequestMemoryLimiter.MarkRequestReceived(context);
-        using CallMetricsRecorder recorder = metrics.Calls.BeginCall(context);
-        AuditEntry? entry = null;
+        using CallMetricsRecorder metricsRecorder = metrics.Calls.BeginCall(context);
+        AuditEntry? auditEntry = null;
         try
         {
             await AdmitAsync(context).ConfigureAwait(false);
-            entry = audit.BeginEntry(context, request);
-            await call(recorder).ConfigureAwait(false);
-            recorder.Code = StatusCode.OK;
-            audit.RecordSuccess(entry);
+            auditEntry = auditRecorder.CreateEntryUnlessExempt(context, request);
+            await handler(metricsRecorder).ConfigureAwait(false);
+            metricsRecorder.Code = StatusCode.OK;
+            auditRecorder.RecordSuccess(auditEntry);
         }
         catch (Exception e)
         {
-            RpcException failure = await HandleFailureAsync(e, context, recorder).ConfigureAwait(false);
-            audit.RecordFailure(entry, context, request, failure.Status);
+            RpcException failure = await HandleFailureAsync(e, context, metricsRecorder).ConfigureAwait(false);
+            auditRecorder.RecordFailure(auditEntry, context, request, failure.Status);
             throw failure;
         }
     }
@@ -150,20 +152,20 @@ internal sealed class CallGate(
     private void CheckStorageQuota(object request)
     {
         EtcdApiOptions apiOptions = options.Value;
-        if (apiOptions.EnforcesQuota && QuotaCostEstimator.EstimateAddedBytes(request) is > 0 and var cost
-            && cost >= apiOptions.QuotaBytes - store.Status.StoreBytesUsed
+        if (apiOptions.EnforcesQuota && QuotaCostEstimator.EstimateAddedBytes(request) is > 0 and var addedBytes
+            && addedBytes >= apiOptions.QuotaBytes - store.Status.StoreBytesUsed
             && ((Google.Protobuf.IMessage)request).CalculateSize() <= apiOptions.RequestBytesMax)
             throw new RaftKvException("The request would exceed the quota.", WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
     }
 
-    private async ValueTask<RpcException> HandleFailureAsync(Exception error, ServerCallContext context, CallMetricsRecorder recorder)
+    private async ValueTask<RpcException> HandleFailureAsync(Exception error, ServerCallContext context, CallMetricsRecorder metricsRecorder)
     {
         // Raise the NoSpace alarm only for the quota, because it blocks all members until it is disarmed. One member's full disk recovers
         // automatically.
         if (error is RaftKvException { Error: RaftKvError.NoSpace, InnerException: not Storage.StorageFullException })
             await alarms.RaiseNoSpaceAsync(context.CancellationToken).ConfigureAwait(false);
         RpcException rpcError = ToRpcException(error, context);
-        recorder.Code = rpcError.StatusCode;
+        metricsRecorder.Code = rpcError.StatusCode;
         return rpcError;
     }
 
@@ -184,7 +186,8 @@ internal sealed class CallGate(
                 method[KvServicePrefix.Length..], suppressedRequests);
     }
 
-    private static string FormatMilliseconds(TimeSpan time) => string.Create(CultureInfo.InvariantCulture, $"{time.TotalMilliseconds:0.###}ms");
+    private static string FormatMilliseconds(TimeSpan duration) =>
+        string.Create(CultureInfo.InvariantCulture, $"{duration.TotalMilliseconds:0.###}ms");
 
     private RpcException ToRpcException(Exception error, ServerCallContext context)
     {

@@ -40,7 +40,7 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
             long costBytes = memoryLimiter.MemoryCostOf(body.Length - MessagePrefixBytes);
             if (!memoryBudget.TryReserve(costBytes))
                 return null;
-            if (TryParse<TRequest>(body.Slice(MessagePrefixBytes)) is not { } request)
+            if (ParseOrNull<TRequest>(body.Slice(MessagePrefixBytes)) is not { } request)
             {
                 memoryBudget.Release(costBytes);
                 return null;
@@ -64,7 +64,7 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
         ValueTask<ReadResult> readTask = ReadSmallBodyAsync(request.BodyReader, deadline.RequestReadToken);
         return readTask.IsCompletedSuccessfully
             ? Dispatch(http, readTask.Result, deadline, handler, next)
-            : DispatchAsync(http, readTask, deadline, handler, next);
+            : DispatchAfterReadAsync(http, readTask, deadline, handler, next);
     }
 
     // Reads until the body has ended, or is known to be something other than one small message.
@@ -80,7 +80,7 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
         return readResult;
     }
 
-    private static async Task DispatchAsync(
+    private static async Task DispatchAfterReadAsync(
         HttpContext http, ValueTask<ReadResult> readTask, GrpcDeadline deadline, FastPathHandler handler, RequestDelegate next)
     {
         ReadResult readResult;
@@ -100,29 +100,29 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
     private static Task Dispatch(HttpContext http, ReadResult readResult, GrpcDeadline deadline, FastPathHandler handler, RequestDelegate next)
     {
         ReadOnlySequence<byte> body = readResult.Buffer;
-        if (readResult.IsCompleted && body.Length == SmallMessageLength(body) && !deadline.HasPassed && handler(http, body, deadline) is { } call)
-            return call;
+        if (readResult.IsCompleted && body.Length == SmallMessageLength(body) && !deadline.HasPassed && handler(http, body, deadline) is { } callTask)
+            return callTask;
         // Since .NET 10, this also resets the examined position, so the next read does not wait for more data.
         http.Request.BodyReader.AdvanceTo(body.Start);
         using (deadline)
-            return deadline.TryPassToNextHandler() ? next(http) : Task.CompletedTask;
+            return deadline.TryUpdateTimeoutHeader() ? next(http) : Task.CompletedTask;
     }
 
     // Returns the length of the first message, including its prefix. Returns -1 if the message is large or compressed, or the prefix is incomplete.
     private static long SmallMessageLength(ReadOnlySequence<byte> body)
     {
-        SequenceReader<byte> prefix = new(body);
-        return prefix.TryRead(out byte flags) && flags == 0 && prefix.TryReadBigEndian(out int length)
+        SequenceReader<byte> prefixReader = new(body);
+        return prefixReader.TryRead(out byte flags) && flags == 0 && prefixReader.TryReadBigEndian(out int length)
             && length is >= 0 and <= CallMemoryLimits.SmallMessageBytesMax
             ? MessagePrefixBytes + length
             : -1;
     }
 
-    private T? TryParse<T>(ReadOnlySequence<byte> payload) where T : class, IMessage, new()
+    private T? ParseOrNull<T>(ReadOnlySequence<byte> payload) where T : class, IMessage, new()
     {
         try
         {
-            return marshaller.Read<T>(payload);
+            return marshaller.Decode<T>(payload);
         }
         catch (InvalidProtocolBufferException)
         {
@@ -148,7 +148,7 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
             if (!response.HasStarted)
             {
                 await response.StartAsync(CancellationToken.None).ConfigureAwait(false);
-                Write(message, response.BodyWriter);
+                WriteFramedMessage(message, response.BodyWriter);
             }
             response.AppendTrailer("grpc-status", "0");
         }
@@ -167,7 +167,7 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
         }
     }
 
-    private void Write(IMessage message, PipeWriter body)
+    private void WriteFramedMessage(IMessage message, PipeWriter body)
     {
         int size = message.CalculateSize();
         Span<byte> prefix = body.GetSpan(MessagePrefixBytes);

@@ -25,13 +25,13 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
     private readonly Dictionary<string, Func<HttpContext, Task>> _handlersByPath = [];
 
     /// <summary>Adds a unary call.</summary>
-    /// <param name="method">The method's path in gRPC.</param>
+    /// <param name="grpcMethodPath">The method's path in gRPC.</param>
     /// <param name="call">The service's method.</param>
-    /// <param name="paths">The paths below <c>/v3/</c>.</param>
-    public void Add<TRequest, TResponse>(string method, Func<TRequest, ServerCallContext, Task<TResponse>> call, params string[] paths)
+    /// <param name="jsonPaths">The paths below <c>/v3/</c>.</param>
+    public void Add<TRequest, TResponse>(string grpcMethodPath, Func<TRequest, ServerCallContext, Task<TResponse>> call, params string[] jsonPaths)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse> =>
-        Add(paths, method, async (http, context) =>
+        Add(jsonPaths, grpcMethodPath, async (http, context) =>
         {
             using MemoryReservation? reservation = await memoryLimiter.ReserveForJsonRequestAsync(http, context.CancellationToken)
                 .ConfigureAwait(false);
@@ -43,17 +43,17 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
             // A large range writes its response directly, so there may be nothing left to write.
             if (http.Response.HasStarted)
                 return;
-            byte[] json = Encoding.UTF8.GetBytes(GatewayJsonSerializer.Write(response));
+            byte[] json = Encoding.UTF8.GetBytes(GatewayJsonSerializer.Serialize(response));
             http.Response.ContentLength = json.Length;
             await http.Response.Body.WriteAsync(json, context.CancellationToken).ConfigureAwait(false);
         });
 
     /// <summary>Adds a server-streaming call.</summary>
     public void AddServerStreaming<TRequest, TResponse>(
-        string method, Func<TRequest, IServerStreamWriter<TResponse>, ServerCallContext, Task> call, params string[] paths)
+        string grpcMethodPath, Func<TRequest, IServerStreamWriter<TResponse>, ServerCallContext, Task> call, params string[] jsonPaths)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse> =>
-        Add(paths, method, async (http, context) =>
+        Add(jsonPaths, grpcMethodPath, async (http, context) =>
         {
             JsonRequestReader<TRequest> reader = new(http.Request.BodyReader, options.Value.RequestBytesMax + MessageOverheadBytes);
             TRequest request = await reader.MoveNext(context.CancellationToken).ConfigureAwait(false) ? reader.Current : new TRequest();
@@ -62,10 +62,11 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
 
     /// <summary>Adds a bidirectional streaming call.</summary>
     public void AddDuplexStreaming<TRequest, TResponse>(
-        string method, Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> call, params string[] paths)
+        string grpcMethodPath, Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> call,
+        params string[] jsonPaths)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse> =>
-        Add(paths, method, (http, context) =>
+        Add(jsonPaths, grpcMethodPath, (http, context) =>
         {
             JsonRequestReader<TRequest> reader = new(http.Request.BodyReader, options.Value.RequestBytesMax + MessageOverheadBytes);
             return gate.RunAsync(context, reader, new JsonResponseWriter<TResponse>(http.Response), call);
@@ -80,22 +81,22 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
         endpoints.Map("/v3beta/{**path}", handler);
     }
 
-    private void Add(string[] paths, string method, Func<HttpContext, JsonGatewayCallContext, Task> handler)
+    private void Add(string[] jsonPaths, string grpcMethodPath, Func<HttpContext, JsonGatewayCallContext, Task> handler)
     {
-        foreach (string path in paths)
-            _handlersByPath.Add(path, http => RunAsync(http, method, handler));
+        foreach (string path in jsonPaths)
+            _handlersByPath.Add(path, http => RunHandlerWithDeadlineAsync(http, grpcMethodPath, handler));
     }
 
     private Task ServeAsync(HttpContext http)
     {
-        IHeaderDictionary headers = http.Response.Headers;
-        headers.AccessControlAllowHeaders = "accept, content-type, authorization";
-        headers.AccessControlAllowMethods = "POST, GET, OPTIONS, PUT, DELETE";
-        IList<string> origins = options.Value.AllowedOrigins;
-        if (origins.Count == 0)
-            headers.AccessControlAllowOrigin = "*";
-        else if (origins.Contains(http.Request.Headers.Origin.ToString()))
-            headers.AccessControlAllowOrigin = http.Request.Headers.Origin;
+        IHeaderDictionary responseHeaders = http.Response.Headers;
+        responseHeaders.AccessControlAllowHeaders = "accept, content-type, authorization";
+        responseHeaders.AccessControlAllowMethods = "POST, GET, OPTIONS, PUT, DELETE";
+        IList<string> allowedOrigins = options.Value.AllowedOrigins;
+        if (allowedOrigins.Count == 0)
+            responseHeaders.AccessControlAllowOrigin = "*";
+        else if (allowedOrigins.Contains(http.Request.Headers.Origin.ToString()))
+            responseHeaders.AccessControlAllowOrigin = http.Request.Headers.Origin;
         if (HttpMethods.IsOptions(http.Request.Method))
             return Task.CompletedTask;
         string path = (string?)http.Request.RouteValues["path"] ?? "";
@@ -104,7 +105,7 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
         if (http.WebSockets.IsWebSocketRequest)
         {
             // Browsers do not apply CORS to WebSockets, so the server must check the origin.
-            return http.Request.Headers.Origin.Count == 0 || headers.AccessControlAllowOrigin.Count > 0
+            return http.Request.Headers.Origin.Count == 0 || responseHeaders.AccessControlAllowOrigin.Count > 0
                 ? GatewayWebSocketHandler.ServeAsync(http, handler)
                 : GatewayErrorWriter.WriteAsync(http.Response, new Status(StatusCode.PermissionDenied, "This origin is not allowed"));
         }
@@ -113,7 +114,7 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
             : GatewayErrorWriter.WriteAsync(http.Response, new Status(StatusCode.Unimplemented, "Method Not Allowed"));
     }
 
-    private async Task RunAsync(HttpContext http, string method, Func<HttpContext, JsonGatewayCallContext, Task> handler)
+    private async Task RunHandlerWithDeadlineAsync(HttpContext http, string grpcMethodPath, Func<HttpContext, JsonGatewayCallContext, Task> handler)
     {
         TimeSpan? timeout = JsonGatewayCallContext.ParseGrpcTimeoutHeader(http.Request.Headers);
         DateTime deadline = (time.GetUtcNow() + timeout)?.UtcDateTime ?? DateTime.MaxValue;
@@ -124,7 +125,7 @@ internal sealed class JsonGateway(CallGate gate, RequestMemoryLimiter memoryLimi
         http.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
         try
         {
-            await handler(http, new JsonGatewayCallContext(http, method, deadline, cancellation.Token)).ConfigureAwait(false);
+            await handler(http, new JsonGatewayCallContext(http, grpcMethodPath, deadline, cancellation.Token)).ConfigureAwait(false);
         }
         catch (RpcException e) when (!http.RequestAborted.IsCancellationRequested)
         {

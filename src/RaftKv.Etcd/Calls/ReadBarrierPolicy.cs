@@ -29,7 +29,7 @@ internal static class ReadBarrierPolicy
     };
 
     /// <summary>Records that the request has passed a read barrier, so that its reads do not contact the leader again.</summary>
-    public static void MarkPassed(ServerCallContext context, object request)
+    public static void MarkBarrierPassed(ServerCallContext context, object request)
     {
         if (request is RangeRequest range)
             range.Serializable = true;

@@ -10,7 +10,7 @@ namespace RaftKv.Etcd.Calls;
 /// startup time.
 /// </summary>
 internal sealed class RpcMethodRegistry(
-    CallGate gate, JsonGateway gateway, GrpcFastPathMiddleware fastPath, ByteCountingMarshaller marshallers, EtcdMetrics metrics)
+    CallGate gate, JsonGateway gateway, GrpcFastPathMiddleware fastPath, ByteCountingMarshaller marshaller, EtcdMetrics metrics)
     : IServiceMethodProvider<RpcMethodRegistry>
 {
     private static readonly WriteOptions BufferedWriteOptions = new(WriteFlags.BufferHint);
@@ -19,17 +19,18 @@ internal sealed class RpcMethodRegistry(
 
     /// <summary>Adds a unary call.</summary>
     /// <param name="path">The method's path in gRPC.</param>
-    /// <param name="call">The service's method.</param>
+    /// <param name="handler">The service's method.</param>
     /// <param name="jsonPaths">The paths for JSON, below <c>/v3/</c>.</param>
-    public void AddUnary<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call, params string[] jsonPaths)
+    public void AddUnary<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> handler, params string[] jsonPaths)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new()
     {
         metrics.Calls.RegisterMethod(path, "unary");
-        gateway.Add(path, call, jsonPaths);
-        fastPath.RegisterIfKvMethod(path, call);
+        gateway.Add(path, handler, jsonPaths);
+        fastPath.RegisterIfKvMethod(path, handler);
         _registrations.Add(context => context.AddUnaryMethod(
-            CreateMethod<TRequest, TResponse>(MethodType.Unary, path), [], (_, request, callContext) => gate.RunAsync(callContext, request, call)));
+            CreateMethod<TRequest, TResponse>(MethodType.Unary, path), [], (_, request, callContext) =>
+                gate.RunAsync(callContext, request, handler)));
     }
 
     /// <summary>
@@ -38,17 +39,17 @@ internal sealed class RpcMethodRegistry(
     /// </summary>
     /// <inheritdoc cref="AddUnary"/>
     public void AddUnaryWithLargeResponse<TRequest, TResponse>(
-        string path, Func<TRequest, ServerCallContext, Task<TResponse>> call, params string[] jsonPaths)
+        string path, Func<TRequest, ServerCallContext, Task<TResponse>> handler, params string[] jsonPaths)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new()
     {
         metrics.Calls.RegisterMethod(path, "unary");
-        gateway.Add(path, call, jsonPaths);
-        fastPath.RegisterIfKvMethod(path, call);
+        gateway.Add(path, handler, jsonPaths);
+        fastPath.RegisterIfKvMethod(path, handler);
         _registrations.Add(context => context.AddServerStreamingMethod(
             CreateMethod<TRequest, TResponse>(MethodType.ServerStreaming, path), [], async (_, request, responses, callContext) =>
             {
-                TResponse response = await gate.RunAsync(callContext, request, call).ConfigureAwait(false);
+                TResponse response = await gate.RunAsync(callContext, request, handler).ConfigureAwait(false);
                 responses.WriteOptions = BufferedWriteOptions;
                 if (!callContext.GetHttpContext().Response.HasStarted && !callContext.CancellationToken.IsCancellationRequested)
                     await responses.WriteAsync(response).ConfigureAwait(false);
@@ -56,38 +57,38 @@ internal sealed class RpcMethodRegistry(
     }
 
     /// <summary>Adds a gRPC call that wraps another call. It bypasses the gate, so its handler must pass the inner call through the gate.</summary>
-    public void AddUnaryWithoutCallGate<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call)
+    public void AddUnaryWithoutCallGate<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> handler)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
         _registrations.Add(context => context.AddUnaryMethod(
-            CreateMethod<TRequest, TResponse>(MethodType.Unary, path), [], (_, request, callContext) => call(request, callContext)));
+            CreateMethod<TRequest, TResponse>(MethodType.Unary, path), [], (_, request, callContext) => handler(request, callContext)));
 
     /// <summary>Adds a server-streaming call.</summary>
     /// <inheritdoc cref="AddUnary"/>
     public void AddServerStreaming<TRequest, TResponse>(
-        string path, Func<TRequest, IServerStreamWriter<TResponse>, ServerCallContext, Task> call, params string[] jsonPaths)
+        string path, Func<TRequest, IServerStreamWriter<TResponse>, ServerCallContext, Task> handler, params string[] jsonPaths)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new()
     {
         metrics.Calls.RegisterMethod(path, "server_stream");
-        gateway.AddServerStreaming(path, call, jsonPaths);
+        gateway.AddServerStreaming(path, handler, jsonPaths);
         _registrations.Add(context => context.AddServerStreamingMethod(
             CreateMethod<TRequest, TResponse>(MethodType.ServerStreaming, path), [],
-            (_, request, responses, callContext) => gate.RunAsync(callContext, request, responses, call)));
+            (_, request, responses, callContext) => gate.RunAsync(callContext, request, responses, handler)));
     }
 
     /// <summary>Adds a bidirectional streaming call.</summary>
     /// <inheritdoc cref="AddUnary"/>
     public void AddDuplexStreaming<TRequest, TResponse>(
-        string path, Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> call, params string[] jsonPaths)
+        string path, Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> handler, params string[] jsonPaths)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new()
     {
         metrics.Calls.RegisterMethod(path, "bidi_stream");
-        gateway.AddDuplexStreaming(path, call, jsonPaths);
+        gateway.AddDuplexStreaming(path, handler, jsonPaths);
         _registrations.Add(context => context.AddDuplexStreamingMethod(
             CreateMethod<TRequest, TResponse>(MethodType.DuplexStreaming, path), [],
-            (_, requests, responses, callContext) => gate.RunAsync(callContext, requests, responses, call)));
+            (_, requests, responses, callContext) => gate.RunAsync(callContext, requests, responses, handler)));
     }
 
     public void OnServiceMethodDiscovery(ServiceMethodProviderContext<RpcMethodRegistry> context)
@@ -102,6 +103,6 @@ internal sealed class RpcMethodRegistry(
     {
         string[] parts = path.Split('/');
         return new Method<TRequest, TResponse>(
-            type, parts[^2], parts[^1], marshallers.CreateMarshaller<TRequest>(), marshallers.CreateMarshaller<TResponse>());
+            type, parts[^2], parts[^1], marshaller.CreateMarshaller<TRequest>(), marshaller.CreateMarshaller<TResponse>());
     }
 }

@@ -5,14 +5,14 @@ namespace RaftKv.Etcd.Calls;
 /// <summary>Presents a session write as the equivalent etcd call, so that it gets the same permission checks, metrics and errors.</summary>
 /// <param name="outerCall">The call that carried the write.</param>
 /// <param name="method">The path of the equivalent etcd method.</param>
-/// <param name="id">The write's session, slot and sequence number.</param>
+/// <param name="writeId">The write's session, slot and sequence number.</param>
 /// <param name="deadline">The client's deadline.</param>
 /// <param name="cancellationToken">Canceled at the deadline, or when the client disconnects.</param>
 internal sealed class SessionWriteCallContext(
-    ServerCallContext outerCall, string method, WriteId id, DateTime deadline, CancellationToken cancellationToken)
+    ServerCallContext outerCall, string method, WriteId writeId, DateTime deadline, CancellationToken cancellationToken)
     : ServerCallContext
 {
-    public WriteId Id => id;
+    public WriteId Id => writeId;
 
     /// <inheritdoc cref="Wire.SessionWrite.UsesReserve"/>
     public bool UsesSpaceReserve { get; init; }

@@ -5,7 +5,7 @@ namespace RaftKv.Etcd.Elections;
 /// <param name="Key">The contender's key.</param>
 /// <param name="LeaseId">The lease that the key is attached to.</param>
 /// <param name="CreateRevision">The key's create revision, which determines the order of the contenders.</param>
-/// <param name="Revision">The store's revision after this call entered the contender.</param>
-/// <param name="ExistingKey">The existing key, if the contender had already entered.</param>
+/// <param name="RevisionAfterEnqueue">The store's revision after this call entered the contender.</param>
+/// <param name="ExistingPair">The existing key, if the contender had already entered.</param>
 internal sealed record LockContender(
-    ReadOnlyMemory<byte> LockName, ReadOnlyMemory<byte> Key, long LeaseId, long CreateRevision, long Revision, KeyValue? ExistingKey);
+    ReadOnlyMemory<byte> LockName, ReadOnlyMemory<byte> Key, long LeaseId, long CreateRevision, long RevisionAfterEnqueue, KeyValue? ExistingPair);

@@ -15,24 +15,24 @@ internal sealed class LockContenderQueue(KeyValueStore store)
     private static readonly TimeSpan DefaultLeaseTtl = TimeSpan.FromSeconds(60);
 
     /// <summary>Creates a contender's key, unless it exists.</summary>
-    /// <param name="name">The name of the lock or election.</param>
+    /// <param name="lockName">The name of the lock or election.</param>
     /// <param name="leaseId">The lease to attach the key to. 0 grants a one-minute lease that is never renewed.</param>
     /// <param name="value">The key's value.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public async Task<LockContender> EnqueueAsync(
-        ReadOnlyMemory<byte> name, long leaseId, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
+        ReadOnlyMemory<byte> lockName, long leaseId, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
         if (leaseId == 0)
             leaseId = (await store.Leases.GrantAsync(DefaultLeaseTtl, 0, cancellationToken).ConfigureAwait(false)).Id;
-        byte[] key = [.. name.Span, (byte)'/', .. Encoding.ASCII.GetBytes(FormatLeaseId(leaseId))];
+        byte[] key = [.. lockName.Span, (byte)'/', .. Encoding.ASCII.GetBytes(FormatLeaseId(leaseId))];
         KeyRange keyRange = KeyRange.Single(key);
         TransactionResult result = await store.TransactAsync(
             Transaction.When(Compare.CreateRevision(keyRange).Equal(0))
                 .Then(Operation.Put(key, value, new PutOptions { Lease = leaseId }))
                 .Else(Operation.Range(keyRange)),
             cancellationToken).ConfigureAwait(false);
-        KeyValue? existingKey = result.Results[0] is RangeResult { Items: [KeyValue foundPair] } ? foundPair : null;
-        return new LockContender(name, key, leaseId, existingKey?.CreateRevision ?? result.Revision, result.Revision, existingKey);
+        KeyValue? existingPair = result.Results[0] is RangeResult { Items: [KeyValue foundPair] } ? foundPair : null;
+        return new LockContender(lockName, key, leaseId, existingPair?.CreateRevision ?? result.Revision, result.Revision, existingPair);
     }
 
     /// <summary>
@@ -42,7 +42,7 @@ internal sealed class LockContenderQueue(KeyValueStore store)
     {
         while (true)
         {
-            (KeyValue? predecessor, long revision) = await FindContenderAsync(
+            (KeyValue? predecessor, long revision) = await FindPredecessorOrHolderAsync(
                 contender.LockName, contender.CreateRevision, cancellationToken).ConfigureAwait(false);
             if (predecessor is null)
                 return;
@@ -54,37 +54,37 @@ internal sealed class LockContenderQueue(KeyValueStore store)
     }
 
     /// <summary>Finds the holder's key, which is null if there is no contender.</summary>
-    public Task<(KeyValue? Holder, long Revision)> FindHolderAsync(ReadOnlyMemory<byte> name, CancellationToken cancellationToken) =>
-        FindContenderAsync(name, createdBefore: null, cancellationToken);
+    public Task<(KeyValue? Holder, long Revision)> FindHolderAsync(ReadOnlyMemory<byte> lockName, CancellationToken cancellationToken) =>
+        FindPredecessorOrHolderAsync(lockName, createdBeforeRevision: null, cancellationToken);
 
     /// <summary>Returns the range of keys under a name.</summary>
-    public static KeyRange KeysUnder(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
+    public static KeyRange KeysUnder(ReadOnlyMemory<byte> lockName) => KeyRange.Prefix((byte[])[.. lockName.Span, (byte)'/']);
 
     // Finds the newest contender that was created before the given revision. If no revision is given, finds the oldest contender.
-    private async Task<(KeyValue? Contender, long Revision)> FindContenderAsync(
-        ReadOnlyMemory<byte> name, long? createdBefore, CancellationToken cancellationToken)
+    private async Task<(KeyValue? Contender, long Revision)> FindPredecessorOrHolderAsync(
+        ReadOnlyMemory<byte> lockName, long? createdBeforeRevision, CancellationToken cancellationToken)
     {
         while (true)
         {
-            RangeResult rangeResult = await ReadAsync(limit: 1).ConfigureAwait(false);
+            RangeResult rangeResult = await ListByCreateRevisionAsync(limit: 1).ConfigureAwait(false);
             if (rangeResult.Items is not [var firstPair] || LockKeyMatcher.Matches(firstPair))
                 return (rangeResult.Items is [var contender] ? contender : null, rangeResult.Revision);
             // The key is ordinary data. List all keys to find a contender, but without their values, which may be large.
-            rangeResult = await ReadAsync(limit: 0).ConfigureAwait(false);
-            if (rangeResult.Items.FirstOrDefault(LockKeyMatcher.Matches) is not { } key)
+            rangeResult = await ListByCreateRevisionAsync(limit: 0).ConfigureAwait(false);
+            if (rangeResult.Items.FirstOrDefault(LockKeyMatcher.Matches) is not { } pairWithoutValue)
                 return (null, rangeResult.Revision);
-            KeyValue? pairWithValue = await store.GetAsync(key.Key, null, cancellationToken).ConfigureAwait(false);
-            if (pairWithValue?.ModRevision == key.ModRevision)
+            KeyValue? pairWithValue = await store.GetAsync(pairWithoutValue.Key, null, cancellationToken).ConfigureAwait(false);
+            if (pairWithValue?.ModRevision == pairWithoutValue.ModRevision)
                 return (pairWithValue, rangeResult.Revision);
         }
 
-        ValueTask<RangeResult> ReadAsync(int limit) => store.RangeAsync(
-            KeysUnder(name),
+        ValueTask<RangeResult> ListByCreateRevisionAsync(int limit) => store.RangeAsync(
+            KeysUnder(lockName),
             new RangeOptions
             {
                 SortBy = SortBy.CreateRevision,
-                Descending = createdBefore is not null,
-                CreateRevisionMax = createdBefore - 1 ?? 0,
+                Descending = createdBeforeRevision is not null,
+                CreateRevisionMax = createdBeforeRevision - 1 ?? 0,
                 Limit = limit,
                 KeysOnly = limit == 0,
             },

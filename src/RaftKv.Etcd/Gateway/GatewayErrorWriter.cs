@@ -11,23 +11,24 @@ internal static class GatewayErrorWriter
 {
     public static async Task WriteAsync(HttpResponse response, Status status)
     {
-        string message = $"\"{JsonEncodedText.Encode(status.Detail, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\"";
+        string messageJson = $"\"{JsonEncodedText.Encode(status.Detail, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\"";
         int code = (int)status.StatusCode;
-        int httpStatus = HttpStatus(status.StatusCode);
+        int httpStatus = ToHttpStatus(status.StatusCode);
         if (response.HasStarted)
         {
-            string text = $$$"""{"error":{"grpc_code":{{{code}}},"http_code":{{{httpStatus}}},"code":{{{code}}},"message":{{{message}}}}}""";
-            await response.Body.WriteAsync(Encoding.UTF8.GetBytes(text + "\n")).ConfigureAwait(false);
+            string streamErrorJson =
+                $$$"""{"error":{"grpc_code":{{{code}}},"http_code":{{{httpStatus}}},"code":{{{code}}},"message":{{{messageJson}}}}}""";
+            await response.Body.WriteAsync(Encoding.UTF8.GetBytes(streamErrorJson + "\n")).ConfigureAwait(false);
             return;
         }
         response.StatusCode = httpStatus;
         response.ContentType = "application/json";
-        byte[] body = Encoding.UTF8.GetBytes($$"""{"error":{{message}},"code":{{code}},"message":{{message}}}""");
+        byte[] body = Encoding.UTF8.GetBytes($$"""{"error":{{messageJson}},"code":{{code}},"message":{{messageJson}}}""");
         response.ContentLength = body.Length;
         await response.Body.WriteAsync(body).ConfigureAwait(false);
     }
 
-    private static int HttpStatus(StatusCode code) => code switch
+    private static int ToHttpStatus(StatusCode code) => code switch
     {
         StatusCode.OK => 200,
         StatusCode.Cancelled => 408,

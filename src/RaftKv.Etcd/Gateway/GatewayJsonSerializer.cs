@@ -18,7 +18,7 @@ internal static class GatewayJsonSerializer
 
     /// <summary>Reads one message.</summary>
     /// <exception cref="RpcException">The message is malformed. The status has the details.</exception>
-    public static T Read<T>(ReadOnlySpan<byte> json) where T : IMessage<T>, new()
+    public static T Deserialize<T>(ReadOnlySpan<byte> json) where T : IMessage<T>, new()
     {
         T message = new();
         try
@@ -26,40 +26,40 @@ internal static class GatewayJsonSerializer
             RejectTooManyJsonObjects(json);
             JsonNode? node = JsonNode.Parse(json);
             if (node is not JsonObject fields)
-                throw MalformedError("expected an object");
+                throw CreateMalformedJsonError("expected an object");
             AdaptFieldsForProtobufParser(fields, message.Descriptor);
             return Parser.Parse<T>(fields.ToJsonString());
         }
         catch (Exception e) when (e is JsonException or InvalidProtocolBufferException or FormatException or ArgumentException
             or InvalidOperationException or OverflowException)
         {
-            throw MalformedError(e.Message);
+            throw CreateMalformedJsonError(e.Message);
         }
     }
 
     /// <summary>Writes a message without spaces, because scripts search the output for exact text.</summary>
-    public static string Write(IMessage message)
+    public static string Serialize(IMessage message)
     {
         string formattedJson = Formatter.Format(message);
-        StringBuilder text = new(formattedJson.Length);
+        StringBuilder compactJson = new(formattedJson.Length);
         bool isInsideString = false;
         for (int index = 0; index < formattedJson.Length; index++)
         {
             char character = formattedJson[index];
             if (isInsideString && character == '\\')
             {
-                text.Append(character).Append(formattedJson[++index]);
+                compactJson.Append(character).Append(formattedJson[++index]);
                 continue;
             }
             if (character == '"')
                 isInsideString = !isInsideString;
             if (isInsideString || character != ' ')
-                text.Append(character);
+                compactJson.Append(character);
         }
-        return text.ToString();
+        return compactJson.ToString();
     }
 
-    public static RpcException MalformedError(string reason) => new(new Status(StatusCode.InvalidArgument, $"malformed JSON: {reason}"));
+    public static RpcException CreateMalformedJsonError(string reason) => new(new Status(StatusCode.InvalidArgument, $"malformed JSON: {reason}"));
 
     // A parsed object takes a hundred times the memory of its text, so an oversized transaction is rejected before parsing. The limit allows two
     // objects per operation in each of a transaction's three lists.
@@ -88,11 +88,11 @@ internal static class GatewayJsonSerializer
             if (value is JsonArray list && field.IsRepeated)
             {
                 for (int index = 0; index < list.Count; index++)
-                    AdaptValueForProtobufParser(list[index], field, changed => list[index] = changed);
+                    AdaptValueForProtobufParser(list[index], field, replacement => list[index] = replacement);
             }
             else
             {
-                AdaptValueForProtobufParser(value, field, changed => fields[name] = changed);
+                AdaptValueForProtobufParser(value, field, replacement => fields[name] = replacement);
             }
         }
     }
@@ -117,7 +117,7 @@ internal static class GatewayJsonSerializer
         }
         else if (field.FieldType == FieldType.Enum && field.EnumType.FindValueByName(text) is null && !long.TryParse(text, out _))
         {
-            throw MalformedError($"unknown value \"{text}\" for enum {field.EnumType.FullName}");
+            throw CreateMalformedJsonError($"unknown value \"{text}\" for enum {field.EnumType.FullName}");
         }
     }
 }

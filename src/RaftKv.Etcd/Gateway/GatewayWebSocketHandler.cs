@@ -20,8 +20,8 @@ internal static class GatewayWebSocketHandler
     [SuppressMessage("ApiDesign", "RS0030", Justification = "CancelAfter uses the TimeProvider that its source was created with.")]
     public static async Task ServeAsync(HttpContext http, Func<HttpContext, Task> handler)
     {
-        string? token = http.WebSockets.WebSocketRequestedProtocols is [BearerSubprotocol, var bearer] ? bearer : null;
-        using WebSocket socket = await http.WebSockets.AcceptWebSocketAsync(token is null ? null : BearerSubprotocol).ConfigureAwait(false);
+        string? authToken = http.WebSockets.WebSocketRequestedProtocols is [BearerSubprotocol, var bearer] ? bearer : null;
+        using WebSocket socket = await http.WebSockets.AcceptWebSocketAsync(authToken is null ? null : BearerSubprotocol).ConfigureAwait(false);
         using CancellationTokenSource callEndedSource = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
         // Canceling a send aborts the socket, so a client that closes gets some time for the closing handshake.
         using CancellationTokenSource abortSource = new(Timeout.InfiniteTimeSpan, TimeProvider.System);
@@ -33,8 +33,8 @@ internal static class GatewayWebSocketHandler
         callContext.Features.Set<IHttpResponseFeature>(new WebSocketResponseFeature(responseStream));
         foreach ((string name, Microsoft.Extensions.Primitives.StringValues value) in http.Request.Headers)
             callContext.Request.Headers[name] = value;
-        if (token is not null)
-            callContext.Request.Headers.Authorization = token;
+        if (authToken is not null)
+            callContext.Request.Headers.Authorization = authToken;
         (callContext.Request.Body, callContext.Response.Body) = (requestPipe.Reader.AsStream(), responseStream);
         Task receiveTask = ReceiveAsync(socket, requestPipe.Writer, callEndedSource);
         try
@@ -45,8 +45,8 @@ internal static class GatewayWebSocketHandler
         finally
         {
             await requestPipe.Reader.CompleteAsync().ConfigureAwait(false);
-            using CancellationTokenSource timeout = new(CloseTimeout, TimeProvider.System);
-            using CancellationTokenRegistration timeoutRegistration = timeout.Token.Register(callEndedSource.Cancel);
+            using CancellationTokenSource closeTimeoutSource = new(CloseTimeout, TimeProvider.System);
+            using CancellationTokenRegistration timeoutRegistration = closeTimeoutSource.Token.Register(callEndedSource.Cancel);
             await receiveTask.ConfigureAwait(false);
         }
     }

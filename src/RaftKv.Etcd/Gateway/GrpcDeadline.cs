@@ -16,7 +16,7 @@ internal readonly struct GrpcDeadline : IDisposable
 
     private readonly HttpContext _http;
     private readonly TimeProvider _time;
-    private readonly CancellationTokenSource? _source;
+    private readonly CancellationTokenSource? _cancellationSource;
     private readonly CancellationTokenRegistration _abortRegistration;
     private readonly TimeSpan _timeout;
     private readonly long _startedAt;
@@ -28,27 +28,28 @@ internal readonly struct GrpcDeadline : IDisposable
         if (JsonGatewayCallContext.ParseGrpcTimeoutHeader(http.Request.Headers) is not { Ticks: > 0 } timeout)
             return;
         (_timeout, _startedAt) = (timeout, time.GetTimestamp());
-        _source = new CancellationTokenSource(timeout, time);
-        _abortRegistration = http.RequestAborted.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _source);
+        _cancellationSource = new CancellationTokenSource(timeout, time);
+        _abortRegistration = http.RequestAborted.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _cancellationSource);
     }
 
     /// <summary>The remaining time; null if the call has no deadline.</summary>
-    public TimeSpan? RemainingTime => _source is null ? null : TimeSpan.FromTicks(Math.Max(0, (_timeout - _time.GetElapsedTime(_startedAt)).Ticks));
+    public TimeSpan? RemainingTime =>
+        _cancellationSource is null ? null : TimeSpan.FromTicks(Math.Max(0, (_timeout - _time.GetElapsedTime(_startedAt)).Ticks));
 
     /// <summary>Whether the deadline has passed. This reads the clock, because the timer fires late on a busy server.</summary>
     public bool HasPassed => RemainingTime == TimeSpan.Zero;
 
     /// <summary>Canceled at the deadline, or when the client disconnects.</summary>
-    public CancellationToken DeadlineOrDisconnectToken => _source?.Token ?? _http.RequestAborted;
+    public CancellationToken DeadlineOrDisconnectToken => _cancellationSource?.Token ?? _http.RequestAborted;
 
     /// <summary>The token for reading the request. It covers only the deadline, because a read fails anyway when the client disconnects.</summary>
-    public CancellationToken RequestReadToken => _source?.Token ?? CancellationToken.None;
+    public CancellationToken RequestReadToken => _cancellationSource?.Token ?? CancellationToken.None;
 
     /// <summary>
     /// Prepares the call for the next handler, which starts its own timer. It writes the remaining time to the header, as a proxy does.
     /// </summary>
     /// <returns>False if the deadline has passed. The call has then been ended.</returns>
-    public bool TryPassToNextHandler()
+    public bool TryUpdateTimeoutHeader()
     {
         if (RemainingTime is not { } remaining)
             return true;
@@ -69,7 +70,7 @@ internal readonly struct GrpcDeadline : IDisposable
     /// <summary>Ends a call whose request could not be read, because the deadline passed or the connection failed.</summary>
     public void FailUnreadRequest()
     {
-        if (_source is { IsCancellationRequested: true } && !_http.RequestAborted.IsCancellationRequested)
+        if (_cancellationSource is { IsCancellationRequested: true } && !_http.RequestAborted.IsCancellationRequested)
             SendDeadlineExceeded();
         else
             _http.Abort();
@@ -78,7 +79,7 @@ internal readonly struct GrpcDeadline : IDisposable
     public void Dispose()
     {
         _abortRegistration.Dispose();
-        _source?.Dispose();
+        _cancellationSource?.Dispose();
     }
 
     // Ends the call with the same response that the gRPC library sends when a deadline is exceeded.

@@ -27,16 +27,16 @@ internal sealed class GrpcFastPathCallContext(HttpContext http, string method, D
 
     protected override WriteOptions? WriteOptionsCore { get; set; }
 
-    protected override Metadata RequestHeadersCore => throw Unsupported();
+    protected override Metadata RequestHeadersCore => throw CreateNotSupportedError();
 
-    protected override Metadata ResponseTrailersCore => throw Unsupported();
+    protected override Metadata ResponseTrailersCore => throw CreateNotSupportedError();
 
-    protected override AuthContext AuthContextCore => throw Unsupported();
+    protected override AuthContext AuthContextCore => throw CreateNotSupportedError();
 
-    protected override Task WriteResponseHeadersAsyncCore(Metadata responseHeaders) => throw Unsupported();
+    protected override Task WriteResponseHeadersAsyncCore(Metadata responseHeaders) => throw CreateNotSupportedError();
 
-    protected override ContextPropagationToken CreatePropagationTokenCore(ContextPropagationOptions? options) => throw Unsupported();
+    protected override ContextPropagationToken CreatePropagationTokenCore(ContextPropagationOptions? options) => throw CreateNotSupportedError();
 
-    private static NotSupportedException Unsupported() => new(
+    private static NotSupportedException CreateNotSupportedError() => new(
         "This ServerCallContext member is not supported, because the call bypasses the gRPC pipeline. Use the HTTP request and response.");
 }

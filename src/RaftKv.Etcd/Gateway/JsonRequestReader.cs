@@ -24,7 +24,7 @@ internal sealed class JsonRequestReader<T>(PipeReader body, int bytesMax) : IAsy
             {
                 byte[] json = value.ToArray();
                 body.AdvanceTo(value.End);
-                Current = GatewayJsonSerializer.Read<T>(json);
+                Current = GatewayJsonSerializer.Deserialize<T>(json);
                 return true;
             }
             body.AdvanceTo(buffer.Start, buffer.End);

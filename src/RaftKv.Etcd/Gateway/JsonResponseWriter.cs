@@ -15,6 +15,7 @@ internal sealed class JsonResponseWriter<T>(HttpResponse response) : IServerStre
 
     // Use a single write. Each write becomes an HTTP chunk, and clients such as etcd3gw treat each chunk as a message.
     public async Task WriteAsync(T message, CancellationToken cancellationToken) =>
-        await response.Body.WriteAsync(Encoding.UTF8.GetBytes($$"""{"result":{{GatewayJsonSerializer.Write(message)}}}""" + "\n"), cancellationToken)
+        await response.Body.WriteAsync(
+            Encoding.UTF8.GetBytes($$"""{"result":{{GatewayJsonSerializer.Serialize(message)}}}""" + "\n"), cancellationToken)
             .ConfigureAwait(false);
 }

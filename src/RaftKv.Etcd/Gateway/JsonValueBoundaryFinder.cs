@@ -20,7 +20,7 @@ internal static class JsonValueBoundaryFinder
         }
         catch (JsonException e)
         {
-            throw GatewayJsonSerializer.MalformedError(e.Message);
+            throw GatewayJsonSerializer.CreateMalformedJsonError(e.Message);
         }
     }
 }

@@ -54,19 +54,19 @@ internal sealed class HealthEndpoints(
     private async Task ServeHealthAsync(HttpContext context)
     {
         bool isSerializable = context.Request.Query["serializable"] == "true";
-        string reason = "";
+        string unhealthyReason = "";
         IEnumerable<string?> activeAlarms = alarms.ActiveAlarms.Select(alarm => alarm.Alarm.ToString().ToUpperInvariant());
         if (activeAlarms.Except(context.Request.Query["exclude"]).FirstOrDefault() is { } raisedAlarm)
-            reason = $"ALARM {raisedAlarm}";
+            unhealthyReason = $"ALARM {raisedAlarm}";
         else if (!isSerializable && store.Leader is null)
-            reason = "RAFT NO LEADER";
-        else if (await ProbeReadForErrorAsync(isSerializable, context.RequestAborted).ConfigureAwait(false) is { } failure)
-            reason = "RANGE ERROR:" + failure;
+            unhealthyReason = "RAFT NO LEADER";
+        else if (await GetProbeReadErrorAsync(isSerializable, context.RequestAborted).ConfigureAwait(false) is { } failure)
+            unhealthyReason = "RANGE ERROR:" + failure;
         context.Response.ContentType = "text/plain; charset=utf-8";
-        context.Response.StatusCode = reason.Length == 0 ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
-        metrics.RecordHealthProbe(reason.Length == 0);
-        string health = reason.Length == 0 ? "true" : "false";
-        await context.Response.WriteAsync($$"""{"health":"{{health}}","reason":{{ToJsonString(reason)}}}""").ConfigureAwait(false);
+        context.Response.StatusCode = unhealthyReason.Length == 0 ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
+        metrics.RecordHealthProbe(unhealthyReason.Length == 0);
+        string health = unhealthyReason.Length == 0 ? "true" : "false";
+        await context.Response.WriteAsync($$"""{"health":"{{health}}","reason":{{ToJsonString(unhealthyReason)}}}""").ConfigureAwait(false);
     }
 
     private async Task ServeChecksAsync(HttpContext context, string[] checks)
@@ -95,15 +95,15 @@ internal sealed class HealthEndpoints(
 
     private async ValueTask<string?> RunCheckAsync(string check, CancellationToken cancellationToken) => check switch
     {
-        SerializableReadCheck => await ProbeReadForErrorAsync(isSerializable: true, cancellationToken).ConfigureAwait(false),
-        LinearizableReadCheck => await ProbeReadForErrorAsync(isSerializable: false, cancellationToken).ConfigureAwait(false),
+        SerializableReadCheck => await GetProbeReadErrorAsync(isSerializable: true, cancellationToken).ConfigureAwait(false),
+        LinearizableReadCheck => await GetProbeReadErrorAsync(isSerializable: false, cancellationToken).ConfigureAwait(false),
         CorruptionCheck when alarms.ActiveAlarms.Any(alarm => alarm.Alarm == AlarmType.Corrupt) => "alarm activated: CORRUPT",
         CorruptionCheck => store.Status.IsRebuilding ? "the store differs from the majority's and is being rebuilt" : null,
-        _ => members.IsSelfManuallyPromotedLearner ? "the member is a learner" : store.Leader is null ? null : store.Status.NotReadyReason,
+        _ => members.NeedsManualPromotion ? "the member is a learner" : store.Leader is null ? null : store.Status.NotReadyReason,
     };
 
     // Returns the error text, or null if the read succeeds.
-    private async ValueTask<string?> ProbeReadForErrorAsync(bool isSerializable, CancellationToken cancellationToken)
+    private async ValueTask<string?> GetProbeReadErrorAsync(bool isSerializable, CancellationToken cancellationToken)
     {
         try
         {

@@ -41,21 +41,21 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
     private void ListenWithoutTls(EndPoint address)
     {
         SharedPortListenerFactory listenerFactory = services.GetRequiredService<SharedPortListenerFactory>();
-        kestrel.Listen(listenerFactory.Add(address, ConnectionProtocol.Http1), listen =>
+        kestrel.Listen(listenerFactory.AddEndPoint(address, ConnectionProtocol.Http1), listenOptions =>
         {
             // This endpoint also receives the TLS connections. If the application's endpoint defaults enable TLS, those connections negotiate
             // HTTP/1.1 or HTTP/2.
-            bool isSecure = HasTlsFromEndpointDefaults(listen);
-            listen.Protocols = isSecure ? HttpProtocols.Http1AndHttp2 : HttpProtocols.Http1;
+            bool isSecure = HasTlsFromEndpointDefaults(listenOptions);
+            listenOptions.Protocols = isSecure ? HttpProtocols.Http1AndHttp2 : HttpProtocols.Http1;
             if (isSecure)
-                listen.Use(AuthorityHeaderRewritingPipe.CreateMiddleware);
-            listen.Use(RelaxLimitsMiddleware);
+                listenOptions.Use(AuthorityHeaderRewritingPipe.CreateMiddleware);
+            listenOptions.Use(RelaxLimitsMiddleware);
         });
-        kestrel.Listen(listenerFactory.Add(address, ConnectionProtocol.Http2), listen =>
+        kestrel.Listen(listenerFactory.AddEndPoint(address, ConnectionProtocol.Http2), listenOptions =>
         {
-            listen.Protocols = HttpProtocols.Http2;
-            listen.Use(next => connection => DelayUntilServingAsync(services.GetRequiredService<MemberStartupService>(), connection, next));
-            listen.Use(AuthorityHeaderRewritingPipe.CreateMiddleware).Use(RelaxLimitsMiddleware);
+            listenOptions.Protocols = HttpProtocols.Http2;
+            listenOptions.Use(next => connection => DelayUntilServingAsync(services.GetRequiredService<MemberStartupService>(), connection, next));
+            listenOptions.Use(AuthorityHeaderRewritingPipe.CreateMiddleware).Use(RelaxLimitsMiddleware);
         });
     }
 
@@ -65,21 +65,21 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
             new(tls, services.GetService<TimeProvider>() ?? TimeProvider.System, services.GetRequiredService<ILogger<EtcdTls>>());
         if (tls.TrustedRootsFile is not null)
             services.GetService<UnprotectedApiWarningService>()?.AnyPortRequiresClientCertificate = true;
-        kestrel.Listen(services.GetService<SharedPortListenerFactory>()?.Add(address, ConnectionProtocol.Tls) ?? address, listen =>
+        kestrel.Listen(services.GetService<SharedPortListenerFactory>()?.AddEndPoint(address, ConnectionProtocol.Tls) ?? address, listenOptions =>
         {
-            if (HasTlsFromEndpointDefaults(listen))
+            if (HasTlsFromEndpointDefaults(listenOptions))
             {
                 throw new InvalidOperationException(
                     $"The etcd API at {address} has two TLS settings: EtcdTls, and UseHttps in ConfigureEndpointDefaults. To use EtcdTls, call "
                     + "ConfigureEndpointDefaults after ListenEtcd. To use the application's certificate, call ListenEtcd without EtcdTls.");
             }
-            listen.UseHttps(new TlsHandshakeCallbackOptions
+            listenOptions.UseHttps(new TlsHandshakeCallbackOptions
             {
                 OnConnection = context =>
                     ValueTask.FromResult(OfferOnlyHttp1UntilServing(certificateProvider.GetTlsOptions(context.Connection), services)),
             });
-            listen.Use(CertificateRejectionResponder.CreateMiddleware).Use(certificateProvider.CreateTrustMonitorMiddleware);
-            listen.Use(AuthorityHeaderRewritingPipe.CreateMiddleware).Use(RelaxLimitsMiddleware);
+            listenOptions.Use(CertificateRejectionResponder.CreateMiddleware).Use(certificateProvider.CreateTrustMonitorMiddleware);
+            listenOptions.Use(AuthorityHeaderRewritingPipe.CreateMiddleware).Use(RelaxLimitsMiddleware);
         });
     }
 

@@ -18,7 +18,7 @@ namespace RaftKv.Etcd.Listening;
 internal sealed class ApplicationUrlIsolationPolicy : MatcherPolicy, IStartupFilter, IEndpointSelectorPolicy
 {
     private (KestrelServerOptions Kestrel, ApiLimits Limits)? _server;
-    private bool _isListening;
+    private bool _hasApplicationUrls;
 
     public override int Order => 0;
 
@@ -34,15 +34,15 @@ internal sealed class ApplicationUrlIsolationPolicy : MatcherPolicy, IStartupFil
         {
             foreach (BindingAddress url in (urls?.Addresses ?? []).Select(BindingAddress.Parse).Where(
                 url => !ports.Any(port => MatchesPort(url, port))))
-                Listen(kestrel, url);
+                ListenOnApplicationUrl(kestrel, url);
             urls?.Addresses.Clear();
-            if (!_isListening)
+            if (!_hasApplicationUrls)
                 limits.RelaxServerLimits(kestrel.Limits);
         }
         next(app);
     };
 
-    public bool AppliesToEndpoints(IReadOnlyList<Endpoint> endpoints) => _isListening && endpoints.Any(IsApiEndpoint);
+    public bool AppliesToEndpoints(IReadOnlyList<Endpoint> endpoints) => _hasApplicationUrls && endpoints.Any(IsApiEndpoint);
 
     public Task ApplyAsync(HttpContext httpContext, CandidateSet candidates)
     {
@@ -63,7 +63,7 @@ internal sealed class ApplicationUrlIsolationPolicy : MatcherPolicy, IStartupFil
             return null;
         try
         {
-            EndPoint[] listenEndPoints = [.. EndpointsInCode(kestrel).Select(listenOptions => listenOptions.EndPoint)];
+            EndPoint[] listenEndPoints = [.. GetCodeBackedListenOptions(kestrel).Select(listenOptions => listenOptions.EndPoint)];
             return listenEndPoints.All(endPoint => endPoint is SharedPortEndPoint)
                 ? [.. listenEndPoints.Select(endPoint => ((SharedPortEndPoint)endPoint).Listener.Address)]
                 : null;
@@ -76,14 +76,14 @@ internal sealed class ApplicationUrlIsolationPolicy : MatcherPolicy, IStartupFil
 
     // Kestrel has no public API that lists the endpoints configured in code.
     [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_CodeBackedListenOptions")]
-    private static extern List<ListenOptions> EndpointsInCode(KestrelServerOptions kestrel);
+    private static extern List<ListenOptions> GetCodeBackedListenOptions(KestrelServerOptions kestrel);
 
     private static bool MatchesPort(BindingAddress url, EndPoint port) => url.IsUnixPipe
         ? port is UnixDomainSocketEndPoint socket && socket.ToString() == url.UnixPipePath
         : url.Port != 0 && port is IPEndPoint address && address.Port == url.Port;
 
     // Interprets the URL as Kestrel does.
-    private void Listen(KestrelServerOptions kestrel, BindingAddress url)
+    private void ListenOnApplicationUrl(KestrelServerOptions kestrel, BindingAddress url)
     {
         bool isSecure = url.Scheme.Equals(Uri.UriSchemeHttps, StringComparison.OrdinalIgnoreCase);
         if (url.PathBase.Length > 0 || !(isSecure || url.Scheme.Equals(Uri.UriSchemeHttp, StringComparison.OrdinalIgnoreCase)))
@@ -101,7 +101,7 @@ internal sealed class ApplicationUrlIsolationPolicy : MatcherPolicy, IStartupFil
             if (isSecure && !KestrelTlsDetector.IsTlsEnabled(listenOptions))
                 listenOptions.UseHttps();
         }
-        _isListening = true;
+        _hasApplicationUrls = true;
         if (url.IsUnixPipe)
             kestrel.ListenUnixSocket(url.UnixPipePath, TagApplicationConnections);
         else if (url.IsNamedPipe)

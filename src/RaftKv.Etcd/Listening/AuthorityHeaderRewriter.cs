@@ -24,25 +24,25 @@ internal static class AuthorityHeaderRewriter
         int offset = 0;
         while (offset < block.Length)
         {
-            byte kind = block[offset];
-            if (kind >= 0x80)
+            byte firstByte = block[offset];
+            if (firstByte >= 0x80)
             {
                 if (ReadHpackInteger(block, ref offset, 7) < 0)
                     return false;
                 continue;
             }
-            if (kind is >= 0x20 and < 0x40)
+            if (firstByte is >= 0x20 and < 0x40)
             {
                 if (ReadHpackInteger(block, ref offset, 5) < 0)
                     return false;
                 continue;
             }
-            int nameIndex = ReadHpackInteger(block, ref offset, kind >= 0x40 ? 6 : 4);
+            int nameIndex = ReadHpackInteger(block, ref offset, firstByte >= 0x40 ? 6 : 4);
             if (nameIndex < 0 || (nameIndex == 0 && ReadHpackString(block, ref offset, out _).IsEmpty))
                 return false;
-            Span<byte> value = ReadHpackString(block, ref offset, out bool isCompressed);
+            Span<byte> value = ReadHpackString(block, ref offset, out bool isHuffmanEncoded);
             if (nameIndex == AuthorityHpackTableIndex)
-                return isCompressed ? TryRepairHuffmanHost(value) : TryRepairLiteralHost(value);
+                return isHuffmanEncoded ? TryRepairHuffmanHost(value) : TryRepairLiteralHost(value);
         }
         return false;
     }
@@ -70,9 +70,9 @@ internal static class AuthorityHeaderRewriter
         return xorMask != 0;
     }
 
-    private static Span<byte> ReadHpackString(Span<byte> block, ref int offset, out bool isCompressed)
+    private static Span<byte> ReadHpackString(Span<byte> block, ref int offset, out bool isHuffmanEncoded)
     {
-        isCompressed = offset < block.Length && block[offset] >= 0x80;
+        isHuffmanEncoded = offset < block.Length && block[offset] >= 0x80;
         int length = ReadHpackInteger(block, ref offset, 7);
         if (length < 0 || length > block.Length - offset)
         {

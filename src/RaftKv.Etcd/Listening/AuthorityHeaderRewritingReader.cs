@@ -96,22 +96,22 @@ internal sealed class AuthorityHeaderRewritingReader(PipeReader inner) : PipeRea
         while (!_isPassThrough && buffer.Length - _inspectedBytes >= FrameHeaderBytes)
         {
             buffer.Slice(_inspectedBytes, FrameHeaderBytes).CopyTo(header);
-            int length = (header[0] << 16) | (header[1] << 8) | header[2];
+            int payloadLength = (header[0] << 16) | (header[1] << 8) | header[2];
             if (header[3] == HeadersFrameType)
             {
                 // Hold back a HEADERS frame until it is complete.
-                if (buffer.Length - _inspectedBytes - FrameHeaderBytes < length)
+                if (buffer.Length - _inspectedBytes - FrameHeaderBytes < payloadLength)
                     return;
                 // Keep repairing after the first request. Later requests refer to its host by index, but send the host again once HPACK has evicted
                 // it.
-                _isRepairing |= TryRepair(buffer.Slice(_inspectedBytes + FrameHeaderBytes, length), header[4]);
+                _isRepairing |= TryRepairHeadersFrame(buffer.Slice(_inspectedBytes + FrameHeaderBytes, payloadLength), header[4]);
                 _isPassThrough = !_isRepairing;
             }
-            _inspectedBytes += FrameHeaderBytes + length;
+            _inspectedBytes += FrameHeaderBytes + payloadLength;
         }
     }
 
-    private static bool TryRepair(ReadOnlySequence<byte> frame, byte flags)
+    private static bool TryRepairHeadersFrame(ReadOnlySequence<byte> frame, byte flags)
     {
         int blockOffset = ((flags & PaddedFlag) != 0 ? 1 : 0) + ((flags & PriorityFlag) != 0 ? 5 : 0);
         if (blockOffset > frame.Length)

@@ -26,15 +26,17 @@ internal sealed class CertificateRejectionResponder
     private static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>Why the connection is rejected, or null if it is accepted.</summary>
-    public string? Reason { get; set; }
+    public string? RejectionReason { get; set; }
 
     private static ReadOnlySpan<byte> Http2Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 
     /// <summary>The connection middleware. Install it directly after TLS.</summary>
     public static ConnectionDelegate CreateMiddleware(ConnectionDelegate next) => connection =>
-        connection.Features.Get<CertificateRejectionResponder>()?.Reason is { } reason ? RefuseAsync(connection.Transport, reason) : next(connection);
+        connection.Features.Get<CertificateRejectionResponder>()?.RejectionReason is { } reason
+            ? SendRejectionAsync(connection.Transport, reason)
+            : next(connection);
 
-    private static async Task RefuseAsync(IDuplexPipe client, string reason)
+    private static async Task SendRejectionAsync(IDuplexPipe client, string reason)
     {
         using CancellationTokenSource timeout = new(DrainTimeout, TimeProvider.System);
         try
@@ -86,7 +88,7 @@ internal sealed class CertificateRejectionResponder
     private static byte[] BuildHttp2Response(ReadOnlySpan<byte> streamId, string text, byte[] body)
     {
         ReadOnlySpan<byte> connectionStreamId = [0, 0, 0, 0];
-        ReadOnlySpan<byte> noError = [0, 0, 0, 0];
+        ReadOnlySpan<byte> noErrorCode = [0, 0, 0, 0];
         byte[] fields =
         [
             .. EncodeHeaderField(":status", "403"), .. EncodeHeaderField("content-type", "text/plain"),
@@ -97,12 +99,12 @@ internal sealed class CertificateRejectionResponder
         [
             .. EncodeFrame(SettingsFrameType, 0, connectionStreamId, []), .. EncodeFrame(HeadersFrameType, EndHeadersFlag, streamId, fields),
             .. EncodeFrame(DataFrameType, EndStreamFlag, streamId, body),
-            .. EncodeFrame(GoAwayFrameType, 0, connectionStreamId, [.. streamId, .. noError]),
+            .. EncodeFrame(GoAwayFrameType, 0, connectionStreamId, [.. streamId, .. noErrorCode]),
         ];
     }
 
-    private static byte[] EncodeFrame(byte kind, byte flags, ReadOnlySpan<byte> streamId, ReadOnlySpan<byte> payload) =>
-        [(byte)(payload.Length >> 16), (byte)(payload.Length >> 8), (byte)payload.Length, kind, flags, .. streamId, .. payload];
+    private static byte[] EncodeFrame(byte frameType, byte flags, ReadOnlySpan<byte> streamId, ReadOnlySpan<byte> payload) =>
+        [(byte)(payload.Length >> 16), (byte)(payload.Length >> 8), (byte)payload.Length, frameType, flags, .. streamId, .. payload];
 
     // A literal header field without indexing (RFC 7541, 6.2.2).
     private static byte[] EncodeHeaderField(string name, string value) => [0, .. EncodeHpackString(name), .. EncodeHpackString(value)];

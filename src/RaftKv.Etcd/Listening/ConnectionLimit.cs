@@ -23,13 +23,13 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<
 
     /// <summary>Counts a connection until it is closed.</summary>
     /// <returns>The connection to close, which may be the new one, or null if the limit is not exceeded.</returns>
-    public ConnectionContext? AddAndPickConnectionToClose(ConnectionContext connection, object port)
+    public ConnectionContext? AddAndPickConnectionToClose(ConnectionContext connection, object portListener)
     {
         ConnectionContext? evictedConnection = null;
         lock (_lock)
         {
-            _openConnections.Add(connection, (port, _idleConnections.AddLast(connection)));
-            int portConnectionCount = _countByPort[port] = _countByPort.GetValueOrDefault(port) + 1;
+            _openConnections.Add(connection, (portListener, _idleConnections.AddLast(connection)));
+            int portConnectionCount = _countByPort[portListener] = _countByPort.GetValueOrDefault(portListener) + 1;
             if (_openConnections.Count > options.Value.ConnectionsMax && portConnectionCount > GuaranteedConnectionsPerPort)
                 Remove(evictedConnection = _idleConnections.First!.Value);
             if (evictedConnection is not null

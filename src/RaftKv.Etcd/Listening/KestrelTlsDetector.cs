@@ -7,11 +7,11 @@ namespace RaftKv.Etcd.Listening;
 internal static class KestrelTlsDetector
 {
     /// <summary>Whether <c>UseHttps</c> was called on the endpoint. A second call would nest two TLS handshakes.</summary>
-    public static bool IsTlsEnabled(ListenOptions listen)
+    public static bool IsTlsEnabled(ListenOptions listenOptions)
     {
         try
         {
-            return IsTls(listen);
+            return IsTls(listenOptions);
         }
         catch (MissingMemberException)
         {
@@ -21,5 +21,5 @@ internal static class KestrelTlsDetector
 
     // Kestrel has no public API for this.
     [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_IsTls")]
-    private static extern bool IsTls(ListenOptions listen);
+    private static extern bool IsTls(ListenOptions listenOptions);
 }

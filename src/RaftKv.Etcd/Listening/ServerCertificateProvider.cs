@@ -15,28 +15,28 @@ namespace RaftKv.Etcd.Listening;
 /// </summary>
 internal sealed class ServerCertificateProvider
 {
-    private readonly EtcdTls _tlsFiles;
+    private readonly EtcdTls _tlsSettings;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly Lock _lock = new();
-    private readonly ConnectionTrustMonitor _monitor = new();
+    private readonly ConnectionTrustMonitor _trustMonitor = new();
     private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) _currentCertificates;
     private string _filesFingerprint;
     private string? _lastReloadError;
     private string? _lastTrustCheckError;
-    private ITimer? _timer;
+    private ITimer? _trustCheckTimer;
     private int _monitoredConnectionCount;
 
     /// <exception cref="IOException">A file cannot be read.</exception>
     /// <exception cref="CryptographicException">A file has the wrong content, or the certificate and the key do not match.</exception>
-    public ServerCertificateProvider(EtcdTls files, TimeProvider time, ILogger logger)
+    public ServerCertificateProvider(EtcdTls tlsSettings, TimeProvider time, ILogger logger)
     {
-        (_tlsFiles, _time, _logger) = (files, time, logger);
-        SecretFileValidator.RequireExists("The certificate file", files.CertificateFile);
-        SecretFileValidator.RequireExists("The key file", files.KeyFile);
-        if (files.TrustedRootsFile is { } trustedRootsFile)
+        (_tlsSettings, _time, _logger) = (tlsSettings, time, logger);
+        SecretFileValidator.RequireExists("The certificate file", tlsSettings.CertificateFile);
+        SecretFileValidator.RequireExists("The key file", tlsSettings.KeyFile);
+        if (tlsSettings.TrustedRootsFile is { } trustedRootsFile)
             SecretFileValidator.RequireExists("The file of trusted roots", trustedRootsFile);
-        _filesFingerprint = FingerprintFiles();
+        _filesFingerprint = ComputeFilesFingerprint();
         _currentCertificates = ReadCertificates();
     }
 
@@ -47,28 +47,28 @@ internal sealed class ServerCertificateProvider
     [SuppressMessage("Security", "CA5359", Justification = "The callback keeps its verdict, and CertificateRefusal goes by it.")]
     public SslServerAuthenticationOptions GetTlsOptions(ConnectionContext connection)
     {
-        (SslStreamCertificateContext serverCertificate, X509ChainPolicy? trustPolicy) = GetOrReload();
+        (SslStreamCertificateContext serverCertificate, X509ChainPolicy? trustPolicy) = GetOrReloadCertificates();
         SslServerAuthenticationOptions options = new()
         {
             ServerCertificateContext = serverCertificate,
             ApplicationProtocols = [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11],
-            EnabledSslProtocols = _tlsFiles.Policy.Protocols,
-            CipherSuitesPolicy = _tlsFiles.Policy.CipherSuites,
+            EnabledSslProtocols = _tlsSettings.Policy.Protocols,
+            CipherSuitesPolicy = _tlsSettings.Policy.CipherSuites,
         };
         if (trustPolicy is null)
             return options;
         // Disable session resumption, because the certificate may have been revoked since the client's last session.
         (options.ClientCertificateRequired, options.CertificateChainPolicy, options.AllowTlsResume) = (true, trustPolicy, false);
-        CertificateRejectionResponder rejectionResponder = new() { Reason = "its certificate was not examined" };
+        CertificateRejectionResponder rejectionResponder = new() { RejectionReason = "its certificate was not examined" };
         connection.Features.Set(rejectionResponder);
         options.RemoteCertificateValidationCallback = (_, certificate, chain, errors) =>
         {
-            rejectionResponder.Reason = CertificateUtilities.FindTrustError(certificate, chain, errors)
-                ?? _tlsFiles.Policy.Refuses?.Invoke(new TlsPeer(chain!, connection.RemoteEndPoint, wasDialed: false));
-            if (rejectionResponder.Reason is { } refusal)
-                ApiLog.ConnectionRejected(_logger, connection.RemoteEndPoint, refusal);
+            rejectionResponder.RejectionReason = CertificateUtilities.FindTrustError(certificate, chain, errors)
+                ?? _tlsSettings.Policy.Refuses?.Invoke(new TlsPeer(chain!, connection.RemoteEndPoint, wasDialed: false));
+            if (rejectionResponder.RejectionReason is { } rejectionReason)
+                ApiLog.ConnectionRejected(_logger, connection.RemoteEndPoint, rejectionReason);
             else
-                connection.Features.Set(new ConnectionTrustMonitor.VerifiedCertificateChain(chain!, wasDialed: false, needsAnchor: true));
+                connection.Features.Set(new ConnectionTrustMonitor.VerifiedCertificateChain(chain!, wasDialed: false, requiresTrustAnchor: true));
             return true;
         };
         return options;
@@ -83,7 +83,7 @@ internal sealed class ServerCertificateProvider
     private async Task RunWhileTrustedAsync(
         ConnectionContext connection, ConnectionTrustMonitor.VerifiedCertificateChain verifiedChain, ConnectionDelegate next)
     {
-        _monitor.StartMonitoring(verifiedChain, reason =>
+        _trustMonitor.StartMonitoring(verifiedChain, reason =>
         {
             ApiLog.ConnectionRejected(_logger, connection.RemoteEndPoint, reason);
             connection.Abort(new ConnectionAbortedException(reason));
@@ -95,7 +95,7 @@ internal sealed class ServerCertificateProvider
         }
         finally
         {
-            _monitor.StopMonitoring(verifiedChain);
+            _trustMonitor.StopMonitoring(verifiedChain);
             AdjustMonitoredConnectionCount(-1);
         }
     }
@@ -108,12 +108,12 @@ internal sealed class ServerCertificateProvider
             _monitoredConnectionCount += delta;
             if (_monitoredConnectionCount > 0)
             {
-                _timer ??= _time.CreateTimer(
+                _trustCheckTimer ??= _time.CreateTimer(
                     _ => CloseUntrustedConnections(), null, ConnectionTrustMonitor.CheckInterval, ConnectionTrustMonitor.CheckInterval);
                 return;
             }
-            _timer?.Dispose();
-            _timer = null;
+            _trustCheckTimer?.Dispose();
+            _trustCheckTimer = null;
         }
     }
 
@@ -122,55 +122,56 @@ internal sealed class ServerCertificateProvider
     {
         try
         {
-            X509Certificate2Collection trustedRoots = GetOrReload().Trust!.CustomTrustStore;
-            _monitor.CloseUntrustedConnections(trustedRoots, trustedRoots, _tlsFiles.Policy);
+            X509Certificate2Collection trustedRoots = GetOrReloadCertificates().Trust!.CustomTrustStore;
+            _trustMonitor.CloseUntrustedConnections(trustedRoots, trustedRoots, _tlsSettings.Policy);
             _lastTrustCheckError = null;
         }
         catch (Exception e)
         {
             if (_lastTrustCheckError != e.Message)
-                ApiLog.CertificatesKept(_logger, _tlsFiles.CertificateFile, e.Message);
+                ApiLog.CertificatesKept(_logger, _tlsSettings.CertificateFile, e.Message);
             _lastTrustCheckError = e.Message;
         }
     }
 
-    private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) GetOrReload()
+    private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) GetOrReloadCertificates()
     {
         lock (_lock)
         {
             try
             {
-                string fingerprint = FingerprintFiles();
+                string fingerprint = ComputeFilesFingerprint();
                 if (fingerprint != _filesFingerprint)
                 {
                     (_currentCertificates, _filesFingerprint) = (ReadCertificates(), fingerprint);
                     string summary = CertificateUtilities.DescribeCertificateAndRoots(
                         _currentCertificates.Own.TargetCertificate, _currentCertificates.Trust?.CustomTrustStore);
-                    NodeLog.CertificatesReloaded(_logger, _tlsFiles.CertificateFile, summary);
+                    NodeLog.CertificatesReloaded(_logger, _tlsSettings.CertificateFile, summary);
                 }
                 _lastReloadError = null;
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
             {
                 if (_lastReloadError != e.Message)
-                    ApiLog.CertificatesKept(_logger, _tlsFiles.CertificateFile, e.Message);
+                    ApiLog.CertificatesKept(_logger, _tlsSettings.CertificateFile, e.Message);
                 _lastReloadError = e.Message;
             }
             return _currentCertificates;
         }
     }
 
-    private string FingerprintFiles() => CertificateUtilities.HashFiles(_tlsFiles.CertificateFile, _tlsFiles.KeyFile, _tlsFiles.TrustedRootsFile);
+    private string ComputeFilesFingerprint() =>
+        CertificateUtilities.HashFiles(_tlsSettings.CertificateFile, _tlsSettings.KeyFile, _tlsSettings.TrustedRootsFile);
 
     private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) ReadCertificates()
     {
         (X509Certificate2 serverCertificate, X509Certificate2Collection intermediates) = CertificateUtilities.ReadCertificateWithKey(
-            _tlsFiles.CertificateFile, _tlsFiles.KeyFile);
+            _tlsSettings.CertificateFile, _tlsSettings.KeyFile);
         if (serverCertificate.NotAfter < _time.GetUtcNow())
-            ApiLog.CertificateExpired(_logger, _tlsFiles.CertificateFile, serverCertificate.NotAfter.ToUniversalTime());
+            ApiLog.CertificateExpired(_logger, _tlsSettings.CertificateFile, serverCertificate.NotAfter.ToUniversalTime());
         return (SslStreamCertificateContext.Create(serverCertificate, intermediates, offline: true),
-            _tlsFiles.TrustedRootsFile is { } trustedRootsFile
-                ? CertificateUtilities.CreateTrustPolicy(CertificateUtilities.ReadRoots(trustedRootsFile))
+            _tlsSettings.TrustedRootsFile is { } trustedRootsFile
+                ? CertificateUtilities.CreateTrustPolicy(CertificateUtilities.ReadRootCertificates(trustedRootsFile))
                 : null);
     }
 }

@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Connections;
 namespace RaftKv.Etcd.Listening;
 
 /// <summary>Accepts the connections of one port, and routes each to a protocol based on its first bytes.</summary>
-internal sealed class SharedPortListener(EndPoint address, ConnectionLimit limit)
+internal sealed class SharedPortListener(EndPoint address, ConnectionLimit connectionLimit)
 {
     // The first byte of a TLS handshake.
     private const byte TlsHandshakeByte = 0x16;
@@ -16,43 +16,43 @@ internal sealed class SharedPortListener(EndPoint address, ConnectionLimit limit
     private static readonly TimeSpan FirstBytesTimeout = TimeSpan.FromSeconds(130);
 
     private readonly Dictionary<ConnectionProtocol, PerProtocolConnectionListener> _listenersByProtocol = [];
-    private IConnectionListener? _listener;
+    private IConnectionListener? _socketListener;
     private Task _acceptLoop = Task.CompletedTask;
 
-    public EndPoint Address => _listener?.EndPoint ?? address;
+    public EndPoint Address => _socketListener?.EndPoint ?? address;
 
     private static ReadOnlySpan<byte> Http2Preface => "PRI * HTTP/2.0"u8;
 
     public bool Serves(ConnectionProtocol protocol) => _listenersByProtocol.ContainsKey(protocol);
 
     /// <summary>Adds a protocol. Call it before the port is bound.</summary>
-    public void Add(ConnectionProtocol protocol) => _listenersByProtocol.Add(protocol, new PerProtocolConnectionListener(this));
+    public void AddProtocol(ConnectionProtocol protocol) => _listenersByProtocol.Add(protocol, new PerProtocolConnectionListener(this));
 
     /// <summary>Binds the port, unless that was done for another of its protocols.</summary>
     public async ValueTask<IConnectionListener> BindAsync(
-        IConnectionListenerFactory sockets, ConnectionProtocol protocol, CancellationToken cancellationToken)
+        IConnectionListenerFactory socketTransport, ConnectionProtocol protocol, CancellationToken cancellationToken)
     {
-        if (_listener is null)
+        if (_socketListener is null)
         {
-            _listener = await sockets.BindAsync(address, cancellationToken).ConfigureAwait(false);
-            _acceptLoop = AcceptLoopAsync(_listener);
+            _socketListener = await socketTransport.BindAsync(address, cancellationToken).ConfigureAwait(false);
+            _acceptLoop = AcceptLoopAsync(_socketListener);
         }
         return _listenersByProtocol[protocol];
     }
 
     public async ValueTask UnbindAsync(CancellationToken cancellationToken)
     {
-        await _listener!.UnbindAsync(cancellationToken).ConfigureAwait(false);
+        await _socketListener!.UnbindAsync(cancellationToken).ConfigureAwait(false);
         await _acceptLoop.ConfigureAwait(false);
     }
 
-    public ValueTask DisposeAsync() => _listener!.DisposeAsync();
+    public ValueTask DisposeAsync() => _socketListener!.DisposeAsync();
 
     private async Task AcceptLoopAsync(IConnectionListener listener)
     {
         while (await listener.AcceptAsync().ConfigureAwait(false) is { } connection)
         {
-            ConnectionContext? evictedConnection = limit.AddAndPickConnectionToClose(connection, this);
+            ConnectionContext? evictedConnection = connectionLimit.AddAndPickConnectionToClose(connection, this);
             _ = RouteByProtocolAsync(connection);
             // This closes the socket immediately. The connection's RouteByProtocolAsync then disposes of it.
             evictedConnection?.Abort();
@@ -68,7 +68,7 @@ internal sealed class SharedPortListener(EndPoint address, ConnectionLimit limit
         {
             using CancellationTokenSource timeout = new(FirstBytesTimeout, TimeProvider.System);
             ConnectionProtocol protocol = await DetectProtocolAsync(connection.Transport.Input, timeout.Token).ConfigureAwait(false);
-            limit.MarkFirstBytesReceived(connection);
+            connectionLimit.MarkFirstBytesReceived(connection);
             // If the port does not serve the client's protocol, another protocol's handler rejects the client.
             PerProtocolConnectionListener listener = _listenersByProtocol.GetValueOrDefault(protocol)
                 ?? _listenersByProtocol[protocol == ConnectionProtocol.Tls ? ConnectionProtocol.Http1 : ConnectionProtocol.Tls];

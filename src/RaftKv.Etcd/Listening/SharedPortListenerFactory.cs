@@ -7,7 +7,7 @@ using Microsoft.Extensions.Options;
 namespace RaftKv.Etcd.Listening;
 
 /// <summary>Binds an address once for all protocols that are served there.</summary>
-internal sealed class SharedPortListenerFactory(IOptions<SocketTransportOptions> options, ILoggerFactory loggers, ConnectionLimit limit)
+internal sealed class SharedPortListenerFactory(IOptions<SocketTransportOptions> options, ILoggerFactory loggers, ConnectionLimit connectionLimit)
     : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
     private readonly SocketTransportFactory _socketTransport = new(options, loggers);
@@ -16,13 +16,13 @@ internal sealed class SharedPortListenerFactory(IOptions<SocketTransportOptions>
     /// <summary>
     /// Returns the endpoint on which Kestrel listens for a protocol. Adding a protocol twice at one address makes binding fail with "address in use".
     /// </summary>
-    public SharedPortEndPoint Add(EndPoint address, ConnectionProtocol protocol)
+    public SharedPortEndPoint AddEndPoint(EndPoint address, ConnectionProtocol protocol)
     {
-        bool isAnyPort = address is IPEndPoint { Port: 0 };
+        bool isEphemeralPort = address is IPEndPoint { Port: 0 };
         SharedPortListener? listener = _listeners.FindLast(listener => listener.Address.Equals(address) && !listener.Serves(protocol));
-        if (listener is null || (isAnyPort && protocol != ConnectionProtocol.Http2))
-            _listeners.Add(listener = new SharedPortListener(address, limit));
-        listener.Add(protocol);
+        if (listener is null || (isEphemeralPort && protocol != ConnectionProtocol.Http2))
+            _listeners.Add(listener = new SharedPortListener(address, connectionLimit));
+        listener.AddProtocol(protocol);
         return new SharedPortEndPoint(listener, protocol);
     }
 

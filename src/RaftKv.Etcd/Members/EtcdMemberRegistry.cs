@@ -46,18 +46,18 @@ internal sealed class EtcdMemberRegistry
         {
             MemberList list = CurrentList;
             CachedClusterAndMemberId? localIds = Volatile.Read(ref _cachedLocalIds);
-            if (localIds?.Source != list)
+            if (localIds?.SourceMemberList != list)
                 Volatile.Write(ref _cachedLocalIds, localIds = new CachedClusterAndMemberId(list, list.ClusterID, EtcdIdOf(_self)));
             return localIds;
         }
     }
 
     /// <summary>Whether this member is a learner that is not promoted automatically.</summary>
-    public bool IsSelfManuallyPromotedLearner =>
+    public bool NeedsManualPromotion =>
         _store.Members.List().FirstOrDefault(member => member.NodeId == _self)?.Kind == MemberKind.Learner;
 
     /// <summary>Reads the recorded members from a store's local state.</summary>
-    public static async Task<IReadOnlyList<EtcdMember>> ReadAsync(KeyValueStore store, CancellationToken cancellationToken)
+    public static async Task<IReadOnlyList<EtcdMember>> ReadRecordedMembersAsync(KeyValueStore store, CancellationToken cancellationToken)
     {
         Records.StoreRecord? record = await store.Records.GetAsync(RecordName, serializable: true, cancellationToken).ConfigureAwait(false);
         return [.. MemberList.Parser.ParseFrom((record?.Value ?? default).Span).Members
@@ -162,5 +162,5 @@ internal sealed class EtcdMemberRegistry
         return wireMember;
     }
 
-    private sealed record CachedClusterAndMemberId(MemberList Source, ulong ClusterId, ulong MemberId);
+    private sealed record CachedClusterAndMemberId(MemberList SourceMemberList, ulong ClusterId, ulong MemberId);
 }

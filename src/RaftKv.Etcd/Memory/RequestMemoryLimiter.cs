@@ -41,7 +41,7 @@ internal sealed class RequestMemoryLimiter
     private const int FlowControlWindowBytesMin = 64 * 1024;
     private const int DefaultFlowControlWindowBytes = 768 * 1024;
 
-    private static readonly string NoMemoryGrpcStatusCode = EtcdErrorStatus.NoMemory.StatusCode.ToString("D");
+    private static readonly string OutOfMemoryStatusCode = EtcdErrorStatus.NoMemory.StatusCode.ToString("D");
 
     private readonly TimeProvider _time;
     private readonly int _requestBytesMax;
@@ -79,10 +79,10 @@ internal sealed class RequestMemoryLimiter
     }
 
     /// <summary>Limits the read-ahead of a connection, which provides the backpressure for HTTP/1.1 clients.</summary>
-    public void ApplyLimits(SocketTransportOptions sockets)
+    public void ApplyLimits(SocketTransportOptions socketOptions)
     {
-        if (FlowControlWindowBytes < DefaultFlowControlWindowBytes && sockets.MaxReadBufferSize > FlowControlWindowBytes)
-            sockets.MaxReadBufferSize = FlowControlWindowBytes;
+        if (FlowControlWindowBytes < DefaultFlowControlWindowBytes && socketOptions.MaxReadBufferSize > FlowControlWindowBytes)
+            socketOptions.MaxReadBufferSize = FlowControlWindowBytes;
     }
 
     /// <summary>Adds admission control to a gRPC endpoint, if it is a KV method or a session write.</summary>
@@ -91,8 +91,8 @@ internal sealed class RequestMemoryLimiter
         if (endpoint is RouteEndpointBuilder { RoutePattern.RawText: { } path, RequestDelegate: { } handler }
             && (path.Contains("etcdserverpb.KV/", StringComparison.Ordinal) || path.EndsWith("raftkvpb.Writes/Write", StringComparison.Ordinal)))
         {
-            NonBlockingMemoryBudget smallBudget = SmallRequestBudgetFor(path);
-            endpoint.RequestDelegate = http => ServeGrpcAsync(http, handler, smallBudget);
+            NonBlockingMemoryBudget smallRequestBudget = SmallRequestBudgetFor(path);
+            endpoint.RequestDelegate = http => ServeGrpcAsync(http, handler, smallRequestBudget);
         }
     }
 
@@ -110,7 +110,7 @@ internal sealed class RequestMemoryLimiter
     /// <exception cref="RpcException">No memory became available in time.</exception>
     public async ValueTask<MemoryReservation?> ReserveForJsonRequestAsync(HttpContext http, CancellationToken cancellationToken)
     {
-        long bytes = http.Request.ContentLength ?? await PeekLengthAsync(http, JsonLength, cancellationToken).ConfigureAwait(false) ?? 0;
+        long bytes = http.Request.ContentLength ?? await PeekLengthAsync(http, FindJsonLength, cancellationToken).ConfigureAwait(false) ?? 0;
         if (bytes <= CallMemoryLimits.SmallMessageBytesMax)
             return null;
         long costBytes = MemoryPerJsonByte * Math.Min(bytes, 2L * _requestBytesMax);
@@ -118,23 +118,23 @@ internal sealed class RequestMemoryLimiter
             ?? throw EtcdErrorStatus.NoMemory.ToException();
     }
 
-    private async Task ServeGrpcAsync(HttpContext http, RequestDelegate handler, NonBlockingMemoryBudget smallBudget)
+    private async Task ServeGrpcAsync(HttpContext http, RequestDelegate handler, NonBlockingMemoryBudget smallRequestBudget)
     {
         MemoryReservation? reservation = null;
         long costBytes;
         using GrpcDeadline deadline = new(http, _time);
         try
         {
-            long bytes = await PeekLengthAsync(http, GrpcMessageLength, deadline.RequestReadToken).ConfigureAwait(false) ?? 0;
-            costBytes = MemoryCostOf(bytes);
-            if (bytes > CallMemoryLimits.SmallMessageBytesMax || !smallBudget.TryReserve(costBytes))
+            long messageBytes = await PeekLengthAsync(http, ReadGrpcMessageLength, deadline.RequestReadToken).ConfigureAwait(false) ?? 0;
+            costBytes = MemoryCostOf(messageBytes);
+            if (messageBytes > CallMemoryLimits.SmallMessageBytesMax || !smallRequestBudget.TryReserve(costBytes))
             {
                 reservation = await TryReserveAsync(
                     http, costBytes, CallMemoryLimits.ReservationTimeoutFor(deadline.RemainingTime),
                     deadline.DeadlineOrDisconnectToken).ConfigureAwait(false);
                 if (reservation is null)
                 {
-                    await RefuseAsync(http, bytes, deadline.RequestReadToken).ConfigureAwait(false);
+                    await RejectCallAsync(http, messageBytes, deadline.RequestReadToken).ConfigureAwait(false);
                     return;
                 }
             }
@@ -146,31 +146,31 @@ internal sealed class RequestMemoryLimiter
         }
         try
         {
-            if (deadline.TryPassToNextHandler())
+            if (deadline.TryUpdateTimeoutHeader())
                 await handler(http).ConfigureAwait(false);
         }
         finally
         {
             if (reservation is null)
-                smallBudget.Release(costBytes);
+                smallRequestBudget.Release(costBytes);
             reservation?.Dispose();
         }
     }
 
     // Rejects a call without throwing. Under overload most calls end here, and exceptions would take CPU time from the calls that are served.
-    private async ValueTask RefuseAsync(HttpContext http, long bytes, CancellationToken cancellationToken)
+    private async ValueTask RejectCallAsync(HttpContext http, long messageBytes, CancellationToken cancellationToken)
     {
         // Drain a body that fits in the window, since the client is sending it anyway. If the response precedes the end of the request, Kestrel keeps
         // the stream for five seconds, and scans all such streams after each read.
         PipeReader body = http.Request.BodyReader;
-        for (long remainingBytes = bytes <= FlowControlWindowBytes ? GrpcHeaderBytes + bytes : -1; remainingBytes >= 0;)
+        for (long remainingBytes = messageBytes <= FlowControlWindowBytes ? GrpcHeaderBytes + messageBytes : -1; remainingBytes >= 0;)
         {
             ReadResult readResult = await body.ReadAsync(cancellationToken).ConfigureAwait(false);
             remainingBytes = readResult.IsCompleted || readResult.IsCanceled ? -1 : remainingBytes - readResult.Buffer.Length;
             body.AdvanceTo(readResult.Buffer.End);
         }
         http.Response.ContentType = "application/grpc";
-        http.Response.Headers.GrpcStatus = NoMemoryGrpcStatusCode;
+        http.Response.Headers.GrpcStatus = OutOfMemoryStatusCode;
         http.Response.Headers.GrpcMessage = EtcdErrorStatus.NoMemory.Detail;
     }
 
@@ -206,12 +206,12 @@ internal sealed class RequestMemoryLimiter
     }
 
     // Over a WebSocket the body stays open after the request, so the length comes from the first JSON value.
-    private static long? JsonLength(ReadOnlySequence<byte> body) =>
+    private static long? FindJsonLength(ReadOnlySequence<byte> body) =>
         body.Length > CallMemoryLimits.SmallMessageBytesMax
             ? long.MaxValue
             : JsonValueBoundaryFinder.FindFirstCompleteValue(body, isFinalBlock: false)?.Length;
 
-    private static long? GrpcMessageLength(ReadOnlySequence<byte> body)
+    private static long? ReadGrpcMessageLength(ReadOnlySequence<byte> body)
     {
         if (body.Length < GrpcHeaderBytes)
             return null;

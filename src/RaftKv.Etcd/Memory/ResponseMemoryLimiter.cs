@@ -19,9 +19,9 @@ internal sealed class ResponseMemoryLimiter(KeyValueStore store, TimeProvider ti
     private const int JsonMemoryFactor = 10;
 
     private const int KeyValueOverheadBytes = 64;
-    private const long BudgetForConcurrentSortsMin = 512L * 1024 * 1024;
+    private const long ConcurrentSortBudgetBytesMin = 512L * 1024 * 1024;
 
-    private readonly MemoryReservationPool? _sortMemoryPool = store.Memory.AnswerBytes < BudgetForConcurrentSortsMin
+    private readonly MemoryReservationPool? _sortMemoryPool = store.Memory.AnswerBytes < ConcurrentSortBudgetBytesMin
         ? new(store.Memory.AnswerBytes, int.MaxValue, time)
         : null;
 
@@ -89,20 +89,21 @@ internal sealed class ResponseMemoryLimiter(KeyValueStore store, TimeProvider ti
         if (result is not null && TryReserve(context, EstimateBytes(result)))
             return result;
         long responseBytesMax = Pool.BytesMax / MemoryCostOf(context, 1);
-        long bytes = result is null ? 4L * BytesWithoutReservationMax : EstimateBytes(result);
-        for (result = null; ; bytes *= 4)
+        long estimatedBytes = result is null ? 4L * BytesWithoutReservationMax : EstimateBytes(result);
+        for (result = null; ; estimatedBytes *= 4)
         {
-            MemoryReservation reservation = await ReserveAsync(context, Math.Min(bytes, responseBytesMax)).ConfigureAwait(false);
+            MemoryReservation reservation = await ReserveAsync(context, Math.Min(estimatedBytes, responseBytesMax)).ConfigureAwait(false);
             context.ResolveHttpContext().Response.RegisterForDispose(reservation);
             // The first attempt has already passed the read barrier, if one was needed.
-            result = await store.TryReadAsync(transaction, serializable: true, Math.Min(bytes, responseBytesMax), token).ConfigureAwait(false);
+            result = await store.TryReadAsync(
+                transaction, serializable: true, Math.Min(estimatedBytes, responseBytesMax), token).ConfigureAwait(false);
             reservation.Resize(result is null ? 0 : MemoryCostOf(context, EstimateBytes(result)));
             if (result is not null)
             {
                 reservation.BeginWaitingForClient(context.ResolveHttpContext().Abort);
                 return result;
             }
-            if (bytes >= responseBytesMax)
+            if (estimatedBytes >= responseBytesMax)
                 throw EtcdErrorStatus.ResponseTooLarge(responseBytesMax);
         }
     }

@@ -11,18 +11,18 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>The Auth service, which manages users, roles and permissions.</summary>
 internal sealed class AuthService(
-    AuthStore auth, PasswordAuthenticator authenticator, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options)
+    AuthStore authStore, PasswordAuthenticator authenticator, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options)
     : Auth.AuthBase
 {
     public override async Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context)
     {
-        await auth.UpdateAtomicallyAsync(AuthDataEditor.EnableAuth, context.CancellationToken).ConfigureAwait(false);
+        await authStore.UpdateAtomicallyAsync(AuthDataEditor.EnableAuth, context.CancellationToken).ConfigureAwait(false);
         return new AuthEnableResponse { Header = headers.ForCurrentRevision() };
     }
 
     public override async Task<AuthDisableResponse> AuthDisable(AuthDisableRequest request, ServerCallContext context)
     {
-        await auth.UpdateAtomicallyAsync(AuthDataEditor.DisableAuth, context.CancellationToken).ConfigureAwait(false);
+        await authStore.UpdateAtomicallyAsync(AuthDataEditor.DisableAuth, context.CancellationToken).ConfigureAwait(false);
         return new AuthDisableResponse { Header = headers.ForCurrentRevision() };
     }
 
@@ -30,8 +30,8 @@ internal sealed class AuthService(
         Task.FromResult(new AuthStatusResponse
         {
             Header = headers.ForCurrentRevision(),
-            Enabled = auth.Current.Enabled,
-            AuthRevision = auth.Current.Revision,
+            Enabled = authStore.Current.Enabled,
+            AuthRevision = authStore.Current.Revision,
         });
 
     public override async Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, ServerCallContext context)
@@ -45,14 +45,14 @@ internal sealed class AuthService(
         if (request.Name.Length == 0)
             throw EtcdErrorStatus.UserNameEmpty.ToException();
         bool hasPassword = request.Options?.NoPassword != true;
-        ByteString? password = hasPassword ? await HashPasswordAsync(request.Password, request.HashedPassword).ConfigureAwait(false) : null;
-        await ChangeAuthDataAsync(data => AuthDataEditor.AddUser(data, request.Name, password), context).ConfigureAwait(false);
+        ByteString? passwordHash = hasPassword ? await HashPasswordAsync(request.Password, request.HashedPassword).ConfigureAwait(false) : null;
+        await ChangeAuthDataAsync(data => AuthDataEditor.AddUser(data, request.Name, passwordHash), context).ConfigureAwait(false);
         return new AuthUserAddResponse { Header = headers.ForCurrentRevision() };
     }
 
     public override Task<AuthUserGetResponse> UserGet(AuthUserGetRequest request, ServerCallContext context)
     {
-        User user = AuthStore.FindUser(auth.Current, request.Name) ?? throw EtcdErrorStatus.UserNotFound.ToException();
+        User user = AuthStore.FindUser(authStore.Current, request.Name) ?? throw EtcdErrorStatus.UserNotFound.ToException();
         return Task.FromResult(new AuthUserGetResponse { Header = headers.ForCurrentRevision(), Roles = { user.Roles } });
     }
 
@@ -61,7 +61,7 @@ internal sealed class AuthService(
             new AuthUserListResponse
             {
                 Header = headers.ForCurrentRevision(),
-                Users = { SortedNames(auth.Current.Users.Select(user => user.Name)) },
+                Users = { SortedNames(authStore.Current.Users.Select(user => user.Name)) },
             });
 
     public override async Task<AuthUserDeleteResponse> UserDelete(AuthUserDeleteRequest request, ServerCallContext context)
@@ -73,8 +73,8 @@ internal sealed class AuthService(
     public override async Task<AuthUserChangePasswordResponse> UserChangePassword(
         AuthUserChangePasswordRequest request, ServerCallContext context)
     {
-        ByteString password = await HashPasswordAsync(request.Password, request.HashedPassword).ConfigureAwait(false);
-        await ChangeAuthDataAsync(data => AuthDataEditor.ChangePassword(data, request.Name, password), context).ConfigureAwait(false);
+        ByteString passwordHash = await HashPasswordAsync(request.Password, request.HashedPassword).ConfigureAwait(false);
+        await ChangeAuthDataAsync(data => AuthDataEditor.ChangePassword(data, request.Name, passwordHash), context).ConfigureAwait(false);
         return new AuthUserChangePasswordResponse { Header = headers.ForCurrentRevision() };
     }
 
@@ -100,7 +100,7 @@ internal sealed class AuthService(
 
     public override Task<AuthRoleGetResponse> RoleGet(AuthRoleGetRequest request, ServerCallContext context)
     {
-        Role role = AuthStore.FindRole(auth.Current, request.Role) ?? throw EtcdErrorStatus.RoleNotFound.ToException();
+        Role role = AuthStore.FindRole(authStore.Current, request.Role) ?? throw EtcdErrorStatus.RoleNotFound.ToException();
         return Task.FromResult(new AuthRoleGetResponse { Header = headers.ForCurrentRevision(), Perm = { role.KeyPermission } });
     }
 
@@ -109,7 +109,7 @@ internal sealed class AuthService(
             new AuthRoleListResponse
             {
                 Header = headers.ForCurrentRevision(),
-                Roles = { SortedNames(auth.Current.Roles.Select(role => role.Name)) },
+                Roles = { SortedNames(authStore.Current.Roles.Select(role => role.Name)) },
             });
 
     public override async Task<AuthRoleDeleteResponse> RoleDelete(AuthRoleDeleteRequest request, ServerCallContext context)
@@ -137,7 +137,7 @@ internal sealed class AuthService(
     }
 
     private Task ChangeAuthDataAsync(Action<AuthData> change, ServerCallContext context) =>
-        auth.UpdateAtomicallyAsync(data => AuthDataEditor.ApplyAndBumpRevision(data, change), context.CancellationToken);
+        authStore.UpdateAtomicallyAsync(data => AuthDataEditor.ApplyAndBumpRevision(data, change), context.CancellationToken);
 
     private async Task<ByteString> HashPasswordAsync(string password, string hashedPassword)
     {

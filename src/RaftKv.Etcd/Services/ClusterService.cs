@@ -15,7 +15,7 @@ internal sealed class ClusterService(
     KeyValueStore store, EtcdMemberRegistry members, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options, TimeProvider time)
         : Cluster.ClusterBase
 {
-    private const int ChangeAppliedPollsMax = 50;
+    private const int MemberListPollCountMax = 50;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
@@ -108,7 +108,7 @@ internal sealed class ClusterService(
         try
         {
             await store.Members.ChangeAsync(change, cancellationToken).ConfigureAwait(false);
-            for (int polls = 0; polls < ChangeAppliedPollsMax && !isApplied(store.Members.List()); polls++)
+            for (int polls = 0; polls < MemberListPollCountMax && !isApplied(store.Members.List()); polls++)
                 await Task.Delay(PollInterval, time, cancellationToken).ConfigureAwait(false);
         }
         catch (RaftKvException e) when (e.Error is RaftKvError.MembershipRefused)

@@ -11,7 +11,7 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>The Election service, which runs elections on behalf of clients. As in etcd, its errors have the status code Unknown.</summary>
 internal sealed class ElectionService(
-    KeyValueStore store, LockContenderQueue contenders, ResponseHeaderFactory headers, LongLivedStreamRunner streams)
+    KeyValueStore store, LockContenderQueue contenders, ResponseHeaderFactory headers, LongLivedStreamRunner streamRunner)
     : Election.ElectionBase
 {
     public override Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context) => GrpcUnknownStatusMapper.RunAsync(
@@ -19,15 +19,15 @@ internal sealed class ElectionService(
     {
         LockContender contender = await contenders.EnqueueAsync(request.Name.Memory, request.Lease, request.Value.Memory, context.CancellationToken)
             .ConfigureAwait(false);
-        LeaderKey key = new()
+        LeaderKey leaderKey = new()
         {
             Name = request.Name,
             Key = EtcdMessageConverter.ToByteString(contender.Key),
             Rev = contender.CreateRevision,
             Lease = contender.LeaseId,
         };
-        if (contender.ExistingKey is { } existingKey && !existingKey.Value.Span.SequenceEqual(request.Value.Span))
-            await ProclaimAsync(key, request.Value.Memory, context.CancellationToken).ConfigureAwait(false);
+        if (contender.ExistingPair is { } existingKey && !existingKey.Value.Span.SequenceEqual(request.Value.Span))
+            await ProclaimAsync(leaderKey, request.Value.Memory, context.CancellationToken).ConfigureAwait(false);
         try
         {
             await contenders.WaitUntilFirstAsync(contender, context.CancellationToken).ConfigureAwait(false);
@@ -38,7 +38,7 @@ internal sealed class ElectionService(
             await store.DeleteAsync(KeyRange.Single(contender.Key)).ConfigureAwait(false);
             throw;
         }
-        return new CampaignResponse { Header = headers.ForRevision(contender.Revision), Leader = key };
+        return new CampaignResponse { Header = headers.ForRevision(contender.RevisionAfterEnqueue), Leader = leaderKey };
     });
 
     public override Task<ProclaimResponse> Proclaim(ProclaimRequest request, ServerCallContext context) => GrpcUnknownStatusMapper.RunAsync(
@@ -58,7 +58,7 @@ internal sealed class ElectionService(
     });
 
     public override Task Observe(LeaderRequest request, IServerStreamWriter<LeaderResponse> responseStream, ServerCallContext context) =>
-        streams.RunAsync(context, token => GrpcUnknownStatusMapper.RunAsync(async () =>
+        streamRunner.RunAsync(context, token => GrpcUnknownStatusMapper.RunAsync(async () =>
         {
             long sentRevision = 0;
             while (true)

@@ -37,8 +37,8 @@ internal sealed class KvService(
         using RangeReader reader = await store.OpenRangeAsync(range, options, context.CancellationToken).ConfigureAwait(false);
         if (TryReadSmallRange(reader, context) is { } bufferedResult)
             return EtcdMessageConverter.Range(bufferedResult, headers.ForRevision(bufferedResult.Revision), ShouldOmitLeaseIds(request));
-        LargeRangeResponseWriter largeWriter = new(reader, headers.ForRevision(reader.Revision), ShouldOmitLeaseIds(request), context);
-        metrics.Calls.SentBytes.Add(await largeWriter.SendAsync(memoryLimiter, time).ConfigureAwait(false));
+        LargeRangeResponseWriter largeRangeWriter = new(reader, headers.ForRevision(reader.Revision), ShouldOmitLeaseIds(request), context);
+        metrics.Calls.SentBytes.Add(await largeRangeWriter.SendAsync(memoryLimiter, time).ConfigureAwait(false));
         return new RangeResponse();
     }
 
@@ -92,7 +92,7 @@ internal sealed class KvService(
 
     public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
     {
-        Transaction transaction = TxnRequestConverter.Read(request);
+        Transaction transaction = TxnRequestConverter.FromWire(request);
         TransactionResult result = transaction.IsReadOnly
             ? await memoryLimiter.RunReadTransactionAsync(
                 context, transaction, ReadBarrierPolicy.CanReadLocally(context, request)).ConfigureAwait(false)
@@ -113,11 +113,11 @@ internal sealed class KvService(
         catch (CompactedException) when (request.Physical)
         {
             // As in etcd, a client whose first call has timed out can wait again.
-            await store.WaitForExpiredKeySweepAsync(context.CancellationToken).ConfigureAwait(false);
+            await store.WaitForCompactionSweepAsync(context.CancellationToken).ConfigureAwait(false);
             throw;
         }
         if (request.Physical)
-            await store.WaitForExpiredKeySweepAsync(context.CancellationToken).ConfigureAwait(false);
+            await store.WaitForCompactionSweepAsync(context.CancellationToken).ConfigureAwait(false);
         return new CompactionResponse { Header = headers.ForCurrentRevision() };
     }
 

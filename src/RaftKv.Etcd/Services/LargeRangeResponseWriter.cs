@@ -18,9 +18,9 @@ namespace RaftKv.Etcd.Services;
 /// </remarks>
 /// <param name="reader">The range. It must contain at least one pair.</param>
 /// <param name="header">The response header.</param>
-/// <param name="hidesLeases">Whether to omit the pairs' lease IDs.</param>
+/// <param name="omitsLeaseIds">Whether to omit the pairs' lease IDs.</param>
 /// <param name="context">The call. The caller must not write to it afterwards.</param>
-internal sealed class LargeRangeResponseWriter(RangeReader reader, ResponseHeader header, bool hidesLeases, ServerCallContext context)
+internal sealed class LargeRangeResponseWriter(RangeReader reader, ResponseHeader header, bool omitsLeaseIds, ServerCallContext context)
 {
     private const int PartBytes = 128 * 1024;
 
@@ -33,10 +33,10 @@ internal sealed class LargeRangeResponseWriter(RangeReader reader, ResponseHeade
     /// <returns>The size of the response as protobuf, in bytes.</returns>
     public async Task<long> SendAsync(ResponseMemoryLimiter memoryLimiter, TimeProvider time)
     {
-        (long pairBytes, int largestPairBytes) = MeasureEncodedKeyValueBytes();
+        (long totalPairBytes, int largestPairBytes) = MeasureEncodedKeyValueBytes();
         RangeResponse firstPart = new() { Header = header };
         RangeResponse lastPart = new() { More = reader.More, Count = reader.Count() };
-        long length = firstPart.CalculateSize() + pairBytes + lastPart.CalculateSize();
+        long length = firstPart.CalculateSize() + totalPairBytes + lastPart.CalculateSize();
         if (length > int.MaxValue && !_isJson)
             throw EtcdErrorStatus.ResponseTooLarge(int.MaxValue);
         using MemoryReservation reservation = await memoryLimiter.ReserveAsync(context, Math.Max(PartBytes, largestPairBytes)).ConfigureAwait(false);
@@ -48,7 +48,7 @@ internal sealed class LargeRangeResponseWriter(RangeReader reader, ResponseHeade
             for (bool isFirst = true; !reader.IsDone; isFirst = false)
             {
                 context.CancellationToken.ThrowIfCancellationRequested();
-                WritePart(isFirst);
+                WriteNextPart(isFirst);
                 await FlushAsync(reservation, time).ConfigureAwait(false);
             }
             WriteEnd(lastPart);
@@ -73,7 +73,7 @@ internal sealed class LargeRangeResponseWriter(RangeReader reader, ResponseHeade
         reader.Skim((pair, valueBytes) =>
         {
             context.CancellationToken.ThrowIfCancellationRequested();
-            int bytes = EtcdMessageConverter.ToWireKeyValue(pair, hidesLeases).CalculateSize()
+            int bytes = EtcdMessageConverter.ToWireKeyValue(pair, omitsLeaseIds).CalculateSize()
                 + (valueBytes == 0 ? 0 : ProtobufFieldBytes(valueBytes));
             (totalBytes, largestPairBytes) = (totalBytes + ProtobufFieldBytes(bytes), Math.Max(largestPairBytes, bytes));
         });
@@ -86,7 +86,7 @@ internal sealed class LargeRangeResponseWriter(RangeReader reader, ResponseHeade
     {
         if (_isJson)
         {
-            WriteText(GatewayJsonSerializer.Write(firstPart)[..^1] + ",\"kvs\":[");
+            WriteText(GatewayJsonSerializer.Serialize(firstPart)[..^1] + ",\"kvs\":[");
             return;
         }
         Span<byte> frameHeader = stackalloc byte[5];
@@ -96,23 +96,23 @@ internal sealed class LargeRangeResponseWriter(RangeReader reader, ResponseHeade
         firstPart.WriteTo(Body);
     }
 
-    private void WritePart(bool isFirst)
+    private void WriteNextPart(bool isFirst)
     {
         using IMemoryOwner<byte> buffer = MemoryPool<byte>.Shared.Rent(PartBytes);
         RangeResponse part = new();
-        part.Kvs.AddRange(reader.Read(buffer.Memory[..PartBytes]).Select(pair => EtcdMessageConverter.ToWireKeyValue(pair, hidesLeases)));
+        part.Kvs.AddRange(reader.Read(buffer.Memory[..PartBytes]).Select(pair => EtcdMessageConverter.ToWireKeyValue(pair, omitsLeaseIds)));
         if (!_isJson)
-            Write(part);
+            WriteProtobufPart(part);
         for (int i = 0; _isJson && i < part.Kvs.Count; i++)
         {
             WriteText(isFirst && i == 0 ? "" : ",");
-            WriteText(GatewayJsonSerializer.Write(part.Kvs[i]));
+            WriteText(GatewayJsonSerializer.Serialize(part.Kvs[i]));
         }
     }
 
     // Writes the part into one span, because the overhead of the response body's 4 KB blocks exceeds the cost of a copy. An oversized part is written
     // to those blocks anyway, because a large buffer would stay allocated in a pool.
-    private void Write(RangeResponse part)
+    private void WriteProtobufPart(RangeResponse part)
     {
         int bytes = part.CalculateSize();
         if (bytes is 0 or > PartBytes)
@@ -127,7 +127,7 @@ internal sealed class LargeRangeResponseWriter(RangeReader reader, ResponseHeade
     private void WriteEnd(RangeResponse lastPart)
     {
         if (_isJson)
-            WriteText("]," + GatewayJsonSerializer.Write(lastPart)[1..]);
+            WriteText("]," + GatewayJsonSerializer.Serialize(lastPart)[1..]);
         else
             lastPart.WriteTo(Body);
     }

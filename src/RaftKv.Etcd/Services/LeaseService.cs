@@ -12,7 +12,8 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>Implements etcd's Lease service. Any member can serve it.</summary>
 internal sealed class LeaseService(
-    KeyValueStore store, ResponseHeaderFactory headers, LongLivedStreamRunner streams, RequestAuthorizer rules, IOptions<EtcdApiOptions> options)
+    KeyValueStore store, ResponseHeaderFactory headers, LongLivedStreamRunner streamRunner, RequestAuthorizer authorizer,
+    IOptions<EtcdApiOptions> options)
     : Wire.Lease.LeaseBase
 {
     private const long TtlForMissingLease = -1;
@@ -39,7 +40,7 @@ internal sealed class LeaseService(
 
     public override Task LeaseKeepAlive(
         IAsyncStreamReader<LeaseKeepAliveRequest> requestStream, IServerStreamWriter<LeaseKeepAliveResponse> responseStream,
-        ServerCallContext context) => streams.RunAsync(context, token => ServeKeepAlivesAsync(requestStream, responseStream, context, token));
+        ServerCallContext context) => streamRunner.RunAsync(context, token => ServeKeepAlivesAsync(requestStream, responseStream, context, token));
 
     public override async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, ServerCallContext context)
     {
@@ -59,20 +60,20 @@ internal sealed class LeaseService(
 
     public override async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, ServerCallContext context)
     {
-        IReadOnlyList<long> leaseIds = await ListAsync(context.CancellationToken).ConfigureAwait(false);
+        IReadOnlyList<long> leaseIds = await ListLeaseIdsAsync(context.CancellationToken).ConfigureAwait(false);
         LeaseLeasesResponse response = new() { Header = headers.ForCurrentRevision() };
         foreach (long id in leaseIds)
         {
             // The ID of a lease with confidential keys is not itself confidential.
-            if (rules.IsAuthEnabled)
-                await rules.AuthorizeLeaseKeysAsync(context, id, Permission.Types.Type.Read).ConfigureAwait(false);
+            if (authorizer.IsAuthEnabled)
+                await authorizer.AuthorizeLeaseKeysAsync(context, id, Permission.Types.Type.Read).ConfigureAwait(false);
             response.Leases.Add(new Wire.LeaseStatus { ID = id });
         }
         return response;
     }
 
     // Without a leader, falls back to this member's local leases, which is what etcd always lists.
-    private async ValueTask<IReadOnlyList<long>> ListAsync(CancellationToken cancellationToken)
+    private async ValueTask<IReadOnlyList<long>> ListLeaseIdsAsync(CancellationToken cancellationToken)
     {
         if (store.Leader is not null)
             return await store.Leases.ListAsync(cancellationToken).ConfigureAwait(false);
@@ -87,7 +88,7 @@ internal sealed class LeaseService(
         while (await requests.MoveNext(token).ConfigureAwait(false))
         {
             long id = requests.Current.ID;
-            await rules.AuthorizeLeaseKeysAsync(context, id, Permission.Types.Type.Write).ConfigureAwait(false);
+            await authorizer.AuthorizeLeaseKeysAsync(context, id, Permission.Types.Type.Write).ConfigureAwait(false);
             LeaseKeepAliveResponse response = new() { Header = headers.ForCurrentRevision(), ID = id };
             try
             {

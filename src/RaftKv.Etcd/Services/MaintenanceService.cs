@@ -16,7 +16,7 @@ namespace RaftKv.Etcd.Services;
 /// <summary>The Maintenance service: status, alarms, hashes, snapshots and leadership transfer.</summary>
 internal sealed class MaintenanceService(
     KeyValueStore store, EtcdMemberRegistry members, EtcdAlarmAdapter alarms, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options,
-    ResponseMemoryLimiter memory)
+    ResponseMemoryLimiter memoryLimiter)
     : Maintenance.MaintenanceBase
 {
     // Larger pieces would cost the receiver more in garbage collection.
@@ -38,7 +38,7 @@ internal sealed class MaintenanceService(
             RaftIndex = (ulong)status.Committed.Value,
             RaftAppliedIndex = (ulong)status.Applied.Value,
             RaftTerm = (ulong)status.Term.Value,
-            IsLearner = members.IsSelfManuallyPromotedLearner,
+            IsLearner = members.NeedsManualPromotion,
         };
         if (status.Leader is null)
             response.Errors.Add(EtcdErrorStatus.NoLeader.Detail);
@@ -122,18 +122,18 @@ internal sealed class MaintenanceService(
     public override async Task Snapshot(
         SnapshotRequest request, IServerStreamWriter<SnapshotResponse> responseStream, ServerCallContext context)
     {
-        using MemoryReservation? reservation = await memory.ReserveSortMemoryAsync(context).ConfigureAwait(false);
+        using MemoryReservation? reservation = await memoryLimiter.ReserveSortMemoryAsync(context).ConfigureAwait(false);
         EtcdSnapshotStreamer snapshot =
             await EtcdSnapshotStreamer.BeginAsync(
                 store, options.Value.TemporaryFolder, (int?)reservation?.Bytes, context.CancellationToken).ConfigureAwait(false);
         await using ConfiguredAsyncDisposable disposal = snapshot.ConfigureAwait(false);
-        using Stream content = snapshot.DatabaseAndDigestStream;
+        using Stream snapshotStream = snapshot.DatabaseAndDigestStream;
         // A write copies the message into the connection's buffers, so one array can be reused.
         byte[] buffer = new byte[SnapshotChunkBytes];
         for (long remainingBytes = snapshot.DatabaseBytes; remainingBytes > 0;)
         {
             Memory<byte> chunk = buffer.AsMemory(0, (int)Math.Min(SnapshotChunkBytes, remainingBytes));
-            await content.ReadExactlyAsync(chunk, context.CancellationToken).ConfigureAwait(false);
+            await snapshotStream.ReadExactlyAsync(chunk, context.CancellationToken).ConfigureAwait(false);
             remainingBytes -= chunk.Length;
             SnapshotResponse chunkResponse = new()
             {
@@ -146,7 +146,7 @@ internal sealed class MaintenanceService(
             reservation?.EndWaitingForClient();
         }
         byte[] digest = new byte[SHA256.HashSizeInBytes];
-        await content.ReadExactlyAsync(digest, context.CancellationToken).ConfigureAwait(false);
+        await snapshotStream.ReadExactlyAsync(digest, context.CancellationToken).ConfigureAwait(false);
         SnapshotResponse digestResponse = new() { Blob = EtcdMessageConverter.ToByteString(digest), Version = options.Value.StorageVersion };
         await responseStream.WriteAsync(digestResponse, context.CancellationToken).ConfigureAwait(false);
     }
@@ -165,7 +165,7 @@ internal sealed class MaintenanceService(
             await store.TransferLeadershipAsync(target.NodeId, context.CancellationToken).ConfigureAwait(false);
             return new MoveLeaderResponse();
         }
-        catch (RaftKvException timeout) when (timeout.Error == RaftKvError.Timeout)
+        catch (RaftKvException timeoutError) when (timeoutError.Error == RaftKvError.Timeout)
         {
             throw EtcdErrorStatus.LeaderTransferTimedOut.ToException();
         }
@@ -173,10 +173,10 @@ internal sealed class MaintenanceService(
 
     private async Task<uint> HashAsync(long revision, ServerCallContext context)
     {
-        using MemoryReservation? reservation = await memory.ReserveSortMemoryAsync(context).ConfigureAwait(false);
+        using MemoryReservation? reservation = await memoryLimiter.ReserveSortMemoryAsync(context).ConfigureAwait(false);
         return await Task.Run(() => store.Hash(revision), context.CancellationToken).ConfigureAwait(false);
     }
 
     private static async Task<ErasureResponse> ToResponseAsync(Task<ErasureStatus> statusTask) =>
-        new() { Json = ErasureStatusJsonWriter.Write(await statusTask.ConfigureAwait(false)) };
+        new() { Json = ErasureStatusJsonWriter.Serialize(await statusTask.ConfigureAwait(false)) };
 }

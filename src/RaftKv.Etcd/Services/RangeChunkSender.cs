@@ -10,8 +10,8 @@ namespace RaftKv.Etcd.Services;
 /// </summary>
 /// <param name="store">The store.</param>
 /// <param name="send">Sends a chunk to the client.</param>
-/// <param name="hidesLeases">Whether to omit the pairs' lease IDs.</param>
-internal sealed class RangeChunkSender(KeyValueStore store, Func<RangeResponse, Task> send, bool hidesLeases)
+/// <param name="omitsLeaseIds">Whether to omit the pairs' lease IDs.</param>
+internal sealed class RangeChunkSender(KeyValueStore store, Func<RangeResponse, Task> send, bool omitsLeaseIds)
 {
     /// <summary>A chunk is sent when it reaches this size.</summary>
     public const int ChunkBytes = 256 * 1024;
@@ -19,17 +19,17 @@ internal sealed class RangeChunkSender(KeyValueStore store, Func<RangeResponse, 
     // Read only a few pairs at a time, because each pair can be as large as a request.
     private const int KeysPerRead = 16;
 
-    private static readonly Status SortUnsupported = new(StatusCode.Unimplemented, "RangeStream does not support custom sort orders");
-    private static readonly Status FilterUnsupported = new(StatusCode.Unimplemented, "RangeStream does not support revision filters");
+    private static readonly Status UnsupportedSortStatus = new(StatusCode.Unimplemented, "RangeStream does not support custom sort orders");
+    private static readonly Status UnsupportedFilterStatus = new(StatusCode.Unimplemented, "RangeStream does not support revision filters");
 
     /// <summary>Rejects sort orders and revision filters, which a streamed range does not support.</summary>
     public static void RejectSortsAndRevisionFilters(RangeRequest request)
     {
         if (request is not ({ SortOrder: RangeRequest.Types.SortOrder.None }
             or { SortOrder: RangeRequest.Types.SortOrder.Ascend, SortTarget: RangeRequest.Types.SortTarget.Key }))
-            throw SortUnsupported.ToException();
+            throw UnsupportedSortStatus.ToException();
         if (request is not { MinModRevision: 0, MaxModRevision: 0, MinCreateRevision: 0, MaxCreateRevision: 0 })
-            throw FilterUnsupported.ToException();
+            throw UnsupportedFilterStatus.ToException();
     }
 
     /// <summary>Sends all but the last chunk.</summary>
@@ -50,16 +50,16 @@ internal sealed class RangeChunkSender(KeyValueStore store, Func<RangeResponse, 
                 KeysOnly = options.KeysOnly,
                 PageSize = KeysPerRead,
             };
-            int bytes = 0;
+            int bytesInChunk = 0;
             await foreach (KeyValue storedPair in store.EnumerateAsync(range, pageOptions, cancellationToken).ConfigureAwait(false))
             {
-                if (bytes >= ChunkBytes)
+                if (bytesInChunk >= ChunkBytes)
                 {
                     await send(chunk).ConfigureAwait(false);
-                    (chunk, bytes) = (new RangeResponse(), 0);
+                    (chunk, bytesInChunk) = (new RangeResponse(), 0);
                 }
-                chunk.Kvs.Add(EtcdMessageConverter.ToWireKeyValue(storedPair, hidesLeases));
-                bytes += chunk.Kvs[^1].CalculateSize();
+                chunk.Kvs.Add(EtcdMessageConverter.ToWireKeyValue(storedPair, omitsLeaseIds));
+                bytesInChunk += chunk.Kvs[^1].CalculateSize();
             }
             chunk.More = options.Limit > 0 && countResult.Count > options.Limit;
         }

@@ -11,11 +11,11 @@ namespace RaftKv.Etcd.Services;
 /// <param name="requests">The client's messages.</param>
 /// <param name="responses">The messages to the client.</param>
 /// <param name="context">The stream's call.</param>
-/// <param name="memory">The memory pool for requests. The stream is not read while a message waits for memory.</param>
+/// <param name="memoryPool">The memory pool for requests. The stream is not read while a message waits for memory.</param>
 /// <param name="time">The clock.</param>
 /// <param name="runWrite">Runs a write, with its deadline.</param>
 internal sealed class ServerWriteStream(
-    IAsyncStreamReader<WriteBatch> requests, IServerStreamWriter<ResultBatch> responses, ServerCallContext context, MemoryReservationPool memory,
+    IAsyncStreamReader<WriteBatch> requests, IServerStreamWriter<ResultBatch> responses, ServerCallContext context, MemoryReservationPool memoryPool,
     TimeProvider time, Func<SessionWrite, DateTime, CancellationToken, Task<SessionResult>> runWrite) : IDisposable
 {
     private const int InFlightWritesMax = 4096;
@@ -24,7 +24,7 @@ internal sealed class ServerWriteStream(
     private const int MemoryPerRequestByte = 12;
     private const int WriteOverheadBytes = 1024;
 
-    private static readonly Status InvalidBatch = new(
+    private static readonly Status InvalidBatchStatus = new(
         StatusCode.InvalidArgument,
         $"raftkv: a message has at most {SessionWriteLimits.BatchWritesMax} writes and {SessionWriteLimits.BatchBytesMax} bytes, and asks for no "
         + "pairs");
@@ -39,7 +39,7 @@ internal sealed class ServerWriteStream(
     /// <summary>
     /// Serves the stream until the client closes it or the token is canceled. In both cases, the writes in flight still get their results.
     /// </summary>
-    public async Task ServeAsync(CancellationToken stopping)
+    public async Task ServeAsync(CancellationToken stoppingToken)
     {
         // The stream can last for days, so its writes must not become part of its trace.
         Activity.Current = null;
@@ -47,8 +47,8 @@ internal sealed class ServerWriteStream(
         Task sendTask = SendResultsAsync();
         try
         {
-            while (await requests.MoveNext(stopping).ConfigureAwait(false))
-                await StartBatchAsync(requests.Current, stopping).ConfigureAwait(false);
+            while (await requests.MoveNext(stoppingToken).ConfigureAwait(false))
+                await StartBatchAsync(requests.Current, stoppingToken).ConfigureAwait(false);
         }
         finally
         {
@@ -63,24 +63,25 @@ internal sealed class ServerWriteStream(
     private static SessionResult FailureResult(SessionWrite write, RpcException error) =>
         new() { Id = write.Id, Failure = new WriteFailure { Code = (int)error.StatusCode, Message = error.Status.Detail } };
 
-    private async Task StartBatchAsync(WriteBatch batch, CancellationToken stopping)
+    private async Task StartBatchAsync(WriteBatch batch, CancellationToken stoppingToken)
     {
-        int bytes = batch.CalculateSize();
-        if (batch.Writes.Count > SessionWriteLimits.BatchWritesMax || bytes > SessionWriteLimits.BatchBytesMax || batch.TimeoutMs < 0
+        int batchBytes = batch.CalculateSize();
+        if (batch.Writes.Count > SessionWriteLimits.BatchWritesMax || batchBytes > SessionWriteLimits.BatchBytesMax || batch.TimeoutMs < 0
             || !batch.Writes.All(SessionWriteLimits.ReturnsNoKeyValues))
         {
-            throw InvalidBatch.ToException();
+            throw InvalidBatchStatus.ToException();
         }
         for (int permitCount = 0; permitCount < batch.Writes.Count; permitCount++)
-            await _inFlightPermits.WaitAsync(stopping).ConfigureAwait(false);
+            await _inFlightPermits.WaitAsync(stoppingToken).ConfigureAwait(false);
         TimeSpan? timeout = batch.TimeoutMs == 0 ? null : TimeSpan.FromMilliseconds(batch.TimeoutMs);
-        long costBytes = ((long)MemoryPerRequestByte * bytes) + (WriteOverheadBytes * batch.Writes.Count);
+        long costBytes = ((long)MemoryPerRequestByte * batchBytes) + (WriteOverheadBytes * batch.Writes.Count);
         MemoryReservation? reservation = null;
         try
         {
             // A single small batch skips the pool, so that it does not queue behind large requests. Small unary calls skip the pool too.
             if (costBytes > CallMemoryLimits.SmallMessageBytesMax || Volatile.Read(ref _activeBatchAndReaderCount) > 1)
-                reservation = await memory.ReserveAsync(costBytes, CallMemoryLimits.ReservationTimeoutFor(timeout), stopping).ConfigureAwait(false);
+                reservation = await memoryPool.ReserveAsync(
+                    costBytes, CallMemoryLimits.ReservationTimeoutFor(timeout), stoppingToken).ConfigureAwait(false);
         }
         catch (RpcException error)
         {
@@ -139,10 +140,10 @@ internal sealed class ServerWriteStream(
         {
             // Writes that share a flush complete together. Yield, so that their results join this batch.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-            for (int bytes = 0; bytes < SessionWriteLimits.BatchBytesMax && _results.Reader.TryRead(out SessionResult? result);)
+            for (int batchBytes = 0; batchBytes < SessionWriteLimits.BatchBytesMax && _results.Reader.TryRead(out SessionResult? result);)
             {
                 batch.Results.Add(result);
-                bytes += result.CalculateSize();
+                batchBytes += result.CalculateSize();
             }
             if (lastSendTask.IsCompletedSuccessfully)
                 await (lastSendTask = SendResultBatchAsync(batch)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -8,10 +8,12 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>Serves session writes, which a client can retry safely. Each passes through the gate as a regular put, delete or transaction.</summary>
 internal sealed class SessionWriteService(
-    KeyValueStore store, KvService kvService, CallGate gate, LongLivedStreamRunner streams, RequestMemoryLimiter admission, TimeProvider time)
+    KeyValueStore store, KvService kvService, CallGate gate, LongLivedStreamRunner streamRunner, RequestMemoryLimiter memoryLimiter,
+    TimeProvider time)
         : Writes.WritesBase
 {
-    private static readonly Status MalformedWrite = new(StatusCode.InvalidArgument, "raftkv: the write has no request, or no valid session slot");
+    private static readonly Status MalformedWriteStatus = new(
+        StatusCode.InvalidArgument, "raftkv: the write has no request, or no valid session slot");
 
     private readonly Func<PutRequest, ServerCallContext, Task<PutResponse>> _putHandler = kvService.Put;
     private readonly Func<DeleteRangeRequest, ServerCallContext, Task<DeleteRangeResponse>> _deleteHandler = kvService.DeleteRange;
@@ -21,14 +23,15 @@ internal sealed class SessionWriteService(
         new() { Session = await store.OpenWriteSessionAsync(context.CancellationToken).ConfigureAwait(false) };
 
     public override Task<SessionResult> Write(SessionWrite request, ServerCallContext context) =>
-        RunAsync(request, context, context.Deadline, context.CancellationToken);
+        RunWriteAsync(request, context, context.Deadline, context.CancellationToken);
 
     public override async Task Stream(
         IAsyncStreamReader<WriteBatch> requestStream, IServerStreamWriter<ResultBatch> responseStream, ServerCallContext context)
     {
         using ServerWriteStream stream = new(
-            requestStream, responseStream, context, admission.Pool, time, (write, deadline, token) => RunAsync(write, context, deadline, token));
-        await streams.RunAsync(context, stream.ServeAsync).ConfigureAwait(false);
+            requestStream, responseStream, context, memoryLimiter.Pool, time, (write, deadline, token) =>
+                RunWriteAsync(write, context, deadline, token));
+        await streamRunner.RunAsync(context, stream.ServeAsync).ConfigureAwait(false);
     }
 
     public override async Task<DeclareCacheResponse> DeclareCache(DeclareCacheRequest request, ServerCallContext context)
@@ -38,10 +41,10 @@ internal sealed class SessionWriteService(
         return new DeclareCacheResponse();
     }
 
-    private async Task<SessionResult> RunAsync(SessionWrite write, ServerCallContext outerCall, DateTime deadline, CancellationToken token)
+    private async Task<SessionResult> RunWriteAsync(SessionWrite write, ServerCallContext outerCall, DateTime deadline, CancellationToken token)
     {
         if (write is not { Session: not 0, Slot: >= 0 and < SessionWriteLimits.InFlightWritesPerSessionMax, Sequence: > 0 })
-            throw MalformedWrite.ToException();
+            throw MalformedWriteStatus.ToException();
         WriteId id = new(write.Session, write.Slot, write.Sequence);
         SessionResult result = new() { Id = write.Id };
         if (write.Put is { } put)
@@ -50,7 +53,7 @@ internal sealed class SessionWriteService(
             result.DeleteRange = await gate.RunAsync(ContextFor("/etcdserverpb.KV/DeleteRange"), delete, _deleteHandler).ConfigureAwait(false);
         else
             result.Txn = await gate.RunAsync(
-                ContextFor("/etcdserverpb.KV/Txn"), write.Txn ?? throw MalformedWrite.ToException(), _txnHandler).ConfigureAwait(false);
+                ContextFor("/etcdserverpb.KV/Txn"), write.Txn ?? throw MalformedWriteStatus.ToException(), _txnHandler).ConfigureAwait(false);
         return result;
 
         SessionWriteCallContext ContextFor(string method) => new(outerCall, method, id, deadline, token) { UsesSpaceReserve = write.UsesReserve };

@@ -13,25 +13,26 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>The Watch service. One stream carries any number of watches.</summary>
 internal sealed class WatchService(
-    KeyValueStore store, ResponseHeaderFactory headers, LongLivedStreamRunner streams, IOptions<EtcdApiOptions> options, AccessChecker access,
+    KeyValueStore store, ResponseHeaderFactory headers, LongLivedStreamRunner streamRunner, IOptions<EtcdApiOptions> options,
+    AccessChecker accessChecker,
     EtcdMetrics metrics,
-    ResponseMemoryLimiter memory, CallAuditRecorder audit) : Wire.Watch.WatchBase
+    ResponseMemoryLimiter memoryLimiter, CallAuditRecorder auditRecorder) : Wire.Watch.WatchBase
 {
     // Clients accept messages that exceed the maximum request size by this much.
     private const int FragmentOverheadBytes = 512 * 1024;
 
-    private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan WholeStreamProgressInterval = TimeSpan.FromSeconds(1);
 
     public override async Task Watch(
         IAsyncStreamReader<WatchRequest> requestStream, IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)
     {
         using ServerWatchStream stream = new(
-            store, headers, responseStream, new WatchMemoryLimiter(memory, context), options.Value.RequestBytesMax + FragmentOverheadBytes,
-            request => new WatchPermissionChecker(access, audit, context, request));
+            store, headers, responseStream, new WatchMemoryLimiter(memoryLimiter, context), options.Value.RequestBytesMax + FragmentOverheadBytes,
+            request => new WatchPermissionChecker(accessChecker, auditRecorder, context, request));
         metrics.Watches.AddStream(stream.GetStats);
         try
         {
-            await streams.RunAsync(
+            await streamRunner.RunAsync(
                 context, stream.SendLoopAsync, token => ReadRequestsAsync(requestStream, stream, token), token =>
                     PerWatchProgressLoopAsync(stream, token),
                 token => WholeStreamProgressLoopAsync(stream, context, token)).ConfigureAwait(false);
@@ -56,7 +57,7 @@ internal sealed class WatchService(
     private async Task WholeStreamProgressLoopAsync(ServerWatchStream stream, ServerCallContext context, CancellationToken cancellationToken)
     {
         using PeriodicTimer timer = new(
-            context.GetHeader("raftkv-progress") is null ? Timeout.InfiniteTimeSpan : ProgressInterval, TimeProvider.System);
+            context.GetHeader("raftkv-progress") is null ? Timeout.InfiniteTimeSpan : WholeStreamProgressInterval, TimeProvider.System);
         for (long reportedRevision = 0; await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false);)
         {
             long revision = store.Status.Revision;

@@ -12,19 +12,20 @@ internal sealed class EtcdSnapshotStreamer : IAsyncDisposable
 
     private readonly CancellationTokenSource _stopSource;
     private readonly Pipe _pipe;
-    private readonly TaskCompletionSource<long> _databaseBytesSource = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<long> _pendingDatabaseSize = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly StoreImage _image;
     private readonly Task _writerTask;
 
-    private EtcdSnapshotStreamer(StoreImage image, string folder, int? memoryBytesMax, CancellationTokenSource stop)
+    private EtcdSnapshotStreamer(StoreImage image, string temporaryFolder, int? memoryBytesMax, CancellationTokenSource stopSource)
     {
         int bufferBytes = Math.Min(BufferBytesMax, memoryBytesMax / 16 ?? BufferBytesMax);
         _pipe = new Pipe(new PipeOptions(
             pauseWriterThreshold: bufferBytes, resumeWriterThreshold: bufferBytes / 2, minimumSegmentSize: PipeSegmentBytes,
             useSynchronizationContext: false));
-        (_image, _stopSource) = (image, stop);
+        (_image, _stopSource) = (image, stopSource);
         _writerTask = Task.Factory.StartNew(
-            () => WriteSnapshotToPipe(folder, memoryBytesMax), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            () => WriteSnapshotToPipe(temporaryFolder, memoryBytesMax), CancellationToken.None, TaskCreationOptions.LongRunning,
+            TaskScheduler.Default);
     }
 
     /// <summary>The size of the database in bytes, excluding the digest that follows it.</summary>
@@ -35,17 +36,18 @@ internal sealed class EtcdSnapshotStreamer : IAsyncDisposable
 
     /// <summary>Starts a snapshot of this member's local state.</summary>
     /// <param name="store">The member's store.</param>
-    /// <param name="folder">The folder for a temporary file.</param>
+    /// <param name="temporaryFolder">The folder for a temporary file.</param>
     /// <param name="memoryBytesMax">The approximate memory limit, or null for a share of the machine's memory.</param>
     /// <param name="cancellationToken">Cancels the snapshot.</param>
     public static async Task<EtcdSnapshotStreamer> BeginAsync(
-        KeyValueStore store, string folder, int? memoryBytesMax, CancellationToken cancellationToken)
+        KeyValueStore store, string temporaryFolder, int? memoryBytesMax, CancellationToken cancellationToken)
     {
         StoreImage image = await store.OpenImageAsync(serializable: true, cancellationToken).ConfigureAwait(false);
-        EtcdSnapshotStreamer snapshot = new(image, folder, memoryBytesMax, CancellationTokenSource.CreateLinkedTokenSource(cancellationToken));
+        EtcdSnapshotStreamer snapshot = new(
+            image, temporaryFolder, memoryBytesMax, CancellationTokenSource.CreateLinkedTokenSource(cancellationToken));
         try
         {
-            snapshot.DatabaseBytes = await snapshot._databaseBytesSource.Task.ConfigureAwait(false);
+            snapshot.DatabaseBytes = await snapshot._pendingDatabaseSize.Task.ConfigureAwait(false);
             return snapshot;
         }
         catch
@@ -65,14 +67,14 @@ internal sealed class EtcdSnapshotStreamer : IAsyncDisposable
         _stopSource.Dispose();
     }
 
-    private void WriteSnapshotToPipe(string folder, int? memoryBytesMax)
+    private void WriteSnapshotToPipe(string temporaryFolder, int? memoryBytesMax)
     {
         ThreadPriorities.LowerCurrentThread();
         try
         {
-            using StoreImageToEtcdAdapter content = new(_image, folder, _stopSource.Token, memoryBytesMax);
+            using StoreImageToEtcdAdapter content = new(_image, temporaryFolder, _stopSource.Token, memoryBytesMax);
             EtcdSnapshotWriter writer = new(content, []);
-            _databaseBytesSource.SetResult(writer.Length);
+            _pendingDatabaseSize.SetResult(writer.Length);
             using (Stream output = _pipe.Writer.AsStream(leaveOpen: true))
                 output.Write(writer.Write(output));
             _pipe.Writer.Complete();
@@ -80,7 +82,7 @@ internal sealed class EtcdSnapshotStreamer : IAsyncDisposable
         catch (Exception e)
         {
             // Pass the error to BeginAsync and to the reader.
-            _databaseBytesSource.TrySetException(e);
+            _pendingDatabaseSize.TrySetException(e);
             _pipe.Writer.Complete(e);
         }
     }

@@ -17,10 +17,10 @@ namespace RaftKv.Etcd.Snapshots;
 
 /// <summary>Presents an image of a store, including its history, as the content of an etcd database.</summary>
 /// <param name="image">The image. It is closed as soon as it has been read, because the store must keep overwritten data while it is open.</param>
-/// <param name="folder">The folder for the temporary file that sorting may need.</param>
+/// <param name="temporaryFolder">The folder for the temporary file that sorting may need.</param>
 /// <param name="cancellationToken">Cancels reading with <see cref="OperationCanceledException"/>.</param>
 /// <param name="sortBytesMax">The memory limit for sorting, or null for a share of the machine's memory.</param>
-internal sealed class StoreImageToEtcdAdapter(StoreImage image, string folder, CancellationToken cancellationToken, int? sortBytesMax = null)
+internal sealed class StoreImageToEtcdAdapter(StoreImage image, string temporaryFolder, CancellationToken cancellationToken, int? sortBytesMax = null)
     : EtcdContent, IDisposable
 {
     private const int VersionsPerCancelCheck = 1024;
@@ -95,7 +95,7 @@ internal sealed class StoreImageToEtcdAdapter(StoreImage image, string folder, C
         if (_sortedVersions is not null)
             _sortedVersions.WriteTo(writer);
         else
-            image.ReadVersions(CreateVisitor(new KeyWriter(writer)));
+            image.ReadVersions(CreateWritingVisitor(new KeyWriter(writer)));
     }
 
     // Sorts the versions. If the disk has no room for the temporary file, the snapshot must still work, so it falls back to looking up each version
@@ -103,11 +103,11 @@ internal sealed class StoreImageToEtcdAdapter(StoreImage image, string folder, C
     private void SortVersions()
     {
         VersionSorter sorter = sortBytesMax is { } limit
-            ? VersionSorter.OnDisk(folder, Math.Min(SortBufferBytes, limit / 4))
-            : new(folder, SortBufferBytes);
+            ? VersionSorter.OnDisk(temporaryFolder, Math.Min(SortBufferBytes, limit / 4))
+            : new(temporaryFolder, SortBufferBytes);
         try
         {
-            image.ReadVersionsUnsorted(CreateVisitor(new KeyWriter(sorter)));
+            image.ReadVersionsUnsorted(CreateWritingVisitor(new KeyWriter(sorter)));
             sorter.Complete();
             _sortedVersions = sorter;
             image.Dispose();
@@ -124,7 +124,7 @@ internal sealed class StoreImageToEtcdAdapter(StoreImage image, string folder, C
         }
     }
 
-    private VersionVisitor CreateVisitor(KeyWriter writer) => (in StoredVersion version) =>
+    private VersionVisitor CreateWritingVisitor(KeyWriter writer) => (in StoredVersion version) =>
     {
         if (++_versionCount % VersionsPerCancelCheck == 0)
             cancellationToken.ThrowIfCancellationRequested();

@@ -20,16 +20,16 @@ internal static class AuthChangeReplayer
     public static bool IsAuthChange(InternalRaftRequest request) => ToAuthChangeOrNull(request, LogPosition.Zero) is not null;
 
     /// <summary>Applies a change to users or roles. Returns false for any other request.</summary>
-    public static bool TryApply(StoreLoad load, LogPosition position, InternalRaftRequest request)
+    public static bool TryApply(StoreLoad storeLoad, LogPosition position, InternalRaftRequest request)
     {
         if (ToAuthChangeOrNull(request, position) is not { } change)
             return false;
-        AuthData data = AuthStore.Parse(load.GetRecord(AuthStore.RecordName));
+        AuthData data = AuthStore.Parse(storeLoad.GetRecord(AuthStore.RecordName));
         change(data);
         // Use the order of etcd's database, because another member may load the same users and roles from there.
-        Sort(data.Users, static user => user.Name);
-        Sort(data.Roles, static role => role.Name);
-        load.SetRecord(position, AuthStore.RecordName, data.ToByteArray());
+        SortByName(data.Users, static user => user.Name);
+        SortByName(data.Roles, static role => role.Name);
+        storeLoad.SetRecord(position, AuthStore.RecordName, data.ToByteArray());
         return true;
     }
 
@@ -53,7 +53,7 @@ internal static class AuthChangeReplayer
         _ => null,
     };
 
-    private static void Sort<T>(RepeatedField<T> items, Func<T, ByteString> getName)
+    private static void SortByName<T>(RepeatedField<T> items, Func<T, ByteString> getName)
     {
         T[] sorted = [.. items.OrderBy(getName, KeyPermissionChecker.BytewiseComparer)];
         items.Clear();

@@ -14,7 +14,7 @@ using Role = RaftKv.Etcd.Wire.Role;
 namespace RaftKv.Etcd.Takeover;
 
 /// <summary>Loads the content of an etcd database into a new store.</summary>
-internal sealed class EtcdDatabaseImporter(BoltFile database, StoreLoad load)
+internal sealed class EtcdDatabaseImporter(BoltFile database, StoreLoad storeLoad)
 {
     private const int VersionsPerProgressReport = 100_000;
 
@@ -26,12 +26,12 @@ internal sealed class EtcdDatabaseImporter(BoltFile database, StoreLoad load)
     {
         ImportKeys(progress, revisionBump);
         ImportLeases();
-        ImportUsers();
+        ImportAuthData();
         foreach (byte[] key in ReadBucketKeys(EtcdDatabase.Alarms))
         {
             AlarmMember alarm = Parse(AlarmMember.Parser, EtcdDatabase.Alarms, key);
             if (alarm.Alarm != AlarmType.None)
-                load.SetAlarm(InitialPosition, ToStoreAlarm(alarm.MemberID, alarm.Alarm), isOn: true);
+                storeLoad.SetAlarm(InitialPosition, ToStoreAlarm(alarm.MemberID, alarm.Alarm), isOn: true);
         }
     }
 
@@ -43,15 +43,15 @@ internal sealed class EtcdDatabaseImporter(BoltFile database, StoreLoad load)
     {
         KeyCursor versionCursor = new(database);
         long newestRevision = 1;
-        for (long count = 1; versionCursor.MoveNext(); count++)
+        for (long versionCount = 1; versionCursor.MoveNext(); versionCount++)
         {
             newestRevision = versionCursor.Revision;
-            if (count % VersionsPerProgressReport == 0)
-                progress?.Invoke(count);
+            if (versionCount % VersionsPerProgressReport == 0)
+                progress?.Invoke(versionCount);
             if (versionCursor.Key.IsEmpty)
                 continue;
             CheckKeyLength(versionCursor);
-            load.Add(new StoredVersion
+            storeLoad.Add(new StoredVersion
             {
                 Key = versionCursor.Key,
                 Value = versionCursor.Value,
@@ -64,7 +64,7 @@ internal sealed class EtcdDatabaseImporter(BoltFile database, StoreLoad load)
         }
         long compactedRevision = EtcdDatabase.CompactedRevision(EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta));
         newestRevision = checked(Math.Max(newestRevision, compactedRevision) + revisionBump);
-        load.EndVersions(newestRevision, revisionBump > 0 ? newestRevision : compactedRevision);
+        storeLoad.EndVersions(newestRevision, revisionBump > 0 ? newestRevision : compactedRevision);
     }
 
     private void CheckKeyLength(KeyCursor versionCursor)
@@ -87,13 +87,13 @@ internal sealed class EtcdDatabaseImporter(BoltFile database, StoreLoad load)
             leases.Add(new ImageLease(lease.ID, timeToLive, lease.RemainingTTL > 0 ? TimeSpan.FromSeconds(lease.RemainingTTL) : timeToLive));
             if (leases.Count < 1000)
                 continue;
-            load.SetLeases(InitialPosition, leases);
+            storeLoad.SetLeases(InitialPosition, leases);
             leases = [];
         }
-        load.SetLeases(InitialPosition, leases);
+        storeLoad.SetLeases(InitialPosition, leases);
     }
 
-    private void ImportUsers()
+    private void ImportAuthData()
     {
         Dictionary<string, byte[]> authSettings = EtcdDatabase.ReadSmall(database, EtcdDatabase.Auth);
         AuthData data = new()
@@ -104,7 +104,7 @@ internal sealed class EtcdDatabaseImporter(BoltFile database, StoreLoad load)
         data.Users.AddRange(ReadBucketValues(EtcdDatabase.Users).Select(value => Parse(User.Parser, EtcdDatabase.Users, value)));
         data.Roles.AddRange(ReadBucketValues(EtcdDatabase.Roles).Select(value => Parse(Role.Parser, EtcdDatabase.Roles, value)));
         if (data.Revision > 1 || data.Users.Count + data.Roles.Count > 0)
-            load.SetRecord(InitialPosition, AuthStore.RecordName, data.ToByteArray());
+            storeLoad.SetRecord(InitialPosition, AuthStore.RecordName, data.ToByteArray());
     }
 
     private List<byte[]> ReadBucketKeys(string bucket)

@@ -18,9 +18,9 @@ namespace RaftKv.Etcd.Takeover;
 /// Replays the entries of etcd's log that its database does not include yet. Each entry is checked against the state at its log position, so a
 /// request that etcd rejected is rejected again.
 /// </summary>
-internal sealed class EtcdLogReplayer(EtcdDirectory source, StoreLoad load, TimeSpan leaseTimeMin)
+internal sealed class EtcdLogReplayer(EtcdDirectory source, StoreLoad storeLoad, TimeSpan leaseTimeMin)
 {
-    private readonly RejectedEtcdRequestDetector _rejectionDetector = new(load);
+    private readonly RejectedEtcdRequestDetector _rejectionDetector = new(storeLoad);
 
     /// <summary>Applies the next entry.</summary>
     /// <exception cref="EtcdFileException">The entry is unreadable, or it changes the v2 store and is not known to be committed.</exception>
@@ -36,11 +36,11 @@ internal sealed class EtcdLogReplayer(EtcdDirectory source, StoreLoad load, Time
                     + "again, wait until it has applied the entry, and stop it.");
         }
         if (kind == EtcdRequestKind.Membership && entry.Index > source.Known && source.Members.Apply(entry))
-            load.SetRecord(position, EtcdMemberRegistry.RecordName, EtcdTakeover.ToMemberList(source).ToByteArray());
+            storeLoad.SetRecord(position, EtcdMemberRegistry.RecordName, EtcdTakeover.ToMemberList(source).ToByteArray());
         else if (kind != EtcdRequestKind.Request)
-            load.Pass(position);
-        else if (!TryApplyRequest(position, Parse(entry)))
-            load.Pass(position);
+            storeLoad.Pass(position);
+        else if (!TryApplyRequest(position, ParseRequest(entry)))
+            storeLoad.Pass(position);
     }
 
     // Returns false if nothing was passed to the StoreLoad. The caller must then record the entry's position.
@@ -52,18 +52,19 @@ internal sealed class EtcdLogReplayer(EtcdDirectory source, StoreLoad load, Time
         {
             return request switch
             {
-                { Put: { } put } => TreatAsHandled(
-                    load.Run(position, Operation.Put(put.Key.Memory, put.Value.Memory, TxnRequestConverter.ToOptions(RemoveResponseOnlyReads(put))))),
-                { DeleteRange: { } delete } => TreatAsHandled(
-                    load.Run(position, Operation.Delete(EtcdMessageConverter.Range(delete.Key, delete.RangeEnd)))),
-                { Txn: { } transaction } => TreatAsHandled(
-                    load.Run(position, Operation.Nested(TxnRequestConverter.Read(RemoveResponseOnlyReads(transaction))))),
-                { Compaction: { } compaction } => TreatAsHandled(load.Compact(position, compaction.Revision)),
-                { LeaseRevoke: { } revoke } => TreatAsHandled(load.EndLease(position, revoke.ID)),
+                { Put: { } put } => IgnoreResultAndReturnTrue(
+                    storeLoad.Run(
+                        position, Operation.Put(put.Key.Memory, put.Value.Memory, TxnRequestConverter.ToOptions(RemoveResponseOnlyReads(put))))),
+                { DeleteRange: { } delete } => IgnoreResultAndReturnTrue(
+                    storeLoad.Run(position, Operation.Delete(EtcdMessageConverter.Range(delete.Key, delete.RangeEnd)))),
+                { Txn: { } transaction } => IgnoreResultAndReturnTrue(
+                    storeLoad.Run(position, Operation.Nested(TxnRequestConverter.FromWire(RemoveResponseOnlyReads(transaction))))),
+                { Compaction: { } compaction } => IgnoreResultAndReturnTrue(storeLoad.Compact(position, compaction.Revision)),
+                { LeaseRevoke: { } revoke } => IgnoreResultAndReturnTrue(storeLoad.EndLease(position, revoke.ID)),
                 { LeaseGrant: { } grant } => TryGrantLease(position, grant),
                 { LeaseCheckpoint: { } checkpoint } => TryCheckpointLeases(position, checkpoint),
                 { Alarm: { Action: not AlarmRequest.Types.AlarmAction.Get } alarm } => TrySetAlarm(position, alarm),
-                _ => AuthChangeReplayer.TryApply(load, position, request),
+                _ => AuthChangeReplayer.TryApply(storeLoad, position, request),
             };
         }
         catch (RpcException)
@@ -73,15 +74,15 @@ internal sealed class EtcdLogReplayer(EtcdDirectory source, StoreLoad load, Time
     }
 
     // Ignores a result and returns true: the StoreLoad has recorded the entry's position, whether or not the entry changed anything.
-    private static bool TreatAsHandled(bool _) => true;
+    private static bool IgnoreResultAndReturnTrue(bool _) => true;
 
     private bool TryGrantLease(LogPosition position, LeaseGrantRequest grant)
     {
-        if (load.HasLease(grant.ID) || grant.TTL > ILeases.TimeToLiveMax.TotalSeconds)
+        if (storeLoad.HasLease(grant.ID) || grant.TTL > ILeases.TimeToLiveMax.TotalSeconds)
             return false;
         TimeSpan requestedTtl = TimeSpan.FromSeconds(Math.Max(0, grant.TTL));
         TimeSpan timeToLive = requestedTtl < leaseTimeMin ? leaseTimeMin : requestedTtl;
-        load.SetLeases(position, new ImageLease(grant.ID, timeToLive, timeToLive));
+        storeLoad.SetLeases(position, new ImageLease(grant.ID, timeToLive, timeToLive));
         return true;
     }
 
@@ -89,10 +90,11 @@ internal sealed class EtcdLogReplayer(EtcdDirectory source, StoreLoad load, Time
     {
         ImageLease[] leases =
         [
-            .. request.Checkpoints.Where(checkpoint => load.HasLease(checkpoint.ID))
-                .Select(checkpoint => new ImageLease(checkpoint.ID, load.TimeToLive(checkpoint.ID), TimeSpan.FromSeconds(checkpoint.RemainingTTL))),
+            .. request.Checkpoints.Where(checkpoint => storeLoad.HasLease(checkpoint.ID))
+                .Select(
+                    checkpoint => new ImageLease(checkpoint.ID, storeLoad.TimeToLive(checkpoint.ID), TimeSpan.FromSeconds(checkpoint.RemainingTTL))),
         ];
-        load.SetLeases(position, leases);
+        storeLoad.SetLeases(position, leases);
         return true;
     }
 
@@ -100,12 +102,12 @@ internal sealed class EtcdLogReplayer(EtcdDirectory source, StoreLoad load, Time
     {
         if (request.Alarm == AlarmType.None)
             return false;
-        load.SetAlarm(
+        storeLoad.SetAlarm(
             position, EtcdDatabaseImporter.ToStoreAlarm(request.MemberID, request.Alarm), request.Action == AlarmRequest.Types.AlarmAction.Activate);
         return true;
     }
 
-    private InternalRaftRequest Parse(EtcdLogEntry entry)
+    private InternalRaftRequest ParseRequest(EtcdLogEntry entry)
     {
         try
         {
@@ -113,7 +115,7 @@ internal sealed class EtcdLogReplayer(EtcdDirectory source, StoreLoad load, Time
         }
         catch (InvalidProtocolBufferException e)
         {
-            throw EtcdFileException.Damaged(source.Database.Path, 0, $"entry {entry.Index} of the log beside it cannot be read", e);
+            throw EtcdFileException.Damaged(source.Database.Path, 0, $"entry {entry.Index} of its write-ahead log cannot be read", e);
         }
     }
 

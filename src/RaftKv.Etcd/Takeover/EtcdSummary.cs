@@ -9,13 +9,13 @@ namespace RaftKv.Etcd.Takeover;
 /// <summary>A summary of the state that etcd clients can change: keys, users and members.</summary>
 public sealed class EtcdSummary
 {
-    internal EtcdSummary(long revision, ReadOnlyMemory<byte> users, ReadOnlyMemory<byte> members)
+    internal EtcdSummary(long revision, ReadOnlyMemory<byte> authRecord, ReadOnlyMemory<byte> memberListRecord)
     {
-        AuthData auth = AuthStore.Parse(users);
+        AuthData auth = AuthStore.Parse(authRecord);
         (Revision, IsAuthEnabled, AuthRevision) = (revision, auth.Enabled, (long)auth.Revision);
         Members =
         [
-            .. MemberList.Parser.ParseFrom(members.Span).Members.Select(member => new EtcdMemberInfo
+            .. MemberList.Parser.ParseFrom(memberListRecord.Span).Members.Select(member => new EtcdMemberInfo
             {
                 Id = member.ID,
                 Name = member.Name,

@@ -44,20 +44,21 @@ public static class EtcdTakeover
         ArgumentNullException.ThrowIfNull(source);
         EtcdSummary? summary = null;
         NodeId[] learners = [.. source.Members.Members.Where(member => member.IsLearner).Select(member => EtcdIds.Node(member.Id))];
-        StoreRecovery.Found(options, learners, load =>
+        StoreRecovery.Found(options, learners, storeLoad =>
         {
-            new EtcdDatabaseImporter(source.Database, load).Import(progress);
-            EtcdLogReplayer replayer = new(source, load, leaseTimeMin);
+            new EtcdDatabaseImporter(source.Database, storeLoad).Import(progress);
+            EtcdLogReplayer replayer = new(source, storeLoad, leaseTimeMin);
             foreach (EtcdLogEntry entry in source.Entries.TakeWhile(entry => entry.Index <= source.Known))
                 replayer.Apply(entry);
             LogPosition committedPosition = ToLogPosition(source.KnownTerm, source.Known);
-            load.SetRecord(committedPosition, EtcdMemberRegistry.RecordName, ToMemberList(source).ToByteArray());
-            load.BeginUndecided(committedPosition);
+            storeLoad.SetRecord(committedPosition, EtcdMemberRegistry.RecordName, ToMemberList(source).ToByteArray());
+            storeLoad.BeginUndecided(committedPosition);
             foreach (EtcdLogEntry entry in source.Entries.SkipWhile(entry => entry.Index <= source.Known))
                 replayer.Apply(entry);
-            summary = new EtcdSummary(load.Revision, load.GetRecord(AuthStore.RecordName), load.GetRecord(EtcdMemberRegistry.RecordName))
+            summary = new EtcdSummary(
+                storeLoad.Revision, storeLoad.GetRecord(AuthStore.RecordName), storeLoad.GetRecord(EtcdMemberRegistry.RecordName))
             {
-                StoreBytesUsed = load.UsedBytes,
+                StoreBytesUsed = storeLoad.UsedBytes,
             };
             return (committedPosition, new Term((long)Math.Max(source.Log.State.Term, source.Log.LastTerm)));
         });
@@ -80,13 +81,13 @@ public static class EtcdTakeover
         ArgumentOutOfRangeException.ThrowIfNegative(revisionBump);
         EtcdVersions.RequireKnown(snapshot.Database);
         long revision = 0;
-        StoreRecovery.Found(options, [], load =>
+        StoreRecovery.Found(options, [], storeLoad =>
         {
-            new EtcdDatabaseImporter(snapshot.Database, load).Import(null, revisionBump);
-            RestoredStateCleaner.RemoveOldClusterState(load.Batch);
+            new EtcdDatabaseImporter(snapshot.Database, storeLoad).Import(null, revisionBump);
+            RestoredStateCleaner.RemoveOldClusterState(storeLoad.Batch);
             LogPosition firstPosition = ToLogPosition(1, 1);
-            load.BeginUndecided(firstPosition);
-            revision = load.Revision;
+            storeLoad.BeginUndecided(firstPosition);
+            revision = storeLoad.Revision;
             return (firstPosition, firstPosition.Term);
         });
         return revision;

@@ -11,13 +11,13 @@ namespace RaftKv.Etcd.Takeover;
 /// <summary>
 /// Determines whether etcd rejected a logged request when it applied it, because an alarm was active or the user lacked a permission.
 /// </summary>
-internal sealed class RejectedEtcdRequestDetector(StoreLoad load)
+internal sealed class RejectedEtcdRequestDetector(StoreLoad storeLoad)
 {
     public bool WasRejected(InternalRaftRequest request) => IsBlockedByAlarm(request) || UserLacksPermission(request);
 
     private bool IsBlockedByAlarm(InternalRaftRequest request)
     {
-        IReadOnlyList<StoreAlarm> alarms = load.ListAlarms();
+        IReadOnlyList<StoreAlarm> alarms = storeLoad.ListAlarms();
         if (alarms.Count == 0)
             return false;
         bool needsSpace = request.Put is not null || request.LeaseGrant is not null || (request.Txn is { } transaction && HasPut(transaction));
@@ -31,25 +31,26 @@ internal sealed class RejectedEtcdRequestDetector(StoreLoad load)
 
     private bool UserLacksPermission(InternalRaftRequest request)
     {
-        AuthData data = AuthStore.Parse(load.GetRecord(AuthStore.RecordName));
+        AuthData data = AuthStore.Parse(storeLoad.GetRecord(AuthStore.RecordName));
         if (!data.Enabled)
             return false;
         User? user = AuthStore.FindUser(data, request.Header?.Username ?? "");
         if (AuthChangeReplayer.IsAuthChange(request))
             return user is null || !user.Roles.Contains(AuthStore.RootName);
-        (Kind Right, ByteString Key, ByteString RangeEnd)[] permissions =
+        (Kind Right, ByteString Key, ByteString RangeEnd)[] requiredPermissions =
         [
             .. RequiredPermissions.Of((object?)request.Put ?? (object?)request.DeleteRange ?? (object?)request.Txn ?? request),
             .. LeaseKeyPermissions(request.LeaseRevoke?.ID ?? request.Put?.Lease ?? 0),
         ];
         // etcd rejects a request that was authorized at an older auth revision.
         bool isAuthStale = request.Header is null || request.Header.AuthRevision < data.Revision;
-        return permissions.Length > 0
+        return requiredPermissions.Length > 0
             && (user is null || isAuthStale
-                || !Array.TrueForAll(permissions, needed => KeyPermissionChecker.IsAllowed(data, user, needed.Right, needed.Key, needed.RangeEnd)));
+                || !Array.TrueForAll(requiredPermissions, permission =>
+                    KeyPermissionChecker.IsAllowed(data, user, permission.Right, permission.Key, permission.RangeEnd)));
     }
 
     private IEnumerable<(Kind Right, ByteString Key, ByteString RangeEnd)> LeaseKeyPermissions(long leaseId) => leaseId == 0
         ? []
-        : load.KeysOfLease(leaseId).Select(key => (Kind.Write, EtcdMessageConverter.ToByteString(key), ByteString.Empty));
+        : storeLoad.KeysOfLease(leaseId).Select(key => (Kind.Write, EtcdMessageConverter.ToByteString(key), ByteString.Empty));
 }

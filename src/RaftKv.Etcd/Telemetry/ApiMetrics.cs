@@ -63,7 +63,7 @@ internal sealed class ApiMetrics
     {
         GrpcMethodMetrics methodMetrics = _metricsByMethod[context.Method];
         methodMetrics.StartedCalls.Add();
-        RequestCounter(methodMetrics.MethodType, context.GetHeader("client-api-version") ?? UnknownClientVersionLabel).Add();
+        GetOrAddRequestCounter(methodMetrics.MethodType, context.GetHeader("client-api-version") ?? UnknownClientVersionLabel).Add();
         return new CallMetricsRecorder(
             methodMetrics, _operationMetrics, context is JsonGatewayCallContext ? (ReceivedBytes, SentBytes) : default,
             GrpcCallTracer.StartSpan(context));
@@ -77,7 +77,7 @@ internal sealed class ApiMetrics
     }
 
     // Clients control this header, so the number of distinct label values is capped.
-    private StripedCounter RequestCounter(string type, string version) =>
+    private StripedCounter GetOrAddRequestCounter(string type, string version) =>
         _requestsByClientVersion.TryGetValue((type, version), out StripedCounter? existingCounter)
             ? existingCounter
             : _requestsByClientVersion.GetOrAdd(

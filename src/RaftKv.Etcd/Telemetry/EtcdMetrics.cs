@@ -18,13 +18,13 @@ internal sealed class EtcdMetrics : IDisposable
     private readonly Gauge _lastHealthCheckResult;
     private readonly Counter _healthCheckCounter;
 
-    public EtcdMetrics(KeyValueStore store, EtcdMemberRegistry members, AuthStore users, IOptions<EtcdApiOptions> options)
+    public EtcdMetrics(KeyValueStore store, EtcdMemberRegistry members, AuthStore authStore, IOptions<EtcdApiOptions> options)
     {
         MetricFactory factory = Metrics.WithCustomRegistry(_registry);
         factory.ExemplarBehavior = ExemplarBehavior.NoExemplars();
         Calls = new ApiMetrics(factory, options.Value.MeasuresCallDurations);
         (Peers, Watches) = (new PeerMetrics(factory, members), new WatchMetrics(factory));
-        _serverMetrics = new ServerMetrics(factory, store, members, users, Peers, options.Value);
+        _serverMetrics = new ServerMetrics(factory, store, members, authStore, Peers, options.Value);
         foreach (Action publish in (Action[])[Calls.PublishToPrometheus, Peers.PublishToPrometheus, Watches.PublishToPrometheus])
             _registry.AddBeforeCollectCallback(publish);
         _registry.AddBeforeCollectCallback(_serverMetrics.PublishToPrometheusAsync);

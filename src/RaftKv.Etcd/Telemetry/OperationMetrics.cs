@@ -9,19 +9,20 @@ namespace RaftKv.Etcd.Telemetry;
 /// counts a write on every member that applies it.
 /// </summary>
 /// <param name="factory">Creates the metrics.</param>
-/// <param name="createStriped">Wraps a metric in a <see cref="StripedCounter"/>.</param>
-internal sealed class OperationMetrics(MetricFactory factory, Func<ICounter, StripedCounter> createStriped)
+/// <param name="createStripedCounter">Wraps a metric in a <see cref="StripedCounter"/>.</param>
+internal sealed class OperationMetrics(MetricFactory factory, Func<ICounter, StripedCounter> createStripedCounter)
 {
-    private readonly StripedCounter _puts = createStriped(factory.CreateCounter("etcd_mvcc_put_total", "Puts, also within transactions."));
-    private readonly StripedCounter _ranges = createStriped(factory.CreateCounter("etcd_mvcc_range_total", "Ranges, also within transactions."));
-    private readonly StripedCounter _legacyRanges = createStriped(factory.CreateCounter("etcd_debugging_mvcc_range_total",
+    private readonly StripedCounter _puts = createStripedCounter(factory.CreateCounter("etcd_mvcc_put_total", "Puts, also within transactions."));
+    private readonly StripedCounter _ranges = createStripedCounter(
+        factory.CreateCounter("etcd_mvcc_range_total", "Ranges, also within transactions."));
+    private readonly StripedCounter _rangesUnderLegacyName = createStripedCounter(factory.CreateCounter("etcd_debugging_mvcc_range_total",
         "Ranges, also within transactions (older metric name)."));
-    private readonly StripedCounter _deletes = createStriped(
+    private readonly StripedCounter _deletes = createStripedCounter(
         factory.CreateCounter("etcd_mvcc_delete_total", "Deletions of a range, also within transactions."));
-    private readonly StripedCounter _transactions = createStriped(factory.CreateCounter("etcd_mvcc_txn_total", "Transactions."));
-    private readonly StripedCounter _watchEvents = createStriped(
+    private readonly StripedCounter _transactions = createStripedCounter(factory.CreateCounter("etcd_mvcc_txn_total", "Transactions."));
+    private readonly StripedCounter _watchEvents = createStripedCounter(
         factory.CreateCounter("etcd_debugging_mvcc_events_total", "Changes that were sent to watches."));
-    private readonly StripedCounter _leaseRenewals = createStriped(
+    private readonly StripedCounter _leaseRenewals = createStripedCounter(
         factory.CreateCounter("etcd_debugging_lease_renewed_total", "Renewals of leases."));
     private readonly Gauge _putBytes = factory.CreateGauge("etcd_debugging_mvcc_total_put_size_in_bytes", "Bytes of keys and values that were put.");
     private readonly Counter _promotions = factory.CreateCounter("etcd_server_learner_promote_successes", "Learners that were promoted.");
@@ -76,7 +77,7 @@ internal sealed class OperationMetrics(MetricFactory factory, Func<ICounter, Str
         {
             case RangeResponse or RangeStreamResponse { RangeResponse.Header: not null }:
                 _ranges.Add();
-                _legacyRanges.Add();
+                _rangesUnderLegacyName.Add();
                 break;
             case PutResponse when request is PutRequest put:
                 _puts.Add();

@@ -29,12 +29,12 @@ internal sealed class PeerLatencyProbe(EtcdMemberRegistry members, EtcdMetrics m
         }
     }
 
-    private async Task MeasureAsync(Member peer, CancellationToken stopping)
+    private async Task MeasureAsync(Member peer, CancellationToken stoppingToken)
     {
         if (PeerUrl.Address(peer.ClientURLs[0]) is not { } address)
             return;
         using CancellationTokenSource timeout = new(ConnectTimeout, time);
-        using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
+        using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stoppingToken);
         using Socket socket = new(SocketType.Stream, ProtocolType.Tcp);
         long startedAt = time.GetTimestamp();
         try
@@ -42,7 +42,7 @@ internal sealed class PeerLatencyProbe(EtcdMemberRegistry members, EtcdMetrics m
             await socket.ConnectAsync(address, linkedSource.Token).ConfigureAwait(false);
             metrics.Peers.RecordRoundTrip(peer.ID, time.GetElapsedTime(startedAt));
         }
-        catch (Exception e) when (!stopping.IsCancellationRequested && e is SocketException or OperationCanceledException)
+        catch (Exception e) when (!stoppingToken.IsCancellationRequested && e is SocketException or OperationCanceledException)
         {
             // Ignore the failure, because other metrics report an unreachable member.
         }

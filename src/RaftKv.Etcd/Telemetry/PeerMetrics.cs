@@ -19,7 +19,7 @@ internal sealed class PeerMetrics(MetricFactory factory, EtcdMemberRegistry memb
     private readonly Counter _disconnects =
         factory.CreateCounter("etcd_network_disconnected_peers_total", "Disconnections from a peer.", "Local", "Remote");
 
-    private readonly Histogram _roundTrips = factory.CreateHistogram(
+    private readonly Histogram _roundTripTimes = factory.CreateHistogram(
         "etcd_network_peer_round_trip_time_seconds", "The round-trip time to a peer.", ["To"],
         new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(0.0001, 2, 16) });
 
@@ -28,7 +28,7 @@ internal sealed class PeerMetrics(MetricFactory factory, EtcdMemberRegistry memb
 
     public static string LabelOf(ulong memberId) => memberId.ToString("x", null);
 
-    public void RecordRoundTrip(ulong memberId, TimeSpan elapsed) => _roundTrips.WithLabels(LabelOf(memberId)).Observe(elapsed.TotalSeconds);
+    public void RecordRoundTrip(ulong memberId, TimeSpan elapsed) => _roundTripTimes.WithLabels(LabelOf(memberId)).Observe(elapsed.TotalSeconds);
 
     public void RecordSent(long peerId, long bytes) => Interlocked.Add(ref TrafficOf(peerId).SentBytes, bytes);
 
@@ -51,18 +51,18 @@ internal sealed class PeerMetrics(MetricFactory factory, EtcdMemberRegistry memb
     {
         string localLabel = LabelOf(members.LocalMemberId);
         Dictionary<string, long> nodeIdsByLabel = members.List().ToDictionary(member => LabelOf(member.ID), member => EtcdIds.Node(member.ID).Value);
-        foreach ((string name, long node) in nodeIdsByLabel)
+        foreach ((string peerLabel, long node) in nodeIdsByLabel)
         {
-            _knownPeers.WithLabels(localLabel, name).Set(1);
-            if (name == localLabel)
+            _knownPeers.WithLabels(localLabel, peerLabel).Set(1);
+            if (peerLabel == localLabel)
                 continue;
             PeerTrafficCounters traffic = TrafficOf(node);
-            _sentBytes.WithLabels(name).IncTo(traffic.SentBytes);
-            _receivedBytes.WithLabels(name).IncTo(traffic.ReceivedBytes);
-            _sendFailures.WithLabels(name).IncTo(traffic.FailureCount);
-            _disconnects.WithLabels(localLabel, name).IncTo(traffic.DisconnectCount);
-            _activePeers.WithLabels(localLabel, name).Set(traffic.ActiveFlag);
-            _roundTrips.WithLabels(name);
+            _sentBytes.WithLabels(peerLabel).IncTo(traffic.SentBytes);
+            _receivedBytes.WithLabels(peerLabel).IncTo(traffic.ReceivedBytes);
+            _sendFailures.WithLabels(peerLabel).IncTo(traffic.FailureCount);
+            _disconnects.WithLabels(localLabel, peerLabel).IncTo(traffic.DisconnectCount);
+            _activePeers.WithLabels(localLabel, peerLabel).Set(traffic.ActiveFlag);
+            _roundTripTimes.WithLabels(peerLabel);
         }
         foreach (string[] staleLabels in _knownPeers.GetAllLabelValues().Where(
             labels => labels[0] != localLabel || !nodeIdsByLabel.ContainsKey(labels[1])).ToArray())
@@ -72,7 +72,7 @@ internal sealed class PeerMetrics(MetricFactory factory, EtcdMemberRegistry memb
             _disconnects.RemoveLabelled(staleLabels);
             foreach (Counter counter in (Counter[])[_sentBytes, _receivedBytes, _sendFailures])
                 counter.RemoveLabelled(staleLabels[1]);
-            _roundTrips.RemoveLabelled(staleLabels[1]);
+            _roundTripTimes.RemoveLabelled(staleLabels[1]);
         }
     }
 

@@ -16,8 +16,8 @@ internal sealed class ServerMetrics : IDisposable
     private readonly MetricFactory _factory;
     private readonly KeyValueStore _store;
     private readonly EtcdMemberRegistry _members;
-    private readonly Gauge _keyCount;
-    private readonly Gauge _alarms;
+    private readonly Gauge _keyCountGauge;
+    private readonly Gauge _alarmGauge;
     private readonly MeterListener _listener = new();
 
     // The handlers for the library's instruments, by instrument name. Each receives the value, the outcome tag and the peer tag.
@@ -25,28 +25,30 @@ internal sealed class ServerMetrics : IDisposable
     private readonly List<Action<KeyValueStoreStatus>> _metricUpdaters = [];
 
     public ServerMetrics(
-        MetricFactory factory, KeyValueStore store, EtcdMemberRegistry members, AuthStore users, PeerMetrics peers, EtcdApiOptions api)
+        MetricFactory factory, KeyValueStore store, EtcdMemberRegistry members, AuthStore authStore, PeerMetrics peerMetrics,
+        EtcdApiOptions apiOptions)
     {
         (_factory, _store, _members) = (factory, store, members);
-        long node = store.Status.NodeId.Value;
+        long nodeId = store.Status.NodeId.Value;
         AddRaftMetrics();
-        AddStoreMetrics(api.QuotaBytes);
+        AddStoreMetrics(apiOptions.QuotaBytes);
         AddLeaseMetrics();
         AddLogMetrics();
-        AddPeerMetrics(peers);
-        _keyCount = factory.CreateGauge("etcd_debugging_mvcc_keys_total", "The number of keys.");
-        _alarms = factory.CreateGauge("etcd_debugging_server_alarms", "1 for each active alarm.", "alarm_type", "server_id");
+        AddPeerMetrics(peerMetrics);
+        _keyCountGauge = factory.CreateGauge("etcd_debugging_mvcc_keys_total", "The number of keys.");
+        _alarmGauge = factory.CreateGauge("etcd_debugging_server_alarms", "1 for each active alarm.", "alarm_type", "server_id");
         AddGauge(
-            "etcd_debugging_auth_revision", "How often users and roles were changed.", status => status.Fault is null ? users.Current.Revision : 0);
-        AddInfoGauge("etcd_server_version", "server_version", () => api.Version);
-        AddInfoGauge("etcd_cluster_version", "cluster_version", () => api.ReportedVersion.ToString(2));
+            "etcd_debugging_auth_revision", "How often users and roles were changed.", status =>
+                status.Fault is null ? authStore.Current.Revision : 0);
+        AddInfoGauge("etcd_server_version", "server_version", () => apiOptions.Version);
+        AddInfoGauge("etcd_cluster_version", "cluster_version", () => apiOptions.ReportedVersion.ToString(2));
         AddInfoGauge("etcd_server_id", "server_id", () => PeerMetrics.LabelOf(members.LocalMemberId));
         _listener.InstrumentPublished = (instrument, listener) =>
         {
             // Listen only to this store's instruments, because other stores may run in the same process.
             if (instrument.Meter.Name is "RaftKv" or "RaftKv.Node"
                 && _handlersByInstrument.TryGetValue(instrument.Name, out Action<double, string, long>? handler)
-                && instrument.Meter.Tags?.Any(tag => tag.Key == "raftkv.node" && Equals(tag.Value, node)) == true)
+                && instrument.Meter.Tags?.Any(tag => tag.Key == "raftkv.node" && Equals(tag.Value, nodeId)) == true)
                 listener.EnableMeasurementEvents(instrument, handler);
         };
         _listener.SetMeasurementEventCallback<double>(static (_, value, tags, handler) => OnMeasurement(handler!, value, tags));
@@ -61,23 +63,23 @@ internal sealed class ServerMetrics : IDisposable
     public async Task PublishToPrometheusAsync(CancellationToken cancellationToken)
     {
         KeyValueStoreStatus status = _store.Status;
-        foreach (Action<KeyValueStoreStatus> publish in _metricUpdaters)
-            publish(status);
+        foreach (Action<KeyValueStoreStatus> updateMetric in _metricUpdaters)
+            updateMetric(status);
         _listener.RecordObservableInstruments();
         if (status is not { Fault: null, IsRebuilding: false })
             return;
         string[][] activeAlarmLabels = [.. _store.Alarms.Current
             .Select(alarm => new[] { alarm.Kind.ToString().ToUpperInvariant(), PeerMetrics.LabelOf(_members.EtcdIdOf(alarm.Member)) })];
-        foreach (string[] alarm in _alarms.GetAllLabelValues().Concat(activeAlarmLabels).ToArray())
-            _alarms.WithLabels(alarm).Set(activeAlarmLabels.Any(alarm.SequenceEqual) ? 1 : 0);
+        foreach (string[] alarm in _alarmGauge.GetAllLabelValues().Concat(activeAlarmLabels).ToArray())
+            _alarmGauge.WithLabels(alarm).Set(activeAlarmLabels.Any(alarm.SequenceEqual) ? 1 : 0);
         try
         {
-            _keyCount.Set(await _store.CountAsync(KeyRange.All, LocalReadOptions, cancellationToken).ConfigureAwait(false));
+            _keyCountGauge.Set(await _store.CountAsync(KeyRange.All, LocalReadOptions, cancellationToken).ConfigureAwait(false));
         }
         catch (RaftKvException)
         {
             // Continue without the key count, because the other metrics are needed most when the store cannot be read.
-            _keyCount.Set(double.NaN);
+            _keyCountGauge.Set(double.NaN);
         }
     }
 
@@ -85,7 +87,7 @@ internal sealed class ServerMetrics : IDisposable
     {
         AddGauge("etcd_server_has_leader", "Whether the member knows a leader.", status => status.Leader is null ? 0 : 1);
         AddGauge("etcd_server_is_leader", "Whether the member is the leader.", status => status.Role == Raft.Role.Leader ? 1 : 0);
-        AddGauge("etcd_server_is_learner", "Whether the member is a learner.", _ => _members.IsSelfManuallyPromotedLearner ? 1 : 0);
+        AddGauge("etcd_server_is_learner", "Whether the member is a learner.", _ => _members.NeedsManualPromotion ? 1 : 0);
         AddGauge("etcd_server_proposals_committed_total", "The last entry that is committed.", status => status.Committed.Value);
         AddGauge("etcd_server_proposals_applied_total", "The last entry that was applied.", status => status.Applied.Value);
         Gauge pendingWrites = _factory.CreateGauge("etcd_server_proposals_pending", "Pending writes.");
@@ -153,15 +155,15 @@ internal sealed class ServerMetrics : IDisposable
             flushDurations.Observe(value);
             writeDurations.Observe(value);
         };
-        Gauge bytes = _factory.CreateGauge("etcd_disk_wal_write_bytes_total", "Bytes written to the log.");
-        _handlersByInstrument["raftkv.log.write.size"] = (value, _, _) => bytes.Inc(value);
+        Gauge bytesWrittenGauge = _factory.CreateGauge("etcd_disk_wal_write_bytes_total", "Bytes written to the log.");
+        _handlersByInstrument["raftkv.log.write.size"] = (value, _, _) => bytesWrittenGauge.Inc(value);
     }
 
-    private void AddPeerMetrics(PeerMetrics peers)
+    private void AddPeerMetrics(PeerMetrics peerMetrics)
     {
-        _handlersByInstrument["raftkv.peer.sent"] = (value, _, peer) => peers.RecordSent(peer, (long)value);
-        _handlersByInstrument["raftkv.peer.received"] = (value, _, peer) => peers.RecordReceived(peer, (long)value);
-        _handlersByInstrument["raftkv.peer.drops"] = (_, _, peer) => peers.RecordFailure(peer);
+        _handlersByInstrument["raftkv.peer.sent"] = (value, _, peer) => peerMetrics.RecordSent(peer, (long)value);
+        _handlersByInstrument["raftkv.peer.received"] = (value, _, peer) => peerMetrics.RecordReceived(peer, (long)value);
+        _handlersByInstrument["raftkv.peer.drops"] = (_, _, peer) => peerMetrics.RecordFailure(peer);
         Counter receivedSnapshots = _factory.CreateCounter(
             "etcd_network_snapshot_receive_success", "Snapshots received from another member.", "From");
         Counter failedSnapshots = _factory.CreateCounter("etcd_network_snapshot_receive_failures", "Snapshots that could not be received.", "From");

@@ -12,7 +12,7 @@ namespace RaftKv.Etcd.Users;
 
 /// <summary>Checks the permissions of a call's user. While authentication is disabled, only confidential keys are protected.</summary>
 internal sealed class AccessChecker(
-    AuthStore auth, IAuthTokenProvider tokens, ConfidentialKeyGuard confidentialKeyGuard, IOptions<EtcdApiOptions> options)
+    AuthStore authStore, IAuthTokenProvider tokenProvider, ConfidentialKeyGuard confidentialKeyGuard, IOptions<EtcdApiOptions> options)
 {
     private const string BearerPrefix = "Bearer ";
 
@@ -20,18 +20,18 @@ internal sealed class AccessChecker(
     private User? _streamUser;
 
     /// <summary>An object that is replaced whenever users, roles or the state of authentication change.</summary>
-    public object AuthStateMarker => auth.Current;
+    public object AuthStateMarker => authStore.Current;
 
     /// <summary>The name of the user that <see cref="BindToStreamUser"/> captured, even if that user has been deleted since.</summary>
     public string? StreamUserName => _streamUser?.Name.ToStringUtf8();
 
     /// <summary>Whether authentication is enabled.</summary>
-    public bool IsAuthEnabled => auth.Current.Enabled;
+    public bool IsAuthEnabled => authStore.Current.Enabled;
 
     /// <summary>Requires an authenticated user.</summary>
     public void RequireAuthenticatedUser(ServerCallContext context)
     {
-        AuthData data = auth.Current;
+        AuthData data = authStore.Current;
         if (data.Enabled)
             Authenticate(data, context);
     }
@@ -39,7 +39,7 @@ internal sealed class AccessChecker(
     /// <summary>Requires a user with the role root.</summary>
     public void RequireRoot(ServerCallContext context)
     {
-        AuthData data = auth.Current;
+        AuthData data = authStore.Current;
         if (data.Enabled && !Authenticate(data, context).Roles.Contains(AuthStore.RootName))
             throw EtcdErrorStatus.PermissionDenied.ToException();
     }
@@ -47,7 +47,7 @@ internal sealed class AccessChecker(
     /// <summary>Requires a permission for a range of keys.</summary>
     public void RequirePermission(ServerCallContext context, Kind permission, ByteString key, ByteString rangeEnd)
     {
-        AuthData data = auth.Current;
+        AuthData data = authStore.Current;
         if (!data.Enabled)
             confidentialKeyGuard.RequireAccess(context, key, rangeEnd);
         else if (!KeyPermissionChecker.IsAllowed(data, Authenticate(data, context), permission, key, rangeEnd))
@@ -57,7 +57,7 @@ internal sealed class AccessChecker(
     /// <summary>Whether the caller is root, is the given user, or has the given role. Always true while authentication is disabled.</summary>
     public bool IsRootOrUserOrHasRole(ServerCallContext context, string? user, string? role)
     {
-        AuthData data = auth.Current;
+        AuthData data = authStore.Current;
         if (!data.Enabled)
             return true;
         User caller = Authenticate(data, context);
@@ -69,14 +69,14 @@ internal sealed class AccessChecker(
     /// do not fail because the stream's token has expired.
     /// </summary>
     public AccessChecker BindToStreamUser(ServerCallContext context) =>
-        new(auth, tokens, confidentialKeyGuard, options) { _streamUser = FindUser(context) };
+        new(authStore, tokenProvider, confidentialKeyGuard, options) { _streamUser = FindUser(context) };
 
     /// <summary>Returns the call's user, or null if it has none. A call that needs a user fails at its own check.</summary>
     public User? FindUser(ServerCallContext context)
     {
         try
         {
-            return auth.Current is { Enabled: true } data ? Authenticate(data, context) : null;
+            return authStore.Current is { Enabled: true } data ? Authenticate(data, context) : null;
         }
         catch (Exception e) when (e is RpcException or RaftKvException)
         {
@@ -85,7 +85,8 @@ internal sealed class AccessChecker(
     }
 
     /// <summary>Whether a call was rejected only because its token has expired.</summary>
-    public bool HasExpiredToken(ServerCallContext context) => TokenOf(context) is { } token && tokens.IsAuthenticButExpired(auth.Current, token);
+    public bool HasExpiredToken(ServerCallContext context) =>
+        TokenOf(context) is { } token && tokenProvider.IsAuthenticButExpired(authStore.Current, token);
 
     private static string? TokenOf(ServerCallContext context) => (context.GetHeader("token") ?? context.GetHeader("authorization")) switch
     {
@@ -102,7 +103,7 @@ internal sealed class AccessChecker(
         }
         if (TokenOf(context) is { } token)
         {
-            string name = tokens.ResolveUser(data, token) ?? throw EtcdErrorStatus.InvalidToken.ToException();
+            string name = tokenProvider.ResolveUser(data, token) ?? throw EtcdErrorStatus.InvalidToken.ToException();
             return AuthStore.FindUser(data, name) ?? throw EtcdErrorStatus.InvalidToken.ToException();
         }
         // Fall back to the common name of the client's certificate. This applies only to gRPC, not to the JSON gateway.

@@ -38,16 +38,16 @@ internal static class AuthDataEditor
 
     /// <param name="data">The users and roles to change.</param>
     /// <param name="name">The user.</param>
-    /// <param name="password">The password's hash; null for a user that has none.</param>
-    public static void AddUser(AuthData data, string name, ByteString? password)
+    /// <param name="passwordHash">The password's hash; null for a user that has none.</param>
+    public static void AddUser(AuthData data, string name, ByteString? passwordHash)
     {
         if (AuthStore.FindUser(data, name) is not null)
             throw EtcdErrorStatus.UserExists.ToException();
         data.Users.Add(new User
         {
             Name = ByteString.CopyFromUtf8(name),
-            Password = password ?? ByteString.Empty,
-            Options = new UserAddOptions { NoPassword = password is null },
+            Password = passwordHash ?? ByteString.Empty,
+            Options = new UserAddOptions { NoPassword = passwordHash is null },
         });
     }
 
@@ -66,22 +66,22 @@ internal static class AuthDataEditor
         data.Users.Remove(GetUser(data, name));
     }
 
-    public static void ChangePassword(AuthData data, string name, ByteString password) => GetUser(data, name).Password = password;
+    public static void ChangePassword(AuthData data, string name, ByteString passwordHash) => GetUser(data, name).Password = passwordHash;
 
-    public static void GrantRole(AuthData data, string name, string role)
+    public static void GrantRole(AuthData data, string userName, string role)
     {
-        User user = GetUser(data, name);
+        User user = GetUser(data, userName);
         if (role != AuthStore.RootName && AuthStore.FindRole(data, role) is null)
             throw EtcdErrorStatus.RoleNotFound.ToException();
         if (!user.Roles.Contains(role))
             ReplaceSorted(user.Roles, [.. user.Roles, role]);
     }
 
-    public static void RevokeRole(AuthData data, string name, string role)
+    public static void RevokeRole(AuthData data, string userName, string role)
     {
         if (role == AuthStore.RootName)
-            RequireNotRoot(data, name);
-        if (!GetUser(data, name).Roles.Remove(role))
+            RequireNotRoot(data, userName);
+        if (!GetUser(data, userName).Roles.Remove(role))
             throw EtcdErrorStatus.RoleNotGranted.ToException();
     }
 
@@ -100,19 +100,21 @@ internal static class AuthDataEditor
             user.Roles.Remove(name);
     }
 
-    public static void GrantPermission(AuthData data, string name, Permission newPermission)
+    public static void GrantPermission(AuthData data, string roleName, Permission newPermission)
     {
-        Role role = AuthStore.FindRole(data, name) ?? throw EtcdErrorStatus.RoleNotFound.ToException();
-        Permission[] otherRanges = [.. role.KeyPermission.Where(other => other.Key != newPermission.Key || other.RangeEnd != newPermission.RangeEnd)];
+        Role role = AuthStore.FindRole(data, roleName) ?? throw EtcdErrorStatus.RoleNotFound.ToException();
+        Permission[] otherPermissions =
+            [.. role.KeyPermission.Where(other => other.Key != newPermission.Key || other.RangeEnd != newPermission.RangeEnd)];
         role.KeyPermission.Clear();
-        role.KeyPermission.AddRange(otherRanges.Append(newPermission).OrderBy(permission => permission.Key, KeyPermissionChecker.BytewiseComparer));
+        role.KeyPermission.AddRange(
+            otherPermissions.Append(newPermission).OrderBy(permission => permission.Key, KeyPermissionChecker.BytewiseComparer));
         // etcd counts this as a change even if the role had the permission.
         data.Revision++;
     }
 
-    public static void RevokePermission(AuthData data, string name, ByteString key, ByteString rangeEnd)
+    public static void RevokePermission(AuthData data, string roleName, ByteString key, ByteString rangeEnd)
     {
-        Role role = AuthStore.FindRole(data, name) ?? throw EtcdErrorStatus.RoleNotFound.ToException();
+        Role role = AuthStore.FindRole(data, roleName) ?? throw EtcdErrorStatus.RoleNotFound.ToException();
         Permission revokedPermission = role.KeyPermission.FirstOrDefault(permission => permission.Key == key && permission.RangeEnd == rangeEnd)
             ?? throw EtcdErrorStatus.PermissionNotGranted.ToException();
         role.KeyPermission.Remove(revokedPermission);

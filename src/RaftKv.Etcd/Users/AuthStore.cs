@@ -18,15 +18,15 @@ internal sealed class AuthStore(KeyValueStore store)
 
     private const int TokenSigningSecretBytes = 32;
 
-    private readonly ParsedStoreRecordCache<AuthData> _record = new(store.Records, RecordName, Parse) { ThrowsUntilStoreIsOpen = true };
+    private readonly ParsedStoreRecordCache<AuthData> _recordCache = new(store.Records, RecordName, Parse) { ThrowsUntilStoreIsOpen = true };
 
     /// <summary>This member's local state.</summary>
-    public AuthData Current => _record.Value;
+    public AuthData Current => _recordCache.Value;
 
     /// <summary>Updates the state with compare-and-swap, and retries on a conflict.</summary>
     /// <param name="change">Modifies a copy of the state, or throws to reject the change. It may run more than once.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    public Task UpdateAtomicallyAsync(Action<AuthData> change, CancellationToken cancellationToken) => _record.UpdateAtomicallyAsync(
+    public Task UpdateAtomicallyAsync(Action<AuthData> change, CancellationToken cancellationToken) => _recordCache.UpdateAtomicallyAsync(
         bytes =>
         {
             AuthData changedData = Parse(bytes);

@@ -18,14 +18,15 @@ internal sealed class ConfidentialKeyGuard(IEnumerable<ConfidentialPrefix> prefi
         "etcdserver: permission denied: the application has confidential keys, which this request could reach. Such a request needs a client "
         + "certificate, the application's authorization, or EtcdApiOptions.ServesConfidentialKeys");
 
-    private readonly ConfidentialKeyRanges _keys = options.Value.ServesConfidentialKeys
+    private readonly ConfidentialKeyRanges _confidentialRanges = options.Value.ServesConfidentialKeys
         ? ConfidentialKeyRanges.None
-        : new ConfidentialKeyRanges(prefixes.Where(static keys => keys.StoreKey is null).Select(static keys => keys.Prefix));
+        : new ConfidentialKeyRanges(prefixes.Where(static confidentialPrefix => confidentialPrefix.StoreKey is null).Select(
+            static confidentialPrefix => confidentialPrefix.Prefix));
 
     /// <summary>Whether confidential keys exist and the call's client may not access them.</summary>
     public bool IsClientRestricted(ServerCallContext context)
     {
-        if (_keys.IsEmpty)
+        if (_confidentialRanges.IsEmpty)
             return false;
         HttpContext http = context.ResolveHttpContext();
         return http.Connection.ClientCertificate is null && !EndpointAuthorizationInspector.IsAuthorized(http);
@@ -34,7 +35,7 @@ internal sealed class ConfidentialKeyGuard(IEnumerable<ConfidentialPrefix> prefi
     /// <summary>Rejects a restricted client's range if it overlaps a confidential prefix.</summary>
     public void RequireAccess(ServerCallContext context, ByteString key, ByteString rangeEnd)
     {
-        if (IsClientRestricted(context) && _keys.Overlaps(EtcdMessageConverter.Range(key, rangeEnd)))
+        if (IsClientRestricted(context) && _confidentialRanges.Overlaps(EtcdMessageConverter.Range(key, rangeEnd)))
             throw new RpcException(DeniedStatus);
     }
 

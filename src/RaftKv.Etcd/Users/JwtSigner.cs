@@ -14,7 +14,7 @@ internal sealed class JwtSigner
     public JwtSigner(JwtOptions options)
     {
         SigningMethod = options.SignMethod;
-        HashAlgorithmName hash = SigningMethod switch
+        HashAlgorithmName hashAlgorithm = SigningMethod switch
         {
             [_, _, '2', '5', '6'] => HashAlgorithmName.SHA256,
             [_, _, '3', '8', '4'] => HashAlgorithmName.SHA384,
@@ -30,21 +30,21 @@ internal sealed class JwtSigner
         {
             case "HS":
                 byte[] secret = File.ReadAllBytes(keyFile);
-                _sign = data => Hmac(hash, secret, data);
-                _verify = (data, signature) => CryptographicOperations.FixedTimeEquals(Hmac(hash, secret, data), signature);
+                _sign = data => Hmac(hashAlgorithm, secret, data);
+                _verify = (data, signature) => CryptographicOperations.FixedTimeEquals(Hmac(hashAlgorithm, secret, data), signature);
                 break;
             case "ES":
                 ECDsa ecKey = ReadKey(ECDsa.Create(), keyFile);
                 ECDsa ecPublicKey = ReadKey(ECDsa.Create(), SecretFileValidator.RequireExists("pub-key", publicKeyFile));
-                _sign = canSign ? data => ecKey.SignData(data, hash) : null;
-                _verify = (data, signature) => ecPublicKey.VerifyData(data, signature, hash);
+                _sign = canSign ? data => ecKey.SignData(data, hashAlgorithm) : null;
+                _verify = (data, signature) => ecPublicKey.VerifyData(data, signature, hashAlgorithm);
                 break;
             case "RS" or "PS":
                 RSASignaturePadding padding = SigningMethod[0] == 'P' ? RSASignaturePadding.Pss : RSASignaturePadding.Pkcs1;
                 RSA key = ReadKey(RSA.Create(), keyFile);
                 RSA publicKey = ReadKey(RSA.Create(), SecretFileValidator.RequireExists("pub-key", publicKeyFile));
-                _sign = canSign ? data => key.SignData(data, hash, padding) : null;
-                _verify = (data, signature) => publicKey.VerifyData(data, signature, hash, padding);
+                _sign = canSign ? data => key.SignData(data, hashAlgorithm, padding) : null;
+                _verify = (data, signature) => publicKey.VerifyData(data, signature, hashAlgorithm, padding);
                 break;
             default:
                 throw UnknownMethodError(SigningMethod);
@@ -61,15 +61,15 @@ internal sealed class JwtSigner
     private static T ReadKey<T>(T key, string file)
         where T : AsymmetricAlgorithm
     {
-        string text = File.ReadAllText(file);
+        string pemText = File.ReadAllText(file);
         try
         {
-            if (text.Contains(" KEY-----", StringComparison.Ordinal))
+            if (pemText.Contains(" KEY-----", StringComparison.Ordinal))
             {
-                key.ImportFromPem(text);
+                key.ImportFromPem(pemText);
                 return key;
             }
-            using X509Certificate2 certificate = X509Certificate2.CreateFromPem(text);
+            using X509Certificate2 certificate = X509Certificate2.CreateFromPem(pemText);
             key.ImportSubjectPublicKeyInfo(certificate.PublicKey.ExportSubjectPublicKeyInfo(), out _);
             return key;
         }
@@ -79,9 +79,9 @@ internal sealed class JwtSigner
         }
     }
 
-    private static byte[] Hmac(HashAlgorithmName hash, byte[] secret, byte[] data)
+    private static byte[] Hmac(HashAlgorithmName hashAlgorithm, byte[] secret, byte[] data)
     {
-        using IncrementalHash mac = IncrementalHash.CreateHMAC(hash, secret);
+        using IncrementalHash mac = IncrementalHash.CreateHMAC(hashAlgorithm, secret);
         mac.AppendData(data);
         return mac.GetHashAndReset();
     }

@@ -38,8 +38,9 @@ internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : 
             return null;
         long now = time.GetUtcNow().ToUnixTimeSeconds();
         // A non-numeric claim is NaN, which fails every comparison.
-        bool isValidNow = (NumericClaim(claims, "exp") ?? double.PositiveInfinity) > now && Math.Floor(NumericClaim(claims, "nbf") ?? now) <= now;
-        if (!isValidNow || NumericClaim(claims, "revision") is not (>= 0 and var revision)
+        bool isValidNow = (ReadNumericClaim(claims, "exp") ?? double.PositiveInfinity) > now
+            && Math.Floor(ReadNumericClaim(claims, "nbf") ?? now) <= now;
+        if (!isValidNow || ReadNumericClaim(claims, "revision") is not (>= 0 and var revision)
             || !claims.TryGetProperty("username", out JsonElement user) || user.ValueKind != JsonValueKind.String)
             return null;
         // If users or roles changed after the token was issued, this error makes the client log in again.
@@ -50,22 +51,22 @@ internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : 
     {
         using JsonDocument? document = VerifyAndParse(token);
         return document?.RootElement is { ValueKind: JsonValueKind.Object } claims
-            && NumericClaim(claims, "exp") <= time.GetUtcNow().ToUnixTimeSeconds();
+            && ReadNumericClaim(claims, "exp") <= time.GetUtcNow().ToUnixTimeSeconds();
     }
 
     // Returns the token's claims, or null if its signature is invalid.
     private JsonDocument? VerifyAndParse(string token)
     {
-        if (token.Split('.') is not [var encodedHeader, var claims, var signature])
+        if (token.Split('.') is not [var encodedHeader, var encodedClaims, var signature])
             return null;
         try
         {
             // Verify the signature before parsing anything. Always use the configured algorithm, never the one in the token's header.
-            if (!_signer.Verify(Encoding.ASCII.GetBytes($"{encodedHeader}.{claims}"), Base64Url.DecodeFromChars(signature)))
+            if (!_signer.Verify(Encoding.ASCII.GetBytes($"{encodedHeader}.{encodedClaims}"), Base64Url.DecodeFromChars(signature)))
                 return null;
             using JsonDocument header = JsonDocument.Parse(Base64Url.DecodeFromChars(encodedHeader));
-            return header.RootElement.TryGetProperty("alg", out JsonElement method) && method.ValueEquals(_signer.SigningMethod)
-                ? JsonDocument.Parse(Base64Url.DecodeFromChars(claims))
+            return header.RootElement.TryGetProperty("alg", out JsonElement algorithm) && algorithm.ValueEquals(_signer.SigningMethod)
+                ? JsonDocument.Parse(Base64Url.DecodeFromChars(encodedClaims))
                 : null;
         }
         catch (Exception e) when (e is FormatException or JsonException or InvalidOperationException)
@@ -75,7 +76,7 @@ internal sealed class JwtTokenProvider(JwtOptions options, TimeProvider time) : 
     }
 
     // Returns null for a missing claim, and NaN for a non-numeric one.
-    private static double? NumericClaim(JsonElement claims, string name) => !claims.TryGetProperty(name, out JsonElement claim)
+    private static double? ReadNumericClaim(JsonElement claims, string name) => !claims.TryGetProperty(name, out JsonElement claim)
         ? null
         : claim.ValueKind == JsonValueKind.Number && claim.TryGetDouble(out double number) ? number : double.NaN;
 

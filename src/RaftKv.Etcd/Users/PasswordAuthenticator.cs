@@ -6,12 +6,12 @@ using RaftKv.Etcd.Wire.Stored;
 namespace RaftKv.Etcd.Users;
 
 /// <summary>Verifies a user's password and issues a token.</summary>
-internal sealed class PasswordAuthenticator(AuthStore auth, IAuthTokenProvider tokens)
+internal sealed class PasswordAuthenticator(AuthStore authStore, IAuthTokenProvider tokenProvider)
 {
     /// <exception cref="RpcException">Authentication is disabled, or the name or password is wrong.</exception>
     public async Task<string> IssueTokenAsync(string name, string password, CancellationToken cancellationToken)
     {
-        AuthData data = auth.Current;
+        AuthData data = authStore.Current;
         if (!data.Enabled)
             throw EtcdErrorStatus.AuthNotEnabled.ToException();
         User user = AuthStore.FindUser(data, name) ?? throw EtcdErrorStatus.AuthFailed.ToException();
@@ -21,7 +21,7 @@ internal sealed class PasswordAuthenticator(AuthStore auth, IAuthTokenProvider t
         // bcrypt is slow by design, so it runs in a separate task.
         if (!await Task.Run(() => Matches(password, hash), cancellationToken).ConfigureAwait(false))
             throw EtcdErrorStatus.AuthFailed.ToException();
-        return tokens.Issue(data, name);
+        return tokenProvider.Issue(data, name);
     }
 
     private static bool Matches(string password, string hash)

@@ -10,19 +10,19 @@ namespace RaftKv.Etcd.Users;
 
 /// <summary>Defines the permissions that each request needs.</summary>
 internal sealed class RequestAuthorizer(
-    AccessChecker access, ConfidentialKeyGuard confidentialKeyGuard, KeyValueStore store, IOptions<EtcdApiOptions> options)
+    AccessChecker accessChecker, ConfidentialKeyGuard confidentialKeyGuard, KeyValueStore store, IOptions<EtcdApiOptions> options)
 {
     /// <summary>Whether authentication is on.</summary>
-    public bool IsAuthEnabled => access.IsAuthEnabled;
+    public bool IsAuthEnabled => accessChecker.IsAuthEnabled;
 
     /// <inheritdoc cref="AccessChecker.BindToStreamUser"/>
     public RequestAuthorizer BindToStreamUser(ServerCallContext context) =>
-        new(access.BindToStreamUser(context), confidentialKeyGuard, store, options);
+        new(accessChecker.BindToStreamUser(context), confidentialKeyGuard, store, options);
 
     /// <summary>Rejects a request if its user lacks a required permission.</summary>
     public async ValueTask AuthorizeAsync(ServerCallContext context, object request)
     {
-        if (!access.IsAuthEnabled)
+        if (!accessChecker.IsAuthEnabled)
         {
             if (!confidentialKeyGuard.IsClientRestricted(context))
                 return;
@@ -33,10 +33,10 @@ internal sealed class RequestAuthorizer(
             case RangeRequest or PutRequest or DeleteRangeRequest or TxnRequest:
                 AuthorizeKeys(context, request);
                 break;
-            case DeclareCacheRequest cache:
-                access.RequirePermission(
-                    context, Kind.Write, cache.KeyPrefix,
-                    EtcdMessageConverter.ToByteString(KeyRange.Prefix(cache.KeyPrefix.Memory).End ?? new byte[1]));
+            case DeclareCacheRequest cacheRequest:
+                accessChecker.RequirePermission(
+                    context, Kind.Write, cacheRequest.KeyPrefix,
+                    EtcdMessageConverter.ToByteString(KeyRange.Prefix(cacheRequest.KeyPrefix.Memory).End ?? new byte[1]));
                 break;
             case LeaseRevokeRequest revoke:
                 await AuthorizeLeaseKeysAsync(context, revoke.ID, Kind.Write).ConfigureAwait(false);
@@ -46,7 +46,7 @@ internal sealed class RequestAuthorizer(
                 break;
             case LeaseGrantRequest or LeaseTimeToLiveRequest or LeaseLeasesRequest or MemberListRequest or StatusRequest or OpenSessionRequest
                 or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get }:
-                access.RequireAuthenticatedUser(context);
+                accessChecker.RequireAuthenticatedUser(context);
                 break;
             case LockRequest or UnlockRequest or CampaignRequest or ProclaimRequest or LeaderRequest or ResignRequest:
                 AuthorizeLockOrElection(context, request);
@@ -55,12 +55,12 @@ internal sealed class RequestAuthorizer(
             case AuthenticateRequest or Grpc.Health.V1.HealthCheckRequest:
             case AuthStatusRequest when options.Value.ReportedVersion.Minor >= 7:
                 break;
-            case AuthUserGetRequest user when access.IsRootOrUserOrHasRole(context, user.Name, null):
+            case AuthUserGetRequest userRequest when accessChecker.IsRootOrUserOrHasRole(context, userRequest.Name, null):
                 break;
-            case AuthRoleGetRequest role when access.IsRootOrUserOrHasRole(context, null, role.Role):
+            case AuthRoleGetRequest roleRequest when accessChecker.IsRootOrUserOrHasRole(context, null, roleRequest.Role):
                 break;
             default:
-                access.RequireRoot(context);
+                accessChecker.RequireRoot(context);
                 break;
         }
         foreach (long leaseId in RequiredPermissions.LeaseIdsUsedByPuts(request))
@@ -72,20 +72,20 @@ internal sealed class RequestAuthorizer(
     {
         // Skip the lookup for root, because a lease may have many keys.
         if (leaseId == 0
-            || (access.IsAuthEnabled
-                ? access.IsRootOrUserOrHasRole(context, user: null, AuthStore.RootName)
+            || (accessChecker.IsAuthEnabled
+                ? accessChecker.IsRootOrUserOrHasRole(context, user: null, AuthStore.RootName)
                 : !confidentialKeyGuard.IsClientRestricted(context)))
             return;
         if (await store.Leases.GetAsync(leaseId, withKeys: true, context.CancellationToken).ConfigureAwait(false) is not { } leaseStatus)
             return;
         foreach (ReadOnlyMemory<byte> key in leaseStatus.Keys)
-            access.RequirePermission(context, permission, EtcdMessageConverter.ToByteString(key), ByteString.Empty);
+            accessChecker.RequirePermission(context, permission, EtcdMessageConverter.ToByteString(key), ByteString.Empty);
     }
 
     private void AuthorizeKeys(ServerCallContext context, object request)
     {
         foreach ((Kind permission, ByteString key, ByteString rangeEnd) in RequiredPermissions.Of(request))
-            access.RequirePermission(context, permission, key, rangeEnd);
+            accessChecker.RequirePermission(context, permission, key, rangeEnd);
     }
 
     private void AuthorizeLockOrElection(ServerCallContext context, object request)
@@ -94,7 +94,7 @@ internal sealed class RequestAuthorizer(
         {
             LockRequest lockRequest => (lockRequest.Name, true, true),
             CampaignRequest campaign => (campaign.Name, true, true),
-            LeaderRequest leader => (leader.Name, true, false),
+            LeaderRequest leaderRequest => (leaderRequest.Name, true, false),
             UnlockRequest unlock => (unlock.Key, false, true),
             ProclaimRequest proclaim => (proclaim.Leader?.Key ?? ByteString.Empty, false, true),
             _ => (((ResignRequest)request).Leader?.Key ?? ByteString.Empty, false, true),
@@ -103,9 +103,9 @@ internal sealed class RequestAuthorizer(
         ByteString end = isName ? EtcdMessageConverter.ToByteString(range.End ?? new byte[1]) : ByteString.Empty;
         ByteString start = EtcdMessageConverter.ToByteString(range.Start);
         if (isWrite)
-            access.RequirePermission(context, Kind.Write, start, end);
+            accessChecker.RequirePermission(context, Kind.Write, start, end);
         // All requests except Unlock also read the key.
         if (request is not UnlockRequest)
-            access.RequirePermission(context, Kind.Read, start, end);
+            accessChecker.RequirePermission(context, Kind.Read, start, end);
     }
 }

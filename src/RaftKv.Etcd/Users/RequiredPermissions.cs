@@ -16,9 +16,9 @@ internal static class RequiredPermissions
             case RangeRequest range:
                 return [(Kind.Read, range.Key, range.RangeEnd)];
             case PutRequest put:
-                return WritePermissions(put.Key, ByteString.Empty, put.PrevKv);
+                return PermissionsForWrite(put.Key, ByteString.Empty, put.PrevKv);
             case DeleteRangeRequest delete:
-                return WritePermissions(delete.Key, delete.RangeEnd, delete.PrevKv);
+                return PermissionsForWrite(delete.Key, delete.RangeEnd, delete.PrevKv);
             case TxnRequest transaction:
                 return transaction.Compare.Select(compare => (Kind.Read, compare.Key, compare.RangeEnd))
                     .Concat(transaction.Success.Concat(transaction.Failure).SelectMany(operation => Of(InnerRequest(operation))));
@@ -39,7 +39,7 @@ internal static class RequiredPermissions
         _ => [],
     };
 
-    private static IEnumerable<(Kind Right, ByteString Key, ByteString RangeEnd)> WritePermissions(
+    private static IEnumerable<(Kind Right, ByteString Key, ByteString RangeEnd)> PermissionsForWrite(
         ByteString key, ByteString rangeEnd, bool readsPrevious) =>
         readsPrevious ? [(Kind.Write, key, rangeEnd), (Kind.Read, key, rangeEnd)] : [(Kind.Write, key, rangeEnd)];
 

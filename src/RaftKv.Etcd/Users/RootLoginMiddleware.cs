@@ -12,7 +12,7 @@ namespace RaftKv.Etcd.Users;
 /// The browser prompts for a name and a password. A cookie then holds a token, which avoids a slow password check on every request.
 /// </remarks>
 internal sealed class RootLoginMiddleware(
-    AuthStore auth, IAuthTokenProvider tokens, PasswordAuthenticator authenticator, KeyValueStore store, ILoggerFactory loggers)
+    AuthStore authStore, IAuthTokenProvider tokenProvider, PasswordAuthenticator authenticator, KeyValueStore store, ILoggerFactory loggers)
 {
     private const string CookieName = "raftkv-token";
     private const string BasicSchemePrefix = "Basic ";
@@ -22,7 +22,7 @@ internal sealed class RootLoginMiddleware(
     /// <summary>Passes the request on, or responds with 401 to ask for credentials.</summary>
     public async Task InvokeAsync(HttpContext context, RequestDelegate next)
     {
-        AuthData data = auth.Current;
+        AuthData data = authStore.Current;
         string? user = data.Enabled
             ? FindRootUser(data, context.Request.Cookies[CookieName]) ?? await SignInAsync(data, context).ConfigureAwait(false)
             : null;
@@ -43,7 +43,7 @@ internal sealed class RootLoginMiddleware(
     {
         try
         {
-            return !string.IsNullOrEmpty(token) && tokens.ResolveUser(data, token) is { } name
+            return !string.IsNullOrEmpty(token) && tokenProvider.ResolveUser(data, token) is { } name
                 && AuthStore.FindUser(data, name)?.Roles.Contains(AuthStore.RootName) == true ? name : null;
         }
         catch (RpcException)
@@ -57,14 +57,14 @@ internal sealed class RootLoginMiddleware(
     {
         if (ParseCredentials(context.Request.Headers.Authorization.ToString()) is not var (name, password))
             return null;
-        bool isAdmitted = await TrySetCookieAsync(data, context, name, password).ConfigureAwait(false);
+        bool isAdmitted = await TryLogInAndSetCookieAsync(data, context, name, password).ConfigureAwait(false);
         AuditEntry entry = new("console", "sign-in", HttpCallerIdentity.RemoteAddressOf(context)) { User = isAdmitted ? name : null };
         entry.Target.AddTextIfLoggable("name", Encoding.UTF8.GetBytes(name));
         _audit.Record(entry, isAdmitted ? AuditResult.Succeeded : AuditResult.Denied);
         return isAdmitted ? name : null;
     }
 
-    private async Task<bool> TrySetCookieAsync(AuthData data, HttpContext context, string name, string password)
+    private async Task<bool> TryLogInAndSetCookieAsync(AuthData data, HttpContext context, string name, string password)
     {
         try
         {

@@ -8,7 +8,7 @@ namespace RaftKv.Etcd.Users;
 /// Logs one warning if the API is open to unauthenticated clients. It checks after the application has started and the store is open.
 /// </summary>
 internal sealed class UnprotectedApiWarningService(
-    KeyValueStore store, AuthStore users, IServiceProvider services, IHostApplicationLifetime lifetime, TimeProvider time,
+    KeyValueStore store, AuthStore authStore, IServiceProvider services, IHostApplicationLifetime lifetime, TimeProvider time,
     ILogger<EtcdApiOptions> logger) : BackgroundService
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
@@ -30,7 +30,7 @@ internal sealed class UnprotectedApiWarningService(
             {
                 // Catch up first, because a lagging member may not know yet that authentication is enabled.
                 await store.ReadBarrierAsync(stoppingToken).ConfigureAwait(false);
-                if (!users.Current.Enabled)
+                if (!authStore.Current.Enabled)
                     ApiLog.Open(logger);
                 return;
             }

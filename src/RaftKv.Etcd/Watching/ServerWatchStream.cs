@@ -15,11 +15,11 @@ namespace RaftKv.Etcd.Watching;
 /// <param name="headers">Creates response headers.</param>
 /// <param name="responses">The stream to the client.</param>
 /// <param name="memoryLimiter">Reserves memory for large batches.</param>
-/// <param name="fragmentBytes">The size above which a response is split, if its watch accepts fragments.</param>
+/// <param name="fragmentBytesMax">The size above which a response is split, if its watch accepts fragments.</param>
 /// <param name="createPermissionChecker">Creates the permission check of a watch. A denied watch does not end its stream.</param>
 internal sealed class ServerWatchStream(
     KeyValueStore store, ResponseHeaderFactory headers, IServerStreamWriter<WatchResponse> responses, WatchMemoryLimiter memoryLimiter,
-    int fragmentBytes,
+    int fragmentBytesMax,
     Func<WatchCreateRequest, WatchPermissionChecker> createPermissionChecker) : IDisposable
 {
     // Buffered responses are flushed when they exceed this size.
@@ -42,8 +42,8 @@ internal sealed class ServerWatchStream(
     private ResponseHeader? _cachedHeader;
     private int _unflushedBytes;
     private long _nextWatchId;
-    private bool _isProgressRequested;
-    private bool _isPeriodicProgressDue;
+    private bool _isStreamProgressDue;
+    private bool _isPerWatchProgressDue;
 
     // The timestamp since which the stream has continuously had events to send, or 0 if it is idle.
     private long _backlogStartTimestamp;
@@ -82,18 +82,18 @@ internal sealed class ServerWatchStream(
         {
             WatchRequest.RequestUnionOneofCase.CreateRequest => CreateWatchAsync(request.CreateRequest, token),
             WatchRequest.RequestUnionOneofCase.CancelRequest => CancelWatchAsync(request.CancelRequest.WatchId, token),
-            WatchRequest.RequestUnionOneofCase.ProgressRequest => RequestProgressAsync(isForWholeStream: true, token),
+            WatchRequest.RequestUnionOneofCase.ProgressRequest => ScheduleProgressReportAsync(isForWholeStream: true, token),
             _ => Task.CompletedTask,
         },
         cancellationToken);
 
     /// <summary>Sends a progress notification to each watch that requested them and has had no events since the last call.</summary>
     public Task ReportPerWatchProgressAsync(CancellationToken cancellationToken) =>
-        RunUnderWriteLockAsync(token => RequestProgressAsync(isForWholeStream: false, token), cancellationToken);
+        RunUnderWriteLockAsync(token => ScheduleProgressReportAsync(isForWholeStream: false, token), cancellationToken);
 
     /// <summary>Sends one progress notification for all watches, as if the client had requested it.</summary>
     public Task ReportWholeStreamProgressAsync(CancellationToken cancellationToken) =>
-        RunUnderWriteLockAsync(token => RequestProgressAsync(isForWholeStream: true, token), cancellationToken);
+        RunUnderWriteLockAsync(token => ScheduleProgressReportAsync(isForWholeStream: true, token), cancellationToken);
 
     public void Dispose()
     {
@@ -128,7 +128,7 @@ internal sealed class ServerWatchStream(
                 _watches.Remove(notification.Id);
             // Read one ahead, because the last write must flush.
             nextNotification = null;
-            bool isLast = count == NotificationsPerSendPassMax || !memoryLimiter.TryRead(_watches, out nextNotification);
+            bool isLastInPass = count == NotificationsPerSendPassMax || !memoryLimiter.TryRead(_watches, out nextNotification);
             // Report progress before canceling. A client that logs in again resumes from its last progress, which for an idle watch may be compacted
             // by now.
             if (denialReason is not null && notification.Batch?.Events is [var firstEvent, ..])
@@ -138,7 +138,7 @@ internal sealed class ServerWatchStream(
             }
             if (denialReason is not null || notification.Batch is not { } batch)
             {
-                await WriteAsync(EndWatch(notification, denialReason), isLast, cancellationToken).ConfigureAwait(false);
+                await WriteAsync(EndWatch(notification, denialReason), isLastInPass, cancellationToken).ConfigureAwait(false);
                 continue;
             }
             if (cachedResponse.Response is null || batch != cachedResponse.Batch)
@@ -148,11 +148,11 @@ internal sealed class ServerWatchStream(
             }
             cachedResponse.Response.WatchId = notification.Id;
             state.HadEventsSinceProgressReport = true;
-            await (state.AcceptsFragments && cachedResponse.Bytes > fragmentBytes
+            await (state.AcceptsFragments && cachedResponse.Bytes > fragmentBytesMax
                 ? WriteFragmentsAsync(cachedResponse.Response, cancellationToken)
-                : WriteAsync(cachedResponse.Response, cachedResponse.Bytes, isLast, cancellationToken)).ConfigureAwait(false);
+                : WriteAsync(cachedResponse.Response, cachedResponse.Bytes, isLastInPass, cancellationToken)).ConfigureAwait(false);
         }
-        await SendProgressAsync(cancellationToken).ConfigureAwait(false);
+        await SendDueProgressAsync(cancellationToken).ConfigureAwait(false);
     }
 
     private async Task CreateWatchAsync(WatchCreateRequest request, CancellationToken cancellationToken)
@@ -162,12 +162,12 @@ internal sealed class ServerWatchStream(
         ResponseHeader header = headers.ForCurrentRevision();
         long id = request.WatchId == 0 ? NextFreeWatchId() : request.WatchId;
         WatchPermissionChecker permissionChecker = createPermissionChecker(request);
-        string? refusal = permissionChecker.GetDenialReason()
+        string? rejectionReason = permissionChecker.GetDenialReason()
             ?? FindRequestError(request) ?? AddWatchOrGetError(id, request, permissionChecker, header.Revision + 1);
-        WatchResponse response = refusal is null
+        WatchResponse response = rejectionReason is null
             ? new WatchResponse { Header = header, WatchId = id, Created = true }
-            : new WatchResponse { Header = header, WatchId = -1, Created = true, Canceled = true, CancelReason = refusal };
-        await WriteAsync(response, isLast: true, cancellationToken).ConfigureAwait(false);
+            : new WatchResponse { Header = header, WatchId = -1, Created = true, Canceled = true, CancelReason = rejectionReason };
+        await WriteAsync(response, forceFlush: true, cancellationToken).ConfigureAwait(false);
     }
 
     private string? FindRequestError(WatchCreateRequest request)
@@ -216,30 +216,31 @@ internal sealed class ServerWatchStream(
         if (!_statesByWatchId.Remove(id))
             return;
         _watches.Remove(id);
-        await WriteAsync(new WatchResponse { Header = headers.ForCurrentRevision(), WatchId = id, Canceled = true }, isLast: true, cancellationToken)
+        await WriteAsync(
+            new WatchResponse { Header = headers.ForCurrentRevision(), WatchId = id, Canceled = true }, forceFlush: true, cancellationToken)
             .ConfigureAwait(false);
     }
 
-    private Task RequestProgressAsync(bool isForWholeStream, CancellationToken cancellationToken)
+    private Task ScheduleProgressReportAsync(bool isForWholeStream, CancellationToken cancellationToken)
     {
-        _isProgressRequested |= isForWholeStream && _statesByWatchId.Count > 0;
-        _isPeriodicProgressDue |= !isForWholeStream;
-        return SendProgressAsync(cancellationToken);
+        _isStreamProgressDue |= isForWholeStream && _statesByWatchId.Count > 0;
+        _isPerWatchProgressDue |= !isForWholeStream;
+        return SendDueProgressAsync(cancellationToken);
     }
 
     // As in etcd, progress is reported only after all watches have caught up.
-    private async Task SendProgressAsync(CancellationToken cancellationToken)
+    private async Task SendDueProgressAsync(CancellationToken cancellationToken)
     {
-        if ((!_isProgressRequested && !_isPeriodicProgressDue) || !_watches.TryGetProgress(out long revision))
+        if ((!_isStreamProgressDue && !_isPerWatchProgressDue) || !_watches.TryGetProgress(out long revision))
             return;
-        List<long> watchIds = _isProgressRequested ? [AllWatchesId] : [];
-        foreach ((long id, ServerWatchState state) in _isPeriodicProgressDue ? _statesByWatchId : [])
+        List<long> watchIds = _isStreamProgressDue ? [AllWatchesId] : [];
+        foreach ((long id, ServerWatchState state) in _isPerWatchProgressDue ? _statesByWatchId : [])
         {
             if (state is { WantsProgressNotifications: true, HadEventsSinceProgressReport: false })
                 watchIds.Add(id);
             state.HadEventsSinceProgressReport = false;
         }
-        _isProgressRequested = _isPeriodicProgressDue = false;
+        _isStreamProgressDue = _isPerWatchProgressDue = false;
         foreach (long id in watchIds)
         {
             await WriteAsync(
@@ -279,34 +280,34 @@ internal sealed class ServerWatchStream(
     private async Task WriteFragmentsAsync(WatchResponse response, CancellationToken cancellationToken)
     {
         WatchResponse fragment = new() { Header = response.Header, WatchId = response.WatchId };
-        int bytes = 0;
+        int bytesInFragment = 0;
         foreach (Event change in response.Events)
         {
-            int size = change.CalculateSize();
-            if (fragment.Events.Count > 0 && bytes + size > fragmentBytes)
+            int eventBytes = change.CalculateSize();
+            if (fragment.Events.Count > 0 && bytesInFragment + eventBytes > fragmentBytesMax)
             {
                 fragment.Fragment = true;
-                await WriteAsync(fragment, bytes, isLast: true, cancellationToken).ConfigureAwait(false);
-                (fragment, bytes) = (new WatchResponse { Header = response.Header, WatchId = response.WatchId }, 0);
+                await WriteAsync(fragment, bytesInFragment, forceFlush: true, cancellationToken).ConfigureAwait(false);
+                (fragment, bytesInFragment) = (new WatchResponse { Header = response.Header, WatchId = response.WatchId }, 0);
             }
             fragment.Events.Add(change);
-            bytes += size;
+            bytesInFragment += eventBytes;
         }
-        await WriteAsync(fragment, bytes, isLast: true, cancellationToken).ConfigureAwait(false);
+        await WriteAsync(fragment, bytesInFragment, forceFlush: true, cancellationToken).ConfigureAwait(false);
     }
 
     // Cached, because many watches report the same revision.
     private ResponseHeader HeaderFor(long revision) =>
         _cachedHeader?.Revision == revision ? _cachedHeader : _cachedHeader = headers.ForRevision(revision);
 
-    private Task WriteAsync(WatchResponse response, bool isLast, CancellationToken cancellationToken) =>
-        WriteAsync(response, response.CalculateSize(), isLast, cancellationToken);
+    private Task WriteAsync(WatchResponse response, bool forceFlush, CancellationToken cancellationToken) =>
+        WriteAsync(response, response.CalculateSize(), forceFlush, cancellationToken);
 
     // Only a write that flushes can block, so only that write needs the cancellation token.
-    private Task WriteAsync(WatchResponse response, int bytes, bool isLast, CancellationToken cancellationToken)
+    private Task WriteAsync(WatchResponse response, int bytes, bool forceFlush, CancellationToken cancellationToken)
     {
         _unflushedBytes += bytes;
-        bool shouldFlush = isLast || _unflushedBytes > UnflushedBytesMax;
+        bool shouldFlush = forceFlush || _unflushedBytes > UnflushedBytesMax;
         responses.WriteOptions = shouldFlush ? WriteOptions.Default : BufferedWriteOptions;
         _unflushedBytes = shouldFlush ? 0 : _unflushedBytes;
         return responses.WriteAsync(response, shouldFlush ? cancellationToken : CancellationToken.None);

@@ -13,7 +13,7 @@ namespace RaftKv.Etcd.Watching;
 internal sealed class WatchMemoryLimiter(ResponseMemoryLimiter responseLimiter, ServerCallContext context)
 {
     private MemoryReservation? _reservation;
-    private long _neededBytes;
+    private long _bytesNeededForNextPass;
 
     /// <summary>The maximum size of a batch. It is small enough that many streams can hold one at the same time.</summary>
     public int BatchBytesMax => (int)Math.Clamp(responseLimiter.Pool.BytesMax / 256, 32 * 1024, 1024 * 1024);
@@ -24,8 +24,9 @@ internal sealed class WatchMemoryLimiter(ResponseMemoryLimiter responseLimiter, 
     /// <summary>Begins a turn. If the previous turn lacked memory, this waits for it without a timeout.</summary>
     public async ValueTask BeginSendPassAsync(CancellationToken cancellationToken)
     {
-        if (_neededBytes > 0)
-            SetReservation(await responseLimiter.Pool.ReserveAsync(_neededBytes, TimeSpan.MaxValue, cancellationToken).ConfigureAwait(false));
+        if (_bytesNeededForNextPass > 0)
+            SetReservation(
+                await responseLimiter.Pool.ReserveAsync(_bytesNeededForNextPass, TimeSpan.MaxValue, cancellationToken).ConfigureAwait(false));
     }
 
     /// <summary>Reads the next notification of any watch. Returns false if there is none, or no memory for it.</summary>
@@ -41,8 +42,8 @@ internal sealed class WatchMemoryLimiter(ResponseMemoryLimiter responseLimiter, 
             long costBytes = ResponseMemoryLimiter.MemoryCostOf(context, bytes);
             if (_reservation is null && responseLimiter.Pool.TryReserve(costBytes) is { } newReservation)
                 SetReservation(newReservation);
-            _neededBytes = _reservation?.Bytes >= costBytes ? 0 : Math.Max(_neededBytes, costBytes);
-            if (_neededBytes > 0)
+            _bytesNeededForNextPass = _reservation?.Bytes >= costBytes ? 0 : Math.Max(_bytesNeededForNextPass, costBytes);
+            if (_bytesNeededForNextPass > 0)
             {
                 watches.PutBack(nextNotification);
                 return false;
@@ -56,7 +57,7 @@ internal sealed class WatchMemoryLimiter(ResponseMemoryLimiter responseLimiter, 
     public void EndSendPass()
     {
         _reservation?.Dispose();
-        (_reservation, _neededBytes, HasReadLargeBatch) = (null, HasReadLargeBatch ? _neededBytes : 0, false);
+        (_reservation, _bytesNeededForNextPass, HasReadLargeBatch) = (null, HasReadLargeBatch ? _bytesNeededForNextPass : 0, false);
     }
 
     private void SetReservation(MemoryReservation reservation)

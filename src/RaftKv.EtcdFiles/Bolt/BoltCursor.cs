@@ -18,7 +18,7 @@ public sealed class BoltCursor
     private long _pageReadBudget;
 
     // A page on the cursor's path, or the inline leaf of a small bucket.
-    private sealed class PageOnPath(byte[] bytes, int start, int length, long pageNumber, bool isLeaf, int count)
+    private sealed class PageOnPath(byte[] bytes, int start, int length, long pageNumber, bool isLeaf, int elementCount)
     {
         public int ElementIndex { get; set; } = -1;
 
@@ -28,7 +28,7 @@ public sealed class BoltCursor
 
         public bool IsLeaf => isLeaf;
 
-        public int ElementCount => count;
+        public int ElementCount => elementCount;
     }
 
     internal BoltCursor(BoltFile file) => (_file, _pageReadBudget) = (file, file.PageCount);
@@ -63,7 +63,7 @@ public sealed class BoltCursor
             }
             if (!node.IsLeaf)
             {
-                Descend(BinaryPrimitives.ReadInt64LittleEndian(CurrentElement(node)[8..]));
+                Descend(BinaryPrimitives.ReadInt64LittleEndian(CurrentElementHeader(node)[8..]));
                 continue;
             }
             LoadKey(node);
@@ -77,41 +77,42 @@ public sealed class BoltCursor
     {
         PageOnPath node = _pathFromRoot[^1];
         ReadOnlySpan<byte> value = Value;
-        if ((BinaryPrimitives.ReadUInt32LittleEndian(CurrentElement(node)) & BoltFormat.BucketElementFlag) == 0
+        if ((BinaryPrimitives.ReadUInt32LittleEndian(CurrentElementHeader(node)) & BoltFormat.BucketElementFlag) == 0
             || value.Length < BoltFormat.BucketHeaderBytes)
-            throw _file.DamagedError(node.PageNumber, "has an entry that should be a bucket but is not");
+            throw _file.CreateDamagedPageError(node.PageNumber, "has an entry that should be a bucket but is not");
         long rootPage = BinaryPrimitives.ReadInt64LittleEndian(value);
         if (rootPage != 0)
             return new BoltCursor(_file, rootPage);
         // A small bucket is stored inline: its page is part of the value.
-        BoltCursor inlineBucket = new(_file);
+        BoltCursor inlineBucketCursor = new(_file);
         byte[] page = value[BoltFormat.BucketHeaderBytes..].ToArray();
-        inlineBucket._pathFromRoot.Add(inlineBucket.ParsePage(page, page.Length, node.PageNumber));
-        return inlineBucket;
+        inlineBucketCursor._pathFromRoot.Add(inlineBucketCursor.ParsePage(page, page.Length, node.PageNumber));
+        return inlineBucketCursor;
     }
 
     private void Descend(long pageNumber)
     {
         if (_pathFromRoot.Count == DepthMax)
-            throw _file.DamagedError(pageNumber, "exceeds the maximum tree depth");
+            throw _file.CreateDamagedPageError(pageNumber, "exceeds the maximum tree depth");
         byte[] buffer = _pageBuffersByDepth[_pathFromRoot.Count] ?? [];
         int length = _file.ReadPageWithOverflow(pageNumber, ref buffer);
         _pageBuffersByDepth[_pathFromRoot.Count] = buffer;
         _pageReadBudget -= length / _file.PageBytes;
         if (_pageReadBudget < 0)
-            throw _file.DamagedError(pageNumber, "is referenced twice");
+            throw _file.CreateDamagedPageError(pageNumber, "is referenced twice");
         _pathFromRoot.Add(ParsePage(buffer, length, pageNumber));
     }
 
     private PageOnPath ParsePage(byte[] bytes, int length, long pageNumber)
     {
         ushort kind = length < BoltFormat.PageHeaderBytes ? (ushort)0 : BinaryPrimitives.ReadUInt16LittleEndian(bytes.AsSpan(8));
-        int count = kind == 0 ? 0 : BinaryPrimitives.ReadUInt16LittleEndian(bytes.AsSpan(10));
+        int elementCount = kind == 0 ? 0 : BinaryPrimitives.ReadUInt16LittleEndian(bytes.AsSpan(10));
         if (kind is not (BoltFormat.LeafPageFlag or BoltFormat.BranchPageFlag))
-            throw _file.DamagedError(pageNumber, "is neither a leaf nor a branch");
-        if (BoltFormat.PageHeaderBytes + (count * BoltFormat.ElementHeaderBytes) > length || (count == 0 && kind == BoltFormat.BranchPageFlag))
-            throw _file.DamagedError(pageNumber, $"has an invalid entry count of {count}");
-        return new PageOnPath(bytes, 0, length, pageNumber, kind == BoltFormat.LeafPageFlag, count);
+            throw _file.CreateDamagedPageError(pageNumber, "is neither a leaf nor a branch");
+        if (BoltFormat.PageHeaderBytes + (elementCount * BoltFormat.ElementHeaderBytes) > length
+            || (elementCount == 0 && kind == BoltFormat.BranchPageFlag))
+            throw _file.CreateDamagedPageError(pageNumber, $"has an invalid entry count of {elementCount}");
+        return new PageOnPath(bytes, 0, length, pageNumber, kind == BoltFormat.LeafPageFlag, elementCount);
     }
 
     private void LoadKey(PageOnPath node)
@@ -119,26 +120,26 @@ public sealed class BoltCursor
         (int start, int keyLength, _) = ReadLeafElement(node);
         ReadOnlySpan<byte> key = node.Bytes.Slice(start, keyLength);
         if (_keyLength >= 0 && key.SequenceCompareTo(Key) <= 0)
-            throw _file.DamagedError(node.PageNumber, "has keys that are not in order");
+            throw _file.CreateDamagedPageError(node.PageNumber, "has keys that are not in order");
         if (_keyBuffer.Length < keyLength)
             _keyBuffer = new byte[Math.Max(64, 2 * keyLength)];
         key.CopyTo(_keyBuffer);
         _keyLength = keyLength;
     }
 
-    private static ReadOnlySpan<byte> CurrentElement(PageOnPath node) =>
+    private static ReadOnlySpan<byte> CurrentElementHeader(PageOnPath node) =>
         node.Bytes.Slice(BoltFormat.PageHeaderBytes + (node.ElementIndex * BoltFormat.ElementHeaderBytes), BoltFormat.ElementHeaderBytes);
 
     // Returns the offset of the current key in its page, and the lengths of the key and the value.
     private (int Start, int KeyLength, int ValueLength) ReadLeafElement(PageOnPath node)
     {
-        ReadOnlySpan<byte> element = CurrentElement(node);
+        ReadOnlySpan<byte> element = CurrentElementHeader(node);
         long start = BoltFormat.PageHeaderBytes + (node.ElementIndex * BoltFormat.ElementHeaderBytes)
             + (long)BinaryPrimitives.ReadUInt32LittleEndian(element[4..]);
         long keyLength = BinaryPrimitives.ReadUInt32LittleEndian(element[8..]);
         long valueLength = BinaryPrimitives.ReadUInt32LittleEndian(element[12..]);
         if (start + keyLength + valueLength > node.Bytes.Length)
-            throw _file.DamagedError(node.PageNumber, $"has an entry, number {node.ElementIndex}, that extends past the end of the page");
+            throw _file.CreateDamagedPageError(node.PageNumber, $"has an entry, number {node.ElementIndex}, that extends past the end of the page");
         return ((int)start, (int)keyLength, (int)valueLength);
     }
 }

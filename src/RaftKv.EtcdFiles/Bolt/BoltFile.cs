@@ -89,15 +89,15 @@ public sealed class BoltFile : IDisposable
     internal int ReadPageWithOverflow(long pageNumber, ref byte[] buffer)
     {
         if (pageNumber < 2 || pageNumber >= PageCount)
-            throw DamagedError(pageNumber, "is referenced but does not exist");
+            throw CreateDamagedPageError(pageNumber, "is referenced but does not exist");
         if (buffer.Length < PageBytes)
             buffer = new byte[PageBytes];
         ReadExactly(pageNumber, buffer.AsSpan(0, PageBytes));
         uint overflowPageCount = BinaryPrimitives.ReadUInt32LittleEndian(buffer.AsSpan(12));
         if (BinaryPrimitives.ReadInt64LittleEndian(buffer) != pageNumber)
-            throw DamagedError(pageNumber, "has the wrong page number in its header");
+            throw CreateDamagedPageError(pageNumber, "has the wrong page number in its header");
         if (overflowPageCount >= PageCount - pageNumber || (overflowPageCount + 1L) * PageBytes > Array.MaxLength)
-            throw DamagedError(pageNumber, "extends past the end of the database");
+            throw CreateDamagedPageError(pageNumber, "extends past the end of the database");
         int length = (int)(overflowPageCount + 1) * PageBytes;
         if (overflowPageCount == 0)
             return length;
@@ -107,12 +107,12 @@ public sealed class BoltFile : IDisposable
         return length;
     }
 
-    internal EtcdFileException DamagedError(long page, string problem) =>
-        EtcdFileException.Damaged(Path, page * PageBytes, $"page {page} {problem}");
+    internal EtcdFileException CreateDamagedPageError(long pageNumber, string problem) =>
+        EtcdFileException.Damaged(Path, pageNumber * PageBytes, $"page {pageNumber} {problem}");
 
-    private void ReadExactly(long page, Span<byte> destination)
+    private void ReadExactly(long pageNumber, Span<byte> destination)
     {
-        long offset = page * PageBytes;
+        long offset = pageNumber * PageBytes;
         while (!destination.IsEmpty)
         {
             int bytesRead = RandomAccess.Read(_handle, destination, offset);

@@ -32,8 +32,8 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
 
     // The first key of each leaf, concatenated. Separate arrays would mean millions of objects.
     private byte[] _firstKeysOfLeaves = new byte[PageBytes];
-    private int _firstKeysLength;
-    private int _firstKeyOffset;
+    private int _firstKeysUsedBytes;
+    private int _currentLeafFirstKeyOffset;
     private byte[] _bucketName = [];
     private int _leafDataLength;
     private int _bufferedBytes;
@@ -49,8 +49,8 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
             return;
         _buffer = new byte[BufferBytes];
         _digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        WriteMeta(0, 2, layout);
-        WriteMeta(1, 1, layout);
+        WriteMetaPage(0, 2, layout);
+        WriteMetaPage(1, 1, layout);
     }
 
     /// <summary>Whether this is the measuring pass, in which <see cref="AddEntryByValueLength"/> can replace <see cref="Add"/>.</summary>
@@ -152,9 +152,11 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
 
     private int CurrentLeafBytes() => BoltFormat.PageHeaderBytes + (_currentLeafEntries.Count * BoltFormat.ElementHeaderBytes) + _leafDataLength;
 
-    private void EndLeaf(uint flags)
+    private void EndLeaf(uint elementFlags)
     {
-        (int firstKeyOffset, int firstKeyLength) = _currentLeafEntries.Count == 0 ? (0, 0) : (_firstKeyOffset, _currentLeafEntries[0].KeyLength);
+        (int firstKeyOffset, int firstKeyLength) = _currentLeafEntries.Count == 0
+            ? (0, 0)
+            : (_currentLeafFirstKeyOffset, _currentLeafEntries[0].KeyLength);
         int length = CurrentLeafBytes();
         if (_output is null)
         {
@@ -171,7 +173,7 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
             {
                 int offset = BoltFormat.PageHeaderBytes + (index * BoltFormat.ElementHeaderBytes);
                 Span<byte> element = leafHeader[offset..];
-                BinaryPrimitives.WriteUInt32LittleEndian(element, flags);
+                BinaryPrimitives.WriteUInt32LittleEndian(element, elementFlags);
                 BinaryPrimitives.WriteInt32LittleEndian(element[4..], dataOffset - offset);
                 BinaryPrimitives.WriteInt32LittleEndian(element[8..], _currentLeafEntries[index].KeyLength);
                 BinaryPrimitives.WriteInt32LittleEndian(element[12..], _currentLeafEntries[index].ValueLength);
@@ -188,11 +190,11 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
 
     private void RecordFirstKey(ReadOnlySpan<byte> key)
     {
-        if (_firstKeysOfLeaves.Length < _firstKeysLength + key.Length)
-            Array.Resize(ref _firstKeysOfLeaves, Math.Max(2 * _firstKeysOfLeaves.Length, _firstKeysLength + key.Length));
-        key.CopyTo(_firstKeysOfLeaves.AsSpan(_firstKeysLength));
-        _firstKeyOffset = _firstKeysLength;
-        _firstKeysLength += key.Length;
+        if (_firstKeysOfLeaves.Length < _firstKeysUsedBytes + key.Length)
+            Array.Resize(ref _firstKeysOfLeaves, Math.Max(2 * _firstKeysOfLeaves.Length, _firstKeysUsedBytes + key.Length));
+        key.CopyTo(_firstKeysOfLeaves.AsSpan(_firstKeysUsedBytes));
+        _currentLeafFirstKeyOffset = _firstKeysUsedBytes;
+        _firstKeysUsedBytes += key.Length;
     }
 
     // Adds levels of branch pages until only the root remains.
@@ -211,7 +213,7 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
             }
             levelPages = parents;
         }
-        _firstKeysLength = 0;
+        _firstKeysUsedBytes = 0;
         return levelPages[0].PageNumber;
     }
 
@@ -258,14 +260,14 @@ public sealed class BoltWriter : IBoltEntrySink, IDisposable
 
     private static int PageCountFor(int length) => (int)(((long)length + PageBytes - 1) / PageBytes);
 
-    private long AllocatePages(int length)
+    private long AllocatePages(int byteCount)
     {
         long pageNumber = _nextPageNumber;
-        _nextPageNumber += PageCountFor(length);
+        _nextPageNumber += PageCountFor(byteCount);
         return pageNumber;
     }
 
-    private void WriteMeta(int pageNumber, long transactionId, BoltLayout layout)
+    private void WriteMetaPage(int pageNumber, long transactionId, BoltLayout layout)
     {
         byte[] page = new byte[PageBytes];
         BoltFormat.WriteHeader(page, pageNumber, BoltFormat.MetaPageFlag, 0, 0);

@@ -13,7 +13,7 @@ public sealed class EtcdLog
     private readonly string _folder;
     private readonly List<EtcdLogEntry> _entries = [];
     private readonly List<(ulong Index, ulong Term)> _snapshots = [];
-    private readonly List<(ulong First, ulong Term)> _termStarts = [];
+    private readonly List<(ulong First, ulong Term)> _firstIndexOfEachTerm = [];
     private bool _hasMetadata;
     private ulong _leaderSnapshotIndex;
 
@@ -54,7 +54,7 @@ public sealed class EtcdLog
     public ulong TermOf(ulong index)
     {
         if (index >= FirstIndex && index <= LastIndex && FirstIndex != 0)
-            return _termStarts.FindLast(termStart => termStart.First <= index).Term;
+            return _firstIndexOfEachTerm.FindLast(termStart => termStart.First <= index).Term;
         return _snapshots.Find(snapshot => snapshot.Index == index).Term;
     }
 
@@ -100,7 +100,7 @@ public sealed class EtcdLog
         if (LastIndex <= snapshot.Index || TermOf(snapshot.Index + 1) < snapshot.Term)
         {
             (LastIndex, LastTerm) = snapshot;
-            _termStarts.Clear();
+            _firstIndexOfEachTerm.Clear();
         }
         _entries.RemoveAll(entry => entry.Index <= snapshot.Index || entry.Index > LastIndex);
         (FirstIndex, _leaderSnapshotIndex) = (snapshot.Index + 1, snapshot.Index);
@@ -112,9 +112,9 @@ public sealed class EtcdLog
         SortedList<ulong, string> files = [];
         foreach (string file in Directory.Exists(folder) ? Directory.GetFiles(folder, "*.wal") : [])
         {
-            Match name = Regex.Match(Path.GetFileName(file), "^([0-9a-f]{16})-[0-9a-f]{16}\\.wal$");
-            if (name.Success)
-                files.Add(ulong.Parse(name.Groups[1].ValueSpan, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture), file);
+            Match fileNameMatch = Regex.Match(Path.GetFileName(file), "^([0-9a-f]{16})-[0-9a-f]{16}\\.wal$");
+            if (fileNameMatch.Success)
+                files.Add(ulong.Parse(fileNameMatch.Groups[1].ValueSpan, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture), file);
         }
         if (files.Count == 0)
             throw new EtcdFileException(folder, "holds no etcd log; if the log is in a separate directory, specify it with --wal-dir.");
@@ -132,20 +132,20 @@ public sealed class EtcdLog
     private void ReadRecord(EtcdWalSegmentReader segment, Func<EtcdLogEntry, bool> shouldKeep)
     {
         ProtoReader fieldReader = new(segment.RecordPayload.Span);
-        switch (segment.Kind)
+        switch (segment.RecordKind)
         {
             case EtcdWalRecordKind.Metadata:
                 ReadMetadata(segment, fieldReader);
                 break;
             case EtcdWalRecordKind.State:
-                Span<ulong> state = stackalloc ulong[4];
-                ReadRecord(segment, fieldReader, state);
-                State = new HardState(state[1], state[2], state[3]);
+                Span<ulong> hardStateFields = stackalloc ulong[4];
+                ReadRecord(segment, fieldReader, hardStateFields);
+                State = new HardState(hardStateFields[1], hardStateFields[2], hardStateFields[3]);
                 break;
             case EtcdWalRecordKind.Snapshot:
-                Span<ulong> snapshot = stackalloc ulong[4];
-                ReadRecord(segment, fieldReader, snapshot);
-                _snapshots.Add((snapshot[1], snapshot[2]));
+                Span<ulong> snapshotFields = stackalloc ulong[4];
+                ReadRecord(segment, fieldReader, snapshotFields);
+                _snapshots.Add((snapshotFields[1], snapshotFields[2]));
                 break;
             case EtcdWalRecordKind.Entry:
                 ReadEntry(segment, fieldReader, shouldKeep);
@@ -158,7 +158,7 @@ public sealed class EtcdLog
         Span<ulong> fieldValues = stackalloc ulong[4];
         ReadRecord(segment, fieldReader, fieldValues);
         if (_hasMetadata && (fieldValues[1], fieldValues[2]) != (NodeId, ClusterId))
-            throw segment.DamagedError("belongs to a different member than the files before it");
+            throw segment.CreateDamagedRecordError("belongs to a different member than the files before it");
         (NodeId, ClusterId, _hasMetadata) = (fieldValues[1], fieldValues[2], true);
     }
 
@@ -171,7 +171,7 @@ public sealed class EtcdLog
                 fieldValues[fieldReader.FieldNumber] = fieldReader.NumberValue;
         }
         if (fieldReader.IsMalformed)
-            throw segment.DamagedError("cannot be read");
+            throw segment.CreateDamagedRecordError("cannot be read");
     }
 
     private void ReadEntry(EtcdWalSegmentReader segment, ProtoReader fieldReader, Func<EtcdLogEntry, bool> shouldKeep)
@@ -200,7 +200,7 @@ public sealed class EtcdLog
             ResumeAfterSnapshot(leaderSnapshot);
         if (fieldReader.IsMalformed || kind > 1 || index == 0 || (LastIndex != 0 && index > LastIndex + 1))
         {
-            throw segment.DamagedError(kind > 1
+            throw segment.CreateDamagedRecordError(kind > 1
                 ? $"is an entry of kind {kind}, which no etcd up to {EtcdVersions.NewestKnown} writes"
                 : $"is not a valid entry after entry {LastIndex}");
         }
@@ -208,10 +208,10 @@ public sealed class EtcdLog
         if (index <= LastIndex)
         {
             _entries.RemoveAll(entry => entry.Index >= index);
-            _termStarts.RemoveAll(termStart => termStart.First >= index);
+            _firstIndexOfEachTerm.RemoveAll(termStart => termStart.First >= index);
         }
-        if (_termStarts.Count == 0 || _termStarts[^1].Term != term)
-            _termStarts.Add((index, term));
+        if (_firstIndexOfEachTerm.Count == 0 || _firstIndexOfEachTerm[^1].Term != term)
+            _firstIndexOfEachTerm.Add((index, term));
         FirstIndex = FirstIndex == 0 || index < FirstIndex ? index : FirstIndex;
         (LastIndex, LastTerm) = (index, term);
         EtcdLogEntry parsedEntry = new(term, index, kind == 1, data);

@@ -40,9 +40,9 @@ internal sealed class EtcdLogWriter(Stream file)
         ProtoWriter fieldWriter = new ProtoWriter().WriteNumber(1, (ulong)kind).WriteNumber(2, _runningChecksum);
         byte[] record = (kind == EtcdWalRecordKind.Checksum ? fieldWriter : fieldWriter.WriteBytes(3, data)).ToArray();
         int paddingBytes = (8 - (record.Length % 8)) % 8;
-        Span<byte> length = stackalloc byte[sizeof(ulong)];
-        BinaryPrimitives.WriteUInt64LittleEndian(length, (uint)record.Length | (paddingBytes == 0 ? 0 : (0x80UL | (uint)paddingBytes) << 56));
-        file.Write(length);
+        Span<byte> lengthField = stackalloc byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(lengthField, (uint)record.Length | (paddingBytes == 0 ? 0 : (0x80UL | (uint)paddingBytes) << 56));
+        file.Write(lengthField);
         file.Write(record);
         file.Write(new byte[paddingBytes]);
     }

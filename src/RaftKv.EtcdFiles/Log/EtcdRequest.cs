@@ -19,7 +19,7 @@ public static class EtcdRequest
     {
         if (data.IsEmpty)
             return EtcdRequestKind.None;
-        if (ReadV2(data) is { } v2Request)
+        if (TryParseV2Request(data) is { } v2Request)
             return KindOf(v2Request.Method, v2Request.Path);
         ProtoReader fieldReader = new(data);
         while (fieldReader.MoveNext())
@@ -32,7 +32,7 @@ public static class EtcdRequest
 
     /// <summary>Parses a v2 request. Returns null if the data is not one.</summary>
     /// <remarks>Field 5 distinguishes the formats: it is a number only in v2.</remarks>
-    internal static V2StoreRequest? ReadV2(ReadOnlySpan<byte> data)
+    internal static V2StoreRequest? TryParseV2Request(ReadOnlySpan<byte> data)
     {
         V2StoreRequest request = new("", "", "");
         bool isV2 = false;
@@ -41,7 +41,7 @@ public static class EtcdRequest
         {
             switch (fieldReader.FieldNumber)
             {
-                case V2RequestFieldNumber when fieldReader.IsLengthDelimited && ReadV2(fieldReader.Bytes) is { } innerRequest:
+                case V2RequestFieldNumber when fieldReader.IsLengthDelimited && TryParseV2Request(fieldReader.Bytes) is { } innerRequest:
                     return innerRequest;
                 case 2 when fieldReader.IsLengthDelimited && fieldReader.Bytes.Length < 16:
                     request = request with { Method = fieldReader.Text };
@@ -70,7 +70,7 @@ public static class EtcdRequest
                     request = request with { IsRecursive = fieldReader.NumberValue != 0 };
                     break;
                 case 15:
-                    request = request with { ExpireUpToUnixNanos = (long)fieldReader.NumberValue };
+                    request = request with { ExpiryCutoffUnixNanos = (long)fieldReader.NumberValue };
                     break;
             }
         }

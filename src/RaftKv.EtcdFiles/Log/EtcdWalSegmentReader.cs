@@ -33,7 +33,7 @@ internal sealed class EtcdWalSegmentReader : IDisposable
     /// <summary>The running checksum.</summary>
     public uint? RunningChecksum { get; private set; }
 
-    public EtcdWalRecordKind Kind { get; private set; }
+    public EtcdWalRecordKind RecordKind { get; private set; }
 
     /// <summary>The record's payload. It is valid until the next record is read.</summary>
     public ReadOnlyMemory<byte> RecordPayload { get; private set; }
@@ -42,76 +42,76 @@ internal sealed class EtcdWalSegmentReader : IDisposable
     /// <exception cref="EtcdFileException">The file is damaged.</exception>
     public bool MoveNext()
     {
-        while (TryReadFrame(out int length))
+        while (TryReadFrame(out int paddedLength))
         {
-            long start = _offset;
-            ReadOnlySpan<byte> record = _recordBuffer.AsSpan(0, length);
-            if (!TryParseRecord(record, out uint checksum))
-                return StopAtTornTail(start, length, "cannot be read");
-            if (Kind == EtcdWalRecordKind.Checksum)
+            long frameOffset = _offset;
+            ReadOnlySpan<byte> record = _recordBuffer.AsSpan(0, paddedLength);
+            if (!TryParseRecord(record, out uint storedChecksum))
+                return StopIfTornOrThrow(frameOffset, paddedLength, "cannot be read");
+            if (RecordKind == EtcdWalRecordKind.Checksum)
             {
                 // The first remaining file has no predecessor to compare with, so its checksum record seeds the running checksum.
-                if (RunningChecksum is { } runningChecksum && runningChecksum != checksum)
-                    throw DamagedError(start, "does not continue where the file before it ended");
-                RunningChecksum = checksum;
-                AdvancePastFrame(length);
+                if (RunningChecksum is { } runningChecksum && runningChecksum != storedChecksum)
+                    throw CreateDamagedRecordError(frameOffset, "does not continue where the file before it ended");
+                RunningChecksum = storedChecksum;
+                AdvancePastFrame(paddedLength);
                 continue;
             }
-            uint expectedChecksum = Crc32C.Compute(RunningChecksum ?? 0, RecordPayload.Span);
-            if (checksum != expectedChecksum)
-                return StopAtTornTail(start, length, "fails its checksum");
-            RunningChecksum = expectedChecksum;
-            AdvancePastFrame(length);
+            uint computedChecksum = Crc32C.Compute(RunningChecksum ?? 0, RecordPayload.Span);
+            if (storedChecksum != computedChecksum)
+                return StopIfTornOrThrow(frameOffset, paddedLength, "fails its checksum");
+            RunningChecksum = computedChecksum;
+            AdvancePastFrame(paddedLength);
             return true;
         }
         return false;
     }
 
-    public EtcdFileException DamagedError(long offset, string problem) =>
+    public EtcdFileException CreateDamagedRecordError(long offset, string problem) =>
         EtcdFileException.Damaged(_file.Name, offset, $"the record at that offset {problem}");
 
-    public EtcdFileException DamagedError(string problem) => DamagedError(_currentRecordOffset, problem);
+    public EtcdFileException CreateDamagedRecordError(string problem) => CreateDamagedRecordError(_currentRecordOffset, problem);
 
     public void Dispose() => _file.Dispose();
 
     // In the length field, the low 56 bits are the record's length, and the top byte encodes the padding.
-    private bool TryReadFrame(out int length)
+    private bool TryReadFrame(out int paddedLength)
     {
-        length = 0;
+        paddedLength = 0;
         _file.Position = _currentRecordOffset = _offset;
         long remainingBytes = _file.Length - _offset;
         Span<byte> frameHeader = stackalloc byte[FrameHeaderBytes];
         if (remainingBytes < FrameHeaderBytes)
-            return remainingBytes != 0 && !_isLastSegment ? throw DamagedError("is truncated") : false;
+            return remainingBytes != 0 && !_isLastSegment ? throw CreateDamagedRecordError("is truncated") : false;
         _file.ReadExactly(frameHeader);
         ulong lengthField = BinaryPrimitives.ReadUInt64LittleEndian(frameHeader);
         if (lengthField == 0)
             return false;
-        ulong size = lengthField & 0x00FF_FFFF_FFFF_FFFF;
+        ulong unpaddedLength = lengthField & 0x00FF_FFFF_FFFF_FFFF;
         int paddingBytes = (lengthField >> 63) == 0 ? 0 : (int)(lengthField >> 56) & 7;
-        if (size + (ulong)paddingBytes > (ulong)(remainingBytes - FrameHeaderBytes))
-            return _isLastSegment ? false : throw DamagedError("is truncated");
-        length = (int)Math.Min(size + (ulong)paddingBytes, (ulong)Array.MaxLength);
-        if (_recordBuffer.Length < length)
-            _recordBuffer = new byte[Math.Max(length, 2 * Math.Min(_recordBuffer.Length, Array.MaxLength / 2))];
-        _file.ReadExactly(_recordBuffer, 0, length);
+        if (unpaddedLength + (ulong)paddingBytes > (ulong)(remainingBytes - FrameHeaderBytes))
+            return _isLastSegment ? false : throw CreateDamagedRecordError("is truncated");
+        paddedLength = (int)Math.Min(unpaddedLength + (ulong)paddingBytes, (ulong)Array.MaxLength);
+        if (_recordBuffer.Length < paddedLength)
+            _recordBuffer = new byte[Math.Max(paddedLength, 2 * Math.Min(_recordBuffer.Length, Array.MaxLength / 2))];
+        _file.ReadExactly(_recordBuffer, 0, paddedLength);
         _paddingBytes = paddingBytes;
         return true;
     }
 
-    private void AdvancePastFrame(int length) => _offset += FrameHeaderBytes + length;
+    private void AdvancePastFrame(int paddedLength) => _offset += FrameHeaderBytes + paddedLength;
 
     private bool TryParseRecord(ReadOnlySpan<byte> record, out uint checksum)
     {
         checksum = 0;
-        (Kind, RecordPayload) = (0, default);
+        (RecordKind, RecordPayload) = (0, default);
         ProtoReader fieldReader = new(record[..^_paddingBytes]);
         while (fieldReader.MoveNext())
         {
             switch (fieldReader.FieldNumber)
             {
                 case 1:
-                    Kind = (EtcdWalRecordKind)fieldReader.NumberValue;
+                    RecordKind = (EtcdWalRecordKind)fieldReader.NumberValue;
                     break;
                 case 2:
                     checksum = (uint)fieldReader.NumberValue;
@@ -122,19 +122,19 @@ internal sealed class EtcdWalSegmentReader : IDisposable
                     break;
             }
         }
-        return !fieldReader.IsMalformed && Kind is >= EtcdWalRecordKind.Metadata and <= EtcdWalRecordKind.Snapshot;
+        return !fieldReader.IsMalformed && RecordKind is >= EtcdWalRecordKind.Metadata and <= EtcdWalRecordKind.Snapshot;
     }
 
     // A torn write leaves at least one sector of zeros. Without one, the record is corrupt.
-    private bool StopAtTornTail(long start, int length, string problem)
+    private bool StopIfTornOrThrow(long frameOffset, int paddedLength, string problem)
     {
-        for (int offset = 0; _isLastSegment && offset < length;)
+        for (int offset = 0; _isLastSegment && offset < paddedLength;)
         {
-            int bytesInSector = (int)Math.Min(SectorBytes - ((start + FrameHeaderBytes + offset) % SectorBytes), length - offset);
+            int bytesInSector = (int)Math.Min(SectorBytes - ((frameOffset + FrameHeaderBytes + offset) % SectorBytes), paddedLength - offset);
             if (!_recordBuffer.AsSpan(offset, bytesInSector).ContainsAnyExcept((byte)0))
                 return false;
             offset += bytesInSector;
         }
-        throw DamagedError(start, problem);
+        throw CreateDamagedRecordError(frameOffset, problem);
     }
 }

@@ -19,5 +19,5 @@ internal readonly record struct V2StoreRequest(string Method, string Path, strin
     public long ExpiresAtUnixNanos { get; init; }
 
     /// <summary>For SYNC, the time up to which keys expire, in nanoseconds since 1970.</summary>
-    public long ExpireUpToUnixNanos { get; init; }
+    public long ExpiryCutoffUnixNanos { get; init; }
 }

@@ -12,24 +12,26 @@ internal static class BoltMembershipReader
 {
     public static EtcdMembership Read(BoltFile database)
     {
-        EtcdMembership members = new() { Version = EtcdDatabase.ClusterVersion(database) };
-        foreach ((string name, byte[] json) in EtcdDatabase.ReadSmall(database, EtcdDatabase.Members))
+        EtcdMembership membership = new() { Version = EtcdDatabase.ReadClusterVersion(database) };
+        foreach ((string hexId, byte[] json) in EtcdDatabase.ReadSmall(database, EtcdDatabase.Members))
         {
-            using JsonDocument document = EtcdMemberSerializer.TryParse(json) ?? throw UnreadableError(database);
-            members.Add(EtcdMemberSerializer.MergeJsonFields(new EtcdMemberInfo { Id = ParseId(database, name) }, document.RootElement));
+            using JsonDocument document = EtcdMemberSerializer.TryParse(json) ?? throw CreateUnreadableMemberError(database);
+            membership.Add(EtcdMemberSerializer.MergeJsonFields(new EtcdMemberInfo { Id = ParseId(database, hexId) }, document.RootElement));
         }
         // A restored cluster can reuse IDs that the original cluster removed, so current members take precedence.
-        foreach (string name in EtcdDatabase.ReadSmall(database, EtcdDatabase.MembersRemoved).Keys)
+        foreach (string hexId in EtcdDatabase.ReadSmall(database, EtcdDatabase.MembersRemoved).Keys)
         {
-            if (ParseId(database, name) is var id && !members.IsCurrentOrRemovedId(id))
-                members.Remove(id);
+            if (ParseId(database, hexId) is var id && !membership.IsCurrentOrRemovedId(id))
+                membership.Remove(id);
         }
-        return members;
+        return membership;
     }
 
-    private static ulong ParseId(BoltFile database, string name) =>
-        ulong.TryParse(name, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id) ? id : throw UnreadableError(database);
+    private static ulong ParseId(BoltFile database, string hexId) =>
+        ulong.TryParse(hexId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id)
+            ? id
+            : throw CreateUnreadableMemberError(database);
 
-    private static EtcdFileException UnreadableError(BoltFile database) =>
+    private static EtcdFileException CreateUnreadableMemberError(BoltFile database) =>
         EtcdFileException.Damaged(database.Path, 0, "one of its member records cannot be read");
 }

@@ -29,32 +29,32 @@ internal static class EtcdMemberSerializer
         PeerUrls = ReadUrls(json, "peerURLs") ?? member.PeerUrls,
         ClientUrls = ReadUrls(json, "clientURLs") ?? member.ClientUrls,
         Name = json.TryGetProperty("name", out JsonElement name) && name.ValueKind == JsonValueKind.String ? name.GetString()! : member.Name,
-        IsLearner = member.IsLearner || IsTrue(json, "isLearner"),
+        IsLearner = member.IsLearner || IsPropertyTrue(json, "isLearner"),
     };
 
-    public static bool IsTrue(JsonElement json, string name) =>
+    public static bool IsPropertyTrue(JsonElement json, string name) =>
         json.TryGetProperty(name, out JsonElement value) && value.ValueKind == JsonValueKind.True;
 
-    public static byte[] Write(EtcdMemberInfo member)
+    public static byte[] Serialize(EtcdMemberInfo member)
     {
         ArrayBufferWriter<byte> bytes = new();
         using (Utf8JsonWriter json = new(bytes))
         {
             json.WriteStartObject();
             json.WriteNumber("id", member.Id);
-            Write(json, "peerURLs", member.PeerUrls);
+            Serialize(json, "peerURLs", member.PeerUrls);
             if (member.IsLearner)
                 json.WriteBoolean("isLearner", true);
             if (member.Name.Length > 0)
                 json.WriteString("name", member.Name);
             if (member.ClientUrls.Count > 0)
-                Write(json, "clientURLs", member.ClientUrls);
+                Serialize(json, "clientURLs", member.ClientUrls);
             json.WriteEndObject();
         }
         return bytes.WrittenSpan.ToArray();
     }
 
-    private static void Write(Utf8JsonWriter json, string name, IReadOnlyList<string> urls)
+    private static void Serialize(Utf8JsonWriter json, string name, IReadOnlyList<string> urls)
     {
         json.WriteStartArray(name);
         foreach (string url in urls)

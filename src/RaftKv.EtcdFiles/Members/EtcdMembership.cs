@@ -61,24 +61,24 @@ public sealed class EtcdMembership
     {
         ArgumentNullException.ThrowIfNull(entry);
         if (entry.IsConfiguration)
-            return ApplyConfiguration(entry.Data.Span);
+            return ApplyConfChange(entry.Data.Span);
         EtcdRequestKind kind = EtcdRequest.KindOf(entry.Data.Span);
-        if (kind == EtcdRequestKind.OldStore && EtcdRequest.ReadV2(entry.Data.Span) is { } v2Request)
+        if (kind == EtcdRequestKind.OldStore && EtcdRequest.TryParseV2Request(entry.Data.Span) is { } v2Request)
             V2Keys.Apply(v2Request, entry.Index);
         return kind == EtcdRequestKind.Membership && ApplyRequest(entry.Data.Span);
     }
 
     /// <summary>If an entry adds a learner while one already exists, returns the new learner's ID. Otherwise returns null.</summary>
-    internal ulong? FindSecondLearnerId(EtcdLogEntry entry)
+    internal ulong? FindAdditionalLearnerId(EtcdLogEntry entry)
     {
         if (!entry.IsConfiguration || !_members.Values.Any(member => member.IsLearner))
             return null;
-        return ReadChange(entry.Data.Span) is (ConfChangeKind.AddLearner, ulong id, _) ? id : null;
+        return DecodeConfChange(entry.Data.Span) is (ConfChangeKind.AddLearner, ulong id, _) ? id : null;
     }
 
-    private static (ConfChangeKind Kind, ulong Id, byte[] Context) ReadChange(ReadOnlySpan<byte> change)
+    private static (ConfChangeKind Kind, ulong Id, byte[] Context) DecodeConfChange(ReadOnlySpan<byte> change)
     {
-        (ConfChangeKind kind, ulong id, byte[] context) = (ConfChangeKind.Add, 0, []);
+        (ConfChangeKind kind, ulong id, byte[] contextJson) = (ConfChangeKind.Add, 0, []);
         ProtoReader fieldReader = new(change);
         while (fieldReader.MoveNext())
         {
@@ -91,17 +91,17 @@ public sealed class EtcdMembership
                     id = fieldReader.NumberValue;
                     break;
                 case 4:
-                    context = fieldReader.Bytes.ToArray();
+                    contextJson = fieldReader.Bytes.ToArray();
                     break;
             }
         }
-        return (kind, id, context);
+        return (kind, id, contextJson);
     }
 
-    private bool ApplyConfiguration(ReadOnlySpan<byte> change)
+    private bool ApplyConfChange(ReadOnlySpan<byte> change)
     {
-        (ConfChangeKind kind, ulong id, byte[] context) = ReadChange(change);
-        using JsonDocument? json = EtcdMemberSerializer.TryParse(context);
+        (ConfChangeKind kind, ulong id, byte[] contextJson) = DecodeConfChange(change);
+        using JsonDocument? json = EtcdMemberSerializer.TryParse(contextJson);
         _members.TryGetValue(id, out EtcdMemberInfo? existingMember);
         if (_removedIds.Contains(id))
             return false;
@@ -114,7 +114,7 @@ public sealed class EtcdMembership
         }
         if (json is null)
             return false;
-        if (kind == ConfChangeKind.Add && EtcdMemberSerializer.IsTrue(json.RootElement, "isPromote"))
+        if (kind == ConfChangeKind.Add && EtcdMemberSerializer.IsPropertyTrue(json.RootElement, "isPromote"))
         {
             if (existingMember is not { IsLearner: true })
                 return false;
@@ -134,39 +134,39 @@ public sealed class EtcdMembership
 
     private bool ApplyRequest(ReadOnlySpan<byte> data)
     {
-        if (EtcdRequest.ReadV2(data) is { Method: "PUT" } v2Request)
+        if (EtcdRequest.TryParseV2Request(data) is { Method: "PUT" } v2Request)
             return ApplyV2Change(v2Request.Path, v2Request.Value);
         ProtoReader fieldReader = new(data);
         while (fieldReader.MoveNext())
         {
-            ProtoReader request = new(fieldReader.Bytes);
+            ProtoReader requestReader = new(fieldReader.Bytes);
             if (fieldReader.FieldNumber == EtcdRequest.ClusterVersionSetFieldNumber)
             {
-                while (request.MoveNext())
-                    Version = request.FieldNumber == 1 ? request.Text : Version;
+                while (requestReader.MoveNext())
+                    Version = requestReader.FieldNumber == 1 ? requestReader.Text : Version;
                 return true;
             }
             if (fieldReader.FieldNumber == EtcdRequest.MemberAttributesFieldNumber)
-                return ApplyAttributes(request);
+                return ApplyAttributes(requestReader);
         }
         return false;
     }
 
-    private bool ApplyAttributes(ProtoReader request)
+    private bool ApplyAttributes(ProtoReader requestReader)
     {
         ulong id = 0;
         string name = "";
         List<string> urls = [];
-        while (request.MoveNext())
+        while (requestReader.MoveNext())
         {
-            id = request.FieldNumber == 1 ? request.NumberValue : id;
-            ProtoReader attributes = new(request.FieldNumber == 2 ? request.Bytes : default);
-            while (attributes.MoveNext())
+            id = requestReader.FieldNumber == 1 ? requestReader.NumberValue : id;
+            ProtoReader attributeReader = new(requestReader.FieldNumber == 2 ? requestReader.Bytes : default);
+            while (attributeReader.MoveNext())
             {
-                if (attributes.FieldNumber == 1)
-                    name = attributes.Text;
-                else if (attributes.FieldNumber == 2)
-                    urls.Add(attributes.Text);
+                if (attributeReader.FieldNumber == 1)
+                    name = attributeReader.Text;
+                else if (attributeReader.FieldNumber == 2)
+                    urls.Add(attributeReader.Text);
             }
         }
         return TryUpdateMember(id, existingMember => existingMember with { Name = name, ClientUrls = urls });

@@ -10,7 +10,7 @@ namespace RaftKv.EtcdFiles.Members;
 /// </summary>
 internal static class SnapFileMemberReader
 {
-    private const int LearnersField = 2;
+    private const int LearnersFieldNumber = 2;
 
     // v2 keys are nested directories, so allow more than the default depth.
     private static readonly JsonDocumentOptions JsonOptions = new() { MaxDepth = 256 };
@@ -23,12 +23,12 @@ internal static class SnapFileMemberReader
     {
         foreach (string path in Directory.GetFiles(folder, "*.snap").OrderDescending(StringComparer.Ordinal))
         {
-            Match name = Regex.Match(Path.GetFileName(path), "^([0-9a-f]{16})-([0-9a-f]{16})\\.snap$");
-            if (!name.Success)
+            Match fileNameMatch = Regex.Match(Path.GetFileName(path), "^([0-9a-f]{16})-([0-9a-f]{16})\\.snap$");
+            if (!fileNameMatch.Success)
                 continue;
-            (ulong term, ulong index) = (ParseHex(name.Groups[1]), ParseHex(name.Groups[2]));
-            if (validSnapshots.Contains((index, term)) && TryRead(path) is { } members)
-                return (index, members);
+            (ulong term, ulong index) = (ParseHex(fileNameMatch.Groups[1]), ParseHex(fileNameMatch.Groups[2]));
+            if (validSnapshots.Contains((index, term)) && TryRead(path) is { } membership)
+                return (index, membership);
         }
         return null;
     }
@@ -39,24 +39,24 @@ internal static class SnapFileMemberReader
     {
         byte[] bytes = File.ReadAllBytes(path);
         (ulong checksum, byte[] snapshot) = (0, []);
-        ProtoReader file = new(bytes);
-        while (file.MoveNext())
+        ProtoReader fileReader = new(bytes);
+        while (fileReader.MoveNext())
         {
-            checksum = file.FieldNumber == 1 ? file.NumberValue : checksum;
-            snapshot = file.FieldNumber == 2 ? file.Bytes.ToArray() : snapshot;
+            checksum = fileReader.FieldNumber == 1 ? fileReader.NumberValue : checksum;
+            snapshot = fileReader.FieldNumber == 2 ? fileReader.Bytes.ToArray() : snapshot;
         }
-        if (file.IsMalformed || snapshot.Length == 0 || checksum != Crc32C.Compute(snapshot))
+        if (fileReader.IsMalformed || snapshot.Length == 0 || checksum != Crc32C.Compute(snapshot))
             return null;
-        EtcdMembership? members = Parse(FindField(snapshot, 1).ToArray());
+        EtcdMembership? membership = Parse(FindField(snapshot, 1).ToArray());
         // etcd's member list loses the learner flag when a member's URLs change. So take the flag from the snapshot's Raft configuration.
         ProtoReader confState = new(FindField(FindField(snapshot, 2), 1));
-        while (members is not null && confState.MoveNext())
+        while (membership is not null && confState.MoveNext())
         {
             ulong id = confState.NumberValue;
-            if (confState.FieldNumber == LearnersField && members.Members.FirstOrDefault(member => member.Id == id) is { } learner)
-                members.Add(learner with { IsLearner = true });
+            if (confState.FieldNumber == LearnersFieldNumber && membership.Members.FirstOrDefault(member => member.Id == id) is { } learner)
+                membership.Add(learner with { IsLearner = true });
         }
-        return members;
+        return membership;
     }
 
     private static ReadOnlySpan<byte> FindField(ReadOnlySpan<byte> message, int fieldNumber)
@@ -74,19 +74,21 @@ internal static class SnapFileMemberReader
     {
         try
         {
-            using JsonDocument store = JsonDocument.Parse(json, JsonOptions);
-            JsonElement root = Child(store.RootElement, "Root");
-            EtcdMembership members = new();
-            AddKeys(members.V2Keys, V2StoreKeyTracker.RootPrefix[..^1], Child(Child(root, "Children"), "1"));
-            JsonElement cluster = Child(Child(root, "Children"), "0");
-            foreach (JsonProperty member in Children(Child(Child(cluster, "Children"), "members")))
-                members.Add(ReadMember(member));
-            foreach (JsonProperty removedMember in Children(Child(Child(cluster, "Children"), "removed_members")))
-                members.Remove(ParseId(removedMember));
-            members.Version = Child(Child(Child(cluster, "Children"), "version"), "Value") is { ValueKind: JsonValueKind.String } version
+            using JsonDocument v2Store = JsonDocument.Parse(json, JsonOptions);
+            JsonElement root = GetPropertyOrDefault(v2Store.RootElement, "Root");
+            EtcdMembership membership = new();
+            AddV2Keys(membership.V2Keys, V2StoreKeyTracker.RootPrefix[..^1], GetPropertyOrDefault(GetPropertyOrDefault(root, "Children"), "1"));
+            JsonElement cluster = GetPropertyOrDefault(GetPropertyOrDefault(root, "Children"), "0");
+            foreach (JsonProperty member in EnumerateChildNodes(GetPropertyOrDefault(GetPropertyOrDefault(cluster, "Children"), "members")))
+                membership.Add(ReadMember(member));
+            foreach (JsonProperty removedMember in EnumerateChildNodes(
+                GetPropertyOrDefault(GetPropertyOrDefault(cluster, "Children"), "removed_members")))
+                membership.Remove(ParseId(removedMember));
+            membership.Version = GetPropertyOrDefault(
+                GetPropertyOrDefault(GetPropertyOrDefault(cluster, "Children"), "version"), "Value") is { ValueKind: JsonValueKind.String } version
                 ? version.GetString()
                 : null;
-            return members;
+            return membership;
         }
         catch (JsonException)
         {
@@ -95,17 +97,18 @@ internal static class SnapFileMemberReader
     }
 
     // Only directories have a Children object, which may be empty.
-    private static void AddKeys(V2StoreKeyTracker keys, string path, JsonElement node)
+    private static void AddV2Keys(V2StoreKeyTracker keys, string path, JsonElement node)
     {
-        if (Child(node, "Children").ValueKind == JsonValueKind.Object)
+        if (GetPropertyOrDefault(node, "Children").ValueKind == JsonValueKind.Object)
         {
-            foreach (JsonProperty child in Children(node))
-                AddKeys(keys, $"{path}/{child.Name}", child.Value);
+            foreach (JsonProperty child in EnumerateChildNodes(node))
+                AddV2Keys(keys, $"{path}/{child.Name}", child.Value);
         }
         else if (path.Length >= V2StoreKeyTracker.RootPrefix.Length)
         {
             keys.Add(
-                path, Child(node, "ExpireTime") is { ValueKind: JsonValueKind.String } time && time.TryGetDateTimeOffset(out DateTimeOffset expiresAt)
+                path, GetPropertyOrDefault(node, "ExpireTime") is { ValueKind: JsonValueKind.String } time
+                    && time.TryGetDateTimeOffset(out DateTimeOffset expiresAt)
                 ? Math.Max(0, (expiresAt - DateTimeOffset.UnixEpoch).Ticks) * TimeSpan.NanosecondsPerTick
                 : 0);
         }
@@ -116,7 +119,8 @@ internal static class SnapFileMemberReader
         EtcdMemberInfo member = new() { Id = ParseId(node) };
         foreach (string part in (string[])["raftAttributes", "attributes"])
         {
-            if (Child(Child(Child(node.Value, "Children"), part), "Value") is not { ValueKind: JsonValueKind.String } text)
+            if (GetPropertyOrDefault(
+                GetPropertyOrDefault(GetPropertyOrDefault(node.Value, "Children"), part), "Value") is not { ValueKind: JsonValueKind.String } text)
                 continue;
             using JsonDocument? document = EtcdMemberSerializer.TryParse(System.Text.Encoding.UTF8.GetBytes(text.GetString()!));
             member = document is null ? member : EtcdMemberSerializer.MergeJsonFields(member, document.RootElement);
@@ -127,9 +131,9 @@ internal static class SnapFileMemberReader
     private static ulong ParseId(JsonProperty node) =>
         ulong.TryParse(node.Name, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id) ? id : throw new JsonException();
 
-    private static JsonElement Child(JsonElement parent, string name) =>
+    private static JsonElement GetPropertyOrDefault(JsonElement parent, string name) =>
         parent.ValueKind == JsonValueKind.Object && parent.TryGetProperty(name, out JsonElement child) ? child : default;
 
-    private static JsonElement.ObjectEnumerator Children(JsonElement directory) =>
-        Child(directory, "Children") is { ValueKind: JsonValueKind.Object } children ? children.EnumerateObject() : default;
+    private static JsonElement.ObjectEnumerator EnumerateChildNodes(JsonElement directory) =>
+        GetPropertyOrDefault(directory, "Children") is { ValueKind: JsonValueKind.Object } children ? children.EnumerateObject() : default;
 }

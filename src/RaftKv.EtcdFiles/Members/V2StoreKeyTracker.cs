@@ -27,7 +27,7 @@ internal sealed class V2StoreKeyTracker
     {
         string path = request.Path;
         if (request.Method == "SYNC")
-            RemoveWhere((_, expiresAt) => expiresAt != 0 && expiresAt <= request.ExpireUpToUnixNanos);
+            RemoveWhere((_, expiresAt) => expiresAt != 0 && expiresAt <= request.ExpiryCutoffUnixNanos);
         else if (request.Method == "POST" && !request.IsDirectory && $"{path}/".StartsWith(RootPrefix, StringComparison.Ordinal))
             Add($"{path}/{index}", request.ExpiresAtUnixNanos);       // etcd generates the real key name.
         else if (!path.StartsWith(RootPrefix, StringComparison.Ordinal))

@@ -8,16 +8,16 @@ internal sealed class ProtoWriter
 {
     private readonly ArrayBufferWriter<byte> _bytes = new();
 
-    public ProtoWriter WriteNumber(int field, ulong value)
+    public ProtoWriter WriteNumber(int fieldNumber, ulong value)
     {
-        WriteVarint((ulong)field << 3);
+        WriteVarint((ulong)fieldNumber << 3);
         WriteVarint(value);
         return this;
     }
 
-    public ProtoWriter WriteBytes(int field, ReadOnlySpan<byte> value)
+    public ProtoWriter WriteBytes(int fieldNumber, ReadOnlySpan<byte> value)
     {
-        WriteVarint(((ulong)field << 3) | 2);
+        WriteVarint(((ulong)fieldNumber << 3) | 2);
         WriteVarint((ulong)value.Length);
         _bytes.Write(value);
         return this;

@@ -24,7 +24,7 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
         if (revisionsSkipped == 0)
             return;
         byte[] revisionKey = new byte[17];
-        EtcdDatabase.WritePlace(revisionKey, NewestRevision() + revisionsSkipped, 0, isDeletion: false);
+        EtcdDatabase.WritePlace(revisionKey, FindNewestRevision() + revisionsSkipped, 0, isDeletion: false);
         _metaBucket["scheduledCompactRev"] = revisionKey;
     }
 
@@ -66,7 +66,7 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
     public EtcdSnapshotStatus Examine()
     {
         uint hash = 0;
-        (long revision, long entries) = (0, 0);
+        (long revision, long entryCount) = (0, 0);
         foreach (string bucket in _database.ListBuckets())
         {
             hash = Crc32C.Compute(hash, Encoding.UTF8.GetBytes(bucket));
@@ -74,12 +74,12 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
             while (cursor.MoveNext())
             {
                 hash = Crc32C.Compute(Crc32C.Compute(hash, cursor.Key), cursor.Value);
-                entries++;
+                entryCount++;
                 if (bucket == EtcdDatabase.Keys && EtcdDatabase.TryReadPlace(cursor.Key, out long entryRevision, out _, out _))
                     revision = entryRevision;
             }
         }
-        return new EtcdSnapshotStatus(hash, revision, entries, _database.UsedBytes);
+        return new EtcdSnapshotStatus(hash, revision, entryCount, _database.UsedBytes);
     }
 
     /// <inheritdoc/>
@@ -97,7 +97,7 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
     /// <summary>Closes the file.</summary>
     public void Dispose() => _database.Dispose();
 
-    private long NewestRevision()
+    private long FindNewestRevision()
     {
         long newestRevision = Math.Max(1, EtcdDatabase.CompactedRevision(_metaBucket));
         BoltCursor cursor = _database.Read(EtcdDatabase.Keys);
@@ -112,25 +112,25 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
     private static void CheckDigest(string path, Action<long, long>? progress)
     {
         using FileStream file = new(path, FileMode.Open, FileAccess.Read, FileShare.Read, 1);
-        long length = file.Length - DigestBytes;
-        if (length < 0 || file.Length % SectorBytes != DigestBytes)
+        long databaseBytes = file.Length - DigestBytes;
+        if (databaseBytes < 0 || file.Length % SectorBytes != DigestBytes)
         {
             throw new EtcdFileException(
                 path, "has no digest at its end: it is either an incomplete snapshot or a copied database. Save it again, or add --skip-hash-check.");
         }
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         byte[] buffer = new byte[BufferBytes];
-        for (long hashedBytes = 0; hashedBytes < length;)
+        for (long hashedBytes = 0; hashedBytes < databaseBytes;)
         {
-            int count = (int)Math.Min(buffer.Length, length - hashedBytes);
+            int count = (int)Math.Min(buffer.Length, databaseBytes - hashedBytes);
             file.ReadExactly(buffer, 0, count);
             hash.AppendData(buffer, 0, count);
             hashedBytes += count;
-            progress?.Invoke(hashedBytes, length);
+            progress?.Invoke(hashedBytes, databaseBytes);
         }
         byte[] storedDigest = new byte[DigestBytes];
         file.ReadExactly(storedDigest);
         if (!hash.GetHashAndReset().AsSpan().SequenceEqual(storedDigest))
-            throw new EtcdFileException(path, length, "does not match its digest: the file is damaged. Take another snapshot.");
+            throw new EtcdFileException(path, databaseBytes, "does not match its digest: the file is damaged. Take another snapshot.");
     }
 }

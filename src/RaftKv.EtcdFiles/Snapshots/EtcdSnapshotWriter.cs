@@ -45,7 +45,7 @@ public sealed class EtcdSnapshotWriter
             {
                 case EtcdDatabase.Members:
                     foreach (EtcdMemberInfo member in _members.OrderBy(member => MemberKey(member), StringComparer.Ordinal))
-                        writer.Add(Encoding.ASCII.GetBytes(MemberKey(member)), EtcdMemberSerializer.Write(member));
+                        writer.Add(Encoding.ASCII.GetBytes(MemberKey(member)), EtcdMemberSerializer.Serialize(member));
                     break;
                 case EtcdDatabase.MembersRemoved:
                     break;

@@ -14,19 +14,19 @@ internal sealed class SpillFile(string folder) : IDisposable
     private FileStream? _file;
     private long _length;
 
-    private SafeFileHandle Handle => (_file ??= Create()).SafeFileHandle;
+    private SafeFileHandle Handle => (_file ??= CreateTemporaryFile()).SafeFileHandle;
 
     /// <summary>Appends a sorted run.</summary>
     /// <returns>The offsets of its heads, its records and its end.</returns>
     /// <exception cref="IOException">The file cannot be written, for example because the disk is full.</exception>
     /// <exception cref="UnauthorizedAccessException">The file cannot be created in the folder.</exception>
-    public (long Heads, long Records, long End) Append(SortRunBuffer run)
+    public (long Heads, long Records, long End) Append(SortRunBuffer sortedRun)
     {
         long keysOffset = _length;
-        WriteBuffered(MemoryMarshal.AsBytes(run.SortKeys));
+        WriteBuffered(MemoryMarshal.AsBytes(sortedRun.SortKeys));
         long recordsOffset = _length + _bufferedBytes;
-        foreach (VersionSortKey sortKey in run.SortKeys)
-            WriteBuffered(run.RecordOf(sortKey));
+        foreach (VersionSortKey sortKey in sortedRun.SortKeys)
+            WriteBuffered(sortedRun.RecordOf(sortKey));
         FlushBuffer();
         return (keysOffset, recordsOffset, _length);
     }
@@ -75,7 +75,7 @@ internal sealed class SpillFile(string folder) : IDisposable
         _bufferedBytes = 0;
     }
 
-    private FileStream Create()
+    private FileStream CreateTemporaryFile()
     {
         string path = Path.Combine(folder, $".sorting-{Guid.NewGuid():N}");
         FileStreamOptions options = new()

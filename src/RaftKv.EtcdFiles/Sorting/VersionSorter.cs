@@ -19,8 +19,8 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
     private const int KeyReadAheadBytesMax = 16 << 10;
 
     private readonly SortMemoryBudget _memoryBudget;
-    private readonly SpillFile _file;
-    private readonly int _runBytes;
+    private readonly SpillFile _spillFile;
+    private readonly int _runCapacityBytes;
     private readonly List<SortRunBuffer> _memoryRuns = [];
     private readonly List<(long Heads, long Records, long End, int Count)> _spilledRuns = [];
     private SortRunBuffer _currentRun;
@@ -39,9 +39,9 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
     /// <inheritdoc cref="VersionSorter(string, int)"/>
     public static VersionSorter OnDisk(string folder, int partBytes) => new(folder, partBytes, new SortMemoryBudget(0));
 
-    internal VersionSorter(string folder, int partBytes, SortMemoryBudget memory)
+    internal VersionSorter(string folder, int partBytes, SortMemoryBudget memoryBudget)
     {
-        (_file, _runBytes, _memoryBudget) = (new SpillFile(folder), partBytes, memory);
+        (_spillFile, _runCapacityBytes, _memoryBudget) = (new SpillFile(folder), partBytes, memoryBudget);
         _currentRun = new SortRunBuffer(partBytes);
     }
 
@@ -71,9 +71,9 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
     {
         ArgumentNullException.ThrowIfNull(writer);
         Span<byte> key = stackalloc byte[EtcdDatabase.RevisionKeyBytesMax];
-        PriorityQueue<SortRunCursor, VersionSortKey> runs = OpenRuns(writer.IsSizeMeasuringPass);
+        PriorityQueue<SortRunCursor, VersionSortKey> runCursors = OpenRunCursors(writer.IsSizeMeasuringPass);
         (long Revision, int SubRevision)? lastPosition = null;
-        while (runs.TryPeek(out SortRunCursor? run, out VersionSortKey sortKey))
+        while (runCursors.TryPeek(out SortRunCursor? runCursor, out VersionSortKey sortKey))
         {
             if ((sortKey.Revision, sortKey.SubRevision) != lastPosition)
             {
@@ -81,13 +81,13 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
                 if (writer.IsSizeMeasuringPass)
                     writer.AddEntryByValueLength(key[..length], sortKey.RecordLength);
                 else
-                    writer.Add(key[..length], run.ReadRecord());
+                    writer.Add(key[..length], runCursor.ReadRecord());
                 lastPosition = (sortKey.Revision, sortKey.SubRevision);
             }
-            if (run.MoveNext())
-                runs.DequeueEnqueue(run, run.CurrentKey);
+            if (runCursor.MoveNext())
+                runCursors.DequeueEnqueue(runCursor, runCursor.CurrentKey);
             else
-                runs.Dequeue();
+                runCursors.Dequeue();
         }
     }
 
@@ -96,7 +96,7 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
     {
         // Wait without rethrowing. The caller has already seen any failure, or has abandoned the sort.
         Task.WaitAny(_sortTask);
-        _file.Dispose();
+        _spillFile.Dispose();
         _currentRun.Dispose();
         _spareRunBuffer?.Dispose();
         foreach (SortRunBuffer run in _memoryRuns)
@@ -107,19 +107,20 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
         _memoryRuns.Clear();
     }
 
-    private PriorityQueue<SortRunCursor, VersionSortKey> OpenRuns(bool isMeasuring)
+    private PriorityQueue<SortRunCursor, VersionSortKey> OpenRunCursors(bool isMeasuring)
     {
-        int readAheadBytes = Math.Min((int)Math.Min(TotalReadAheadBytes, 3L * _runBytes / 2) / Math.Max(1, _spilledRuns.Count), ReadAheadBytesMax);
-        IEnumerable<SortRunCursor> runs =
+        int readAheadBytes = Math.Min(
+            (int)Math.Min(TotalReadAheadBytes, 3L * _runCapacityBytes / 2) / Math.Max(1, _spilledRuns.Count), ReadAheadBytesMax);
+        IEnumerable<SortRunCursor> runCursors =
         [
             new MemorySortRunCursor(_currentRun),
             .. _memoryRuns.Select(run => new MemorySortRunCursor(run)),
             .. _spilledRuns.Select(run => new FileSortRunCursor(
-                new SpillRangeReader(_file, run.Heads, run.Records, Math.Min(readAheadBytes / 4, KeyReadAheadBytesMax)),
-                isMeasuring ? null : new SpillRangeReader(_file, run.Records, run.End, readAheadBytes),
+                new SpillRangeReader(_spillFile, run.Heads, run.Records, Math.Min(readAheadBytes / 4, KeyReadAheadBytesMax)),
+                isMeasuring ? null : new SpillRangeReader(_spillFile, run.Records, run.End, readAheadBytes),
                 run.Count)),
         ];
-        return new PriorityQueue<SortRunCursor, VersionSortKey>(runs.Where(run => run.MoveNext()).Select(run => (run, run.CurrentKey)));
+        return new PriorityQueue<SortRunCursor, VersionSortKey>(runCursors.Where(run => run.MoveNext()).Select(run => (run, run.CurrentKey)));
     }
 
     // Sorts the run on a new thread, because a new thread inherits the caller's priority, which a thread pool thread would not.
@@ -127,22 +128,23 @@ public sealed class VersionSorter : IBoltEntrySink, IDisposable
     {
         _sortTask.GetAwaiter().GetResult();
         SortRunBuffer fullRun = _currentRun;
-        (_currentRun, _spareRunBuffer) = (_spareRunBuffer ?? new SortRunBuffer(_runBytes), null);
-        _sortTask = Task.Factory.StartNew(() => Sort(fullRun), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        (_currentRun, _spareRunBuffer) = (_spareRunBuffer ?? new SortRunBuffer(_runCapacityBytes), null);
+        _sortTask = Task.Factory.StartNew(
+            () => SortAndKeepOrSpill(fullRun), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
 
-    private void Sort(SortRunBuffer run)
+    private void SortAndKeepOrSpill(SortRunBuffer run)
     {
         run.Sort();
         if (_memoryBudget.TryReserve(run.CapacityBytes))
         {
             _memoryRuns.Add(run);
-            _spareRunBuffer = new SortRunBuffer(_runBytes);
+            _spareRunBuffer = new SortRunBuffer(_runCapacityBytes);
             _spareRunBuffer.Prefault();
             return;
         }
         _spareRunBuffer = run;
-        (long keysOffset, long recordsOffset, long end) = _file.Append(run);
+        (long keysOffset, long recordsOffset, long end) = _spillFile.Append(run);
         _spilledRuns.Add((keysOffset, recordsOffset, end, run.VersionCount));
         run.Clear();
     }

@@ -7,10 +7,10 @@ namespace RaftKv.Hosting.Caching;
 /// <summary>A cached value as it is stored. docs/format.md describes the bytes.</summary>
 /// <param name="ExpiresAtUnixMillis">The absolute expiration in milliseconds since 1970; 0 for none.</param>
 /// <param name="SlidingExpiration">The sliding expiration; zero for none. It is stored in whole seconds.</param>
-/// <param name="LastUseBoundUnixSeconds">An upper bound for the time of the last use, in seconds since 1970. 0 if unknown.</param>
+/// <param name="LastUseUpperBoundUnixSeconds">An upper bound for the time of the last use, in seconds since 1970. 0 if unknown.</param>
 /// <param name="Value">The value.</param>
 internal readonly record struct CacheEntry(
-    long ExpiresAtUnixMillis, TimeSpan SlidingExpiration, long LastUseBoundUnixSeconds, ReadOnlyMemory<byte> Value)
+    long ExpiresAtUnixMillis, TimeSpan SlidingExpiration, long LastUseUpperBoundUnixSeconds, ReadOnlyMemory<byte> Value)
 {
     private const int HeaderBytes = 17;
 
@@ -47,12 +47,14 @@ internal readonly record struct CacheEntry(
         if (storedBytes.Length < HeaderBytes || !storedBytes.Span.StartsWith(DeclaredCachePrefixTracker.CacheEntryFirstByte.Span))
             return null;
         long expiresAt = BinaryPrimitives.ReadInt64LittleEndian(storedBytes.Span[1..]);
-        long slidingField = BinaryPrimitives.ReadInt64LittleEndian(storedBytes.Span[9..]);
-        return slidingField < 0
+        long encodedSlidingExpiration = BinaryPrimitives.ReadInt64LittleEndian(storedBytes.Span[9..]);
+        return encodedSlidingExpiration < 0
             ? new CacheEntry(
-                expiresAt, TimeSpan.FromSeconds((slidingField >> 32) & int.MaxValue), slidingField & uint.MaxValue, storedBytes[HeaderBytes..])
+                expiresAt, TimeSpan.FromSeconds((encodedSlidingExpiration >> 32) & int.MaxValue), encodedSlidingExpiration & uint.MaxValue,
+                storedBytes[HeaderBytes..])
             : new CacheEntry(
-                expiresAt, TimeSpan.FromMilliseconds(Math.Min(slidingField, ILeases.TimeToLiveMax.TotalMilliseconds)), 0, storedBytes[HeaderBytes..]);
+                expiresAt, TimeSpan.FromMilliseconds(Math.Min(encodedSlidingExpiration, ILeases.TimeToLiveMax.TotalMilliseconds)), 0,
+                storedBytes[HeaderBytes..]);
     }
 
     public byte[] Encode()
@@ -60,24 +62,24 @@ internal readonly record struct CacheEntry(
         byte[] storedBytes = new byte[HeaderBytes + Value.Length];
         DeclaredCachePrefixTracker.CacheEntryFirstByte.CopyTo(storedBytes);
         BinaryPrimitives.WriteInt64LittleEndian(storedBytes.AsSpan(1), ExpiresAtUnixMillis);
-        // The field also holds LastUseBoundUnixSeconds. Release 0.1.0 only checks it for zero, so replicas of both releases can share entries.
-        long slidingField = LastUseBoundUnixSeconds == 0
+        // The field also holds LastUseUpperBoundUnixSeconds. Release 0.1.0 only checks it for zero, so replicas of both releases can share entries.
+        long encodedSlidingExpiration = LastUseUpperBoundUnixSeconds == 0
             ? (long)SlidingExpiration.TotalMilliseconds
-            : long.MinValue | (SlidingSeconds << 32) | LastUseBoundUnixSeconds;
-        BinaryPrimitives.WriteInt64LittleEndian(storedBytes.AsSpan(9), slidingField);
+            : long.MinValue | (SlidingSeconds << 32) | LastUseUpperBoundUnixSeconds;
+        BinaryPrimitives.WriteInt64LittleEndian(storedBytes.AsSpan(9), encodedSlidingExpiration);
         Value.CopyTo(storedBytes.AsMemory(HeaderBytes));
         return storedBytes;
     }
 
     public bool HasExpired(DateTimeOffset now) => (ExpiresAtUnixMillis != 0 && ExpiresAtUnixMillis <= now.ToUnixTimeMilliseconds())
-        || (LastUseBoundUnixSeconds != 0 && LastUseBoundUnixSeconds + SlidingSeconds <= now.ToUnixTimeSeconds());
+        || (LastUseUpperBoundUnixSeconds != 0 && LastUseUpperBoundUnixSeconds + SlidingSeconds <= now.ToUnixTimeSeconds());
 
-    /// <summary>Whether <see cref="LastUseBoundUnixSeconds"/> must be moved forward for a use at this time.</summary>
-    public bool NeedsTouch(DateTimeOffset now) => TracksLastUse && LastUseBoundUnixSeconds <= now.ToUnixTimeSeconds();
+    /// <summary>Whether <see cref="LastUseUpperBoundUnixSeconds"/> must be moved forward for a use at this time.</summary>
+    public bool NeedsTouch(DateTimeOffset now) => TracksLastUse && LastUseUpperBoundUnixSeconds <= now.ToUnixTimeSeconds();
 
     /// <summary>Records a use. The time is set ahead, so that the next uses need no write and the entry never expires early.</summary>
     public CacheEntry Touch(DateTimeOffset now) => TracksLastUse
-        && (now + (SlidingExpiration / TouchesPerSlidingPeriod)).ToUnixTimeSeconds() + 1 is var lastUseBound
-        ? this with { LastUseBoundUnixSeconds = lastUseBound is > 0 and <= uint.MaxValue ? lastUseBound : 0 }
+        && (now + (SlidingExpiration / TouchesPerSlidingPeriod)).ToUnixTimeSeconds() + 1 is var lastUseUpperBound
+        ? this with { LastUseUpperBoundUnixSeconds = lastUseUpperBound is > 0 and <= uint.MaxValue ? lastUseUpperBound : 0 }
         : this;
 }

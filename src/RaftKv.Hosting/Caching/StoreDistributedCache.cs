@@ -14,7 +14,7 @@ namespace RaftKv.Hosting.Caching;
 internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix, TimeProvider time) : IDistributedCache
 {
     private readonly SharedLeasePool _leasePool = new(store.Leases, time) { TtlRoundingStepDivisor = 16 };
-    private readonly byte[] _prefix = Encoding.UTF8.GetBytes(prefix);
+    private readonly byte[] _prefixBytes = Encoding.UTF8.GetBytes(prefix);
 
     public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
 
@@ -52,10 +52,10 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
         byte[] encodedEntry = entry.Encode();
         for (bool needsNewLease = false; ; needsNewLease = true)
         {
-            long leaseId = await LeaseForAsync(storeKey, entry, needsNewLease, token).InPlace();
+            long leaseId = await GetOrGrantLeaseAsync(storeKey, entry, needsNewLease, token).InPlace();
             try
             {
-                await store.PutAsync(storeKey, encodedEntry, new PutOptions { Lease = leaseId, CachePrefix = _prefix }, token).InPlace();
+                await store.PutAsync(storeKey, encodedEntry, new PutOptions { Lease = leaseId, CachePrefix = _prefixBytes }, token).InPlace();
                 return;
             }
             catch (RaftKvException error) when (error.Error == RaftKvError.LeaseNotFound && !needsNewLease)
@@ -86,7 +86,7 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
         return prefix + key;
     }
 
-    private async ValueTask<long> LeaseForAsync(string storeKey, CacheEntry entry, bool needsNewLease, CancellationToken token)
+    private async ValueTask<long> GetOrGrantLeaseAsync(string storeKey, CacheEntry entry, bool needsNewLease, CancellationToken token)
     {
         if (entry.SlidingExpiration == TimeSpan.Zero)
         {

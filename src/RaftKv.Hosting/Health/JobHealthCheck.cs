@@ -10,7 +10,7 @@ internal sealed class JobHealthCheck(JobScheduler scheduler, bool isSuspended = 
     {
         if (isSuspended)
             return Task.FromResult(new HealthCheckResult(context.Registration.FailureStatus, "SuspendBackgroundWork is set on this replica."));
-        JobKeysSnapshot? snapshot = scheduler.Snapshot;
+        JobKeysSnapshot? snapshot = scheduler.KeysSnapshot;
         JobState? state = snapshot?.State;
         DateTimeOffset now = scheduler.Clock.GetUtcNow();
         JobStatus? status = state is null ? null : snapshot!.ToStatus(scheduler.Job.EffectiveSchedule(state), now);
@@ -26,22 +26,23 @@ internal sealed class JobHealthCheck(JobScheduler scheduler, bool isSuspended = 
             _ => null,
         };
         Dictionary<string, object> data = [];
-        Add("lastRun", state?.LastRun?.DueTime);
-        Add("nextRun", nextRun);
-        Add("lastError", state?.LastFailure?.Error);
-        Add("lastErrorAt", state?.LastFailure?.EndedAt);
-        string error = state?.LastFailure is { } failure ? $" Last error at {failure.EndedAt:u}: {failure.Error}" : "";
+        AddDataIfNotNull("lastRun", state?.LastRun?.DueTime);
+        AddDataIfNotNull("nextRun", nextRun);
+        AddDataIfNotNull("lastError", state?.LastFailure?.Error);
+        AddDataIfNotNull("lastErrorAt", state?.LastFailure?.EndedAt);
+        string lastErrorText = state?.LastFailure is { } failure ? $" Last error at {failure.EndedAt:u}: {failure.Error}" : "";
         string pausedText = status is { IsPaused: true } ? " The job is paused." : "";
-        string description = $"{problem}{pausedText} Last run: {Format(state?.LastRun?.DueTime)}. Next run: {Format(nextRun)}.{error}".TrimStart();
+        string description =
+            $"{problem}{pausedText} Last run: {FormatTime(state?.LastRun?.DueTime)}. Next run: {FormatTime(nextRun)}.{lastErrorText}".TrimStart();
         return Task.FromResult(
             new HealthCheckResult(problem is null ? HealthStatus.Healthy : context.Registration.FailureStatus, description, data: data));
 
-        void Add(string name, object? value)
+        void AddDataIfNotNull(string name, object? value)
         {
             if (value is not null)
                 data[name] = value;
         }
     }
 
-    private static string Format(DateTimeOffset? time) => time is null ? "none" : $"{time:u}";
+    private static string FormatTime(DateTimeOffset? time) => time is null ? "none" : $"{time:u}";
 }

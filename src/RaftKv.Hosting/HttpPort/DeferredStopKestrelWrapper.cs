@@ -31,7 +31,7 @@ internal sealed class DeferredStopKestrelWrapper : IServer
         (_kestrel, _peerMiddleware) = (kestrel, services.GetRequiredService<PeerHttpUpgradeMiddleware>());
         _shutdownTimeout = services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout;
         // Callbacks run newest first. The stores register theirs later, so they close before this one runs.
-        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopped.Register(() => _ = CloseAsync());
+        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopped.Register(() => _ = StopKestrelAsync());
     }
 
     public IFeatureCollection Features => _kestrel.Features;
@@ -39,12 +39,13 @@ internal sealed class DeferredStopKestrelWrapper : IServer
     /// <summary>Wraps the application's server, if it is Kestrel.</summary>
     public static void WrapKestrel(IServiceCollection services)
     {
-        ServiceDescriptor? server = services.LastOrDefault(static service => service.ServiceType == typeof(IServer) && !service.IsKeyedService);
-        if (server?.ImplementationType is not { } type || type.Assembly != typeof(KestrelServer).Assembly)
+        ServiceDescriptor? serverDescriptor = services.LastOrDefault(
+            static service => service.ServiceType == typeof(IServer) && !service.IsKeyedService);
+        if (serverDescriptor?.ImplementationType is not { } type || type.Assembly != typeof(KestrelServer).Assembly)
             return;
         object key = typeof(DeferredStopKestrelWrapper);
         services.Add(ServiceDescriptor.KeyedSingleton(typeof(IServer), key, type));
-        services[services.IndexOf(server)] = ServiceDescriptor.Singleton<IServer>(
+        services[services.IndexOf(serverDescriptor)] = ServiceDescriptor.Singleton<IServer>(
             provider => new DeferredStopKestrelWrapper(provider.GetRequiredKeyedService<IServer>(key), provider));
     }
 
@@ -78,10 +79,10 @@ internal sealed class DeferredStopKestrelWrapper : IServer
     {
     }
 
-    private async Task CloseAsync()
+    private async Task StopKestrelAsync()
     {
-        using CancellationTokenSource? deadline = _shutdownTimeoutSource;
-        if (deadline is not null)
-            await _kestrel.StopAsync(deadline.Token).ConfigureAwait(false);
+        using CancellationTokenSource? timeoutSource = _shutdownTimeoutSource;
+        if (timeoutSource is not null)
+            await _kestrel.StopAsync(timeoutSource.Token).ConfigureAwait(false);
     }
 }

@@ -37,10 +37,13 @@ internal sealed class HttpConnectionProvider(RaftKvOptions options, Func<Cancell
     public async ValueTask<MemberConnection> DialAsync(EndPoint address, Action accepted, CancellationToken cancellationToken)
     {
         // Wait until this application listens. Responses arrive on connections that the other members dial, so sending earlier is useless.
-        IPEndPoint[] listeners = await getBoundAddresses(cancellationToken).ConfigureAwait(false);
+        IPEndPoint[] boundAddresses = await getBoundAddresses(cancellationToken).ConfigureAwait(false);
         _dialer ??= new HttpTunnelDialer(ClusterId);
         (Stream stream, IPAddress localAddress) = await _dialer.DialAsync(address, accepted, cancellationToken).ConfigureAwait(false);
-        return new MemberConnection(stream) { OwnAddress = listeners is [] ? null : ChooseAdvertisedAddress(listeners, address, localAddress) };
+        return new MemberConnection(stream)
+        {
+            OwnAddress = boundAddresses is [] ? null : ChooseAdvertisedAddress(boundAddresses, address, localAddress),
+        };
     }
 
     public ValueTask<MemberConnection> AcceptAsync(CancellationToken cancellationToken) => _acceptBacklog.Reader.ReadAsync(cancellationToken);
@@ -59,16 +62,17 @@ internal sealed class HttpConnectionProvider(RaftKvOptions options, Func<Cancell
     public void Dispose() => _closedSource.Cancel();
 
     // Chooses the address to advertise. The OS picks a connection's local address, and the server may not be listening on that one.
-    private IPEndPoint ChooseAdvertisedAddress(IPEndPoint[] listeners, EndPoint dialedAddress, IPAddress localAddress)
+    private IPEndPoint ChooseAdvertisedAddress(IPEndPoint[] boundAddresses, EndPoint dialedAddress, IPAddress localAddress)
     {
         IPEndPoint localEndPoint = ToEndPoint(
-            localAddress, ChooseAdvertisedPort([.. listeners.Select(static listener => listener.Port)], dialedAddress));
-        IPEndPoint[] listenersOnPort = [.. listeners.Where(listener => listener.Port == localEndPoint.Port)];
-        return listenersOnPort.Any(
-            listener => listener.Equals(localEndPoint) || listener.Address.Equals(IPAddress.Any) || listener.Address.Equals(IPAddress.IPv6Any))
+            localAddress, ChooseAdvertisedPort([.. boundAddresses.Select(static boundAddress => boundAddress.Port)], dialedAddress));
+        IPEndPoint[] addressesOnPort = [.. boundAddresses.Where(boundAddress => boundAddress.Port == localEndPoint.Port)];
+        return addressesOnPort.Any(
+            boundAddress =>
+                boundAddress.Equals(localEndPoint) || boundAddress.Address.Equals(IPAddress.Any) || boundAddress.Address.Equals(IPAddress.IPv6Any))
             ? localEndPoint
-            : listenersOnPort.OrderBy(listener => IPAddress.IsLoopback(listener.Address) != IPAddress.IsLoopback(localEndPoint.Address))
-                .ThenBy(listener => listener.AddressFamily != localEndPoint.AddressFamily).First();
+            : addressesOnPort.OrderBy(boundAddress => IPAddress.IsLoopback(boundAddress.Address) != IPAddress.IsLoopback(localEndPoint.Address))
+                .ThenBy(boundAddress => boundAddress.AddressFamily != localEndPoint.AddressFamily).First();
     }
 
     // If the application has several ports, prefers the one that is listed in Peers, and then the one that was dialed.

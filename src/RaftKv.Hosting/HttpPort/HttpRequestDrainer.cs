@@ -49,7 +49,7 @@ internal sealed class HttpRequestDrainer
             using CancellationTokenRegistration abortRegistration = _abortSource.Token.UnsafeRegister(
                 static context => ((HttpContext)context!).Abort(), context);
             if (Volatile.Read(ref _isDraining))
-                Refuse(context, connection);
+                RefuseRequest(context, connection);
             else
                 await application(context).ConfigureAwait(false);
         }
@@ -60,7 +60,7 @@ internal sealed class HttpRequestDrainer
     }
 
     // Aborts without a response, like a closed port. Proxies retry on another replica after a connection error, but usually forward a status code.
-    private static void Refuse(HttpContext context, IConnectionLifetimeNotificationFeature? connection)
+    private static void RefuseRequest(HttpContext context, IConnectionLifetimeNotificationFeature? connection)
     {
         if (HttpProtocol.IsHttp2(context.Request.Protocol) && context.Features.Get<IHttpResetFeature>() is { } resetFeature)
             resetFeature.Reset(RefusedStreamErrorCode);

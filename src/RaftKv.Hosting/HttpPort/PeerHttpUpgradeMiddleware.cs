@@ -21,11 +21,11 @@ internal sealed class PeerHttpUpgradeMiddleware(IServiceProvider services) : ISt
     private readonly TaskCompletionSource _listeningSignal = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly HttpRequestDrainer _drainer = new();
     private readonly Lock _lock = new();
-    private volatile HttpConnectionProvider[] _providers = [];
+    private volatile HttpConnectionProvider[] _connectionProviders = [];
     private volatile KeyValueStore[] _stores = [];
     private volatile IPEndPoint[] _boundAddresses = [];
 
-    public bool HasRegisteredStores => _providers.Length > 0;
+    public bool HasRegisteredStores => _connectionProviders.Length > 0;
 
     public void MarkListening()
     {
@@ -47,7 +47,7 @@ internal sealed class PeerHttpUpgradeMiddleware(IServiceProvider services) : ISt
     public void RegisterStore(HttpConnectionProvider provider, KeyValueStore store)
     {
         lock (_lock)
-            (_providers, _stores) = ([.. _providers, provider], [.. _stores, store]);
+            (_connectionProviders, _stores) = ([.. _connectionProviders, provider], [.. _stores, store]);
     }
 
     /// <summary>Completes when the stores have handed over their votes and leadership.</summary>
@@ -61,7 +61,8 @@ internal sealed class PeerHttpUpgradeMiddleware(IServiceProvider services) : ISt
 
     public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => application =>
     {
-        application.Use((context, nextMiddleware) => IsPeerRequest(context) ? ServeAsync(context) : _drainer.ServeAsync(context, nextMiddleware));
+        application.Use(
+            (context, nextMiddleware) => IsPeerRequest(context) ? ServePeerRequestAsync(context) : _drainer.ServeAsync(context, nextMiddleware));
         next(application);
     };
 
@@ -70,10 +71,10 @@ internal sealed class PeerHttpUpgradeMiddleware(IServiceProvider services) : ISt
             || (context.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true }
                 && context.Request.Headers.Upgrade == HttpTunnel.UpgradeProtocolName));
 
-    private async Task ServeAsync(HttpContext context)
+    private async Task ServePeerRequestAsync(HttpContext context)
     {
         // A request for an unknown cluster goes to the first member, which rejects it with the same error as over TCP.
-        HttpConnectionProvider[] providers = _providers;
+        HttpConnectionProvider[] providers = _connectionProviders;
         HttpConnectionProvider provider = Array.Find(providers, candidate => context.Request.Headers[HttpTunnel.ClusterHeader] == candidate.ClusterId)
             ?? providers[0];
         if (provider.IsClosed)

@@ -24,27 +24,28 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
     }
 
     /// <summary>Keeps attempts from starting. An attempt in progress continues.</summary>
-    public Task<JobOperationResult> PauseAsync(string name, CancellationToken cancellationToken) => ChangeAsync(name, PlanPause, cancellationToken);
+    public Task<JobOperationResult> PauseAsync(string name, CancellationToken cancellationToken) =>
+        PlanAndCommitAsync(name, PlanPause, cancellationToken);
 
     /// <summary>Ends a pause. Its due times count as missed.</summary>
-    public Task<JobOperationResult> ResumeAsync(string name, CancellationToken cancellationToken) => ChangeAsync(
+    public Task<JobOperationResult> ResumeAsync(string name, CancellationToken cancellationToken) => PlanAndCommitAsync(
         name, job => CreateAcceptedPlan(Transaction.Always(Operation.Delete(job.Keys.PausedKey)), $"The job '{name}' is resumed."),
         cancellationToken);
 
     /// <summary>Requests one extra run. If a failed run is waiting for its retry, starts that retry instead.</summary>
     public Task<JobOperationResult> RunNowAsync(string name, CancellationToken cancellationToken) =>
-        ChangeAsync(name, PlanExtraRun, cancellationToken);
+        PlanAndCommitAsync(name, PlanExtraRun, cancellationToken);
 
     /// <summary>Cancels the attempt in progress, which can then no longer commit. The same due time starts again.</summary>
     /// <param name="name">The job's name.</param>
     /// <param name="fencingToken">The attempt that the operator has seen, or null for the current one.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<JobOperationResult> CancelRunAsync(string name, long? fencingToken, CancellationToken cancellationToken) =>
-        ChangeAsync(name, job => PlanCancel(job, fencingToken ??= job.StateModRevision), cancellationToken);
+        PlanAndCommitAsync(name, job => PlanCancel(job, fencingToken ??= job.StateModRevision), cancellationToken);
 
     /// <summary>Deletes a job that no replica has registered.</summary>
     public Task<JobOperationResult> RemoveAsync(string name, CancellationToken cancellationToken) =>
-        ChangeAsync(name, PlanRemoval, cancellationToken);
+        PlanAndCommitAsync(name, PlanRemoval, cancellationToken);
 
     private static JobChangePlan PlanPause(JobKeysSnapshot job) => CreateAcceptedPlan(
         Transaction.Always(Operation.Put(job.Keys.PausedKey, "")),
@@ -67,8 +68,9 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
             ? null
             : $"{DescribeLegacyReplicas(job)} If an old replica takes over, it will ignore the request.";
         if (state.NextRetry is not null)
-            return CreateAcceptedPlan(ReplaceState(job, state.WithRetryTime(null)), $"The failed run of the job '{name}' is retried now.", warning);
-        if (job.TriggerDueTime is not null)
+            return CreateAcceptedPlan(
+                CreateStateUpdate(job, state.WithRetryTime(null)), $"The failed run of the job '{name}' is retried now.", warning);
+        if (job.ManualTriggerDueTime is not null)
             return CreateAcceptedPlan(null, $"An extra run of the job '{name}' is already requested.", warning);
         return CreateAcceptedPlan(
             Transaction.When(
@@ -92,7 +94,7 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
             return CreateRefusedPlan(job.UnreadableStateReason ?? $"The job '{job.Keys.Name}' has no run in progress.");
         if (job.StateModRevision != fencingToken)
             return CreateRefusedPlan($"That run of the job '{job.Keys.Name}' has already ended, and another one is in progress.");
-        Transaction fencingWrite = ReplaceState(job, job.State! with { Attempt = null });
+        Transaction fencingWrite = CreateStateUpdate(job, job.State! with { Attempt = null });
         string message = $"The run of the job '{job.Keys.Name}' is canceled. It starts again{(job.IsPaused ? " when you resume the job" : "")}.";
         if (!job.RunsOnLegacyReplica)
             return CreateAcceptedPlan(fencingWrite, message);
@@ -113,7 +115,7 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
     private static string DescribeLegacyReplicas(JobKeysSnapshot job) =>
         $"RaftKv 0.3 runs on {job.LegacyReplicaCount} of the job's {job.ReplicaRegistrations.Length} replicas.";
 
-    private static Transaction ReplaceState(JobKeysSnapshot job, JobState state) =>
+    private static Transaction CreateStateUpdate(JobKeysSnapshot job, JobState state) =>
         Transaction.When(Compare.ModRevision(job.Keys.StateKey).Equal(job.StateModRevision)).Then(
             Operation.Put(job.Keys.StateKey, state.Serialize(), null));
 
@@ -122,7 +124,7 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
 
     private static JobChangePlan CreateRefusedPlan(string reason) => new(null, new JobOperationResult(JobOperationOutcome.Refused, reason));
 
-    private async Task<JobOperationResult> ChangeAsync(
+    private async Task<JobOperationResult> PlanAndCommitAsync(
         string name, Func<JobKeysSnapshot, JobChangePlan> createPlan, CancellationToken cancellationToken)
     {
         for (int attempt = 0; attempt < ChangeAttemptsMax; attempt++)
@@ -131,12 +133,13 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
             if (!job.Exists || name.Contains('/', StringComparison.Ordinal))
                 return new JobOperationResult(JobOperationOutcome.NotFound, $"There is no job named '{name}'.");
             JobChangePlan plan = createPlan(job);
-            if (plan.Write is null || await store.TryCommitAsync(plan.Write, cancellationToken).ConfigureAwait(false) is null or { Succeeded: true })
+            if (plan.WriteTransaction is null
+                || await store.TryCommitAsync(plan.WriteTransaction, cancellationToken).ConfigureAwait(false) is null or { Succeeded: true })
                 return plan.Result;
         }
         return new JobOperationResult(
             JobOperationOutcome.Refused, $"The job '{name}' kept changing during the operation, so nothing was done. Try again.");
     }
 
-    private sealed record JobChangePlan(Transaction? Write, JobOperationResult Result);
+    private sealed record JobChangePlan(Transaction? WriteTransaction, JobOperationResult Result);
 }

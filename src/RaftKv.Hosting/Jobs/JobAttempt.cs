@@ -20,7 +20,7 @@ internal sealed class JobAttempt(string jobName, JobRun run)
     /// <summary>Completes when the job's code has ended, with its exception or null.</summary>
     public Task<Exception?> Completion => _completion.Task;
 
-    public void Start(Func<JobRun, CancellationToken, Task> work, Scheduler scheduler)
+    public void Start(Func<JobRun, CancellationToken, Task> runJob, Scheduler scheduler)
     {
         Activity? previousActivity = Activity.Current;
         Activity.Current = null;
@@ -28,7 +28,7 @@ internal sealed class JobAttempt(string jobName, JobRun run)
             .SetTag("raftkv.job.due_time", JobKeys.FormatTime(run.DueTime)).SetTag("raftkv.job.fencing_token", run.FencingToken);
         ExecutionContext? context = ExecutionContext.Capture();
         Activity.Current = previousActivity;
-        scheduler.Post(() => _ = InvokeJobAsync(work, context));
+        scheduler.Post(() => _ = InvokeJobAsync(runJob, context));
     }
 
     /// <summary>Cancels the token immediately. Its callbacks run on the thread pool.</summary>
@@ -43,7 +43,7 @@ internal sealed class JobAttempt(string jobName, JobRun run)
         _span?.Dispose();
     }
 
-    private async Task InvokeJobAsync(Func<JobRun, CancellationToken, Task> work, ExecutionContext? context)
+    private async Task InvokeJobAsync(Func<JobRun, CancellationToken, Task> runJob, ExecutionContext? context)
     {
         if (context is not null)
             ExecutionContext.Restore(context);
@@ -51,7 +51,7 @@ internal sealed class JobAttempt(string jobName, JobRun run)
         try
         {
             _cancellation.Token.ThrowIfCancellationRequested();
-            await work(run, _cancellation.Token).ConfigureAwait(false);
+            await runJob(run, _cancellation.Token).ConfigureAwait(false);
         }
         catch (Exception thrown)
         {

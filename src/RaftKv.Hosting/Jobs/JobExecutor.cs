@@ -11,7 +11,7 @@ namespace RaftKv.Hosting.Jobs;
 /// revision. So at most one attempt completes a due time, and a write with an unknown outcome can be sent again.
 /// </remarks>
 internal sealed class JobExecutor(
-    IKeyValueStore store, JobDefinition job, Func<JobRun, CancellationToken, Task> work, TimeProvider clock, ILogger logger)
+    IKeyValueStore store, JobDefinition job, Func<JobRun, CancellationToken, Task> runJob, TimeProvider clock, ILogger logger)
 {
     private const int CommitAttemptsMax = 10;
     private const int ErrorLengthMax = 500;
@@ -19,7 +19,7 @@ internal sealed class JobExecutor(
     private static readonly TimeSpan CommitRetryInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan BackoffMax = TimeSpan.FromMinutes(5);
 
-    private readonly JobAttemptSupervisor _supervisor = new(store, job, work, clock, logger);
+    private readonly JobAttemptSupervisor _supervisor = new(store, job, runJob, clock, logger);
 
     /// <summary>After a failed attempt, completes when the next one may start.</summary>
     public Task? RetryBackoffTask { get; private set; }
@@ -37,26 +37,27 @@ internal sealed class JobExecutor(
     }
 
     /// <param name="startedState">The stored state, with an unfinished due time.</param>
-    /// <param name="revision">The revision at which that state was stored.</param>
+    /// <param name="stateRevision">The revision at which that state was stored.</param>
     /// <param name="registration">This replica's registration.</param>
-    /// <param name="onSnapshot">Receives the job's keys when they change during the attempt.</param>
-    /// <param name="stopping">Canceled when the application stops.</param>
+    /// <param name="onJobKeysChanged">Receives the job's keys when they change during the attempt.</param>
+    /// <param name="stoppingToken">Canceled when the application stops.</param>
     /// <returns>False if the attempt was interrupted, so that another replica should make the next one.</returns>
-    public async Task<bool> RunAsync(
-        JobState startedState, long revision, WaitQueueEntry registration, Action<JobKeysSnapshot> onSnapshot, CancellationToken stopping)
+    public async Task<bool> RunAttemptAsync(
+        JobState startedState, long stateRevision, WaitQueueEntry registration, Action<JobKeysSnapshot> onJobKeysChanged,
+        CancellationToken stoppingToken)
     {
-        JobRun run = new(startedState.Unfinished!.Value, revision);
+        JobRun run = new(startedState.Unfinished!.Value, stateRevision);
         JobAttempt attempt = new(job.Name, run);
         try
         {
-            await _supervisor.RunAsync(attempt, registration.Lease, onSnapshot, stopping).ConfigureAwait(false);
+            await _supervisor.RunAsync(attempt, registration.Lease, onJobKeysChanged, stoppingToken).ConfigureAwait(false);
             Transaction writes = run.SealCompletionWrites();
             if (startedState.Triggered is not null)
                 writes = writes.Then(Operation.Delete(job.Keys.ManualTriggerKey));
             JobState completedState = startedState.WithCompletedRun(job.EffectiveSchedule(startedState), run.DueTime, clock.GetUtcNow());
-            if (await CommitAsync(completedState, revision, writes, registration).ConfigureAwait(false))
+            if (await CommitAsync(completedState, stateRevision, writes, registration).ConfigureAwait(false))
                 JobLog.Completed(logger, job.Name, run.DueTime);
-            else if (await IsStateUnchangedAsync(revision, registration).ConfigureAwait(false))
+            else if (await IsStateUnchangedAsync(stateRevision, registration).ConfigureAwait(false))
                 throw new InvalidOperationException("A condition of the transaction passed to CommitOnCompletion is false, so nothing was written.");
         }
         catch (OperationCanceledException canceled) when (attempt.IsCanceled || registration.Lease.HolderLostToken.IsCancellationRequested)
@@ -69,7 +70,7 @@ internal sealed class JobExecutor(
         {
             attempt.RecordFailure(failure);
             await CommitAsync(
-                BeginRetryBackoff(startedState, run.DueTime, failure), revision, Transaction.Always(), registration).ConfigureAwait(false);
+                BeginRetryBackoff(startedState, run.DueTime, failure), stateRevision, Transaction.Always(), registration).ConfigureAwait(false);
         }
         finally
         {
@@ -93,22 +94,22 @@ internal sealed class JobExecutor(
         };
     }
 
-    private async Task<bool> IsStateUnchangedAsync(long revision, WaitQueueEntry registration) =>
+    private async Task<bool> IsStateUnchangedAsync(long stateRevision, WaitQueueEntry registration) =>
         (await store.GetAsync(job.Keys.StateKey, cancellationToken: registration.Lease.InternalLostToken)
-            .ConfigureAwait(false))?.ModRevision == revision;
+            .ConfigureAwait(false))?.ModRevision == stateRevision;
 
     // Tries at least once even during shutdown or after the registration is lost, because a commit avoids repeating finished work.
-    private async Task<bool> CommitAsync(JobState newState, long revision, Transaction writes, WaitQueueEntry registration)
+    private async Task<bool> CommitAsync(JobState newState, long stateRevision, Transaction writes, WaitQueueEntry registration)
     {
-        Transaction commit = Transaction.When([Compare.ModRevision(job.Keys.StateKey).Equal(revision), .. writes.Compares])
+        Transaction commit = Transaction.When([Compare.ModRevision(job.Keys.StateKey).Equal(stateRevision), .. writes.Compares])
             .Then([Operation.Put(job.Keys.StateKey, newState.Serialize(), null), .. writes.Success]);
-        for (int attempt = 1; ; attempt++)
+        for (int commitAttempt = 1; ; commitAttempt++)
         {
             try
             {
                 return await store.TryCommitAsync(commit, CancellationToken.None).ConfigureAwait(false) is null or { Succeeded: true };
             }
-            catch (RaftKvException failure) when (TransientFailureClassifier.IsTransient(store, failure) && attempt < CommitAttemptsMax)
+            catch (RaftKvException failure) when (TransientFailureClassifier.IsTransient(store, failure) && commitAttempt < CommitAttemptsMax)
             {
                 await Task.Delay(CommitRetryInterval, UnderlyingStoreAccessor.TimeProviderOf(store), CancellationToken.None)
                     .WaitAsync(registration.Lease.InternalLostToken)

@@ -13,5 +13,5 @@ internal sealed class JobHostedService(JobScheduler scheduler, BackgroundWorkGat
     }
 
     protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
-        gate.AllowsWork($"The job {scheduler.Job.Name}") ? scheduler.RunAsync(gate.Stopping, stoppingToken) : Task.CompletedTask;
+        gate.AllowsWork($"The job {scheduler.Job.Name}") ? scheduler.RunAsync(gate.StoppingToken, stoppingToken) : Task.CompletedTask;
 }

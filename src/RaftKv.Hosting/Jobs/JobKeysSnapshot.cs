@@ -8,7 +8,7 @@ internal sealed record JobKeysSnapshot
 
     public JobKeysSnapshot(JobKeys keys, IReadOnlyList<KeyValue> pairs, long revision)
     {
-        (Keys, Revision, IsPaused, TriggerDueTime) =
+        (Keys, Revision, IsPaused, ManualTriggerDueTime) =
             (keys, revision, Find(keys.PausedKey) is not null, JobKeys.ParseLeadingTime(Find(keys.ManualTriggerKey)));
         ReplicaRegistrations = [.. pairs.Where(LockKeyMatcher.Matches).OrderBy(static replica => replica.CreateRevision)];
         if (Find(keys.StateKey) is not { } statePair)
@@ -42,21 +42,21 @@ internal sealed record JobKeysSnapshot
     public bool IsPaused { get; }
 
     /// <inheritdoc cref="JobKeys.ManualTriggerKey"/>
-    public DateTimeOffset? TriggerDueTime { get; }
+    public DateTimeOffset? ManualTriggerDueTime { get; }
 
     /// <summary>The registrations, oldest first. The first one runs the job.</summary>
     public KeyValue[] ReplicaRegistrations { get; }
 
-    public bool Exists => StateModRevision != 0 || ReplicaRegistrations.Length > 0 || IsPaused || TriggerDueTime is not null;
+    public bool Exists => StateModRevision != 0 || ReplicaRegistrations.Length > 0 || IsPaused || ManualTriggerDueTime is not null;
 
     /// <summary>How many replicas have release 0.3, which ignores pauses and triggers, and does not watch the state during a run.</summary>
     public int LegacyReplicaCount => ReplicaRegistrations.Count(static replica => JobKeys.ReplicaNameOf(replica) is null);
 
-    public bool RunsOnLegacyReplica => ReplicaRegistrations is [var runner, ..] && JobKeys.ReplicaNameOf(runner) is null;
+    public bool RunsOnLegacyReplica => ReplicaRegistrations is [var oldestRegistration, ..] && JobKeys.ReplicaNameOf(oldestRegistration) is null;
 
     public bool IsRunning => RunsOnLegacyReplica
         ? State is { Pending: not null, RetryAt: null }
-        : ReplicaRegistrations is [var runner, ..] && State?.Attempt?.Registration == runner.CreateRevision;
+        : ReplicaRegistrations is [var oldestRegistration, ..] && State?.Attempt?.Registration == oldestRegistration.CreateRevision;
 
     /// <summary>The stored schedule, or null if this process cannot use it.</summary>
     public JobSchedule? FindSchedule() =>
@@ -72,19 +72,19 @@ internal sealed record JobKeysSnapshot
     {
         DateTimeOffset? nextRun = State?.NextRetry ?? (schedule is null ? null : State?.FindNextDueTime(schedule));
         JobState.AttemptInfo? attempt = RunsOnLegacyReplica ? null : State?.Attempt;
-        TimeSpan? age = attempt?.StartedAt > now ? TimeSpan.Zero : now - attempt?.StartedAt;
+        TimeSpan? attemptAge = attempt?.StartedAt > now ? TimeSpan.Zero : now - attempt?.StartedAt;
         return new JobStatus(Keys.Name, ReplicaRegistrations.Length)
         {
             OldReplicas = LegacyReplicaCount,
             Schedule = State?.Schedule.ToString(),
             IsPaused = IsPaused,
-            IsRunRequested = TriggerDueTime is not null,
-            IsHung = IsRunning && now - ExpectedEnd(State!, attempt, schedule) > JobState.ClockSkewTolerance,
+            IsRunRequested = ManualTriggerDueTime is not null,
+            IsHung = IsRunning && now - GetExpectedRunEndTime(State!, attempt, schedule) > JobState.ClockSkewTolerance,
             IsOverdue = !IsPaused && now - nextRun > JobState.ClockSkewTolerance,
             Pending = State?.Unfinished,
             NextRun = nextRun,
             Run = IsRunning
-                ? new RunningJob(StateModRevision, JobKeys.ReplicaNameOf(ReplicaRegistrations[0]), attempt?.StartedAt, age, attempt?.Timeout)
+                ? new RunningJob(StateModRevision, JobKeys.ReplicaNameOf(ReplicaRegistrations[0]), attempt?.StartedAt, attemptAge, attempt?.Timeout)
                 : null,
             Failures = State?.Failures ?? 0,
             LastRun = State?.LastRun,
@@ -93,7 +93,7 @@ internal sealed record JobKeysSnapshot
         };
     }
 
-    private static DateTimeOffset? ExpectedEnd(JobState state, JobState.AttemptInfo? attempt, JobSchedule? schedule)
+    private static DateTimeOffset? GetExpectedRunEndTime(JobState state, JobState.AttemptInfo? attempt, JobSchedule? schedule)
     {
         // Release 0.3 does not store the start, so the earliest possible time replaces it.
         DateTimeOffset startTime = attempt?.StartedAt ?? new[] { state.Pending, state.LastRun?.EndedAt, state.LastFailure?.EndedAt }.Max()!.Value;

@@ -17,7 +17,9 @@ internal sealed class JobSchedule
     {
         Definition = definition;
         _zone = definition.Interval is null ? FindZone(definition.TimeZone ?? "") : TimeZoneInfo.Utc;
-        _getNextDueTime = definition.Interval is { } interval ? FromInterval(interval) : FromCron(definition.Cron ?? "", _zone);
+        _getNextDueTime = definition.Interval is { } interval
+            ? CreateIntervalDueTimeFinder(interval)
+            : CreateCronDueTimeFinder(definition.Cron ?? "", _zone);
     }
 
     public ScheduleDefinition Definition { get; }
@@ -30,9 +32,9 @@ internal sealed class JobSchedule
             (schedule, error) = (new JobSchedule(definition), null);
             return true;
         }
-        catch (FormatException invalid)
+        catch (FormatException parseError)
         {
-            (schedule, error) = (null, invalid.Message);
+            (schedule, error) = (null, parseError.Message);
             return false;
         }
     }
@@ -69,7 +71,7 @@ internal sealed class JobSchedule
         return lastDueTime;
     }
 
-    private static Func<DateTimeOffset, DateTimeOffset?> FromInterval(TimeSpan interval)
+    private static Func<DateTimeOffset, DateTimeOffset?> CreateIntervalDueTimeFinder(TimeSpan interval)
     {
         if (interval < IntervalMin || interval > IntervalMax)
             throw new FormatException($"The interval is {interval}, but must be between 100 ms and ten years.");
@@ -99,7 +101,7 @@ internal sealed class JobSchedule
         return TimeZoneInfo.TryFindSystemTimeZoneById(example, out _) ? advice : $"{advice} The machine has no time zone data, so install tzdata.";
     }
 
-    private static Func<DateTimeOffset, DateTimeOffset?> FromCron(string cron, TimeZoneInfo zone)
+    private static Func<DateTimeOffset, DateTimeOffset?> CreateCronDueTimeFinder(string cron, TimeZoneInfo zone)
     {
         CronSyntaxAnalyzer syntax = new(cron);
         CronExpression expression;
@@ -107,11 +109,11 @@ internal sealed class JobSchedule
         {
             expression = CronExpression.Parse(cron, syntax.HasSecondsField ? CronFormat.IncludeSeconds : CronFormat.Standard);
         }
-        catch (Exception invalid) when (invalid is FormatException or ArgumentException or MissingSeedException)
+        catch (Exception parseError) when (parseError is FormatException or ArgumentException or MissingSeedException)
         {
-            string reason = invalid is MissingSeedException ? "Jitter (H) is not supported." : invalid.Message;
+            string reason = parseError is MissingSeedException ? "Jitter (H) is not supported." : parseError.Message;
             throw new FormatException(
-                $"'{cron}' is not a cron expression. {reason} Use five fields, such as '0 2 * * *', or six that begin with the second.", invalid);
+                $"'{cron}' is not a cron expression. {reason} Use five fields, such as '0 2 * * *', or six that begin with the second.", parseError);
         }
         if (expression.GetNextOccurrence(DateTimeOffset.UnixEpoch, TimeZoneInfo.Utc) is null)
             throw new FormatException($"The cron expression '{cron}' is never due. Check its day and month.");

@@ -12,20 +12,20 @@ namespace RaftKv.Hosting.Jobs;
 /// <param name="store">The store.</param>
 /// <param name="job">The job.</param>
 /// <param name="replicaName">The name of this replica, for operators.</param>
-/// <param name="work">The application's code.</param>
+/// <param name="runJob">The application's code.</param>
 /// <param name="clock">The application's clock, for due times and backoff.</param>
 /// <param name="logger">The log.</param>
 internal sealed class JobScheduler(
-    IKeyValueStore store, JobDefinition job, string replicaName, Func<JobRun, CancellationToken, Task> work, TimeProvider clock, ILogger logger)
+    IKeyValueStore store, JobDefinition job, string replicaName, Func<JobRun, CancellationToken, Task> runJob, TimeProvider clock, ILogger logger)
 {
     // The wall clock can jump while a timer runs, so it is read this often.
     private static readonly TimeSpan ClockPollInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     private readonly TimeProvider _storeClock = UnderlyingStoreAccessor.TimeProviderOf(store);
-    private readonly JobExecutor _executor = new(store, job, work, clock, logger);
+    private readonly JobExecutor _executor = new(store, job, runJob, clock, logger);
     private readonly Lock _lock = new();
-    private volatile JobKeysSnapshot? _snapshot;
+    private volatile JobKeysSnapshot? _keysSnapshot;
     private volatile string? _unavailableReason;
 
     // When the host created this scheduler. Set to null once the job has a stored state, so that a job whose state is deleted restarts from the time
@@ -37,30 +37,30 @@ internal sealed class JobScheduler(
     public TimeProvider Clock => clock;
 
     /// <summary>The job's keys as this replica last saw them, or null if it has not read them.</summary>
-    public JobKeysSnapshot? Snapshot => _snapshot;
+    public JobKeysSnapshot? KeysSnapshot => _keysSnapshot;
 
-    public JobState? State => _snapshot?.State;
+    public JobState? State => _keysSnapshot?.State;
 
     /// <summary>Why this replica cannot take part in the job; null if it can.</summary>
     public string? UnavailableReason => _unavailableReason;
 
     /// <summary>Participates in the job until it is stopped. All failures are retried.</summary>
-    /// <param name="draining">After this token is canceled, no attempt starts, and the replica leaves as soon as it is idle.</param>
-    /// <param name="stopping">Also cancels the attempt in progress.</param>
-    public async Task RunAsync(CancellationToken draining, CancellationToken stopping)
+    /// <param name="drainingToken">After this token is canceled, no attempt starts, and the replica leaves as soon as it is idle.</param>
+    /// <param name="stoppingToken">Also cancels the attempt in progress.</param>
+    public async Task RunAsync(CancellationToken drainingToken, CancellationToken stoppingToken)
     {
         TraceSuppressor.Suppress();
         LogSchedule();
-        using CancellationTokenSource drainOrStopSource = CancellationTokenSource.CreateLinkedTokenSource(draining, stopping);
-        while (!draining.IsCancellationRequested && !stopping.IsCancellationRequested)
+        using CancellationTokenSource drainOrStopSource = CancellationTokenSource.CreateLinkedTokenSource(drainingToken, stoppingToken);
+        while (!drainingToken.IsCancellationRequested && !stoppingToken.IsCancellationRequested)
         {
             try
             {
-                WaitQueueEntry entry = await store.Services.RegisterOnceAsync(
+                WaitQueueEntry registration = await store.Services.RegisterOnceAsync(
                     job.Keys.ReplicaServiceName, EncodeRegistration(clock.GetUtcNow()), drainOrStopSource.Token).ConfigureAwait(false);
-                await RunWhileRegisteredAsync(entry, draining, stopping).ConfigureAwait(false);
+                await RunWhileRegisteredAsync(registration, drainingToken, stoppingToken).ConfigureAwait(false);
             }
-            catch (OperationCanceledException) when (draining.IsCancellationRequested || stopping.IsCancellationRequested)
+            catch (OperationCanceledException) when (drainingToken.IsCancellationRequested || stoppingToken.IsCancellationRequested)
             {
                 return;
             }
@@ -85,10 +85,10 @@ internal sealed class JobScheduler(
     }
 
     // A read that an attempt began may return after the scheduler's next read.
-    private void UpdateSnapshot(JobKeysSnapshot snapshot)
+    private void UpdateKeysSnapshotIfNewer(JobKeysSnapshot snapshot)
     {
         lock (_lock)
-            _snapshot = snapshot.Revision < _snapshot?.Revision ? _snapshot : snapshot;
+            _keysSnapshot = snapshot.Revision < _keysSnapshot?.Revision ? _keysSnapshot : snapshot;
     }
 
     private void ReportFailure(Exception failure)
@@ -101,18 +101,18 @@ internal sealed class JobScheduler(
         _unavailableReason = failure.Message;
     }
 
-    private async Task RunWhileRegisteredAsync(WaitQueueEntry registration, CancellationToken draining, CancellationToken stopping)
+    private async Task RunWhileRegisteredAsync(WaitQueueEntry registration, CancellationToken drainingToken, CancellationToken stoppingToken)
     {
         try
         {
             registration.StartKeyLossMonitor();
             // Stopping cancels the job, but keeps the registration until the job has returned, so that no other replica starts meanwhile.
-            using CancellationTokenRegistration stopRegistration = stopping.UnsafeRegister(
+            using CancellationTokenRegistration stopCallback = stoppingToken.UnsafeRegister(
                 static lease => ((HeldLease)lease!).CancelLostTokens(), registration.Lease);
             JobStatePlanner planner = new(job, _storeClock);
             bool staysRegistered = true;
-            while (staysRegistered && registration.IsHeld && !draining.IsCancellationRequested)
-                staysRegistered = await StepAsync(registration, planner, draining, stopping).ConfigureAwait(false);
+            while (staysRegistered && registration.IsHeld && !drainingToken.IsCancellationRequested)
+                staysRegistered = await RunSchedulingStepAsync(registration, planner, drainingToken, stoppingToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (registration.Lease.InternalLostToken.IsCancellationRequested)
         {
@@ -125,36 +125,40 @@ internal sealed class JobScheduler(
     }
 
     // Reads the job's keys, and then acts once or waits. Returns false to register again, behind the other replicas.
-    private async Task<bool> StepAsync(WaitQueueEntry registration, JobStatePlanner planner, CancellationToken draining, CancellationToken stopping)
+    private async Task<bool> RunSchedulingStepAsync(
+        WaitQueueEntry registration, JobStatePlanner planner, CancellationToken drainingToken, CancellationToken stoppingToken)
     {
-        CancellationToken leaseEnded = registration.Lease.InternalLostToken;
-        JobKeysSnapshot snapshot = await JobKeysSnapshot.ReadAsync(store, job.Keys, leaseEnded).ConfigureAwait(false);
+        CancellationToken leaseLostToken = registration.Lease.InternalLostToken;
+        JobKeysSnapshot snapshot = await JobKeysSnapshot.ReadAsync(store, job.Keys, leaseLostToken).ConfigureAwait(false);
         _startedAt = snapshot.StateModRevision == 0 ? _startedAt : null;
         if (snapshot.UnreadableStateReason is { } stateProblem)
             throw new InvalidDataException(stateProblem);
         lock (_lock)
-            _snapshot = snapshot;
+            _keysSnapshot = snapshot;
         (JobState? state, KeyValue[] replicas) = (snapshot.State, snapshot.ReplicaRegistrations);
-        if (Array.Find(replicas, pair => pair.CreateRevision == registration.CreateRevision) is not { } ownEntry)
+        if (Array.Find(replicas, pair => pair.CreateRevision == registration.CreateRevision) is not { } ownRegistration)
             return false;
         if (_executor.TryEndBackoff(state) && replicas.Length > 1)
             return false;
 
         DateTimeOffset now = clock.GetUtcNow();
-        if (ownEntry != replicas[0])
+        if (ownRegistration != replicas[0])
         {
             if (state is not null
-                && (JobKeys.ParseLeadingTime(ownEntry) is not { } publishedTime || EvaluateClock(state, publishedTime) != EvaluateClock(state, now)))
+                && (JobKeys.ParseLeadingTime(ownRegistration) is not { } publishedTime
+                    || GetDueStatusAt(state, publishedTime) != GetDueStatusAt(state, now)))
             {
-                Operation putClockTime = Operation.Put(ownEntry.Key, EncodeRegistration(now), new PutOptions { Lease = ownEntry.Lease });
-                await store.TransactAsync(Transaction.When(registration.CreateRevisionGuard).Then(putClockTime), leaseEnded).ConfigureAwait(false);
+                Operation clockTimeUpdate = Operation.Put(
+                    ownRegistration.Key, EncodeRegistration(now), new PutOptions { Lease = ownRegistration.Lease });
+                await store.TransactAsync(
+                    Transaction.When(registration.CreateRevisionGuard).Then(clockTimeUpdate), leaseLostToken).ConfigureAwait(false);
                 return true;
             }
         }
         else if (_executor.RetryBackoffTask is null
             && planner.DecideNextState(
                 state, now, replicas[1..].Select(JobKeys.ParseLeadingTime).OfType<DateTimeOffset>(), UptimeAt(now),
-                snapshot.TriggerDueTime) is { } nextState
+                snapshot.ManualTriggerDueTime) is { } nextState
             && !(snapshot.IsPaused && nextState.Unfinished is not null))
         {
             nextState = nextState with
@@ -163,11 +167,11 @@ internal sealed class JobScheduler(
             };
             if (await TryStoreStateAsync(registration, snapshot, nextState).ConfigureAwait(false) is not { } revision || nextState.Unfinished is null)
                 return true;
-            return registration.IsHeld && !draining.IsCancellationRequested
-                && await _executor.RunAsync(nextState, revision, registration, UpdateSnapshot, stopping).ConfigureAwait(false);
+            return registration.IsHeld && !drainingToken.IsCancellationRequested
+                && await _executor.RunAttemptAsync(nextState, revision, registration, UpdateKeysSnapshotIfNewer, stoppingToken).ConfigureAwait(false);
         }
         _unavailableReason = null;
-        await WaitForChangeAsync(snapshot, now, planner, leaseEnded, draining).ConfigureAwait(false);
+        await WaitForChangeAsync(snapshot, now, planner, leaseLostToken, drainingToken).ConfigureAwait(false);
         return true;
     }
 
@@ -186,7 +190,7 @@ internal sealed class JobScheduler(
         TransactionResult result = await store.TransactAsync(change, registration.Lease.InternalLostToken).ConfigureAwait(false);
         if (!result.Succeeded)
             return null;
-        UpdateSnapshot(snapshot with { State = nextState, StateModRevision = result.Revision, Revision = result.Revision });
+        UpdateKeysSnapshotIfNewer(snapshot with { State = nextState, StateModRevision = result.Revision, Revision = result.Revision });
         _unavailableReason = null;
         if (nextState.Cursor < snapshot.State?.Cursor)
             JobLog.Rewound(logger, job.Name, snapshot.State.Cursor, nextState.Cursor);
@@ -194,27 +198,28 @@ internal sealed class JobScheduler(
     }
 
     // Reduces a clock reading to the two facts that the planner uses: which due time has passed, and whether the clock is far behind the cursor.
-    private (DateTimeOffset? Due, bool IsBehind) EvaluateClock(JobState? state, DateTimeOffset clockTime) =>
+    private (DateTimeOffset? Due, bool IsBehind) GetDueStatusAt(JobState? state, DateTimeOffset clockTime) =>
         state is null
             ? default
             : (state.FindDueTime(job.EffectiveSchedule(state), clockTime, MissedRuns.RunOnce), state.IsCursorFarAheadOf(clockTime));
 
-    // Returns when the job's keys or the result of EvaluateClock have changed, or a timeout has passed.
+    // Returns when the job's keys or the result of GetDueStatusAt have changed, or a timeout has passed.
     private async Task WaitForChangeAsync(
-        JobKeysSnapshot snapshot, DateTimeOffset evaluatedAt, JobStatePlanner planner, CancellationToken leaseEnded, CancellationToken draining)
+        JobKeysSnapshot snapshot, DateTimeOffset evaluatedAt, JobStatePlanner planner, CancellationToken leaseLostToken,
+        CancellationToken drainingToken)
     {
         JobState? state = snapshot.State;
-        using CancellationTokenSource waitCancellation = CancellationTokenSource.CreateLinkedTokenSource(leaseEnded, draining);
+        using CancellationTokenSource waitCancellation = CancellationTokenSource.CreateLinkedTokenSource(leaseLostToken, drainingToken);
         Task changeTask = KeyChangeWaiter.WaitForChangeAsync(
             store, job.Keys.AllKeys, snapshot.Revision, onlyDeletes: false, waitCancellation.Token).AsTask();
         Task wakeTask = Task.WhenAny(
-            changeTask, _executor.RetryBackoffTask ?? changeTask, planner.WaitsForPeers
+            changeTask, _executor.RetryBackoffTask ?? changeTask, planner.IsWaitingForPeers
                 ? Task.Delay(RetryInterval, _storeClock, CancellationToken.None)
                 : changeTask);
         try
         {
             JobSchedule schedule = state is null ? job.Schedule : job.EffectiveSchedule(state);
-            (DateTimeOffset?, bool) evaluation = EvaluateClock(state, evaluatedAt);
+            (DateTimeOffset?, bool) initialDueStatus = GetDueStatusAt(state, evaluatedAt);
             while (!wakeTask.IsCompleted)
             {
                 DateTimeOffset now = clock.GetUtcNow();
@@ -223,7 +228,7 @@ internal sealed class JobScheduler(
                     : ClockPollInterval;
                 Task delayTask = Task.Delay(TimeSpan.FromMilliseconds(Math.Ceiling(delay.TotalMilliseconds)), clock, CancellationToken.None);
                 // The clock is read again after the timer is set, or a fake clock that advances in between would go unnoticed.
-                if (EvaluateClock(state, clock.GetUtcNow()) != evaluation)
+                if (GetDueStatusAt(state, clock.GetUtcNow()) != initialDueStatus)
                     break;
                 await Task.WhenAny(wakeTask, delayTask).ConfigureAwait(false);
             }

@@ -67,12 +67,12 @@ internal sealed record JobState
                 ? throw new JsonException("The job state or one of its completed ranges is null.")
                 : state;
         }
-        catch (JsonException invalid)
+        catch (JsonException jsonError)
         {
             throw new InvalidDataException(
                 $"The value of '{statePair.KeyText}' is not the state of a job. Restore the value, or delete the key to restart the schedule. "
-                    + $"{invalid.Message}",
-                invalid);
+                    + $"{jsonError.Message}",
+                jsonError);
         }
     }
 
@@ -99,7 +99,7 @@ internal sealed record JobState
     {
         Cursor = Triggered is null ? dueTime : Cursor,
         Completed = Triggered is null
-            ? CompletedRangesWith(
+            ? MergeWithCompletedRanges(
                 new TimeRange(schedule.NextDueTime(EffectiveCursor(dueTime)) == dueTime ? EffectiveCursor(dueTime) : dueTime, dueTime))
             : Completed,
         Pending = null,
@@ -110,13 +110,14 @@ internal sealed record JobState
     };
 
     /// <summary>Moves the cursor back. The old position is kept, so that returning to it does not look like downtime.</summary>
-    public JobState RewindCursor(DateTimeOffset time) => this with { Cursor = time, Completed = CompletedRangesWith(new TimeRange(Cursor, Cursor)) };
+    public JobState RewindCursor(DateTimeOffset time) =>
+        this with { Cursor = time, Completed = MergeWithCompletedRanges(new TimeRange(Cursor, Cursor)) };
 
     // Returns the cursor or, if it is later, the end of the last completed range that starts at or before the given time.
     private DateTimeOffset EffectiveCursor(DateTimeOffset time) =>
         Completed.Where(range => range.From <= time).Select(static range => range.To).Append(Cursor).Max();
 
-    private List<TimeRange> CompletedRangesWith(TimeRange addedRange)
+    private List<TimeRange> MergeWithCompletedRanges(TimeRange addedRange)
     {
         List<TimeRange> ranges = [.. Completed.Append(addedRange).OrderBy(static range => range.From)];
         // Merges ranges to bound their number. Merging across a gap can skip due times, but never repeats one. The shortest gap skips the fewest.

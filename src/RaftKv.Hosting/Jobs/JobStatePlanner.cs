@@ -18,18 +18,19 @@ internal sealed class JobStatePlanner(JobDefinition job, TimeProvider storeClock
     private DateTimeOffset? _scheduleChangedAt;
 
     /// <summary>Whether this replica is waiting for its peers. The next decision may then differ even if nothing has changed.</summary>
-    public bool WaitsForPeers => _peerWaitStartedAt is not null;
+    public bool IsWaitingForPeers => _peerWaitStartedAt is not null;
 
     /// <param name="state">The stored state, or null for a new job.</param>
     /// <param name="now">This replica's clock.</param>
-    /// <param name="peerClocks">The clock readings of the other replicas.</param>
-    /// <param name="age">How long ago a new job was started. Its due times count from then.</param>
-    /// <param name="trigger">The due time of a requested extra run, or null.</param>
+    /// <param name="peerClockTimes">The clock readings of the other replicas.</param>
+    /// <param name="timeSinceJobStart">How long ago a new job was started. Its due times count from then.</param>
+    /// <param name="manualTriggerDueTime">The due time of a requested extra run, or null.</param>
     /// <returns>The state to store, or null to wait. If it has an unfinished due time, storing it starts an attempt.</returns>
     public JobState? DecideNextState(
-        JobState? state, DateTimeOffset now, IEnumerable<DateTimeOffset> peerClocks, TimeSpan age, DateTimeOffset? trigger)
+        JobState? state, DateTimeOffset now, IEnumerable<DateTimeOffset> peerClockTimes, TimeSpan timeSinceJobStart,
+        DateTimeOffset? manualTriggerDueTime)
     {
-        DateTimeOffset[] clockTimes = [.. peerClocks.Append(now).Order()];
+        DateTimeOffset[] clockTimes = [.. peerClockTimes.Append(now).Order()];
         // If exactly half of the clocks are far behind the job's cursor, ignore that half. Otherwise one bad clock out of two could stop the job.
         if (state is not null && 2 * clockTimes.Count(state.IsCursorFarAheadOf) == clockTimes.Length)
             clockTimes = clockTimes[(clockTimes.Length / 2)..];
@@ -43,13 +44,13 @@ internal sealed class JobStatePlanner(JobDefinition job, TimeProvider storeClock
             {
                 Version = JobState.CurrentFormatVersion,
                 Schedule = job.Schedule.Definition,
-                Cursor = majorityTime - age,
+                Cursor = majorityTime - timeSinceJobStart,
                 Completed = [],
             };
         }
         if (state.Pending is not null)
             return state with { RetryAt = null };
-        if ((state.Triggered?.DueTime ?? trigger) is { } requestedDueTime)
+        if ((state.Triggered?.DueTime ?? manualTriggerDueTime) is { } requestedDueTime)
             return state with { Triggered = new JobState.ExtraRun(job.EffectiveSchedule(state).ToScheduleTimeZone(requestedDueTime)) };
         if (_peerWaitStartedAt is { } waitStartedAt && storeClock.GetElapsedTime(waitStartedAt) < WaitForPeersTimeout)
             return null;

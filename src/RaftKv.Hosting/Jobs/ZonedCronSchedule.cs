@@ -19,43 +19,44 @@ internal sealed class ZonedCronSchedule(CronExpression expression, TimeZoneInfo 
     public DateTimeOffset? NextDueTime(DateTimeOffset after)
     {
         long unixSeconds = after.ToUnixTimeSeconds();
-        long wallCursor = unixSeconds + OffsetAt(unixSeconds);
-        if (!repeatsAmbiguousTimes && FindOffsetChange(unixSeconds - SecondsPerDay, unixSeconds) is { } recentChange)
-            wallCursor = Math.Max(wallCursor, recentChange - 1 + OffsetAt(recentChange - 1));
-        while (expression.GetNextOccurrence(DateTimeOffset.FromUnixTimeSeconds(wallCursor), TimeZoneInfo.Utc)?.ToUnixTimeSeconds() is { } wallTime)
+        long searchStartWallTime = unixSeconds + UtcOffsetSecondsAt(unixSeconds);
+        if (!repeatsAmbiguousTimes && FindOffsetTransition(unixSeconds - SecondsPerDay, unixSeconds) is { } recentTransitionTime)
+            searchStartWallTime = Math.Max(searchStartWallTime, recentTransitionTime - 1 + UtcOffsetSecondsAt(recentTransitionTime - 1));
+        while (expression.GetNextOccurrence(
+            DateTimeOffset.FromUnixTimeSeconds(searchStartWallTime), TimeZoneInfo.Utc)?.ToUnixTimeSeconds() is { } wallTime)
         {
-            long dueSeconds = wallTime - OffsetAt(unixSeconds);
-            if (FindOffsetChange(unixSeconds, dueSeconds) is not { } change)
-                return InZone(dueSeconds);
-            long wallAfterChange = change + OffsetAt(change);
+            long dueUnixSeconds = wallTime - UtcOffsetSecondsAt(unixSeconds);
+            if (FindOffsetTransition(unixSeconds, dueUnixSeconds) is not { } transitionTime)
+                return ToZonedTime(dueUnixSeconds);
+            long wallTimeAfterTransition = transitionTime + UtcOffsetSecondsAt(transitionTime);
             // A time that the clock skips is due at the change.
-            if (wallTime < wallAfterChange)
-                return InZone(change);
-            (unixSeconds, wallCursor) = (change, repeatsAmbiguousTimes ? wallAfterChange - 1 : wallCursor);
+            if (wallTime < wallTimeAfterTransition)
+                return ToZonedTime(transitionTime);
+            (unixSeconds, searchStartWallTime) = (transitionTime, repeatsAmbiguousTimes ? wallTimeAfterTransition - 1 : searchStartWallTime);
         }
         return null;
     }
 
     // Returns the first second in (after, until] that has another offset.
-    private long? FindOffsetChange(long after, long until)
+    private long? FindOffsetTransition(long after, long until)
     {
-        long offset = OffsetAt(after);
+        long offset = UtcOffsetSecondsAt(after);
         for (long low = after; low < until; low += SecondsPerDay)
         {
             long high = Math.Min(low + SecondsPerDay, until);
-            if (OffsetAt(high) == offset)
+            if (UtcOffsetSecondsAt(high) == offset)
                 continue;
             while (high - low > 1)
             {
                 long middle = low + (high - low) / 2;
-                (low, high) = OffsetAt(middle) == offset ? (middle, high) : (low, middle);
+                (low, high) = UtcOffsetSecondsAt(middle) == offset ? (middle, high) : (low, middle);
             }
             return high;
         }
         return null;
     }
 
-    private long OffsetAt(long unixSeconds) => (long)InZone(unixSeconds).Offset.TotalSeconds;
+    private long UtcOffsetSecondsAt(long unixSeconds) => (long)ToZonedTime(unixSeconds).Offset.TotalSeconds;
 
-    private DateTimeOffset InZone(long unixSeconds) => TimeZoneInfo.ConvertTime(DateTimeOffset.FromUnixTimeSeconds(unixSeconds), zone);
+    private DateTimeOffset ToZonedTime(long unixSeconds) => TimeZoneInfo.ConvertTime(DateTimeOffset.FromUnixTimeSeconds(unixSeconds), zone);
 }

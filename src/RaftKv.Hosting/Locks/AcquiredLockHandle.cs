@@ -10,14 +10,15 @@ internal sealed class AcquiredLockHandle : IDistributedSynchronizationHandle
     private readonly CancellationTokenSource _lostSource = new();
     private readonly CancellationTokenRegistration _lockLostCallback;
 
-    public AcquiredLockHandle(Hold hold)
+    public AcquiredLockHandle(Hold acquiredLock)
     {
-        _acquiredLock = hold;
-        _lockLostCallback = hold.Lost.UnsafeRegister(static lost => ((CancellationTokenSource)lost!).Cancel(), _lostSource);
+        _acquiredLock = acquiredLock;
+        _lockLostCallback = acquiredLock.Lost.UnsafeRegister(static lostSource => ((CancellationTokenSource)lostSource!).Cancel(), _lostSource);
     }
 
     // As with DistributedLock's own providers, a handle that is garbage collected releases its lock. Code that kept only the token sees it canceled.
-    ~AcquiredLockHandle() => ThreadPool.UnsafeQueueUserWorkItem(static hold => _ = hold.DisposeAsync().AsTask(), _acquiredLock, preferLocal: false);
+    ~AcquiredLockHandle() =>
+        ThreadPool.UnsafeQueueUserWorkItem(static acquiredLock => _ = acquiredLock.DisposeAsync().AsTask(), _acquiredLock, preferLocal: false);
 
     public CancellationToken HandleLostToken => _lostSource.Token;
 

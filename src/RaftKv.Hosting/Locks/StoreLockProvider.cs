@@ -7,11 +7,11 @@ namespace RaftKv.Hosting.Locks;
 internal sealed class StoreLockProvider(IKeyValueStore store)
     : IDistributedLockProvider, IDistributedReaderWriterLockProvider, IDistributedSemaphoreProvider
 {
-    public IDistributedLock CreateLock(string name) => new StoreDistributedLock(name, CreateAcquirer("locks", name, isShared: false));
+    public IDistributedLock CreateLock(string name) => new StoreDistributedLock(name, CreateAcquireFunction("locks", name, isShared: false));
 
     public IDistributedReaderWriterLock CreateReaderWriterLock(string name) => new StoreReaderWriterLock(
-        new DistributedLockAdapter(name, CreateAcquirer("readers-writers", name, isShared: true)),
-        new DistributedLockAdapter(name, CreateAcquirer("readers-writers", name, isShared: false)));
+        new DistributedLockAdapter(name, CreateAcquireFunction("readers-writers", name, isShared: true)),
+        new DistributedLockAdapter(name, CreateAcquireFunction("readers-writers", name, isShared: false)));
 
     public IDistributedSemaphore CreateSemaphore(string name, int maxCount)
     {
@@ -22,17 +22,17 @@ internal sealed class StoreLockProvider(IKeyValueStore store)
                 .InPlace());
     }
 
-    private Func<TimeSpan, CancellationToken, ValueTask<Hold?>> CreateAcquirer(string kind, string name, bool isShared)
+    private Func<TimeSpan, CancellationToken, ValueTask<Hold?>> CreateAcquireFunction(string keyPrefix, string name, bool isShared)
     {
-        string key = KeyOf(kind, name);
+        string key = KeyOf(keyPrefix, name);
         return async (timeout, cancellationToken) =>
             await store.Locks.AcquireOrDefaultAsync(key, new LockOptions { WaitTimeout = timeout, Shared = isShared }, cancellationToken)
                 .InPlace();
     }
 
-    private static string KeyOf(string kind, string name)
+    private static string KeyOf(string keyPrefix, string name)
     {
         ArgumentNullException.ThrowIfNull(name);
-        return $"{kind}/{Uri.EscapeDataString(name)}";
+        return $"{keyPrefix}/{Uri.EscapeDataString(name)}";
     }
 }

@@ -17,12 +17,12 @@ internal sealed class DataProtectionKeyRepository(IKeyValueStore store, string p
     // A key that is stored more than this long after the last read is assumed to be created explicitly by the application, and is always stored.
     private static readonly TimeSpan AutomaticKeyCreationWindow = TimeSpan.FromMinutes(1);
 
-    private ReadRevisionAndTime? _lastReadWithoutActiveKey;
+    private RevisionAndTimestamp? _lastReadWithoutActiveKey;
 
     public IReadOnlyCollection<XElement> GetAllElements()
     {
         (XElement[] elements, long revision) = ReadElements();
-        _lastReadWithoutActiveKey = Array.Exists(elements, IsActiveKey) ? null : new ReadRevisionAndTime(revision, time.GetTimestamp());
+        _lastReadWithoutActiveKey = Array.Exists(elements, IsActiveKey) ? null : new RevisionAndTimestamp(revision, time.GetTimestamp());
         return elements;
     }
 
@@ -53,5 +53,5 @@ internal sealed class DataProtectionKeyRepository(IKeyValueStore store, string p
         && (DateTimeOffset?)element.Element("activationDate") <= time.GetUtcNow() + ClockSkew
         && (DateTimeOffset?)element.Element("expirationDate") > time.GetUtcNow();
 
-    private sealed record ReadRevisionAndTime(long Revision, long Timestamp);
+    private sealed record RevisionAndTimestamp(long Revision, long Timestamp);
 }

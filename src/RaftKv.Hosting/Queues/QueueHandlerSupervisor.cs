@@ -8,7 +8,7 @@ namespace RaftKv.Hosting.Queues;
 internal sealed class QueueHandlerSupervisor(string queueName, TimeSpan? timeout, TimeProvider clock, ILogger logger)
 {
     /// <summary>How long a canceled handler may take to return. After that, it no longer counts toward the concurrency limit.</summary>
-    public static readonly TimeSpan CancellationGrace = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan CancellationGracePeriod = TimeSpan.FromSeconds(5);
 
     private readonly ConcurrentDictionary<QueueItem, long> _startTimestampByItem = new();
 
@@ -54,11 +54,11 @@ internal sealed class QueueHandlerSupervisor(string queueName, TimeSpan? timeout
         if (handlerTask.IsCompleted)
             return;
         _ = handlerCancellation?.CancelAsync();
-        await handlerTask.WaitAsync(CancellationGrace, clock, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await handlerTask.WaitAsync(CancellationGracePeriod, clock, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (handlerTask.IsCompleted)
             return;
         QueueLog.Detached(logger, item.Id, queueName);
         timeoutToken.ThrowIfCancellationRequested();
-        throw new TimeoutException($"The handler did not return within {CancellationGrace} after its token was canceled.");
+        throw new TimeoutException($"The handler did not return within {CancellationGracePeriod} after its token was canceled.");
     }
 }

@@ -8,7 +8,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Hosting.Queues;
 
 /// <summary>Polls a queue's status for the meter <c>RaftKv.Queues</c>, and stores the queue's name for the console.</summary>
-internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, string name, TimeProvider time, ILogger logger) : BackgroundService
+internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, string queueName, TimeProvider time, ILogger logger) : BackgroundService
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
@@ -25,16 +25,16 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
         meter.CreateObservableGauge("raftkv.queue.ready", () => Observe(static status => status.Ready), "{item}");
         meter.CreateObservableGauge("raftkv.queue.oldest.age", () => Observe(static status => status.OldestAge?.TotalSeconds), "s");
         meter.CreateObservableGauge("raftkv.queue.dead_letters", () => Observe(static status => status.DeadLetters), "{item}");
-        string? problem = null;
+        string? lastLoggedError = null;
         for (bool isRegistered = false; !stoppingToken.IsCancellationRequested;)
         {
             QueueStatus? status = null;
             try
             {
-                status = await store.Queues.GetStatusAsync(name, stoppingToken).ConfigureAwait(false);
+                status = await store.Queues.GetStatusAsync(queueName, stoppingToken).ConfigureAwait(false);
                 if (!isRegistered)
                     await RegisterQueueNameAsync(stoppingToken).ConfigureAwait(false);
-                (isRegistered, problem) = (true, null);
+                (isRegistered, lastLoggedError) = (true, null);
             }
             catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
             {
@@ -42,9 +42,9 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
             }
             catch (Exception failure)
             {
-                if (failure.Message != problem)
-                    QueueLog.NotMeasured(logger, name, failure.Message);
-                problem = failure.Message;
+                if (failure.Message != lastLoggedError)
+                    QueueLog.NotMeasured(logger, queueName, failure.Message);
+                lastLoggedError = failure.Message;
             }
             Volatile.Write(ref _status, status);
             await Task.Delay(PollInterval, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -53,7 +53,7 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
 
     private async Task RegisterQueueNameAsync(CancellationToken cancellationToken)
     {
-        string key = QueueKeyLayout.QueueListPrefix + name;
+        string key = QueueKeyLayout.QueueListPrefix + queueName;
         Transaction putIfAbsent = Transaction.When(Compare.Version(key).Equal(0)).Then(Operation.Put(key, ""));
         await store.TryCommitAsync(putIfAbsent, cancellationToken).ConfigureAwait(false);
     }
@@ -61,6 +61,6 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
     // While the status cannot be read, nothing is reported, because an old value would look healthy.
     private IEnumerable<Measurement<double>> Observe(Func<QueueStatus, double?> getValue) =>
         Status is { } status && getValue(status) is { } value
-            ? [new Measurement<double>(value, new("raftkv.queue", name), new("raftkv.store", storeKey ?? ""))]
+            ? [new Measurement<double>(value, new("raftkv.queue", queueName), new("raftkv.store", storeKey ?? ""))]
             : [];
 }

@@ -26,7 +26,7 @@ internal sealed class QueueService(string queueName, BackgroundWorkGate gate, Fu
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        using CancellationTokenSource stoppingSource = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, gate.Stopping);
+        using CancellationTokenSource stoppingSource = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, gate.StoppingToken);
         if (gate.AllowsWork($"The handler of the queue {queueName}"))
             await runWorker(stoppingSource.Token, _abortSource.Token).ConfigureAwait(false);
     }

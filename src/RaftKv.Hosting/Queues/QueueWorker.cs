@@ -11,7 +11,8 @@ namespace RaftKv.Hosting.Queues;
 
 /// <summary>Takes a queue's items, runs the handler, and stores the outcome. No failure of the handler or the store ends it.</summary>
 internal sealed class QueueWorker<T>(
-    IKeyValueStore store, string name, JsonTypeInfo<T> type, QueueHandlerOptions options, Func<QueueDelivery<T>, CancellationToken, Task> handle,
+    IKeyValueStore store, string queueName, JsonTypeInfo<T> itemTypeInfo, QueueHandlerOptions options,
+    Func<QueueDelivery<T>, CancellationToken, Task> handler,
     ILogger logger)
 {
     private const int CommitAttemptsMax = 10;
@@ -24,84 +25,86 @@ internal sealed class QueueWorker<T>(
     /// <summary>The name under which operators see this replica's running items.</summary>
     public string ReplicaName { get; init; } = "replica";
 
-    public QueueHandlerSupervisor Supervisor { get; init; } = new(name, options.Timeout, UnderlyingStoreAccessor.TimeProviderOf(store), logger);
+    public QueueHandlerSupervisor Supervisor { get; init; } = new(queueName, options.Timeout, UnderlyingStoreAccessor.TimeProviderOf(store), logger);
 
-    /// <param name="stopping">Stops the taking of items. The task completes when the items in progress are done.</param>
-    /// <param name="aborting">Releases the items in progress, which cancels their handlers.</param>
-    public async Task RunAsync(CancellationToken stopping, CancellationToken aborting)
+    /// <param name="stoppingToken">Stops the taking of items. The task completes when the items in progress are done.</param>
+    /// <param name="abortToken">Releases the items in progress, which cancels their handlers.</param>
+    public async Task RunAsync(CancellationToken stoppingToken, CancellationToken abortToken)
     {
         TraceSuppressor.Suppress();
-        QueueConsumer consumer = store.Queues.CreateConsumer(name, new QueueHandlerPolicy(UnderlyingStoreAccessor.TimeProviderOf(store))
+        QueueConsumer consumer = store.Queues.CreateConsumer(queueName, new QueueHandlerPolicy(UnderlyingStoreAccessor.TimeProviderOf(store))
         {
             Options = _takeOptions,
             ReplicaName = ReplicaName,
             AttemptTimeout = options.Timeout,
-            OnDeadLettered = (id, record) => QueueLog.Exhausted(logger, id, name, record.Count, record.Reason),
+            OnDeadLettered = (id, record) => QueueLog.Exhausted(logger, id, queueName, record.Count, record.Reason),
         });
-        using CancellationTokenRegistration stopRegistration = stopping.Register(consumer.Dispatcher.StopWhenIdle);
+        using CancellationTokenRegistration stopRegistration = stoppingToken.Register(consumer.Dispatcher.StopWhenIdle);
         Task dispatchTask = consumer.Dispatcher.RunAsync();
-        await Task.WhenAll(Enumerable.Range(0, options.ConcurrencyMax).Select(_ => ConsumeAsync(consumer, stopping, aborting))).ConfigureAwait(false);
+        await Task.WhenAll(
+            Enumerable.Range(0, options.ConcurrencyMax).Select(_ => ConsumeAsync(consumer, stoppingToken, abortToken))).ConfigureAwait(false);
         // Without a quorum, the dispatcher's last request must not hold up the shutdown. Its keys then expire.
         await Task.WhenAny(dispatchTask, DelayRetryAsync()).ConfigureAwait(false);
     }
 
-    private async Task ConsumeAsync(QueueConsumer consumer, CancellationToken stopping, CancellationToken aborting)
+    private async Task ConsumeAsync(QueueConsumer consumer, CancellationToken stoppingToken, CancellationToken abortToken)
     {
         Task<QueueItem?>? nextItemTask = null;
-        Action takeNext = () => nextItemTask ??= TakeNextItemAsync(consumer, stopping);
-        while (nextItemTask is not null || !stopping.IsCancellationRequested)
+        Action startTakingNextItem = () => nextItemTask ??= TakeNextItemAsync(consumer, stoppingToken);
+        while (nextItemTask is not null || !stoppingToken.IsCancellationRequested)
         {
             try
             {
-                takeNext();
+                startTakingNextItem();
                 if (await Interlocked.Exchange(ref nextItemTask, null)!.ConfigureAwait(false) is not { } item)
                     return;
                 Volatile.Write(ref _lastLoggedError, null);
-                await ProcessAsync(consumer, item, takeNext, stopping, aborting).ConfigureAwait(false);
+                await ProcessAsync(consumer, item, startTakingNextItem, stoppingToken, abortToken).ConfigureAwait(false);
             }
-            catch (OperationCanceledException) when (stopping.IsCancellationRequested && nextItemTask is null)
+            catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested && nextItemTask is null)
             {
                 return;
             }
             catch (Exception failure)
             {
                 if (Interlocked.Exchange(ref _lastLoggedError, failure.Message) != failure.Message)
-                    QueueLog.Unavailable(logger, name, failure.Message);
-                await DelayRetryAsync().WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                    QueueLog.Unavailable(logger, queueName, failure.Message);
+                await DelayRetryAsync().WaitAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
 
     // Returns null if the dispatcher has stopped.
-    private async Task<QueueItem?> TakeNextItemAsync(QueueConsumer consumer, CancellationToken stopping)
+    private async Task<QueueItem?> TakeNextItemAsync(QueueConsumer consumer, CancellationToken stoppingToken)
     {
         // The call can begin inside the span of the previous item.
         TraceSuppressor.Suppress();
         return (await consumer.TakeAsync(
-            _takeOptions, new WaitDeadline(UnderlyingStoreAccessor.TimeProviderOf(store), _takeOptions.WaitTimeout), stopping).InPlace()).Item;
+            _takeOptions, new WaitDeadline(UnderlyingStoreAccessor.TimeProviderOf(store), _takeOptions.WaitTimeout), stoppingToken).InPlace()).Item;
     }
 
-    private async Task ProcessAsync(QueueConsumer consumer, QueueItem item, Action takeNext, CancellationToken stopping, CancellationToken aborting)
+    private async Task ProcessAsync(
+        QueueConsumer consumer, QueueItem item, Action startTakingNextItem, CancellationToken stoppingToken, CancellationToken abortToken)
     {
         // The release does not wait for the handler, so another replica gets the item even if the handler ignores its token.
         Task releaseTask = Task.CompletedTask;
-        CancellationTokenRegistration abortRegistration = aborting.Register(() => releaseTask = ReleaseAtShutdownAsync(item));
+        CancellationTokenRegistration abortRegistration = abortToken.Register(() => releaseTask = ReleaseAtShutdownAsync(item));
         try
         {
-            if (stopping.IsCancellationRequested || !item.IsHeld)
+            if (stoppingToken.IsCancellationRequested || !item.IsHeld)
                 await item.RequeueUnprocessedAsync().ConfigureAwait(false);
             else if (item.FollowsUnfinishedAttempt)
                 await DelayItemAfterCrashAsync(item).ConfigureAwait(false);
-            else if (Deserialize(item, out T value) is not { } deserializeError)
-                await RunAttemptAsync(item, value, takeNext).ConfigureAwait(false);
+            else if (DeserializeOrGetError(item, out T value) is not { } deserializeError)
+                await RunAttemptAsync(item, value, startTakingNextItem).ConfigureAwait(false);
             else if (await consumer.TryRequeueUnreadableItemAsync(item).ConfigureAwait(false))
-                QueueLog.Unreadable(logger, item.Id, name, deserializeError.Message);
+                QueueLog.Unreadable(logger, item.Id, queueName, deserializeError.Message);
             else
-                await AbandonAsync(item, deserializeError).ConfigureAwait(false);
+                await RetryOrDeadLetterAsync(item, deserializeError).ConfigureAwait(false);
         }
         catch (Exception failure) when (!item.IsHeld)
         {
-            QueueLog.Interrupted(logger, item.Id, name, item.Attempt, failure);
+            QueueLog.Interrupted(logger, item.Id, queueName, item.Attempt, failure);
         }
         finally
         {
@@ -121,7 +124,7 @@ internal sealed class QueueWorker<T>(
         }
         catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
         {
-            QueueLog.Interrupted(logger, item.Id, name, item.Attempt, failure);
+            QueueLog.Interrupted(logger, item.Id, queueName, item.Attempt, failure);
             await item.DisposeAsync().ConfigureAwait(false);
         }
     }
@@ -129,16 +132,16 @@ internal sealed class QueueWorker<T>(
     private ValueTask DelayItemAfterCrashAsync(QueueItem item)
     {
         TimeSpan delay = options.DelayAfterCrash(item.Attempt - 1);
-        QueueLog.Unfinished(logger, item.Id, name, item.Attempt - 1, delay);
+        QueueLog.Unfinished(logger, item.Id, queueName, item.Attempt - 1, delay);
         return item.RequeueUnprocessedAsync(delay, DeliveryAttemptRecord.UnfinishedAttemptReason);
     }
 
     // Returns the failure, which can be any exception of a converter or a constructor.
-    private Exception? Deserialize(QueueItem item, out T value)
+    private Exception? DeserializeOrGetError(QueueItem item, out T value)
     {
         try
         {
-            value = JsonSerializer.Deserialize(item.Value.Span, type) ?? throw new JsonException("The item is the JSON value null.");
+            value = JsonSerializer.Deserialize(item.Value.Span, itemTypeInfo) ?? throw new JsonException("The item is the JSON value null.");
             return null;
         }
         catch (Exception failure)
@@ -148,35 +151,35 @@ internal sealed class QueueWorker<T>(
         }
     }
 
-    private async Task RunAttemptAsync(QueueItem item, T value, Action takeNext)
+    private async Task RunAttemptAsync(QueueItem item, T value, Action startTakingNextItem)
     {
         Activity.Current = null;
-        using Activity? span = QueueTracing.StartProcessSpan(name, item);
+        using Activity? span = QueueTracing.StartProcessSpan(queueName, item);
         try
         {
-            Task completeTask = CompleteAsync(item, await HandleAsync(item, value).ConfigureAwait(false));
+            Task completionTask = CompleteItemAsync(item, await RunHandlerAsync(item, value).ConfigureAwait(false));
             // The next claim is sent together with the completion, so that they share a round trip and a flush.
-            takeNext();
-            await completeTask.ConfigureAwait(false);
+            startTakingNextItem();
+            await completionTask.ConfigureAwait(false);
         }
         catch (Exception failure)
         {
             QueueTracing.RecordFailure(span, failure);
             if (!item.IsHeld)
                 throw;
-            await AbandonAsync(item, failure).ConfigureAwait(false);
+            await RetryOrDeadLetterAsync(item, failure).ConfigureAwait(false);
         }
     }
 
-    private async Task<Transaction> HandleAsync(QueueItem item, T value)
+    private async Task<Transaction> RunHandlerAsync(QueueItem item, T value)
     {
         QueueDelivery<T> delivery = new(item, value);
-        await Supervisor.RunAsync(item, cancel => handle(delivery, cancel)).ConfigureAwait(false);
+        await Supervisor.RunAsync(item, cancellationToken => handler(delivery, cancellationToken)).ConfigureAwait(false);
         return delivery.CompletionWrites.SealAndCombine();
     }
 
     // Only the holder can complete an item, and only once, so a commit with an unknown outcome can be sent again.
-    private async Task CompleteAsync(QueueItem item, Transaction writes)
+    private async Task CompleteItemAsync(QueueItem item, Transaction writes)
     {
         for (int attempt = 1; ; attempt++)
         {
@@ -194,13 +197,13 @@ internal sealed class QueueWorker<T>(
         }
     }
 
-    private async Task AbandonAsync(QueueItem item, Exception failure)
+    private async Task RetryOrDeadLetterAsync(QueueItem item, Exception failure)
     {
         TimeSpan delay = options.DelayAfterFailure(item.Attempt);
         if (item.IsLastAttempt)
-            QueueLog.DeadLettered(logger, item.Id, name, item.Attempt, failure);
+            QueueLog.DeadLettered(logger, item.Id, queueName, item.Attempt, failure);
         else
-            QueueLog.Failed(logger, item.Id, name, item.Attempt, delay, failure);
+            QueueLog.Failed(logger, item.Id, queueName, item.Attempt, delay, failure);
         await item.AbandonAsync(delay, $"{failure.GetType().Name}: {failure.Message}", CancellationToken.None).ConfigureAwait(false);
     }
 

@@ -11,22 +11,22 @@ namespace RaftKv.Hosting.Running;
 /// <summary>Decides whether this replica starts jobs, queue handlers and leader services.</summary>
 /// <param name="IsSuspended">Whether a setting suspends them.</param>
 /// <param name="Logger">The application's log.</param>
-/// <param name="Stopping">Canceled when shutdown begins. The host stops its services only later, when the web server has drained.</param>
-internal sealed record BackgroundWorkGate(bool IsSuspended, ILogger Logger, CancellationToken Stopping)
+/// <param name="StoppingToken">Canceled when shutdown begins. The host stops its services only later, when the web server has drained.</param>
+internal sealed record BackgroundWorkGate(bool IsSuspended, ILogger Logger, CancellationToken StoppingToken)
 {
     private const string SuspendSettingKey = $"RaftKv:{nameof(RaftKvOptions.SuspendBackgroundWork)}";
 
     /// <exception cref="RaftKvException">The setting is invalid.</exception>
-    public static BackgroundWorkGate Of(IServiceProvider provider, string? key) => new(
+    public static BackgroundWorkGate Of(IServiceProvider provider, string? storeKey) => new(
         IsSuspendedInConfiguration(provider) || provider.GetService<IOptionsMonitor<RaftKvOptions>>() is { } options
-            && provider.GetKeyedService<KeyValueStore>(key) is not null && options.Get(key).SuspendBackgroundWork,
+            && provider.GetKeyedService<KeyValueStore>(storeKey) is not null && options.Get(storeKey).SuspendBackgroundWork,
         provider.GetService<ILogger<KeyValueStore>>() ?? NullLogger<KeyValueStore>.Instance,
         provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default);
 
     /// <summary>Returns the gate for a service that receives only the store. It is always open if the application created the store itself.</summary>
     public static BackgroundWorkGate Of(IKeyValueStore store) =>
-        StoreServiceProviderBinding.Find(store) is { } owner
-            ? Of(owner.Services, owner.ServiceKey)
+        StoreServiceProviderBinding.Find(store) is { } binding
+            ? Of(binding.Services, binding.ServiceKey)
             : new BackgroundWorkGate(false, NullLogger.Instance, default);
 
     /// <summary>Returns whether the work may run, and logs if it may not.</summary>

@@ -12,7 +12,7 @@ namespace RaftKv.Hosting.Running;
 /// Instances campaign under the name without versions. Release 4ad1ca47 campaigns under the name with its own versions. The winner therefore also
 /// wins every existing versioned election before it leads, and steps down when a new one appears.
 /// </remarks>
-internal sealed class CrossAssemblyVersionElection(IKeyValueStore store, string name, ReadOnlyMemory<byte> value, HoldOptions options)
+internal sealed class CrossAssemblyVersionElection(IKeyValueStore store, string name, ReadOnlyMemory<byte> candidateValue, HoldOptions options)
 {
     private const string AssemblyVersionPattern = @", Version=[\d.]+, Culture=[\w-]+, PublicKeyToken=\w+";
 
@@ -21,15 +21,15 @@ internal sealed class CrossAssemblyVersionElection(IKeyValueStore store, string 
     private KeyRange VersionedElectionKeys => KeyRange.Prefix(name[..Regex.Match(name, AssemblyVersionPattern).Index]);
 
     /// <inheritdoc cref="Elections.LeadAsync(string, ReadOnlyMemory{byte}, HoldOptions, CancellationToken)"/>
-    public IAsyncEnumerable<Leadership> LeadAsync(CancellationToken stopping) =>
-        _unversionedName == name ? store.Elections.LeadAsync(name, value, options, stopping) : LeadAcrossVersionsAsync(stopping);
+    public IAsyncEnumerable<Leadership> LeadAsync(CancellationToken stoppingToken) =>
+        _unversionedName == name ? store.Elections.LeadAsync(name, candidateValue, options, stoppingToken) : LeadAcrossVersionsAsync(stoppingToken);
 
     private static string StripAssemblyVersions(string name) => Regex.Replace(name, AssemblyVersionPattern, "");
 
-    private async IAsyncEnumerable<Leadership> LeadAcrossVersionsAsync([EnumeratorCancellation] CancellationToken stopping)
+    private async IAsyncEnumerable<Leadership> LeadAcrossVersionsAsync([EnumeratorCancellation] CancellationToken stoppingToken)
     {
         await foreach (Leadership unversionedLeadership in store.Elections.LeadAsync(
-            _unversionedName, value, options, stopping).ConfigureAwait(false))
+            _unversionedName, candidateValue, options, stoppingToken).ConfigureAwait(false))
         {
             RangeResult contenders = await store.RangeAsync(VersionedElectionKeys, cancellationToken: CancellationToken.None).ConfigureAwait(false);
             string[] electionNames = [.. contenders.Items.Select(FindVersionedElectionName).OfType<string>().Prepend(name).Distinct()];
@@ -52,7 +52,8 @@ internal sealed class CrossAssemblyVersionElection(IKeyValueStore store, string 
     // is lost. The last one also has the highest fencing token.
     private async IAsyncEnumerable<Leadership> WinAllElectionsAsync(string[] electionNames, [EnumeratorCancellation] CancellationToken cancellation)
     {
-        await foreach (Leadership leadership in store.Elections.LeadAsync(electionNames[0], value, options, cancellation).ConfigureAwait(false))
+        await foreach (Leadership leadership in store.Elections.LeadAsync(
+            electionNames[0], candidateValue, options, cancellation).ConfigureAwait(false))
         {
             if (electionNames.Length == 1)
             {
@@ -73,7 +74,8 @@ internal sealed class CrossAssemblyVersionElection(IKeyValueStore store, string 
             WatchOptions watchOptions = new() { FromRevision = revision + 1, ExcludeDeletes = true };
             await foreach (WatchBatch batch in store.WatchAsync(VersionedElectionKeys, watchOptions, cancellation.Token).ConfigureAwait(false))
             {
-                if (batch.Events.Any(change => FindVersionedElectionName(change.Current!) is { } election && !electionNames.Contains(election)))
+                if (batch.Events.Any(
+                    change => FindVersionedElectionName(change.Current!) is { } electionName && !electionNames.Contains(electionName)))
                     return;
             }
         }
@@ -91,7 +93,8 @@ internal sealed class CrossAssemblyVersionElection(IKeyValueStore store, string 
     // lease ID.
     private string? FindVersionedElectionName(KeyValue contender) =>
         contender.Lease != 0 && contender.KeyText.LastIndexOf('/') is > 0 and var slashIndex
-        && contender.KeyText[..slashIndex] is var election && election != _unversionedName && StripAssemblyVersions(election) == _unversionedName
-            ? election
+        && contender.KeyText[..slashIndex] is var electionName && electionName != _unversionedName
+        && StripAssemblyVersions(electionName) == _unversionedName
+            ? electionName
             : null;
 }

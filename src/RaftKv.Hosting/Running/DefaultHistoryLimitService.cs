@@ -28,7 +28,7 @@ internal sealed class DefaultHistoryLimitService(KeyValueStore? store) : Backgro
             {
                 // Catch up first, because a lagging member's store size does not reflect the cluster's.
                 await store.ReadBarrierAsync(stoppingToken).ConfigureAwait(false);
-                if (store.HistoryMonitor.Policy.CreateObjectsLimitRecord(store.Status.StoreBytesUsed) is { } limitRecord)
+                if (store.HistoryMonitor.Policy.CreateDefaultHistoryLimitRecord(store.Status.StoreBytesUsed) is { } limitRecord)
                     await store.Records.ChangeAsync([limitRecord], stoppingToken).ConfigureAwait(false);
                 return;
             }

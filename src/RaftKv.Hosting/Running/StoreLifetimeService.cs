@@ -16,7 +16,7 @@ internal sealed class StoreLifetimeService(
 
     public Task StartingAsync(CancellationToken cancellationToken)
     {
-        BeginOpen();
+        StartOpeningStore();
         return Task.CompletedTask;
     }
 
@@ -24,7 +24,7 @@ internal sealed class StoreLifetimeService(
     /// <remarks>Also starts opening the store, because not every host calls the methods of <see cref="IHostedLifecycleService"/>.</remarks>
     public override Task StartAsync(CancellationToken cancellationToken)
     {
-        BeginOpen();
+        StartOpeningStore();
         return base.StartAsync(cancellationToken);
     }
 
@@ -39,7 +39,7 @@ internal sealed class StoreLifetimeService(
     {
         StartLeadershipHandover();
         // The caller of StopAsync may allow less time than ShutdownTimeout.
-        cancellationToken.Register(store.EndGracePeriod);
+        cancellationToken.Register(store.EndShutdownGracePeriod);
         return Task.CompletedTask;
     }
 
@@ -85,7 +85,7 @@ internal sealed class StoreLifetimeService(
     // Starts the leadership handover early, because the web server drains its requests first, which may last until the process is killed.
     private void StartLeadershipHandover() => _ = store.PrepareStopAsync(hostOptions.Value.ShutdownTimeout);
 
-    private void BeginOpen()
+    private void StartOpeningStore()
     {
         if (_openTask is not null)
             return;
@@ -107,7 +107,7 @@ internal sealed class StoreLifetimeService(
                 HostingLog.Opened(logger, store.Status.NodeId, store.Status.Revision);
                 return;
             }
-            catch (RaftKvException closed) when (closed.Error == RaftKvError.Stopped)
+            catch (RaftKvException stoppedError) when (stoppedError.Error == RaftKvError.Stopped)
             {
                 // The application has stopped meanwhile.
                 return;

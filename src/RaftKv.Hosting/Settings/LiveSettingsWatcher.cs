@@ -96,12 +96,12 @@ internal sealed class LiveSettingsWatcher(
     private async Task PublishAsync(Dictionary<string, KeyValue> pairs, long revision, CancellationToken stoppingToken)
     {
         Dictionary<string, KeyValue> settings = IndexBySettingName(pairs);
-        Dictionary<string, Exception> errorsByName = publisher.PublishValid(ValuesOf(settings));
+        Dictionary<string, Exception> errorsByName = publisher.PublishValidSettings(ValuesOf(settings));
         if (FindUnreportedInvalidPairs(settings, errorsByName) is { Count: > 0 } invalidPairs)
         {
             await FallBackToOlderVersionsAsync(new Dictionary<string, KeyValue>(pairs), invalidPairs, stoppingToken).ConfigureAwait(false);
             // Try again: a value may have been rejected only because it depends on a value that the fallback has now supplied.
-            errorsByName = publisher.PublishValid(ValuesOf(settings));
+            errorsByName = publisher.PublishValidSettings(ValuesOf(settings));
         }
         HashSet<(string, long)> reportedSettings = [];
         foreach ((string name, Exception reason) in errorsByName)
@@ -127,7 +127,7 @@ internal sealed class LiveSettingsWatcher(
     // as the invalid one.
     private async Task FallBackToOlderVersionsAsync(Dictionary<string, KeyValue> pairs, List<KeyValue> invalidPairs, CancellationToken stoppingToken)
     {
-        for (int depth = 0; depth < FallbackVersionsMax; depth++)
+        for (int versionsBack = 0; versionsBack < FallbackVersionsMax; versionsBack++)
         {
             bool hasFallback = false;
             foreach (KeyValue pair in invalidPairs)
@@ -145,7 +145,7 @@ internal sealed class LiveSettingsWatcher(
             if (!hasFallback)
                 return;
             Dictionary<string, KeyValue> settings = IndexBySettingName(pairs);
-            invalidPairs = FindUnreportedInvalidPairs(settings, publisher.PublishValid(ValuesOf(settings), isFallback: true));
+            invalidPairs = FindUnreportedInvalidPairs(settings, publisher.PublishValidSettings(ValuesOf(settings), isFallback: true));
         }
     }
 

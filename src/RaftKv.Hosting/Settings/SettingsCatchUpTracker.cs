@@ -5,14 +5,14 @@ namespace RaftKv.Hosting.Settings;
 /// </summary>
 internal sealed class SettingsCatchUpTracker(string? storeKey, string prefix)
 {
-    private volatile PublishedSettingsProgress? _publishedPosition;
+    private volatile PublishedSettingsProgress? _publishedProgress;
     private volatile CatchUpTarget? _target;
     private volatile bool _isCaughtUpOrStopped;
 
     public string? StoreKey => storeKey;
 
     /// <summary>Records that all changes up to a revision are processed, and the number of keys at that revision.</summary>
-    public void RecordPublished(long revision, int keyCount) => _publishedPosition = new PublishedSettingsProgress(revision, keyCount);
+    public void RecordPublished(long revision, int keyCount) => _publishedProgress = new PublishedSettingsProgress(revision, keyCount);
 
     /// <summary>Marks the feed as stopped, so that readiness no longer waits for it.</summary>
     public void MarkStopped() => _isCaughtUpOrStopped = true;
@@ -33,8 +33,8 @@ internal sealed class SettingsCatchUpTracker(string? storeKey, string prefix)
         }
         // The watch skips writes to other keys, so it may never reach the target revision. It is enough to have seen the last put and to have the
         // same number of keys, which proves that no deletion is missing.
-        if (_publishedPosition is { } position
-            && (position.Revision >= target.Revision || (position.Revision >= target.LastPutRevision && position.KeyCount == target.KeyCount)))
+        if (_publishedProgress is { } progress
+            && (progress.Revision >= target.Revision || (progress.Revision >= target.LastPutRevision && progress.KeyCount == target.KeyCount)))
             _isCaughtUpOrStopped = true;
         return _isCaughtUpOrStopped;
     }

@@ -10,10 +10,10 @@ internal sealed class StoreConfigurationProvider : ConfigurationProvider, IConfi
     public IConfigurationProvider Build(IConfigurationBuilder builder) => this;
 
     public override bool TryGet(string key, out string? value) =>
-        CurrentThreadTrial is { } trial ? trial.TryGet(key, out value) : base.TryGet(key, out value);
+        TrialSettingsForThisThread is { } trial ? trial.TryGet(key, out value) : base.TryGet(key, out value);
 
     public override IEnumerable<string> GetChildKeys(IEnumerable<string> earlierKeys, string? parentPath) =>
-        CurrentThreadTrial is { } trial ? trial.GetChildKeys(earlierKeys, parentPath) : base.GetChildKeys(earlierKeys, parentPath);
+        TrialSettingsForThisThread is { } trial ? trial.GetChildKeys(earlierKeys, parentPath) : base.GetChildKeys(earlierKeys, parentPath);
 
     /// <summary>Replaces the settings and notifies the change listeners. Exceptions from listeners propagate.</summary>
     public void Publish(IReadOnlyDictionary<string, string?> settings)
@@ -36,7 +36,7 @@ internal sealed class StoreConfigurationProvider : ConfigurationProvider, IConfi
         }
     }
 
-    private TrialSettingsProvider? CurrentThreadTrial =>
+    private TrialSettingsProvider? TrialSettingsForThisThread =>
         _trialSettings is { } trial && trial.ThreadId == Environment.CurrentManagedThreadId ? trial : null;
 
     private static Dictionary<string, string?> Copy(IReadOnlyDictionary<string, string?> settings) => new(settings, StringComparer.OrdinalIgnoreCase);

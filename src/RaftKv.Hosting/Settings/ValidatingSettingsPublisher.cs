@@ -20,7 +20,7 @@ internal sealed class ValidatingSettingsPublisher(StoreConfigurationProvider con
     /// Whether older values replace rejected ones. The rejected values are still in the store, so they stay remembered.
     /// </param>
     /// <returns>The names of the rejected settings, each with the reason.</returns>
-    public Dictionary<string, Exception> PublishValid(IReadOnlyDictionary<string, string> desiredValues, bool isFallback = false)
+    public Dictionary<string, Exception> PublishValidSettings(IReadOnlyDictionary<string, string> desiredValues, bool isFallback = false)
     {
         Dictionary<string, Exception> errorsByName = new(StringComparer.OrdinalIgnoreCase);
         foreach ((string name, (string? value, Exception reason)) in _valuesRejectedByListeners)
@@ -43,27 +43,27 @@ internal sealed class ValidatingSettingsPublisher(StoreConfigurationProvider con
         Values previousValues = _publishedValues;
         Lazy<Dictionary<(Type, string?), Exception>> baselineFailures = new(
             () => configuration.RunWithTrialSettings(previousValues, bindingValidator.FindFailures));
-        Values acceptedValues = FilterValid(previousValues, changedNames, desiredValues, errorsByName, values =>
+        Values acceptedValues = ApplyValidChanges(previousValues, changedNames, desiredValues, errorsByName, values =>
             configuration.RunWithTrialSettings(values, bindingValidator.FindFailures).FirstOrDefault(
                 failure => !baselineFailures.Value.ContainsKey(failure.Key)).Value);
 
         // Listener failures can be detected only by publishing the values.
-        if (acceptedValues == previousValues || Publish(acceptedValues) is null)
+        if (acceptedValues == previousValues || PublishAndGetListenerError(acceptedValues) is null)
             return errorsByName;
         changedNames = [.. changedNames.Where(name => !errorsByName.ContainsKey(name))];
-        if (Publish(previousValues) is { } unrelatedFailure)
+        if (PublishAndGetListenerError(previousValues) is { } unrelatedFailure)
             HostingLog.ListenerFailed(logger, unrelatedFailure);
         else
-            acceptedValues = FilterValid(previousValues, changedNames, desiredValues, errorsByName, Publish);
+            acceptedValues = ApplyValidChanges(previousValues, changedNames, desiredValues, errorsByName, PublishAndGetListenerError);
         foreach (string name in changedNames.Where(errorsByName.ContainsKey))
             _valuesRejectedByListeners.TryAdd(name, (desiredValues.GetValueOrDefault(name), errorsByName[name]));
         if (acceptedValues != _publishedValues)
-            Publish(acceptedValues);
+            PublishAndGetListenerError(acceptedValues);
         return errorsByName;
     }
 
     // Bisects the changes, so that finding one bad value among n takes about 2 log n trials.
-    private static Values FilterValid(
+    private static Values ApplyValidChanges(
         Values acceptedValues, string[] changedNames, IReadOnlyDictionary<string, string> desiredValues, Dictionary<string, Exception> errorsByName,
         Func<Values, Exception?> validate)
     {
@@ -71,12 +71,12 @@ internal sealed class ValidatingSettingsPublisher(StoreConfigurationProvider con
         Bisect(changedNames);
         // Retry the rejected values together, leaving out one at a time. A minimum and a maximum, for example, may be valid only in combination.
         if (changedNames.Length > 2 && rejectedNames.Count is > 1 and <= CombinationSearchValuesMax)
-            _ = rejectedNames.Exists(excluded => TryAccept([.. rejectedNames.Where(name => name != excluded)]) is null);
+            _ = rejectedNames.Exists(excluded => AcceptOrGetError([.. rejectedNames.Where(name => name != excluded)]) is null);
         return acceptedValues;
 
         void Bisect(string[] names)
         {
-            if (TryAccept(names) is not { } failure)
+            if (AcceptOrGetError(names) is not { } failure)
                 return;
             if (names is [var name])
             {
@@ -88,7 +88,7 @@ internal sealed class ValidatingSettingsPublisher(StoreConfigurationProvider con
             Bisect(names[(names.Length / 2)..]);
         }
 
-        Exception? TryAccept(string[] names)
+        Exception? AcceptOrGetError(string[] names)
         {
             Values candidate = names.Aggregate(
                 acceptedValues, (values, name) =>
@@ -101,7 +101,7 @@ internal sealed class ValidatingSettingsPublisher(StoreConfigurationProvider con
         }
     }
 
-    private Exception? Publish(Values values)
+    private Exception? PublishAndGetListenerError(Values values)
     {
         _publishedValues = values;
         try

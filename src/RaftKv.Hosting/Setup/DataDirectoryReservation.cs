@@ -10,7 +10,7 @@ namespace RaftKv.Hosting.Setup;
 /// The store locks its directory only when it opens, so two instances that start together could choose the same one. The reservation therefore takes
 /// its own lock, in the folder <c>.slots</c> next to the directories.
 /// </remarks>
-internal sealed class DataDirectoryReservation(string path, IStorageDirectory? folder, IDisposable? reservationLock) : IDisposable
+internal sealed class DataDirectoryReservation(string path, IStorageDirectory? lockDirectory, IDisposable? reservationLock) : IDisposable
 {
     public string Path => path;
 
@@ -28,31 +28,33 @@ internal sealed class DataDirectoryReservation(string path, IStorageDirectory? f
     /// <param name="firstPath">The default directory, whose name ends with <c>-1</c>.</param>
     /// <param name="count">The number of directories to try.</param>
     public static DataDirectoryReservation? ReserveFirstFree(string firstPath, int count) => Enumerable.Range(1, count)
-        .Select(number => TryReserve($"{firstPath[..firstPath.LastIndexOf('-')]}-{number}")).FirstOrDefault(static slot => slot is not null);
+        .Select(number => TryReserve($"{firstPath[..firstPath.LastIndexOf('-')]}-{number}")).FirstOrDefault(
+            static reservation => reservation is not null);
 
     public void Dispose()
     {
         reservationLock?.Dispose();
-        folder?.Dispose();
+        lockDirectory?.Dispose();
     }
 
     private static DataDirectoryReservation? TryReserve(string path)
     {
-        (IStorageDirectory? folder, IDisposable? reservationLock) = (null, null);
+        (IStorageDirectory? lockDirectory, IDisposable? reservationLock) = (null, null);
         try
         {
-            folder = OsDirectory.Open(System.IO.Path.Combine(System.IO.Path.GetDirectoryName(path)!, ".slots", System.IO.Path.GetFileName(path)));
-            reservationLock = folder.Lock();
+            lockDirectory = OsDirectory.Open(
+                System.IO.Path.Combine(System.IO.Path.GetDirectoryName(path)!, ".slots", System.IO.Path.GetFileName(path)));
+            reservationLock = lockDirectory.Lock();
 
             // Check the directory's own lock too, because an earlier release or a tool uses a directory without reserving its slot.
             using IStorageDirectory dataDirectory = OsDirectory.Open(path);
             dataDirectory.Lock().Dispose();
-            return new DataDirectoryReservation(path, folder, reservationLock);
+            return new DataDirectoryReservation(path, lockDirectory, reservationLock);
         }
         catch (StorageException e)
         {
             reservationLock?.Dispose();
-            folder?.Dispose();
+            lockDirectory?.Dispose();
 
             // Do not skip an unusable directory, because it may hold data. The store then reports why it cannot open the directory.
             return e is StorageLockedException ? null : new DataDirectoryReservation(path, null, null);

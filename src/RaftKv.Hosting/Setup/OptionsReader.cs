@@ -34,9 +34,9 @@ internal static class OptionsReader
     /// <summary>Sets the options from the section. An empty value counts as unset, as is usual for environment variables.</summary>
     /// <param name="section">The section.</param>
     /// <param name="options">The options.</param>
-    /// <param name="isForeignKey">Whether a key belongs to another component, and so is not reported as unknown.</param>
+    /// <param name="belongsToOtherComponent">Whether a key belongs to another component, and so is not reported as unknown.</param>
     /// <param name="root">The configuration that contains the section.</param>
-    public static void Read(IConfigurationSection section, RaftKvOptions options, Func<string, bool> isForeignKey, IConfiguration root)
+    public static void Read(IConfigurationSection section, RaftKvOptions options, Func<string, bool> belongsToOtherComponent, IConfiguration root)
     {
         options.SectionPath = section.Path;
         foreach (IConfigurationSection setting in section.GetChildren())
@@ -47,13 +47,13 @@ internal static class OptionsReader
                 options.Backup = ReadSubsection(options, options.Backup, setting);
             else if (setting.Key.Equals(nameof(RaftKvOptions.Restore), StringComparison.OrdinalIgnoreCase))
                 options.Restore = ReadSubsection(options, options.Restore, setting);
-            else if (!isForeignKey(setting.Key))
+            else if (!belongsToOtherComponent(setting.Key))
                 options.ParseErrors.Add(DescribeUnknownSetting(setting, FindMostSimilarName(setting.Key, ValidKeys)));
         }
     }
 
     private static T? ReadSubsection<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>(
-        RaftKvOptions options, T? group, IConfigurationSection section)
+        RaftKvOptions options, T? subsectionOptions, IConfigurationSection section)
         where T : class, new()
     {
         Dictionary<string, SettingDescriptor> knownOptions = IndexSettableOptions(OptionsPropertyTable<T>.Descriptors);
@@ -69,9 +69,9 @@ internal static class OptionsReader
                     DescribeUnknownSetting(
                         setting, FindTopLevelOption(options, section, setting) ?? FindMostSimilarName(setting.Key, knownOptions.Keys)));
             else if (!string.IsNullOrEmpty(setting.Value) || setting.GetChildren().Any())
-                SetOption(options, group ??= new T(), option, setting, root: null);
+                SetOption(options, subsectionOptions ??= new T(), option, setting, root: null);
         }
-        return group;
+        return subsectionOptions;
     }
 
     private static Dictionary<string, SettingDescriptor> IndexSettableOptions(IEnumerable<SettingDescriptor> options) =>
@@ -81,15 +81,17 @@ internal static class OptionsReader
         $"{setting.Path} is not a RaftKv option. Did you mean {suggestion}?";
 
     // Finds an option that is named after a group but is not in it, such as BackupEncryptionKey for Backup:EncryptionKey.
-    private static string? FindTopLevelOption(RaftKvOptions options, IConfigurationSection group, IConfigurationSection setting)
+    private static string? FindTopLevelOption(RaftKvOptions options, IConfigurationSection subsection, IConfigurationSection setting)
     {
-        string StripGroup(string name) => name.Replace(group.Key, "", StringComparison.OrdinalIgnoreCase);
+        string StripSubsectionName(string name) => name.Replace(subsection.Key, "", StringComparison.OrdinalIgnoreCase);
         return OptionNames.Where(
-            name => StripGroup(name) != name && StripGroup(name).Equals(StripGroup(setting.Key), StringComparison.OrdinalIgnoreCase))
+            name => StripSubsectionName(name) != name
+                && StripSubsectionName(name).Equals(StripSubsectionName(setting.Key), StringComparison.OrdinalIgnoreCase))
             .Select(name => $"{options.SectionPath}:{name}").FirstOrDefault();
     }
 
-    private static void SetOption(RaftKvOptions options, object owner, SettingDescriptor option, IConfigurationSection setting, IConfiguration? root)
+    private static void SetOption(
+        RaftKvOptions options, object targetOptions, SettingDescriptor option, IConfigurationSection setting, IConfiguration? root)
     {
         bool isList = ListOptionNames.Contains(option.Name);
         bool isSize = option.Name.Contains("Bytes", StringComparison.Ordinal);
@@ -101,7 +103,7 @@ internal static class OptionsReader
         if (error is not null)
             options.ParseErrors.Add(error);
         else if (!string.IsNullOrEmpty(text) && parse(isSize ? SettingValueParser.ExpandSizeSuffixToBytes(text) : text) is { } value)
-            option.Property.SetValue(owner, value);
+            option.Property.SetValue(targetOptions, value);
         else if (!string.IsNullOrEmpty(text))
             options.ParseErrors.Add(
                 $"{setting.Path} is '{SecretRedactor.Redact(text)}', but must be "
@@ -118,5 +120,5 @@ internal static class OptionsReader
     }
 
     private static HashSet<string> Bigrams(string name) =>
-        [.. Enumerable.Range(0, Math.Max(0, name.Length - 1)).Select(at => name.Substring(at, 2).ToUpperInvariant())];
+        [.. Enumerable.Range(0, Math.Max(0, name.Length - 1)).Select(index => name.Substring(index, 2).ToUpperInvariant())];
 }

@@ -19,7 +19,7 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
     /// <summary>Returns one message for each invalid setting. Each message includes the configuration key.</summary>
     public IReadOnlyList<string> FindErrors()
     {
-        _errors.AddRange(PathErrors());
+        _errors.AddRange(FindPathErrors());
         if (_errors.Count > 0)
             return _errors;
         KeyValueStoreOptions storeOptions = CreateOptions(null);
@@ -41,7 +41,7 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
             ClusterId = clusterId,
             NodeId = self,
             Members = members,
-            Listen = ChooseListenAddress(members.GetValueOrDefault(self) ?? address, isNeeded: members.Count > 1 || IsJoining),
+            Listen = ChooseListenAddress(members.GetValueOrDefault(self) ?? address, mustListen: members.Count > 1 || IsJoining),
             AlsoListen = ReadExtraListenAddresses(),
             JoinThrough = ReadAddress(nameof(options.JoinThrough), options.JoinThrough),
             Address = address,
@@ -63,7 +63,7 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
     private string ConfigKey(string name) => $"{options.SectionPath}:{name}";
 
     // Checks the paths as the user wrote them. With the content root prepended, any text would look like a local path.
-    private IEnumerable<string> PathErrors() => new[]
+    private IEnumerable<string> FindPathErrors() => new[]
     {
         LocalPathValidator.FindErrorUnlessExists(
             ConfigKey(nameof(options.DataDirectory)), options.Storage is null ? options.DataDirectory : null, contentRoot),
@@ -124,11 +124,11 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
     private bool IsThisMachine(string host) =>
         host.Equals(hostName, StringComparison.OrdinalIgnoreCase) || host.StartsWith(hostName + ".", StringComparison.OrdinalIgnoreCase);
 
-    private IPEndPoint? ChooseListenAddress(EndPoint? ownAddress, bool isNeeded)
+    private IPEndPoint? ChooseListenAddress(EndPoint? ownAddress, bool mustListen)
     {
         if (options.Listen is { } text)
             return ReadListenAddress(nameof(options.Listen), text);
-        if (!isNeeded || options.OpenTransport is not null || options.Connections is not null || options.ListenSocket is not null
+        if (!mustListen || options.OpenTransport is not null || options.Connections is not null || options.ListenSocket is not null
             || ownAddress is null)
             return null;
         return ToIPEndPoint(ownAddress) ?? new IPEndPoint(IPAddress.Any, ((DnsEndPoint)ownAddress).Port);

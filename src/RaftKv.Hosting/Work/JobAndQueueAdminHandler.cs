@@ -12,20 +12,20 @@ namespace RaftKv.Hosting.Work;
 /// </summary>
 internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider clock)
 {
-    public const string WorkStatus = "work-status";
-    public const string JobStatus = "job-status";
-    public const string JobPause = "job-pause";
-    public const string JobResume = "job-resume";
-    public const string JobRun = "job-run";
-    public const string JobCancel = "job-cancel";
-    public const string JobRemove = "job-remove";
-    public const string QueueStatus = "queue-status";
-    public const string QueueItems = "queue-items";
-    public const string QueuePause = "queue-pause";
-    public const string QueueResume = "queue-resume";
-    public const string QueueRequeue = "queue-requeue-all";
-    public const string ItemRetry = "item-retry";
-    public const string ItemDelete = "item-delete";
+    public const string WorkStatusOperation = "work-status";
+    public const string JobStatusOperation = "job-status";
+    public const string PauseJobOperation = "job-pause";
+    public const string ResumeJobOperation = "job-resume";
+    public const string RunJobOperation = "job-run";
+    public const string CancelJobOperation = "job-cancel";
+    public const string RemoveJobOperation = "job-remove";
+    public const string QueueStatusOperation = "queue-status";
+    public const string ListQueueItemsOperation = "queue-items";
+    public const string PauseQueueOperation = "queue-pause";
+    public const string ResumeQueueOperation = "queue-resume";
+    public const string RequeueDeadLettersOperation = "queue-requeue-all";
+    public const string RetryItemOperation = "item-retry";
+    public const string DeleteItemOperation = "item-delete";
 
     private const int ListedQueuesMax = 1000;
     private const int ConcurrentReadsMax = 16;
@@ -35,7 +35,8 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
 
     /// <summary>The operations that write.</summary>
     public static IReadOnlyList<string> WriteOperations { get; } =
-        [JobPause, JobResume, JobRun, JobCancel, JobRemove, QueuePause, QueueResume, QueueRequeue, ItemRetry, ItemDelete];
+        [PauseJobOperation, ResumeJobOperation, RunJobOperation, CancelJobOperation, RemoveJobOperation, PauseQueueOperation, ResumeQueueOperation,
+            RequeueDeadLettersOperation, RetryItemOperation, DeleteItemOperation];
 
     /// <summary>Like <see cref="RunAsync"/>, but returns JSON.</summary>
     public async Task<string> RunAndSerializeAsync(OperatorRequest request, CancellationToken cancellationToken) =>
@@ -46,12 +47,12 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     /// </exception>
     public async Task<WorkResponse> RunAsync(OperatorRequest request, CancellationToken cancellationToken) => request.Operation switch
     {
-        WorkStatus => new() { Findings = await FindStuckWorkAsync(cancellationToken).ConfigureAwait(false) },
-        JobStatus => new() { Jobs = await _jobAdministrator.ListAsync(null, cancellationToken).ConfigureAwait(false) },
-        QueueStatus when request.Name is not null =>
+        WorkStatusOperation => new() { Findings = await FindStuckWorkAsync(cancellationToken).ConfigureAwait(false) },
+        JobStatusOperation => new() { Jobs = await _jobAdministrator.ListAsync(null, cancellationToken).ConfigureAwait(false) },
+        QueueStatusOperation when request.Name is not null =>
             new() { Queues = new([await QueueSummary.ReadAsync(store, RequireName(request), cancellationToken).ConfigureAwait(false)], false) },
-        QueueStatus => new() { Queues = await ListQueuesAsync(ListedQueuesMax, static _ => true, cancellationToken).ConfigureAwait(false) },
-        QueueItems => new() { Items = await ListItemsAsync(request, cancellationToken).ConfigureAwait(false) },
+        QueueStatusOperation => new() { Queues = await ListQueuesAsync(ListedQueuesMax, static _ => true, cancellationToken).ConfigureAwait(false) },
+        ListQueueItemsOperation => new() { Items = await ListItemsAsync(request, cancellationToken).ConfigureAwait(false) },
         _ => new() { Change = await RunWriteOperationAsync(request, cancellationToken).ConfigureAwait(false) },
     };
 
@@ -93,14 +94,15 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     /// <summary>Runs one of <see cref="WriteOperations"/>.</summary>
     public Task<WorkChange> RunWriteOperationAsync(OperatorRequest request, CancellationToken cancellationToken) => request.Operation switch
     {
-        JobPause => ToChangeAsync(_jobAdministrator.PauseAsync(RequireName(request), cancellationToken)),
-        JobResume => ToChangeAsync(_jobAdministrator.ResumeAsync(RequireName(request), cancellationToken)),
-        JobRun => ToChangeAsync(_jobAdministrator.RunNowAsync(RequireName(request), cancellationToken)),
-        JobCancel => ToChangeAsync(_jobAdministrator.CancelRunAsync(RequireName(request), request.FencingToken, cancellationToken)),
-        JobRemove => ToChangeAsync(_jobAdministrator.RemoveAsync(RequireName(request), cancellationToken)),
-        QueuePause or QueueResume or QueueRequeue => ChangeQueueAsync(request.Operation, RequireName(request), cancellationToken),
-        ItemRetry => RetryItemAsync(RequireName(request), request.Id ?? "", cancellationToken),
-        ItemDelete => DeleteItemAsync(RequireName(request), request.Id ?? "", cancellationToken),
+        PauseJobOperation => ToChangeResultAsync(_jobAdministrator.PauseAsync(RequireName(request), cancellationToken)),
+        ResumeJobOperation => ToChangeResultAsync(_jobAdministrator.ResumeAsync(RequireName(request), cancellationToken)),
+        RunJobOperation => ToChangeResultAsync(_jobAdministrator.RunNowAsync(RequireName(request), cancellationToken)),
+        CancelJobOperation => ToChangeResultAsync(_jobAdministrator.CancelRunAsync(RequireName(request), request.FencingToken, cancellationToken)),
+        RemoveJobOperation => ToChangeResultAsync(_jobAdministrator.RemoveAsync(RequireName(request), cancellationToken)),
+        PauseQueueOperation or ResumeQueueOperation or RequeueDeadLettersOperation => ChangeQueueAsync(
+            request.Operation, RequireName(request), cancellationToken),
+        RetryItemOperation => RetryItemAsync(RequireName(request), request.Id ?? "", cancellationToken),
+        DeleteItemOperation => DeleteItemAsync(RequireName(request), request.Id ?? "", cancellationToken),
         _ => throw new RaftKvException($"The member runs an older release, which lacks the operation {request.Operation}.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.FormatNotSpoken,
@@ -116,13 +118,13 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
             throw InvalidTargetError($"The queue '{name}' is not registered, and has neither items nor consumers. Check its name.");
         switch (operation)
         {
-            case QueuePause:
+            case PauseQueueOperation:
                 bool isPauseSupported = await store.Queues.PauseAsync(name, cancellationToken).ConfigureAwait(false);
                 return new WorkChange(
                     $"The queue '{name}' is paused. Running handlers continue.", isPauseSupported
                         ? null
                         : StuckJobAndQueueDetector.PauseIgnoredWarning);
-            case QueueResume:
+            case ResumeQueueOperation:
                 await store.Queues.ResumeAsync(name, cancellationToken).ConfigureAwait(false);
                 return new WorkChange($"The queue '{name}' is resumed.");
             default:
@@ -155,10 +157,10 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
             ? new WorkChange("The item was deleted.")
             : throw InvalidTargetError($"The queue '{name}' has no item '{id}'. List the items again.");
 
-    private static async Task<WorkChange> ToChangeAsync(Task<JobOperationResult> resultTask)
+    private static async Task<WorkChange> ToChangeResultAsync(Task<JobOperationResult> resultTask)
     {
-        JobOperationResult change = await resultTask.ConfigureAwait(false);
-        return change.Outcome == JobOperationOutcome.Done ? new WorkChange(change.Message, change.Warning) : throw InvalidTargetError(change.Message);
+        JobOperationResult result = await resultTask.ConfigureAwait(false);
+        return result.Outcome == JobOperationOutcome.Done ? new WorkChange(result.Message, result.Warning) : throw InvalidTargetError(result.Message);
     }
 
     private static ListedItem ToListedItem(QueueItemInfo item) => new(

@@ -28,8 +28,8 @@ internal static class StuckJobAndQueueDetector
         }
         else if (job.IsHung)
         {
-            string age = job.Run?.Age is { } time ? FormatDuration(time) : "too long";
-            yield return ($"may be hung: it has been running for {age}{(job.Run?.Replica is { } replica ? $" on {replica}" : "")}.",
+            string ageText = job.Run?.Age is { } time ? FormatDuration(time) : "too long";
+            yield return ($"may be hung: it has been running for {ageText}{(job.Run?.Replica is { } replica ? $" on {replica}" : "")}.",
                 "Run `raftkv jobs cancel NAME` to start the run again. Set the job's `Timeout` to do that automatically.");
         }
         else if (job.IsPaused)
@@ -79,22 +79,25 @@ internal static class StuckJobAndQueueDetector
         }
         else if (queue.IsUnconsumed)
         {
-            string age = queue.OldestSeconds is { } seconds ? $" The oldest has waited for {FormatDuration(TimeSpan.FromSeconds(seconds))}." : "";
-            yield return ($"has {FormatCount(queue.Ready, "item")} waiting, and no consumer.{age}",
+            string ageText = queue.OldestSeconds is { } seconds ? $" The oldest has waited for {FormatDuration(TimeSpan.FromSeconds(seconds))}." : "";
+            yield return ($"has {FormatCount(queue.Ready, "item")} waiting, and no consumer.{ageText}",
                 "Start a replica that has a handler for the queue, without `SuspendBackgroundWork`.");
         }
     }
 
     // Names and errors come from the store. A line break in them could imitate another finding, and operators paste the commands into a shell.
-    private static Finding ToFinding(string check, string name, (string Text, string NextStep) problem)
+    private static Finding ToFinding(string checkName, string name, (string Text, string NextStep) problem)
     {
         bool isShellSafe = name is [not '-', ..] && name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.' or '/' or ':');
-        string step = isShellSafe ? problem.NextStep.Replace("NAME", name, StringComparison.Ordinal) : problem.NextStep;
-        return new Finding(check, IsCritical: false, [], $"The {check} '{name}' {problem.Text}".ReplaceLineEndings(" "), step) { Subject = name };
+        string nextStep = isShellSafe ? problem.NextStep.Replace("NAME", name, StringComparison.Ordinal) : problem.NextStep;
+        return new Finding(checkName, IsCritical: false, [], $"The {checkName} '{name}' {problem.Text}".ReplaceLineEndings(" "), nextStep)
+        {
+            Subject = name,
+        };
     }
 
-    private static Finding[] TruncationWarning(string check, bool hasMore, int count) => hasMore
-        ? [new(check, IsCritical: false, [], $"Only the first {FormatCount(count, check)} were examined.",
+    private static Finding[] TruncationWarning(string checkName, bool hasMore, int count) => hasMore
+        ? [new(checkName, IsCritical: false, [], $"Only the first {FormatCount(count, checkName)} were examined.",
             "Monitor the others with their health checks.")]
         : [];
 }

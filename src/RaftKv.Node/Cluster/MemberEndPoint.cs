@@ -61,5 +61,5 @@ public static class MemberEndPoint
 
     /// <summary>Formats any address as users write it. .NET's own ToString prefixes a host name with its address family.</summary>
     internal static string ToText(EndPoint address) =>
-        address is DnsEndPoint name ? string.Create(CultureInfo.InvariantCulture, $"{name.Host}:{name.Port}") : $"{address}";
+        address is DnsEndPoint dnsEndPoint ? string.Create(CultureInfo.InvariantCulture, $"{dnsEndPoint.Host}:{dnsEndPoint.Port}") : $"{address}";
 }

@@ -217,8 +217,8 @@ public sealed class MembershipChange
 
     internal MemberChange[] ToMemberChanges()
     {
-        MemberChange step = new(_kind, _node, _address);
-        return _replacedNode == NodeId.None ? [step] : [step, new MemberChange(MemberChangeKind.Remove, _replacedNode)];
+        MemberChange memberChange = new(_kind, _node, _address);
+        return _replacedNode == NodeId.None ? [memberChange] : [memberChange, new MemberChange(MemberChangeKind.Remove, _replacedNode)];
     }
 
     internal ChangeMode Mode => _replacedNode == NodeId.None ? ChangeMode.Automatic : ChangeMode.Joint;

@@ -19,13 +19,13 @@ internal static class BootstrapPolicy
     /// </summary>
     /// <param name="reports">All known nodes, including this one, without duplicates.</param>
     public static Configuration? BestProposal(IReadOnlyList<PeerDiscoveryReport> reports) => reports
-        .Select(static node => node.BootstrapProposal).OfType<Configuration>()
-        .Where(proposal => 2 * reports.Count(node => node.IsVoterIn(proposal)) > proposal.Voters.Length)
+        .Select(static report => report.BootstrapProposal).OfType<Configuration>()
+        .Where(proposal => 2 * reports.Count(report => report.IsVoterIn(proposal)) > proposal.Voters.Length)
         .MinBy(static proposal => proposal.Identity);
 
     /// <summary>Returns the node that proposes the initial members. All releases choose the same node, which need not be an initial member.</summary>
     public static PeerDiscoveryReport ChooseProposer(IReadOnlyList<PeerDiscoveryReport> reports) =>
-        reports.Where(static node => node.MayBootstrap).MinBy(static node => node.Node)!;
+        reports.Where(static report => report.MayBootstrap).MinBy(static report => report.Node)!;
 
     /// <summary>
     /// Returns the initial members: one from each zone in turn, with low ordinals first. The result is shorter than requested if there are too few
@@ -33,18 +33,18 @@ internal static class BootstrapPolicy
     /// </summary>
     public static PeerDiscoveryReport[] ChooseInitialMembers(IReadOnlyList<PeerDiscoveryReport> reports, int voterCount) =>
     [
-        .. reports.Where(static node => node.MayBootstrap).OrderBy(PreferenceRank)
-            .GroupBy(static node => node.Zone).SelectMany(static zone => zone.Index())
+        .. reports.Where(static report => report.MayBootstrap).OrderBy(PreferenceRank)
+            .GroupBy(static report => report.Zone).SelectMany(static zone => zone.Index())
             .OrderBy(static ranked => (ranked.Index, PreferenceRank(ranked.Item))).Take(voterCount)
-            .Select(static ranked => ranked.Item).OrderBy(static node => node.Node),
+            .Select(static ranked => ranked.Item).OrderBy(static report => report.Node),
     ];
 
     /// <summary>Creates the configuration for the first entry of a new cluster's log.</summary>
-    public static Configuration CreateProposal(PeerDiscoveryReport[] initialMembers, bool activatesFormats, long clusterIdentity)
+    public static Configuration CreateProposal(PeerDiscoveryReport[] initialMembers, bool usesNewestFormat, long clusterIdentity)
     {
         // Every build that supports discovery also supports identities, so no downgrade needs an older library format.
         LogFormat newestFormat = initialMembers.Select(static member => member.SupportedFormats.Max).Aggregate(LogFormat.Lower);
-        LogFormat format = activatesFormats
+        LogFormat format = usesNewestFormat
             ? newestFormat
             : newestFormat with { Machine = initialMembers.Max(static member => member.SupportedFormats.Min.Machine) };
         return new Configuration(
@@ -59,5 +59,5 @@ internal static class BootstrapPolicy
         { Identity = clusterIdentity };
     }
 
-    private static (int Ordinal, long Id) PreferenceRank(PeerDiscoveryReport node) => (node.PodOrdinal ?? int.MaxValue, node.Node.Value);
+    private static (int Ordinal, long Id) PreferenceRank(PeerDiscoveryReport report) => (report.PodOrdinal ?? int.MaxValue, report.Node.Value);
 }

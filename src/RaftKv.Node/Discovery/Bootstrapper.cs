@@ -33,7 +33,7 @@ internal sealed class Bootstrapper(PeerFinderOptions options, IPeerFinderHost ho
     }
 
     /// <summary>Takes the next step, if any, and returns a description of what the node is waiting for.</summary>
-    public string AdvanceBootstrap(PeerDiscoveryReport ownReport, long now)
+    public string AdvanceBootstrap(PeerDiscoveryReport ownReport, long nowTick)
     {
         if (ownReport.BootstrapVetoReason.Length > 0)
             return DiscoveryWaitReasonReporter.DescribeBootstrapVeto(ownReport);
@@ -53,7 +53,7 @@ internal sealed class Bootstrapper(PeerFinderOptions options, IPeerFinderHost ho
         PeerDiscoveryReport[] reports =
             [.. otherContacts.Select(static contact => contact.LastProbeResponse!).Prepend(ownReport).DistinctBy(static node => node.Node)];
         if (BootstrapPolicy.BestProposal(reports) is not { } bestProposal)
-            return Propose(ownReport, reports, now);
+            return ProposeMembersIfReady(ownReport, reports, nowTick);
         if (bestProposal.Identity != BoundProposal?.Identity)
             BindToProposal(ownReport, bestProposal);
         PeerContact[] peersYetToAgree =
@@ -68,16 +68,17 @@ internal sealed class Bootstrapper(PeerFinderOptions options, IPeerFinderHost ho
         return "It waits for the initial members to elect a leader.";
     }
 
-    private string Propose(PeerDiscoveryReport ownReport, PeerDiscoveryReport[] reports, long now)
+    private string ProposeMembersIfReady(PeerDiscoveryReport ownReport, PeerDiscoveryReport[] reports, long nowTick)
     {
-        PeerDiscoveryReport[] members = BootstrapPolicy.ChooseInitialMembers(reports, options.InitialVoterCount);
+        PeerDiscoveryReport[] initialMembers = BootstrapPolicy.ChooseInitialMembers(reports, options.InitialVoterCount);
         if (!options.MayBootstrap)
             return "It waits for a cluster to join, because MayFound is off and no known address has a cluster.";
-        if (members.Length < options.InitialVoterCount)
+        if (initialMembers.Length < options.InitialVoterCount)
         {
-            return $"It waits for {options.InitialVoterCount - members.Length} more empty replicas to bootstrap a cluster, because Voters is "
+            return $"It waits for {options.InitialVoterCount - initialMembers.Length} more empty replicas to bootstrap a cluster, because Voters is "
                 + $"{options.InitialVoterCount}. Found so far: "
-                + $"{DiscoveryLogFormatter.FormatList(members, peer => peer.Node == ownReport.Node ? "this replica" : peer.AdvertisedAddress)}.";
+                + DiscoveryLogFormatter.FormatList(initialMembers, peer => peer.Node == ownReport.Node ? "this replica" : peer.AdvertisedAddress)
+                + ".";
         }
 
         PeerDiscoveryReport proposer = BootstrapPolicy.ChooseProposer(reports);
@@ -85,9 +86,9 @@ internal sealed class Bootstrapper(PeerFinderOptions options, IPeerFinderHost ho
             return $"It waits for the replica at {proposer.AdvertisedAddress} to propose the initial members.";
         // A list with an entry for each replica is complete. A single entry is usually a DNS name for all replicas, which may gain more addresses.
         bool hasAllListedPeers = options.ConfiguredPeerCount > 1 && reports.Length == options.ConfiguredPeerCount;
-        if (!hasAllListedPeers && now - contacts.LastAddedAtTick < WaitAfterNewAddressTicks)
+        if (!hasAllListedPeers && nowTick - contacts.LastAddedAtTick < WaitAfterNewAddressTicks)
             return "It waits briefly for more replicas to appear.";
-        BindToProposal(ownReport, BootstrapPolicy.CreateProposal(members, options.BootstrapsWithNewestFormat, (long)random.NextUInt64() | 1));
+        BindToProposal(ownReport, BootstrapPolicy.CreateProposal(initialMembers, options.BootstrapsWithNewestFormat, (long)random.NextUInt64() | 1));
         return "It waits for the other replicas to agree on the initial members.";
     }
 

@@ -8,7 +8,7 @@ namespace RaftKv.Node.Discovery;
 /// the data directory proves nothing. Discovery leads to the addresses that it returns, and to the nodes that the replicas there report as themselves
 /// or as their leader.
 /// </remarks>
-internal sealed class DiscoveredReplicaTracker(long ownRunId, IPeerFinderHost host, PeerContactTable contacts)
+internal sealed class DiscoveredReplicaTracker(long ownProcessRunId, IPeerFinderHost host, PeerContactTable contacts)
 {
     // How long a discovery result or a referral stays valid.
     private const int ResultLifetimeTicks = 100;
@@ -24,48 +24,48 @@ internal sealed class DiscoveredReplicaTracker(long ownRunId, IPeerFinderHost ho
     public string LookupFailureReason { get; private set; } = "discovery has not responded yet";
 
     /// <summary>Starts a lookup, unless one is running or was started within the interval.</summary>
-    public void StartLookupIfDue(long now, int intervalTicks)
+    public void StartLookupIfDue(long nowTick, int intervalTicks)
     {
-        if (_isLookingUp || now - _lastLookupTick < intervalTicks)
+        if (_isLookingUp || nowTick - _lastLookupTick < intervalTicks)
             return;
-        (_isLookingUp, _lastLookupTick) = (true, now);
+        (_isLookingUp, _lastLookupTick) = (true, nowTick);
         host.StartDiscoveryLookup();
     }
 
     /// <inheritdoc cref="PeerFinder.OnLookupCompleted"/>
-    public void OnLookupCompleted(IReadOnlyList<string> addresses, string failure, long now)
+    public void OnLookupCompleted(IReadOnlyList<string> addresses, string failureReason, long nowTick)
     {
-        LookupFailureReason = failure.Length > 0 ? failure : addresses.Count == 0 ? "discovery returns no address" : "";
+        LookupFailureReason = failureReason.Length > 0 ? failureReason : addresses.Count == 0 ? "discovery returns no address" : "";
         (_isLookingUp, _hasLookupFailed) = (false, LookupFailureReason.Length > 0);
         foreach (PeerContact contact in _hasLookupFailed ? [] : contacts.All)
             contact.DiscoveredAtTick = PeerContact.DistantPastTick;
         foreach (string address in addresses)
-            contacts.RecordFirstHandAddress(address, now)?.DiscoveredAtTick = now;
+            contacts.RecordFirstHandAddress(address, nowTick)?.DiscoveredAtTick = nowTick;
     }
 
     /// <summary>Whether discovery fails, hangs, or returns only unresponsive addresses.</summary>
-    public bool IsDiscoveryDown(long now) => _hasLookupFailed || (_isLookingUp && now - _lastLookupTick >= LookupTimeoutTicks)
-        || (ContactsInRecentLookups(now).Any() && ContactsInRecentLookups(now).All(static contact => contact.ProbeFailureStreak > 0));
+    public bool IsDiscoveryDown(long nowTick) => _hasLookupFailed || (_isLookingUp && nowTick - _lastLookupTick >= LookupTimeoutTicks)
+        || (ContactsInRecentLookups(nowTick).Any() && ContactsInRecentLookups(nowTick).All(static contact => contact.ProbeFailureStreak > 0));
 
     /// <summary>Whether discovery works but does not return this process.</summary>
-    public bool IsSelfMissingFromLookup(long now) => !_hasLookupFailed && ContactsInRecentLookups(now).Any()
-        && ContactsInRecentLookups(now).All(
-            contact => contact.LastProbeResponse is { } response ? response.ProcessRunId != ownRunId : contact.ProbeFailureStreak > 0);
+    public bool IsSelfMissingFromLookup(long nowTick) => !_hasLookupFailed && ContactsInRecentLookups(nowTick).Any()
+        && ContactsInRecentLookups(nowTick).All(
+            contact => contact.LastProbeResponse is { } response ? response.ProcessRunId != ownProcessRunId : contact.ProbeFailureStreak > 0);
 
     /// <summary>Records a node's address as reported by a replica that discovery leads to.</summary>
-    public void RecordPeerReportedAddress(NodeId node, string address, long now) =>
-        contacts.RecordSecondHandAddress(address, now)?.ReportedNode = (node, now);
+    public void RecordPeerReportedAddress(NodeId node, string address, long nowTick) =>
+        contacts.RecordSecondHandAddress(address, nowTick)?.ReportedNode = (node, nowTick);
 
     /// <summary>Whether discovery leads to the given node at an address. If the node is null, any node at that address matches.</summary>
-    public bool IsDiscovered(NodeId? node, string address, long now) => contacts.Find(address) is { } contact
-        && (IsInRecentLookup(contact, now)
-            || (now - contact.ReportedNode.At < ResultLifetimeTicks && contact.ReportedNode.Node == (node ?? contact.ReportedNode.Node)));
+    public bool IsDiscovered(NodeId? node, string address, long nowTick) => contacts.Find(address) is { } contact
+        && (IsInRecentLookup(contact, nowTick)
+            || (nowTick - contact.ReportedNode.At < ResultLifetimeTicks && contact.ReportedNode.Node == (node ?? contact.ReportedNode.Node)));
 
     /// <summary>Whether discovery leads to the sender of a probe, at any of its addresses.</summary>
-    public bool IsDiscovered(PeerDiscoveryReport sender, long now) => IsDiscovered(sender.Node, sender.AdvertisedAddress, now)
+    public bool IsDiscovered(PeerDiscoveryReport sender, long nowTick) => IsDiscovered(sender.Node, sender.AdvertisedAddress, nowTick)
         || contacts.All.Any(contact => contact.IsFoundByOwnDiscovery && contact.LastProbeResponse?.ProcessRunId == sender.ProcessRunId);
 
-    private static bool IsInRecentLookup(PeerContact contact, long now) => now - contact.DiscoveredAtTick < ResultLifetimeTicks;
+    private static bool IsInRecentLookup(PeerContact contact, long nowTick) => nowTick - contact.DiscoveredAtTick < ResultLifetimeTicks;
 
-    private IEnumerable<PeerContact> ContactsInRecentLookups(long now) => contacts.All.Where(contact => IsInRecentLookup(contact, now));
+    private IEnumerable<PeerContact> ContactsInRecentLookups(long nowTick) => contacts.All.Where(contact => IsInRecentLookup(contact, nowTick));
 }

@@ -28,8 +28,8 @@ internal sealed class DiscoveryWaitReasonReporter(IPeerFinderHost host)
         $"It cannot bootstrap a cluster: {localReport.BootstrapVetoReason}.";
 
     /// <summary>The message for a replica that responds, but not at the address that it advertises.</summary>
-    public static string DescribeUnreachable(PeerDiscoveryReport other) =>
-        $"Member {other.Node} advertises {other.AdvertisedAddress} but is unreachable there. If this "
+    public static string DescribeUnreachable(PeerDiscoveryReport peerReport) =>
+        $"Member {peerReport.Node} advertises {peerReport.AdvertisedAddress} but is unreachable there. If this "
         + "persists, set Address on that replica to an address that the other replicas can reach.";
 
     /// <summary>The message for recorded addresses that are not used.</summary>
@@ -39,29 +39,31 @@ internal sealed class DiscoveryWaitReasonReporter(IPeerFinderHost host)
         + "or this data directory is a copy from another deployment, which stays separate.";
 
     /// <summary>Describes what a member without a leader is waiting for.</summary>
-    /// <param name="members">The member's configuration.</param>
-    /// <param name="nodes">The responding nodes of its cluster, starting with the member itself.</param>
+    /// <param name="configuration">The member's configuration.</param>
+    /// <param name="reports">The responding nodes of its cluster, starting with the member itself.</param>
     /// <param name="nowTick">The current tick.</param>
-    public string DescribeNoLeader(Configuration members, IReadOnlyList<PeerDiscoveryReport> nodes, long nowTick)
+    public string DescribeNoLeader(Configuration configuration, IReadOnlyList<PeerDiscoveryReport> reports, long nowTick)
     {
-        PeerDiscoveryReport? leader = nodes.FirstOrDefault(static node => node.Leader == node.Node);
-        NodeId[] missingVoters = [.. members.Members().Where(member => members.IsVoter(member) && nodes.All(node => node.Node != member))];
-        if (leader is not null || (HasQuorumWithout(members.Voters, missingVoters) && HasQuorumWithout(members.VotersOutgoing, missingVoters)))
+        PeerDiscoveryReport? leader = reports.FirstOrDefault(static node => node.Leader == node.Node);
+        NodeId[] missingVoters =
+            [.. configuration.Members().Where(member => configuration.IsVoter(member) && reports.All(node => node.Node != member))];
+        if (leader is not null
+            || (HasQuorumWithout(configuration.Voters, missingVoters) && HasQuorumWithout(configuration.VotersOutgoing, missingVoters)))
         {
             _quorumLostAtTick = null;
             return leader is null
                 ? "It waits for a leader to be elected."
                 : $"It waits to be reached by the leader, {DiscoveryLogFormatter.FormatMember(leader.Node, leader.AdvertisedAddress)}. "
-                    + $"{UnreachableAddressAdvice(nodes[0])}";
+                    + $"{UnreachableAddressAdvice(reports[0])}";
         }
 
         string message = "There is no quorum. It waits for "
-            + $"{DiscoveryLogFormatter.FormatList(missingVoters, member => DiscoveryLogFormatter.FormatMember(member, members.AddressOf(member)))}. "
-            + $"{QuorumLossDiagnosis.StartMissingReplicasAdvice}";
+            + DiscoveryLogFormatter.FormatList(missingVoters, member => DiscoveryLogFormatter.FormatMember(member, configuration.AddressOf(member)))
+            + $". {QuorumLossDiagnosis.StartMissingReplicasAdvice}";
         if (nowTick - (_quorumLostAtTick ??= nowTick) < RecoveryAdviceDelayTicks)
             return message;
-        PeerDiscoveryReport mostUpToDateNode = nodes.OrderByDescending(static node => node.LastLogPosition)
-            .ThenByDescending(node => members.IsVoter(node.Node)).ThenBy(static node => node.Node).First();
+        PeerDiscoveryReport mostUpToDateNode = reports.OrderByDescending(static node => node.LastLogPosition)
+            .ThenByDescending(node => configuration.IsVoter(node.Node)).ThenBy(static node => node.Node).First();
         return $"{message} Only if their data is lost permanently: "
             + $"{DiscoveryLogFormatter.FormatMember(mostUpToDateNode.Node, mostUpToDateNode.AdvertisedAddress)} has the newest log "
             + $"({mostUpToDateNode.LastLogPosition}), so {QuorumLossDiagnosis.RecoveryAdvice("that member")} All replicas then need "
@@ -88,5 +90,5 @@ internal sealed class DiscoveryWaitReasonReporter(IPeerFinderHost host)
     }
 
     private static bool HasQuorumWithout(ReadOnlySpan<NodeId> voters, NodeId[] missingVoters) =>
-        voters.IsEmpty || !QuorumLossDiagnosis.IsLost(voters.Length, voters.ToArray().Count(voter => !missingVoters.Contains(voter)));
+        voters.IsEmpty || !QuorumLossDiagnosis.IsQuorumLost(voters.Length, voters.ToArray().Count(voter => !missingVoters.Contains(voter)));
 }

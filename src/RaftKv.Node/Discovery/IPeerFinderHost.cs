@@ -36,7 +36,7 @@ internal interface IPeerFinderHost
     void Bootstrap(Configuration proposal);
 
     /// <summary>Submits a membership change to the local driver. Ends with <see cref="PeerFinder.OnMembershipChangeCompleted"/>.</summary>
-    void SubmitChange(MembershipChange change);
+    void SubmitMembershipChange(MembershipChange change);
 
     /// <summary>Replaces the peers of the transport.</summary>
     void SetTransportPeers(IReadOnlyDictionary<NodeId, string> peers);

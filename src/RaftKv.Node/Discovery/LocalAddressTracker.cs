@@ -24,23 +24,23 @@ internal sealed class LocalAddressTracker(PeerFinderOptions options)
     /// <summary>
     /// Records a connection's local address. If the replica has probed itself, that may be a loopback or bridge address, so it is only a fallback.
     /// </summary>
-    public void RecordLocalAddress(string localAddress, bool isToSelf)
+    public void RecordLocalAddress(string localAddress, bool isConnectionToSelf)
     {
-        if (_guessedAddress.Length == 0 || !isToSelf)
+        if (_guessedAddress.Length == 0 || !isConnectionToSelf)
             _guessedAddress = localAddress;
     }
 
     /// <summary>Another replica's probe has arrived at a local address.</summary>
-    public void OnProbeReceived(ProbeDiscoveryInfo? route, string localAddress)
+    public void OnProbeReceived(ProbeDiscoveryInfo? discoveryInfo, string localAddress)
     {
-        RecordLocalAddress(localAddress, isToSelf: false);
+        RecordLocalAddress(localAddress, isConnectionToSelf: false);
         if (options.IsAddressConfigured)
             return;
-        if (route is { DialedAddress.Length: > 0 } && route.RunIdBehindNat == options.ProcessRunId)
-            _natAddress = route.DialedAddress;
+        if (discoveryInfo is { DialedAddress.Length: > 0 } && discoveryInfo.RunIdBehindNat == options.ProcessRunId)
+            _natAddress = discoveryInfo.DialedAddress;
 
         // Only a new address replaces the last one, so that a machine with several addresses does not flap between them.
-        bool isDirect = route is null || route.DialedAddress == localAddress;
+        bool isDirect = discoveryInfo is null || discoveryInfo.DialedAddress == localAddress;
         if (isDirect && (_confirmedReachableAddress.Length == 0 || !IsLoopback(localAddress))
             && _reachedAddresses.Count < PeerContactTable.AddressCountMax
             && _reachedAddresses.Add(localAddress))

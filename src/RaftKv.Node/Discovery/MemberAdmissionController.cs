@@ -6,11 +6,11 @@ namespace RaftKv.Node.Discovery;
 /// <summary>
 /// Runs on the leader. Adds the nodes that ask to join as learners, and keeps the recorded addresses up to date, one change at a time.
 /// </summary>
-internal sealed class MemberAdmissionController(NodeId self, IPeerFinderHost host, PeerConnectionPlanner connections)
+internal sealed class MemberAdmissionController(NodeId self, IPeerFinderHost host, PeerConnectionPlanner connectionPlanner)
 {
     // A join request expires after this many ticks. A replica that still wants to join repeats its request sooner.
     private const int JoinRequestLifetimeTicks = 30;
-    private const int RetryTicks = 5;
+    private const int RetryDelayTicks = 5;
 
     private readonly SortedList<NodeId, (string Address, long At)> _joinRequests = [];
     private bool _isChangeInFlight;
@@ -26,22 +26,22 @@ internal sealed class MemberAdmissionController(NodeId self, IPeerFinderHost hos
     public void OnChangeCompleted(bool succeeded, long nowTick) =>
         (_isChangeInFlight, _lastFailureTick) = (false, succeeded ? PeerContact.DistantPastTick : nowTick);
 
-    public void Step(RaftStatus status, string ownAddress, long nowTick)
+    public void SubmitNextChangeIfDue(RaftStatus status, string ownAddress, long nowTick)
     {
         if (status.Role != Role.Leader)
             _joinRequests.Clear();
-        else if (!_isChangeInFlight && nowTick - _lastFailureTick >= RetryTicks && !TryUpdateAddress(self, ownAddress, status.Configuration)
+        else if (!_isChangeInFlight && nowTick - _lastFailureTick >= RetryDelayTicks && !TryUpdateAddress(self, ownAddress, status.Configuration)
             && !TryAdmitNext(status.Configuration, nowTick))
             UpdatePeerAddresses(status.Configuration);
     }
 
-    private bool TryAdmitNext(Configuration members, long nowTick)
+    private bool TryAdmitNext(Configuration configuration, long nowTick)
     {
         while (_joinRequests.Count > 0)
         {
             (NodeId node, (string address, long requestTick)) = _joinRequests.MinBy(static joiner => joiner.Value.At);
             _joinRequests.Remove(node);
-            if (members.IsMember(node) || nowTick - requestTick >= JoinRequestLifetimeTicks)
+            if (configuration.IsMember(node) || nowTick - requestTick >= JoinRequestLifetimeTicks)
                 continue;
             SubmitChange(
                 MembershipChange.AdmitAsLearner(node, address),
@@ -52,18 +52,18 @@ internal sealed class MemberAdmissionController(NodeId self, IPeerFinderHost hos
         return false;
     }
 
-    private void UpdatePeerAddresses(Configuration members)
+    private void UpdatePeerAddresses(Configuration configuration)
     {
-        foreach (NodeId member in members.Members())
+        foreach (NodeId member in configuration.Members())
         {
-            if (member != self && host.IsConnected(member) && TryUpdateAddress(member, connections.DialAddressOf(member), members))
+            if (member != self && host.IsConnected(member) && TryUpdateAddress(member, connectionPlanner.DialAddressOf(member), configuration))
                 return;
         }
     }
 
-    private bool TryUpdateAddress(NodeId member, string? address, Configuration members)
+    private bool TryUpdateAddress(NodeId member, string? address, Configuration configuration)
     {
-        if (string.IsNullOrEmpty(address) || !members.IsMember(member) || members.AddressOf(member) == address)
+        if (string.IsNullOrEmpty(address) || !configuration.IsMember(member) || configuration.AddressOf(member) == address)
             return false;
         SubmitChange(MembershipChange.ChangeAddress(member, address), $"Changing the address of member {member} to {address}, where it responds.");
         return true;
@@ -73,6 +73,6 @@ internal sealed class MemberAdmissionController(NodeId self, IPeerFinderHost hos
     {
         _isChangeInFlight = true;
         host.Log(DiscoveryLogKind.Decision, message);
-        host.SubmitChange(change);
+        host.SubmitMembershipChange(change);
     }
 }

@@ -86,12 +86,12 @@ internal sealed class PeerConnectionPlanner(NodeId self, IPeerFinderHost host)
     /// <summary>Updates the transport's peers if they have changed.</summary>
     public void UpdateTransportPeers(RaftStatus status, string ownAddress, long nowTick)
     {
-        Configuration members = status.Configuration;
-        UpdateRequiredPeers(members, connectsToAll: members.IsVoter(self) || status.Role == Role.Leader, nowTick);
+        Configuration configuration = status.Configuration;
+        UpdateRequiredPeers(configuration, connectsToAll: configuration.IsVoter(self) || status.Role == Role.Leader, nowTick);
         if (status.Leader != NodeId.None && status.Leader != self && !_requiredPeers.Contains(status.Leader))
             _temporaryPeerExpiryTicks[status.Leader] = nowTick + SeenAddressLifetimeTicks;
-        MarkVerifiedWhere((node, address) => members.AddressOf(node) != address || _seenAddresses.GetValueOrDefault(node).Address == address);
-        RemoveExpired(_temporaryPeerExpiryTicks, until => until <= nowTick);
+        MarkVerifiedWhere((node, address) => configuration.AddressOf(node) != address || _seenAddresses.GetValueOrDefault(node).Address == address);
+        RemoveExpired(_temporaryPeerExpiryTicks, expiryTick => expiryTick <= nowTick);
         RemoveExpired(_seenAddresses, lastSeenAddress => nowTick - lastSeenAddress.At >= SeenAddressLifetimeTicks);
 
         _nextPeerAddresses.Clear();
@@ -101,7 +101,7 @@ internal sealed class PeerConnectionPlanner(NodeId self, IPeerFinderHost host)
             string? address = currentAddress is not null && host.IsConnected(peer) ? currentAddress
                 : _seenAddresses.TryGetValue(peer, out (string Address, long At) lastSeenAddress) ? lastSeenAddress.Address
                 : _unverifiedAddresses.ContainsKey(peer) ? currentAddress
-                : members.AddressOf(peer) ?? currentAddress;
+                : configuration.AddressOf(peer) ?? currentAddress;
             if (address is not null)
                 _nextPeerAddresses[peer] = address;
         }
@@ -114,14 +114,14 @@ internal sealed class PeerConnectionPlanner(NodeId self, IPeerFinderHost host)
         host.SetTransportPeers(_peerAddresses);
     }
 
-    private void UpdateRequiredPeers(Configuration members, bool connectsToAll, long nowTick)
+    private void UpdateRequiredPeers(Configuration configuration, bool connectsToAll, long nowTick)
     {
-        if (ReferenceEquals(members, _requiredPeersCacheKey.Members) && connectsToAll == _requiredPeersCacheKey.ConnectsToAll)
+        if (ReferenceEquals(configuration, _requiredPeersCacheKey.Members) && connectsToAll == _requiredPeersCacheKey.ConnectsToAll)
             return;
-        NodeId[] requiredPeers = [.. members.Members().Where(member => member != self && (connectsToAll || members.IsVoter(member)))];
+        NodeId[] requiredPeers = [.. configuration.Members().Where(member => member != self && (connectsToAll || configuration.IsVoter(member)))];
         foreach (NodeId removedPeer in _requiredPeers.Except(requiredPeers).Where(host.IsConnected))
             _temporaryPeerExpiryTicks[removedPeer] = nowTick + RemovedMemberLingerTicks;
-        (_requiredPeers, _requiredPeersCacheKey) = (requiredPeers, (members, connectsToAll));
+        (_requiredPeers, _requiredPeersCacheKey) = (requiredPeers, (configuration, connectsToAll));
     }
 
     private bool HavePeersChanged()

@@ -8,8 +8,8 @@ internal sealed class PeerContact(string address)
     /// <summary>A tick so far in the past that every timeout has expired.</summary>
     public const long DistantPastTick = int.MinValue;
 
-    private long _runId;
-    private long _previousRunId;
+    private long _responderRunId;
+    private long _previousResponderRunId;
 
     public string Address { get; } = address;
 
@@ -44,7 +44,7 @@ internal sealed class PeerContact(string address)
 
     public long ProbedAtTick { get; set; } = DistantPastTick;
 
-    public bool IsProbing { get; set; }
+    public bool IsProbeInFlight { get; set; }
 
     /// <summary>Whether to probe without delay, because one side's state has changed.</summary>
     public bool IsProbeDue { get; set; }
@@ -65,16 +65,16 @@ internal sealed class PeerContact(string address)
 
     public void RecordResponse(PeerDiscoveryReport response)
     {
-        if (response.ProcessRunId != _runId)
-            (IsLoadBalanced, _previousRunId, _runId, ProbeSuccessStreak) =
-                (IsLoadBalanced || response.ProcessRunId == _previousRunId, _runId, response.ProcessRunId, 0);
-        (IsProbing, LastProbeResponse, BindingCountAtResponse, ProbeFailureStreak) = (false, response, BindingCountAtProbe, 0);
+        if (response.ProcessRunId != _responderRunId)
+            (IsLoadBalanced, _previousResponderRunId, _responderRunId, ProbeSuccessStreak) =
+                (IsLoadBalanced || response.ProcessRunId == _previousResponderRunId, _responderRunId, response.ProcessRunId, 0);
+        (IsProbeInFlight, LastProbeResponse, BindingCountAtResponse, ProbeFailureStreak) = (false, response, BindingCountAtProbe, 0);
         ProbeSuccessStreak++;
     }
 
     public void RecordFailure(string reason)
     {
-        (IsProbing, LastProbeResponse, ProbeFailureReason, ProbeSuccessStreak) = (false, null, reason.TrimEnd('.'), 0);
+        (IsProbeInFlight, LastProbeResponse, ProbeFailureReason, ProbeSuccessStreak) = (false, null, reason.TrimEnd('.'), 0);
         ProbeFailureStreak++;
     }
 

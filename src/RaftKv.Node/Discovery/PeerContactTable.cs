@@ -86,8 +86,9 @@ internal sealed class PeerContactTable
     /// <summary>
     /// Returns the addresses that are known first-hand. This process's own address is omitted, because it may lead elsewhere from another machine.
     /// </summary>
-    public string[] FirstHandAddresses(long nowTick, long ownRunId) =>
-        [.. All.Where(contact => nowTick - contact.LastSeenAtTick < AddressRetentionTicks && contact.LastProbeResponse?.ProcessRunId != ownRunId)
+    public string[] FirstHandAddresses(long nowTick, long ownProcessRunId) =>
+        [.. All.Where(
+            contact => nowTick - contact.LastSeenAtTick < AddressRetentionTicks && contact.LastProbeResponse?.ProcessRunId != ownProcessRunId)
             .Select(static contact => contact.Address)];
 
     /// <summary>Forgets stale addresses, unless the last response from another address lists them.</summary>
@@ -95,7 +96,7 @@ internal sealed class PeerContactTable
     {
         PeerContact[] staleContacts =
             [.. All.Where(
-                contact => !contact.IsProbing && nowTick - contact.LastSeenAtTick >= AddressRetentionTicks
+                contact => !contact.IsProbeInFlight && nowTick - contact.LastSeenAtTick >= AddressRetentionTicks
                     && nowTick - contact.MentionedAtTick >= mentionLifetimeTicks)];
         foreach (PeerContact contact in staleContacts)
         {

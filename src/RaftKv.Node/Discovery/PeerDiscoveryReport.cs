@@ -33,7 +33,7 @@ internal sealed record PeerDiscoveryReport
     public string LeaderAddress { get; init; } = "";
 
     /// <summary>The leader that the node asks to add it, if any. Ignored if the node is already a member.</summary>
-    public NodeId LeaderAskedToJoin { get; init; }
+    public NodeId JoinRequestTarget { get; init; }
 
     /// <summary>Whether the node may be an initial member.</summary>
     public bool MayBootstrap { get; init; }
@@ -54,9 +54,9 @@ internal sealed record PeerDiscoveryReport
     public IReadOnlyList<string> KnownAddresses { get; init; } = [];
 
     /// <inheritdoc cref="ProbeDiscoveryInfo"/>
-    public ProbeDiscoveryInfo? Route { get; init; }
+    public ProbeDiscoveryInfo? DiscoveryInfo { get; init; }
 
-    /// <summary>The node's zone, or null. Like the ordinal, it is sent only together with <see cref="Route"/>.</summary>
+    /// <summary>The node's zone, or null. Like the ordinal, it is sent only together with <see cref="DiscoveryInfo"/>.</summary>
     public string? Zone { get; init; }
 
     /// <inheritdoc cref="Driver.NodeDriverOptions.PodOrdinal"/>

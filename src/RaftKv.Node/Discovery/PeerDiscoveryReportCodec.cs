@@ -14,17 +14,17 @@ internal static class PeerDiscoveryReportCodec
     private const byte MayBootstrapFlag = 2;
     private const byte ProposalBootstrappedFlag = 4;
     private const byte DiscoveredFlag = 1;
-    private const byte SenderUnlistedFlag = 2;
+    private const byte SenderMissingFromLookupFlag = 2;
 
     public static byte[] Encode(PeerDiscoveryReport report)
     {
-        using MemoryStream bytes = new();
-        using BinaryWriter writer = new(bytes, Encoding.UTF8);
+        using MemoryStream stream = new();
+        using BinaryWriter writer = new(stream, Encoding.UTF8);
         ReadOnlySpan<long> int64Fields =
         [
             report.Node.Value, report.Incarnation, report.ProcessRunId, report.ClusterIdentity, report.LastLogPosition.Term.Value,
             report.LastLogPosition.Index.Value, report.Leader.Value,
-            report.LeaderAskedToJoin.Value,
+            report.JoinRequestTarget.Value,
         ];
         foreach (long number in int64Fields)
             writer.Write(number);
@@ -44,16 +44,18 @@ internal static class PeerDiscoveryReportCodec
         writer.Write((ushort)report.KnownAddresses.Count);
         foreach (string address in report.KnownAddresses)
             WriteField(writer, Encoding.UTF8.GetBytes(address));
-        if (report.Route is { } route)
+        if (report.DiscoveryInfo is { } discoveryInfo)
         {
-            writer.Write((byte)((route.IsDiscovered ? DiscoveredFlag : 0) | (route.IsSenderMissingFromLookup ? SenderUnlistedFlag : 0)));
-            writer.Write(route.RunIdBehindNat);
-            WriteField(writer, Encoding.UTF8.GetBytes(route.DialedAddress));
+            writer.Write((byte)((discoveryInfo.IsDiscovered ? DiscoveredFlag : 0) | (discoveryInfo.IsSenderMissingFromLookup
+                ? SenderMissingFromLookupFlag
+                : 0)));
+            writer.Write(discoveryInfo.RunIdBehindNat);
+            WriteField(writer, Encoding.UTF8.GetBytes(discoveryInfo.DialedAddress));
             WriteField(writer, Encoding.UTF8.GetBytes(report.Zone ?? ""));
             writer.Write(report.PodOrdinal ?? -1);
         }
 
-        return bytes.ToArray();
+        return stream.ToArray();
     }
 
     /// <summary>Returns null if the bytes are not a valid report. Trailing bytes are ignored, so that later versions can append fields.</summary>
@@ -62,7 +64,7 @@ internal static class PeerDiscoveryReportCodec
         using BinaryReader reader = new(new MemoryStream(bytes), Encoding.UTF8);
         try
         {
-            return Read(reader) is { } report && IsValid(report) ? report : null;
+            return ReadReport(reader) is { } report && IsValid(report) ? report : null;
         }
         catch (EndOfStreamException)
         {
@@ -70,14 +72,14 @@ internal static class PeerDiscoveryReportCodec
         }
     }
 
-    private static PeerDiscoveryReport? Read(BinaryReader reader)
+    private static PeerDiscoveryReport? ReadReport(BinaryReader reader)
     {
         long[] int64Fields = [.. Enumerable.Range(0, 8).Select(_ => reader.ReadInt64())];
         LogFormatRange formats = new(new(reader.ReadUInt16(), reader.ReadUInt16()), new(reader.ReadUInt16(), reader.ReadUInt16()));
         byte flags = reader.ReadByte();
         Configuration? proposal = null;
         if (int64Fields[4..].Any(static number => number < 0)
-            || (ReadBytes(reader) is { Length: > 0 } encodedProposal && !ConfigurationCodec.TryDecode(encodedProposal, out proposal)))
+            || (ReadField(reader) is { Length: > 0 } encodedProposal && !ConfigurationCodec.TryDecode(encodedProposal, out proposal)))
         {
             return null;
         }
@@ -90,7 +92,7 @@ internal static class PeerDiscoveryReportCodec
             ClusterIdentity = int64Fields[3],
             LastLogPosition = new LogPosition(new Term(int64Fields[4]), new LogIndex(int64Fields[5])),
             Leader = new NodeId(int64Fields[6]),
-            LeaderAskedToJoin = new NodeId(int64Fields[7]),
+            JoinRequestTarget = new NodeId(int64Fields[7]),
             SupportedFormats = formats,
             HasCluster = (flags & HasClusterFlag) != 0,
             MayBootstrap = (flags & MayBootstrapFlag) != 0,
@@ -100,7 +102,7 @@ internal static class PeerDiscoveryReportCodec
             LeaderAddress = ReadText(reader),
             BootstrapVetoReason = ReadText(reader),
             KnownAddresses = [.. Enumerable.Range(0, reader.ReadUInt16()).Select(_ => ReadText(reader))],
-            Route = HasMore(reader) ? ReadRoute(reader) : null,
+            DiscoveryInfo = HasMore(reader) ? ReadDiscoveryInfo(reader) : null,
             Zone = HasMore(reader) && ReadText(reader) is { Length: > 0 } zone ? zone : null,
             PodOrdinal = HasMore(reader) && reader.ReadInt32() is >= 0 and var ordinal ? ordinal : null,
         };
@@ -108,12 +110,12 @@ internal static class PeerDiscoveryReportCodec
 
     private static bool HasMore(BinaryReader reader) => reader.BaseStream.Position < reader.BaseStream.Length;
 
-    private static ProbeDiscoveryInfo ReadRoute(BinaryReader reader)
+    private static ProbeDiscoveryInfo ReadDiscoveryInfo(BinaryReader reader)
     {
         byte flags = reader.ReadByte();
         return new ProbeDiscoveryInfo((flags & DiscoveredFlag) != 0)
         {
-            IsSenderMissingFromLookup = (flags & SenderUnlistedFlag) != 0,
+            IsSenderMissingFromLookup = (flags & SenderMissingFromLookupFlag) != 0,
             RunIdBehindNat = reader.ReadInt64(),
             DialedAddress = ReadText(reader),
         };
@@ -124,7 +126,7 @@ internal static class PeerDiscoveryReportCodec
             && report.KnownAddresses.All(IsAddress)
         && (report.AdvertisedAddress.Length == 0 || IsAddress(report.AdvertisedAddress))
         && (report.LeaderAddress.Length == 0 || IsAddress(report.LeaderAddress))
-        && (report.Route is not { DialedAddress.Length: > 0 } route || IsAddress(route.DialedAddress));
+        && (report.DiscoveryInfo is not { DialedAddress.Length: > 0 } discoveryInfo || IsAddress(discoveryInfo.DialedAddress));
 
     private static bool IsAddress(string text) => MemberAddress.IsValid(text) && MemberEndPoint.TryParse(text, out _);
 
@@ -134,12 +136,12 @@ internal static class PeerDiscoveryReportCodec
         writer.Write(field);
     }
 
-    private static byte[] ReadBytes(BinaryReader reader)
+    private static byte[] ReadField(BinaryReader reader)
     {
         byte[] field = new byte[reader.ReadUInt16()];
         reader.BaseStream.ReadExactly(field);
         return field;
     }
 
-    private static string ReadText(BinaryReader reader) => Encoding.UTF8.GetString(ReadBytes(reader));
+    private static string ReadText(BinaryReader reader) => Encoding.UTF8.GetString(ReadField(reader));
 }

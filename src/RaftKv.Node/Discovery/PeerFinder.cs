@@ -41,7 +41,7 @@ internal sealed class PeerFinder
 
     // The first node with a cluster that this node met while it was empty. After that, it neither bootstraps nor joins another cluster.
     private PeerDiscoveryReport? _firstClusterReport;
-    private NodeId _leaderAskedToJoin;
+    private NodeId _joinRequestTarget;
     private bool _isStopping;
 
     public PeerFinder(PeerFinderOptions options, IPeerFinderHost host, SplittableRandom random)
@@ -74,11 +74,11 @@ internal sealed class PeerFinder
 
     /// <summary>Handles the result of a discovery lookup.</summary>
     /// <param name="addresses">The discovered addresses.</param>
-    /// <param name="failure">Why the list may be incomplete. Empty if nothing failed.</param>
-    public void OnLookupCompleted(IReadOnlyList<string> addresses, string failure)
+    /// <param name="failureReason">Why the list may be incomplete. Empty if nothing failed.</param>
+    public void OnLookupCompleted(IReadOnlyList<string> addresses, string failureReason)
     {
         bool hadLookupFailure = _discoveredReplicas.LookupFailureReason.Length > 0;
-        _discoveredReplicas.OnLookupCompleted(addresses, failure, _nowTick);
+        _discoveredReplicas.OnLookupCompleted(addresses, failureReason, _nowTick);
 
         // An empty node objects to a bootstrap while its discovery is incomplete. Tell the others now that it no longer does.
         foreach (PeerContact contact in hadLookupFailure && _discoveredReplicas.LookupFailureReason.Length == 0 && !HasCluster(_host.Status)
@@ -95,14 +95,17 @@ internal sealed class PeerFinder
     public PeerDiscoveryReport RespondToProbe(PeerDiscoveryReport request, string ownAddress)
     {
         if (request.ProcessRunId == _options.ProcessRunId)
-            _addressTracker.RecordLocalAddress(ownAddress, isToSelf: true);
+            _addressTracker.RecordLocalAddress(ownAddress, isConnectionToSelf: true);
         else
             HandleProbe(request, ownAddress);
         Step();
         bool isDiscovered = _discoveredReplicas.IsDiscovered(request, _nowTick) || IsPeerWhileDiscoveryIsDown(request.AdvertisedAddress);
         return BuildReport(_host.Status) with
         {
-            Route = new ProbeDiscoveryInfo(isDiscovered) { IsSenderMissingFromLookup = _discoveredReplicas.IsSelfMissingFromLookup(_nowTick) },
+            DiscoveryInfo = new ProbeDiscoveryInfo(isDiscovered)
+            {
+                IsSenderMissingFromLookup = _discoveredReplicas.IsSelfMissingFromLookup(_nowTick),
+            },
         };
     }
 
@@ -115,7 +118,7 @@ internal sealed class PeerFinder
         PeerContact contact = _contacts.Find(address)!;
         contact.RecordResponse(report);
         contact.IsFoundByOwnDiscovery = _discoveredReplicas.IsDiscovered(report.Node, address, _nowTick) || IsPeerWhileDiscoveryIsDown(address);
-        _addressTracker.RecordLocalAddress(ownAddress, isToSelf: report.ProcessRunId == _options.ProcessRunId);
+        _addressTracker.RecordLocalAddress(ownAddress, isConnectionToSelf: report.ProcessRunId == _options.ProcessRunId);
         if (report.ProcessRunId != _options.ProcessRunId)
             HandleResponse(contact, report);
         Step();
@@ -152,12 +155,12 @@ internal sealed class PeerFinder
 
         // A follower also needs an outgoing connection to its leader. Otherwise its responses may be going to the leader's old address.
         if (status.Role == Role.Leader || _host.IsConnected(status.Leader))
-            (_leaderSeenAtTick, _leaderAskedToJoin) = (_nowTick, NodeId.None);
+            (_leaderSeenAtTick, _joinRequestTarget) = (_nowTick, NodeId.None);
 
         if (_connectionPlanner.UnverifiedAddresses.Count > 0)
             VerifyAddresses(status);
         _connectionPlanner.UpdateTransportPeers(status, _addressTracker.ConfirmedOrGuessedAddress, _nowTick);
-        _admissionController.Step(
+        _admissionController.SubmitNextChangeIfDue(
             status, status.Peers.Count == 0 ? _addressTracker.ConfirmedOrGuessedAddress : _addressTracker.ConfirmedReachableAddress, _nowTick);
         LogSkippedPeers();
         bool needsLeader = _nowTick - _leaderSeenAtTick >= ElectionGraceTicks;
@@ -205,15 +208,15 @@ internal sealed class PeerFinder
     private bool IsIdentityUncommitted(RaftStatus status) =>
         status.Commit > LogIndex.Zero && status.ConfigurationIndex > status.Commit && !_host.IsClusterIdentityCommitted;
 
-    private bool IsOtherCluster(PeerDiscoveryReport other, RaftStatus status) =>
-        IdentityConflictDetector.AreDifferentClusters(ClusterIdentityOf(status), other.ClusterIdentity);
+    private bool IsOtherCluster(PeerDiscoveryReport peerReport, RaftStatus status) =>
+        IdentityConflictDetector.AreDifferentClusters(ClusterIdentityOf(status), peerReport.ClusterIdentity);
 
     // If either side has no cluster identity, as when formats were never activated, compare by configuration instead.
-    private bool IsSameCluster(PeerDiscoveryReport other, RaftStatus status) => other.HasCluster && !IsOtherCluster(other, status)
-        && ((other.ClusterIdentity == ClusterIdentityOf(status) && (other.ClusterIdentity != 0 || _firstClusterReport is not null))
-            || status.Configuration.IncarnationOf(other.Node) == other.Incarnation);
+    private bool IsSameCluster(PeerDiscoveryReport peerReport, RaftStatus status) => peerReport.HasCluster && !IsOtherCluster(peerReport, status)
+        && ((peerReport.ClusterIdentity == ClusterIdentityOf(status) && (peerReport.ClusterIdentity != 0 || _firstClusterReport is not null))
+            || status.Configuration.IncarnationOf(peerReport.Node) == peerReport.Incarnation);
 
-    private static bool HasChanged(PeerDiscoveryReport report, PeerDiscoveryReport? previousReport) => previousReport is null
+    private static bool HasReportChanged(PeerDiscoveryReport report, PeerDiscoveryReport? previousReport) => previousReport is null
         || report.ProcessRunId != previousReport.ProcessRunId
         || report.HasCluster != previousReport.HasCluster
         || report.BootstrapProposal?.Identity != previousReport.BootstrapProposal?.Identity || report.Leader != previousReport.Leader
@@ -226,7 +229,7 @@ internal sealed class PeerFinder
 
         // Relay a proposal that another node has already bootstrapped with. Its other initial members might otherwise never learn of it, and this
         // node blocks every other proposal.
-        Configuration? startedProposal = hasCluster ? null : _firstClusterReport?.BootstrapProposal;
+        Configuration? bootstrappedProposal = hasCluster ? null : _firstClusterReport?.BootstrapProposal;
         return new PeerDiscoveryReport
         {
             Node = _options.Self,
@@ -239,14 +242,14 @@ internal sealed class PeerFinder
             LastLogPosition = status.Last,
             Leader = status.Leader,
             LeaderAddress = status.Leader == _options.Self ? "" : _connectionPlanner.DialAddressOf(status.Leader) ?? "",
-            LeaderAskedToJoin = _isStopping ? NodeId.None : _leaderAskedToJoin,
+            JoinRequestTarget = _isStopping ? NodeId.None : _joinRequestTarget,
             MayBootstrap = _options.MayBootstrap,
             Zone = _options.Zone,
             PodOrdinal = _options.PodOrdinal,
             BootstrapVetoReason = hasCluster ? "" : GetBootstrapVetoReason(),
-            BootstrapProposal = startedProposal
+            BootstrapProposal = bootstrappedProposal
                 ?? (!hasCluster || _bootstrapper.BoundProposal?.Identity == clusterIdentity ? _bootstrapper.BoundProposal : null),
-            IsProposalBootstrapped = startedProposal is not null,
+            IsProposalBootstrapped = bootstrappedProposal is not null,
             KnownAddresses = hasCluster ? [] : _contacts.FirstHandAddresses(_nowTick, _options.ProcessRunId),
         };
     }
@@ -264,28 +267,28 @@ internal sealed class PeerFinder
     // An incoming probe can only make this node probe the sender, and delay a bootstrap until the sender has responded.
     private void HandleProbe(PeerDiscoveryReport request, string ownAddress)
     {
-        _addressTracker.OnProbeReceived(request.Route, ownAddress);
+        _addressTracker.OnProbeReceived(request.DiscoveryInfo, ownAddress);
         RaftStatus status = _host.Status;
         (bool hasNoCluster, bool isDiscovered) = (!HasCluster(status), _discoveredReplicas.IsDiscovered(request, _nowTick));
-        bool isRelevant = isDiscovered || (hasNoCluster && !request.HasCluster)
-            || (request.Route?.IsDiscovered ?? (!hasNoCluster || IsLegacyProbeRecent()));
-        if ((isRelevant ? _contacts.RecordAdvertisedAddress(request, _nowTick) : _contacts.Find(request.AdvertisedAddress)) is { } contact)
+        bool shouldRecordSender = isDiscovered || (hasNoCluster && !request.HasCluster)
+            || (request.DiscoveryInfo?.IsDiscovered ?? (!hasNoCluster || IsInLegacyProbeGracePeriod()));
+        if ((shouldRecordSender ? _contacts.RecordAdvertisedAddress(request, _nowTick) : _contacts.Find(request.AdvertisedAddress)) is { } contact)
         {
-            bool requestsJoin = request.LeaderAskedToJoin == _options.Self && !status.Configuration.IsMember(request.Node);
-            contact.IsProbeDue |= requestsJoin || HasChanged(request, contact.LastProbeResponse);
+            bool requestsJoin = request.JoinRequestTarget == _options.Self && !status.Configuration.IsMember(request.Node);
+            contact.IsProbeDue |= requestsJoin || HasReportChanged(request, contact.LastProbeResponse);
             if (request.HasCluster && contact.LastProbeResponse?.ProcessRunId == request.ProcessRunId && !contact.LastProbeResponse.HasCluster)
                 contact.LastProbeResponse = null;
         }
 
         if (hasNoCluster)
-            HandleReportWithoutCluster(request, isDiscovered: false, status);
-        if (isDiscovered || request.Route is { IsDiscovered: true })
-            ReportConflict(request, status);
+            HandleReportAsEmptyNode(request, isDiscovered: false, status);
+        if (isDiscovered || request.DiscoveryInfo is { IsDiscovered: true })
+            ReportIdentityConflictIfAny(request, status);
     }
 
     // Release 4ad1ca47 does not say why it probes, and keeps probing any address that once responded. Its probes therefore count only for a limited
     // time, so that they cannot delay a bootstrap forever.
-    private bool IsLegacyProbeRecent() => _nowTick - (_firstLegacyProbeTick ??= _nowTick) < PeerContactTable.AddressRetentionTicks;
+    private bool IsInLegacyProbeGracePeriod() => _nowTick - (_firstLegacyProbeTick ??= _nowTick) < PeerContactTable.AddressRetentionTicks;
 
     private void HandleResponse(PeerContact contact, PeerDiscoveryReport report)
     {
@@ -308,11 +311,11 @@ internal sealed class PeerFinder
         }
 
         if (hasNoCluster)
-            HandleReportWithoutCluster(report, contact.IsFoundByOwnDiscovery, status);
+            HandleReportAsEmptyNode(report, contact.IsFoundByOwnDiscovery, status);
         if (IsOtherCluster(report, status) || report.Node == _options.Self)
         {
             if (contact.IsFoundByOwnDiscovery)
-                ReportConflict(report, status);
+                ReportIdentityConflictIfAny(report, status);
             return;
         }
 
@@ -324,45 +327,45 @@ internal sealed class PeerFinder
             _discoveredReplicas.RecordPeerReportedAddress(report.Leader, report.LeaderAddress, _nowTick);
     }
 
-    private void HandleReportWithoutCluster(PeerDiscoveryReport other, bool isDiscovered, RaftStatus status)
+    private void HandleReportAsEmptyNode(PeerDiscoveryReport peerReport, bool isDiscovered, RaftStatus status)
     {
-        foreach (string address in other.KnownAddresses)
+        foreach (string address in peerReport.KnownAddresses)
             _contacts.RecordSecondHandAddress(address, _nowTick);
-        if (other.HasCluster && (isDiscovered || other.ClusterIdentity == _bootstrapper.BoundProposal?.Identity)
+        if (peerReport.HasCluster && (isDiscovered || peerReport.ClusterIdentity == _bootstrapper.BoundProposal?.Identity)
             && _firstClusterReport is not { ClusterIdentity: not 0 })
-            _firstClusterReport = other;
-        if ((other.HasCluster || other.IsProposalBootstrapped) && other.BootstrapProposal is { } startedProposal
-            && (ClusterIdentityOf(status) == 0 || ClusterIdentityOf(status) == startedProposal.Identity))
+            _firstClusterReport = peerReport;
+        if ((peerReport.HasCluster || peerReport.IsProposalBootstrapped) && peerReport.BootstrapProposal is { } bootstrappedProposal
+            && (ClusterIdentityOf(status) == 0 || ClusterIdentityOf(status) == bootstrappedProposal.Identity))
         {
-            _bootstrapper.OnPeerBootstrapped(BuildReport(status), startedProposal);
+            _bootstrapper.OnPeerBootstrapped(BuildReport(status), bootstrappedProposal);
         }
     }
 
     // Decides whether a responding node belongs to this deployment. A node takes a member's place only if its own discovery leads to the cluster, so
     // the leader trusts the node's report and needs no discovery. A non-leader may itself be a copy from another deployment, so it relies on its own
     // discovery.
-    private void OnPeerReached(PeerContact contact, PeerDiscoveryReport other, RaftStatus status)
+    private void OnPeerReached(PeerContact contact, PeerDiscoveryReport peerReport, RaftStatus status)
     {
         bool isLeader = status.Role == Role.Leader;
         bool isSameDeployment = isLeader
-            ? other.Leader != other.Node && (other.Route?.IsDiscovered ?? contact.IsFoundByOwnDiscovery)
-            : contact.IsFoundByOwnDiscovery || other.Route is { IsDiscovered: true, IsSenderMissingFromLookup: true };
+            ? peerReport.Leader != peerReport.Node && (peerReport.DiscoveryInfo?.IsDiscovered ?? contact.IsFoundByOwnDiscovery)
+            : contact.IsFoundByOwnDiscovery || peerReport.DiscoveryInfo is { IsDiscovered: true, IsSenderMissingFromLookup: true };
         if (isSameDeployment)
-            _connectionPlanner.RecordSeenAtAddress(other.Node, other.AdvertisedAddress, _nowTick);
-        bool isCompatible = !other.HasCluster || other.ClusterIdentity == ClusterIdentityOf(status);
-        if (isLeader && other.LeaderAskedToJoin == _options.Self && isCompatible && !status.Configuration.IsMember(other.Node))
-            _admissionController.RecordJoinRequest(other, _nowTick);
+            _connectionPlanner.RecordSeenAtAddress(peerReport.Node, peerReport.AdvertisedAddress, _nowTick);
+        bool isCompatible = !peerReport.HasCluster || peerReport.ClusterIdentity == ClusterIdentityOf(status);
+        if (isLeader && peerReport.JoinRequestTarget == _options.Self && isCompatible && !status.Configuration.IsMember(peerReport.Node))
+            _admissionController.RecordJoinRequest(peerReport, _nowTick);
     }
 
-    private void ReportConflict(PeerDiscoveryReport other, RaftStatus status)
+    private void ReportIdentityConflictIfAny(PeerDiscoveryReport peerReport, RaftStatus status)
     {
-        if (IsOtherCluster(other, status))
+        if (IsOtherCluster(peerReport, status))
             _host.ReportClusterMismatch(
                 HasCluster(status)
                     ? BuildReport(status) with { AdvertisedAddress = _addressTracker.ConfirmedOrGuessedAddress }
-                    : _firstClusterReport!, other);
-        else if (IdentityConflictDetector.ClaimSameMemberId((other.Node, other.ProcessRunId), (_options.Self, _options.ProcessRunId)))
-            _host.ReportDuplicateNodeId(other);
+                    : _firstClusterReport!, peerReport);
+        else if (IdentityConflictDetector.ClaimSameMemberId((peerReport.Node, peerReport.ProcessRunId), (_options.Self, _options.ProcessRunId)))
+            _host.ReportDuplicateNodeId(peerReport);
     }
 
     // Logged once, after discovery has responded and its addresses have had time to respond.
@@ -399,14 +402,15 @@ internal sealed class PeerFinder
         PeerDiscoveryReport[] sameClusterReports = [.. reports.Where(report => report.Node != localReport.Node && IsSameCluster(report, status))];
         if (!localReport.HasCluster && reports.Any(report => IsOtherCluster(report, status)))
         {
-            _leaderAskedToJoin = NodeId.None;
+            _joinRequestTarget = NodeId.None;
             return "Discovery leads to two different clusters, so it joins neither.";
         }
 
-        PeerDiscoveryReport? leader = sameClusterReports.Where(static node => node.Leader == node.Node).MaxBy(static node => node.LastLogPosition);
-        RequestJoin(leader, status);
-        if (leader is not null && !leader.SupportedFormats.Overlaps(_options.SupportedFormats))
-            return $"The leader at {leader.AdvertisedAddress} supports log format {leader.SupportedFormats}, "
+        PeerDiscoveryReport? leaderReport = sameClusterReports.Where(static node => node.Leader == node.Node)
+            .MaxBy(static node => node.LastLogPosition);
+        RequestJoin(leaderReport, status);
+        if (leaderReport is not null && !leaderReport.SupportedFormats.Overlaps(_options.SupportedFormats))
+            return $"The leader at {leaderReport.AdvertisedAddress} supports log format {leaderReport.SupportedFormats}, "
                 + $"but this build supports {_options.SupportedFormats}.";
         if (localReport.HasCluster)
         {
@@ -414,8 +418,8 @@ internal sealed class PeerFinder
                 ' ', TroubleshootingHints(sameClusterReports).Prepend(
                     _waitReasonReporter.DescribeNoLeader(status.Configuration, [localReport, .. sameClusterReports], _nowTick)));
         }
-        return leader is not null
-            ? $"It waits to be added by the leader, {DiscoveryLogFormatter.FormatMember(leader.Node, leader.AdvertisedAddress)}. "
+        return leaderReport is not null
+            ? $"It waits to be added by the leader, {DiscoveryLogFormatter.FormatMember(leaderReport.Node, leaderReport.AdvertisedAddress)}. "
                 + $"{DiscoveryWaitReasonReporter.UnreachableAddressAdvice(localReport)}"
             : sameClusterReports.Length > 0
                 ? $"It waits for the cluster at "
@@ -433,17 +437,18 @@ internal sealed class PeerFinder
             yield return $"Discovery is incomplete: {_discoveredReplicas.LookupFailureReason}.";
     }
 
-    private void RequestJoin(PeerDiscoveryReport? leader, RaftStatus status)
+    private void RequestJoin(PeerDiscoveryReport? leaderReport, RaftStatus status)
     {
-        if (leader is null || leader.Node == _leaderAskedToJoin)
+        if (leaderReport is null || leaderReport.Node == _joinRequestTarget)
             return;
-        _leaderAskedToJoin = leader.Node;
-        foreach (PeerContact contact in _contacts.All.Where(contact => contact.LastProbeResponse?.Node == _leaderAskedToJoin))
+        _joinRequestTarget = leaderReport.Node;
+        foreach (PeerContact contact in _contacts.All.Where(contact => contact.LastProbeResponse?.Node == _joinRequestTarget))
             contact.IsProbeDue = true;
         if (!status.Configuration.IsMember(_options.Self))
         {
             _host.Log(DiscoveryLogKind.Decision,
-                $"Requesting to join the cluster whose leader is {DiscoveryLogFormatter.FormatMember(leader.Node, leader.AdvertisedAddress)}.");
+                "Requesting to join the cluster whose leader is "
+                    + $"{DiscoveryLogFormatter.FormatMember(leaderReport.Node, leaderReport.AdvertisedAddress)}.");
         }
     }
 
@@ -453,17 +458,18 @@ internal sealed class PeerFinder
         PeerDiscoveryReport? request = null;
         foreach (PeerContact contact in _contacts.All)
         {
-            if (contact.IsProbing || !(needsLeader || contact == movedLeader ? ShouldProbe(contact) : ShouldProbeWithLeader(contact, status)))
+            if (contact.IsProbeInFlight
+                || !(needsLeader || contact == movedLeader ? ShouldProbe(contact) : ShouldProbeWhileLeaderKnown(contact, status)))
                 continue;
-            (contact.IsProbing, contact.IsProbeDue, contact.ProbedAtTick, contact.BindingCountAtProbe) =
+            (contact.IsProbeInFlight, contact.IsProbeDue, contact.ProbedAtTick, contact.BindingCountAtProbe) =
                 (true, false, _nowTick, _bootstrapper.ProposalBindingCount);
-            ProbeDiscoveryInfo route = new(
+            ProbeDiscoveryInfo discoveryInfo = new(
                 _discoveredReplicas.IsDiscovered(null, contact.Address, _nowTick) || IsPeerWhileDiscoveryIsDown(contact.Address))
             {
                 DialedAddress = contact.Address,
                 RunIdBehindNat = _contacts.FindRunIdBehindNat(contact),
             };
-            _host.SendProbe(contact.Address, (request ??= BuildReport(status)) with { Route = route });
+            _host.SendProbe(contact.Address, (request ??= BuildReport(status)) with { DiscoveryInfo = discoveryInfo });
         }
     }
 
@@ -479,7 +485,7 @@ internal sealed class PeerFinder
     }
 
     // A follower probes only addresses that belong to no member, such as a load balancer's.
-    private bool ShouldProbeWithLeader(PeerContact contact, RaftStatus status)
+    private bool ShouldProbeWhileLeaderKnown(PeerContact contact, RaftStatus status)
     {
         if (status.Role != Role.Leader && status.Configuration.Addresses.ToArray().Any(member => member.Address == contact.Address))
             return false;

@@ -17,14 +17,14 @@ internal sealed class StaticPeerSource(IReadOnlyList<EndPoint> entries) : IPeerS
         foreach (string entry in text.Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
         {
             EndPoint? address = AddressParser.Parse(entry);
-            bool isAddress = address is not null && MemberEndPoint.IsValid(address) && address switch
+            bool isValidAddress = address is not null && MemberEndPoint.IsValid(address) && address switch
             {
                 // Without brackets the end of an IPv6 address would be taken for the port.
                 IPEndPoint ip => ip.Port > 0 && !IsWildcard(ip.Address) && (entry[0] == '[' || entry.Count(static c => c == ':') == 1),
-                DnsEndPoint name => name.Port > 0,
+                DnsEndPoint dnsEndPoint => dnsEndPoint.Port > 0,
                 _ => false,
             };
-            if (!isAddress)
+            if (!isValidAddress)
                 return null;
             entries.Add(address!);
         }
@@ -48,7 +48,8 @@ internal sealed class StaticPeerSource(IReadOnlyList<EndPoint> entries) : IPeerS
     private static IPEndPoint? AsLoopback(EndPoint entry) => entry switch
     {
         IPEndPoint ip when IPAddress.IsLoopback(ip.Address) => ip,
-        DnsEndPoint name when name.Host.Equals("localhost", StringComparison.OrdinalIgnoreCase) => new IPEndPoint(IPAddress.Loopback, name.Port),
+        DnsEndPoint dnsEndPoint when dnsEndPoint.Host.Equals("localhost", StringComparison.OrdinalIgnoreCase) =>
+            new IPEndPoint(IPAddress.Loopback, dnsEndPoint.Port),
         _ => null,
     };
 }

@@ -43,13 +43,13 @@ public sealed class CommandApplier(
     {
         ArgumentNullException.ThrowIfNull(pages);
         _proposalResults = SharedObjectPool<ProposalResultList>.Rent();
-        return ApplyAfter(LogIndex.Zero, pages);
+        return ApplyEntriesAfter(LogIndex.Zero, pages);
     }
 
     /// <summary>Continues with the pages of the last call, after the machine has rejected a batch without changing anything.</summary>
-    internal AppliedInput ResumeAfterRejectedBatch(IReadOnlyList<ReadOnlyMemory<Entry>> pages) => ApplyAfter(_appliedIndex, pages);
+    internal AppliedInput ResumeAfterRejectedBatch(IReadOnlyList<ReadOnlyMemory<Entry>> pages) => ApplyEntriesAfter(_appliedIndex, pages);
 
-    private AppliedInput ApplyAfter(LogIndex lastApplied, IReadOnlyList<ReadOnlyMemory<Entry>> pages)
+    private AppliedInput ApplyEntriesAfter(LogIndex lastApplied, IReadOnlyList<ReadOnlyMemory<Entry>> pages)
     {
         foreach (ReadOnlyMemory<Entry> page in pages)
         {
@@ -57,11 +57,11 @@ public sealed class CommandApplier(
             {
                 if (entry.Index <= lastApplied)
                     continue;
-                Add(entry);
+                AddEntryToBatch(entry);
                 _appliedIndex = entry.Index;
             }
         }
-        ApplyCommands();
+        ApplyBatchedCommands();
         return new AppliedInput(pages[^1].Span[^1].Position, _proposalResults);
     }
 
@@ -94,7 +94,7 @@ public sealed class CommandApplier(
 
     void ICommandResults.Set(int index, ReadOnlyMemory<byte> result) => _batchResults[index] = result;
 
-    private void Add(Entry entry)
+    private void AddEntryToBatch(Entry entry)
     {
         Invariant.Check(entry.Index == _appliedIndex.Next);
         if (entry.Kind == EntryKind.Configuration && ConfigurationCodec.TryDecode(entry.Payload.Span, out Configuration configuration))
@@ -127,12 +127,12 @@ public sealed class CommandApplier(
     {
         if (attest is null || _format.Library < LibraryFormatVersions.FirstWithStateDigests)
             return;
-        ApplyCommands();
+        ApplyBatchedCommands();
         attest(position, sliceStart, _format.Machine);
     }
 
     // Applies all collected commands, and adds their results to those of the current call.
-    private void ApplyCommands()
+    private void ApplyBatchedCommands()
     {
         if (_batchCommands.Count == 0)
             return;
@@ -143,7 +143,7 @@ public sealed class CommandApplier(
         }
         catch (Exception e)
         {
-            throw new RaftKvException($"The state machine failed to apply {DescribeBatch()}: {e.Message}", WriteOutcome.NotApplied, null, e)
+            throw new RaftKvException($"The state machine failed to apply {DescribeFailedEntries()}: {e.Message}", WriteOutcome.NotApplied, null, e)
             {
                 Error = RaftKvError.Faulted,
             };
@@ -153,7 +153,7 @@ public sealed class CommandApplier(
     }
 
     // A failed batch is not retried command by command to find the culprit, because only the state machine knows how much it has applied.
-    private string DescribeBatch()
+    private string DescribeFailedEntries()
     {
         if (_batchCommands.Count == 1)
             return $"entry {_batchCommands[0].Position}";

@@ -48,7 +48,7 @@ public interface INodeObserver
 
     /// <summary>The member's application has drained, but other members that shut down still need it for their quorum.</summary>
     /// <param name="members">Those members, formatted for the log.</param>
-    internal void StayingForQuorum(string members)
+    internal void StopDelayedForQuorum(string members)
     {
         // Only logged.
     }

@@ -24,7 +24,7 @@ internal sealed class InFlightReadyTracker(RaftCore core)
     }
 
     /// <summary>Records that the log has finished with all Readys up to a number.</summary>
-    public void OnPersisted(long number) => _persistedReadyNumber = Math.Max(_persistedReadyNumber, number);
+    public void OnPersisted(long readyNumber) => _persistedReadyNumber = Math.Max(_persistedReadyNumber, readyNumber);
 
     /// <summary>Returns the Readys that are no longer in use to the core.</summary>
     public void ReturnCompletedToCore()

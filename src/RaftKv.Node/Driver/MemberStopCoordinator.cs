@@ -14,7 +14,7 @@ internal sealed class MemberStopCoordinator(DriverContext context, DriverCompone
     private long _gracePeriodEndTick;
 
     /// <summary>Why the member stopped, or null while it runs.</summary>
-    public RaftKvException? Reason { get; private set; }
+    public RaftKvException? StopReason { get; private set; }
 
     /// <summary>Whether a stop was requested.</summary>
     public bool IsStopRequested => _gracefulStopDeadlineTick is not null;
@@ -29,7 +29,7 @@ internal sealed class MemberStopCoordinator(DriverContext context, DriverCompone
     public bool HasHandedOverRoles => _drainStartTick is { } drainStartTick
         && (_state.CurrentTick >= _gracePeriodEndTick || components.ActiveRepair is not null
         || (!AwaitsReplacementVoter
-            && (components.Autopilot.IsHandOverDone || _requests.CatchUpTracker.IsLeaderlessBeyondElection
+            && (components.Autopilot.IsHandOverDone || _requests.CatchUpTracker.IsLeaderElectionOverdue
                 || _state.CurrentTick - drainStartTick >= context.Options.StopTicks)));
 
     /// <inheritdoc cref="ApplicationDrainStartedInput"/>
@@ -71,9 +71,9 @@ internal sealed class MemberStopCoordinator(DriverContext context, DriverCompone
     /// <summary>Fails all pending requests and rejects later ones. Idempotent.</summary>
     public void StopImmediately(RaftKvException reason)
     {
-        if (Reason is not null)
+        if (StopReason is not null)
             return;
-        Reason = reason;
+        StopReason = reason;
         FailRequests(reason);
         components.ActiveRepair?.Stop();
         context.Observer.Stopped(reason);
@@ -82,9 +82,9 @@ internal sealed class MemberStopCoordinator(DriverContext context, DriverCompone
     /// <summary>Stops the member and returns true if this build does not support a configuration's format.</summary>
     public bool StopIfFormatUnsupported(Configuration configuration)
     {
-        if (components.Membership.FormatTracker.FindUnsupportedFormatError(configuration) is not { } refusal)
+        if (components.Membership.FormatTracker.FindUnsupportedFormatError(configuration) is not { } formatError)
             return false;
-        StopImmediately(refusal);
+        StopImmediately(formatError);
         return true;
     }
 
@@ -103,31 +103,32 @@ internal sealed class MemberStopCoordinator(DriverContext context, DriverCompone
     /// </summary>
     public void AdvanceGracefulStop()
     {
-        RaftKvException refusal = new(NodeErrorFactory.Stopping().Message, WriteOutcome.NotApplied, LeaderHint)
+        RaftKvException stoppingError = new(NodeErrorFactory.Stopping().Message, WriteOutcome.NotApplied, LeaderHint)
         {
             Error = RaftKvError.Stopped,
         };
-        _requests.Proposals.RefuseUnsent(refusal);
-        _requests.Reads.RefuseUnsent(refusal);
+        _requests.Proposals.RejectUnsent(stoppingError);
+        _requests.Reads.RejectUnsent(stoppingError);
         AdvanceClusterShutdown();
         if (components.ShutdownCoordinator.MustKeepRunning)
         {
             _gracefulStopDeadlineTick = _state.CurrentTick + context.Options.StopTicks;
             return;
         }
-        bool mayExit = components.Autopilot.IsExitAllowedByLeader || _requests.CatchUpTracker.IsLeaderlessBeyondElection
+        bool isExitAllowed = components.Autopilot.IsExitAllowedByLeader || _requests.CatchUpTracker.IsLeaderElectionOverdue
             || !components.Membership.Configuration.IsMember(context.Options.Self);
         bool isNeededForQuorum = AwaitsReplacementVoter;
-        bool canStop = _requests.Proposals.Count == 0 && _requests.Reads.Count == 0 && !isNeededForQuorum
-            && (components.ShutdownCoordinator.IsComplete || (mayExit && _requests.LeadershipTransfers.TryTransferBeforeStop(context.Core)));
-        if (canStop || (_state.CurrentTick >= _gracefulStopDeadlineTick && (!isNeededForQuorum || _state.CurrentTick >= _gracePeriodEndTick)))
+        bool isReadyToStop = _requests.Proposals.Count == 0 && _requests.Reads.Count == 0 && !isNeededForQuorum
+            && (components.ShutdownCoordinator.IsClusterShutdownComplete
+                || (isExitAllowed && _requests.LeadershipTransfers.TryFinishTransferBeforeStop(context.Core)));
+        if (isReadyToStop || (_state.CurrentTick >= _gracefulStopDeadlineTick && (!isNeededForQuorum || _state.CurrentTick >= _gracePeriodEndTick)))
             StopImmediately(NodeErrorFactory.Stopped());
         else
             _requests.MustResubmitToCore |= context.Core.HasReady;
     }
 
     /// <summary>Rejects an input that has a waiting caller.</summary>
-    public void Refuse(NodeInput input, RaftKvException reason)
+    public void RejectInput(NodeInput input, RaftKvException reason)
     {
         (input as StateOpenedInput)?.Refuse();
         if (input is RequestInput request)

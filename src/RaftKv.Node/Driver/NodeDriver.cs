@@ -25,11 +25,11 @@ public sealed class NodeDriver
     private readonly DriverComponents _components;
     private readonly MemberStopCoordinator _stopCoordinator;
     private readonly RepairCoordinator _repairCoordinator;
-    private readonly RaftReadyDispatcher _dispatcher;
+    private readonly RaftReadyDispatcher _readyDispatcher;
     private readonly ReadinessTracker _readiness;
 
     // Null if the transport retains messages after Send returns.
-    private readonly InFlightReadyTracker? _readyTracker;
+    private readonly InFlightReadyTracker? _inFlightReadies;
 
     // Reported at the next tick, to avoid a loop: the core reacts with a message, which a full queue would drop and report again immediately.
     private readonly SortedSet<NodeId> _unreachablePeers = [];
@@ -46,15 +46,15 @@ public sealed class NodeDriver
         _stopCoordinator = new MemberStopCoordinator(_context, _components);
         _repairCoordinator = new RepairCoordinator(_context, _components, _stopCoordinator);
         _readiness = new ReadinessTracker(_context, _components, _stopCoordinator);
-        _readyTracker = transport.KeepsMessages ? null : new InFlightReadyTracker(core);
-        _dispatcher = new RaftReadyDispatcher(_context, _components, _readyTracker, _stopCoordinator);
+        _inFlightReadies = transport.KeepsMessages ? null : new InFlightReadyTracker(core);
+        _readyDispatcher = new RaftReadyDispatcher(_context, _components, _inFlightReadies, _stopCoordinator);
         options.MembersChanged?.Invoke(initialStatus.Configuration);
         if (!_stopCoordinator.StopIfFormatUnsupported(initialStatus.Configuration) && !_repairCoordinator.StartIfNeeded(initialStatus.Configuration))
             CampaignIfSoleVoter(initialStatus);
     }
 
     /// <summary>Why the driver stopped, or null while it runs. A stopped driver rejects requests and ignores all other inputs.</summary>
-    public RaftKvException? StopReason => _stopCoordinator.Reason;
+    public RaftKvException? StopReason => _stopCoordinator.StopReason;
 
     /// <summary>
     /// Whether the log is being repaired (<see cref="NodeDriverOptions.Damage"/>). Until that ends, the member rejects requests and takes no part in
@@ -147,7 +147,7 @@ public sealed class NodeDriver
     public void Handle(NodeInput input)
     {
         if (StopReason is { } reason)
-            _stopCoordinator.Refuse(input, reason);
+            _stopCoordinator.RejectInput(input, reason);
         else if (input is FaultInput fault)
             Stop(fault.Reason);
         else if (input is ApplicationDrainStartedInput drainStarted)
@@ -157,11 +157,11 @@ public sealed class NodeDriver
         else if (input is ShutdownTimeoutInput)
             _components.ShutdownCoordinator.EndGracePeriod();
         else if (_components.ActiveRepair is { } repair)
-            _repairCoordinator.Handle(input, repair);
+            _repairCoordinator.HandleInputDuringRepair(input, repair);
         else if (_components.DivergenceDetector.IsStateDivergedOrCorrupt && input is RequestInput or StateOpenedInput)
-            _stopCoordinator.Refuse(input, NodeErrorFactory.RebuildingState());
+            _stopCoordinator.RejectInput(input, NodeErrorFactory.RebuildingState());
         else if ((_stopCoordinator.IsStopRequested || _components.ShutdownCoordinator.RefusesRequests) && input is RequestInput)
-            _stopCoordinator.Refuse(input, NodeErrorFactory.Stopping());
+            _stopCoordinator.RejectInput(input, NodeErrorFactory.Stopping());
         else
             HandleWhileRunning(input);
     }
@@ -173,24 +173,24 @@ public sealed class NodeDriver
             _stopCoordinator.AdvanceClusterShutdown();
         if (StopReason is not null || _components.SnapshotCoordinator.IsInstalling || _components.ActiveRepair is not null)
             return;
-        _readyTracker?.ReturnCompletedToCore();
+        _inFlightReadies?.ReturnCompletedToCore();
         do
         {
             _components.Requests.SubmitToCore();
             while (StopReason is null && !_components.SnapshotCoordinator.IsInstalling && _core.HasReady)
-                _dispatcher.Dispatch(_core.TakeReady());
+                _readyDispatcher.Dispatch(_core.TakeReady());
             if (_components.SnapshotCoordinator.IsInstalling)
                 return;
             _components.Requests.Proposals.CompleteCommitted(_core);
-            _components.Requests.CatchUpTracker.CheckCaughtUp();
+            _components.Requests.CatchUpTracker.UpdateIsCaughtUp();
             _components.Membership.ReportCommittedChanges();
             _components.Requests.MustResubmitToCore |= _components.Membership.AdvanceRequests(_core) && _core.HasReady;
             if (_stopCoordinator.IsStopRequested && StopReason is null)
                 _stopCoordinator.AdvanceGracefulStop();
         }
         while (_components.Requests.MustResubmitToCore && StopReason is null);
-        if (_readyTracker is not null && StopReason is null && !_core.HasReady)
-            _components.Requests.Proposals.RecycleCommandBuffers(_core, _readyTracker, Applied);
+        if (_inFlightReadies is not null && StopReason is null && !_core.HasReady)
+            _components.Requests.Proposals.RecycleCommandBuffers(_core, _inFlightReadies, Applied);
         // A removed member stops only here, after its last messages to the others have been dispatched.
         if (_components.Membership.IsSelfRemoved(_core.Commit))
             Stop(NodeErrorFactory.RemovedFromCluster(_context.Options.Self));
@@ -214,26 +214,26 @@ public sealed class NodeDriver
                 break;
             case MessagesInput messagesInput:
                 for (int i = 0; i < messagesInput.Messages.Count; i++)
-                    Receive(messagesInput.Messages[i]);
+                    ReceiveRaftMessage(messagesInput.Messages[i]);
                 break;
             case MembershipInput change:
-                _components.Membership.Add(change, _state.CurrentTick, _core);
+                _components.Membership.AddChangeRequest(change, _state.CurrentTick, _core);
                 break;
             case RequestInput request:
                 _components.Requests.Add(request);
                 break;
             case MembersHeardInput peerInput:
-                HandleAnnouncement(peerInput);
+                HandleMembershipAnnouncement(peerInput);
                 break;
-            case ReportHeardInput peerInput when ShutdownAnnouncement.Decode(peerInput.Report.Span) is { } notice:
-                _components.ShutdownCoordinator.OnAnnouncement(peerInput.From, notice);
+            case ReportHeardInput peerInput when ShutdownAnnouncement.Decode(peerInput.Report.Span) is { } peerMessage:
+                _components.ShutdownCoordinator.OnAnnouncement(peerInput.From, peerMessage);
                 break;
             case ReportHeardInput peerInput:
                 _components.Autopilot.OnReport(peerInput.From, peerInput.Report.Span);
                 break;
             case PersistedInput persistedInput:
                 _core.Persisted(persistedInput.ReadyNumber);
-                _readyTracker?.OnPersisted(persistedInput.ReadyNumber);
+                _inFlightReadies?.OnPersisted(persistedInput.ReadyNumber);
                 break;
             case TickInput:
                 HandleTick();
@@ -241,9 +241,9 @@ public sealed class NodeDriver
             case LogReadInput logReadInput:
                 _core.LogRead(logReadInput.Range, logReadInput.Entries);
                 break;
-            case PeerUnreachableInput peer:
-                _unreachablePeers.Add(peer.Peer);
-                _components.Membership.DuplicateBootstrapGuard.MarkUnreachable(peer.Peer);
+            case PeerUnreachableInput unreachableInput:
+                _unreachablePeers.Add(unreachableInput.Peer);
+                _components.Membership.DuplicateBootstrapGuard.MarkUnreachable(unreachableInput.Peer);
                 break;
             case PeerGoneInput peerGoneInput:
                 _core.ReportGone(peerGoneInput.Peer);
@@ -255,8 +255,8 @@ public sealed class NodeDriver
             case StopInput:
                 _stopCoordinator.RequestGracefulStop();
                 break;
-            case RepairHeardInput { Notice: var notice } peerInput:
-                HandleRepair(peerInput.From, notice);
+            case RepairHeardInput { Notice: var peerMessage } peerInput:
+                HandleRepairMessage(peerInput.From, peerMessage);
                 break;
             case AttestedInput or AttestationHeardInput:
                 _repairCoordinator.HandleStateDigest(input);
@@ -275,7 +275,7 @@ public sealed class NodeDriver
         }
     }
 
-    private void Receive(Message message)
+    private void ReceiveRaftMessage(Message message)
     {
         if (_components.SnapshotCoordinator.IsInstalling)
         {
@@ -289,7 +289,7 @@ public sealed class NodeDriver
             _core.EndLease();
     }
 
-    private void HandleAnnouncement(MembersHeardInput peerInput)
+    private void HandleMembershipAnnouncement(MembersHeardInput peerInput)
     {
         if (_components.Membership.OnAnnouncement(peerInput.From, peerInput.Notice))
             Stop(NodeErrorFactory.RemovedFromCluster(_context.Options.Self));
@@ -343,10 +343,10 @@ public sealed class NodeDriver
 
     // Repair requests are dropped while a snapshot replaces the log; the sender retries. A leader also marks the sender unreachable, so that a
     // quiesced group wakes and the sender sees that there is a leader.
-    private void HandleRepair(NodeId from, RepairNotice notice)
+    private void HandleRepairMessage(NodeId from, RepairNotice repairMessage)
     {
         _components.Membership.OnMessageFrom(from);
-        if (notice is RepairAsk request && !_components.SnapshotCoordinator.IsInstalling)
+        if (repairMessage is RepairAsk request && !_components.SnapshotCoordinator.IsInstalling)
             _context.LogSink.Serve(from, request);
         if (Role == Role.Leader)
             _unreachablePeers.Add(from);

@@ -132,7 +132,7 @@ public sealed class NodeDriverOptions
     internal Func<bool>? IsShortOfSpace { get; init; }
 
     /// <summary>The last entry that an erasure needs released. Entries up to it are not kept for lagging members.</summary>
-    internal Func<LogIndex>? GetErasedThroughIndex { get; init; }
+    internal Func<LogIndex>? GetErasureReleaseIndex { get; init; }
 
     /// <inheritdoc cref="IStoreStateMachine.CreateMemberRemovalCommand"/>
     internal Func<NodeId, string?, int, byte[]?>? CreateMemberRemovalCommand { get; init; }

@@ -10,26 +10,26 @@ internal sealed class RaftEventDispatcher(DriverContext context, DriverComponent
     {
         switch (raftEvent)
         {
-            case LeaderChanged changed:
-                context.State.Leader = changed.Leader;
-                components.Requests.LeadershipTransfers.OnLeaderChanged(changed.Leader);
+            case LeaderChanged change:
+                context.State.Leader = change.Leader;
+                components.Requests.LeadershipTransfers.OnLeaderChanged(change.Leader);
                 components.Requests.ScheduleRetry();
                 break;
-            case ConfigurationChanged changed:
-                components.Membership.OnConfigurationChanged(changed);
-                components.SnapshotCoordinator.SetConfiguration(changed.Configuration);
-                components.DivergenceDetector.SetConfiguration(changed.Configuration);
-                context.Options.MembersChanged?.Invoke(changed.Configuration);
+            case ConfigurationChanged change:
+                components.Membership.OnConfigurationChanged(change);
+                components.SnapshotCoordinator.SetConfiguration(change.Configuration);
+                components.DivergenceDetector.SetConfiguration(change.Configuration);
+                context.Options.MembersChanged?.Invoke(change.Configuration);
                 break;
             case TransferAborted:
-                components.Requests.LeadershipTransfers.OnAborted();
+                components.Requests.LeadershipTransfers.OnAttemptAborted();
                 components.Requests.ScheduleRetry();
                 break;
-            case RoleChanged changed:
-                context.State.Role = changed.Current;
+            case RoleChanged change:
+                context.State.Role = change.Current;
                 break;
-            case QuiesceChanged changed:
-                context.State.IsQuiesced = changed.IsQuiesced;
+            case QuiesceChanged change:
+                context.State.IsQuiesced = change.IsQuiesced;
                 break;
             case MessageRefused { Status: ReceiveStatus.IndexPastEnd, Kind: MessageKind.Heartbeat }
                 when components.Membership.IsIncarnationRecorded(context.Options.Incarnation):

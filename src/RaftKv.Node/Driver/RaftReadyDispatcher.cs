@@ -7,7 +7,7 @@ namespace RaftKv.Node.Driver;
 /// Dispatches the work of a <see cref="Ready"/> to the log, the transport and the state machine, and its results to the pending requests.
 /// </summary>
 internal sealed class RaftReadyDispatcher(
-    DriverContext context, DriverComponents components, InFlightReadyTracker? readyTracker, MemberStopCoordinator stopCoordinator)
+    DriverContext context, DriverComponents components, InFlightReadyTracker? inFlightReadies, MemberStopCoordinator stopCoordinator)
 {
     private readonly RaftEventDispatcher _eventDispatcher = new(context, components, stopCoordinator);
 
@@ -30,7 +30,7 @@ internal sealed class RaftReadyDispatcher(
         foreach (LogRange range in ready.ReadLog.Span)
             context.LogSink.Read(range);
         foreach (ProposalResult result in ready.Proposals.Span)
-            components.Requests.Proposals.OnResponse(result, context.Core);
+            components.Requests.Proposals.OnForwardResponse(result, context.Core);
         foreach (ReadResult result in ready.Reads.Span)
         {
             components.Requests.Reads.OnReadResult(result, context.State.AppliedIndex);
@@ -40,7 +40,7 @@ internal sealed class RaftReadyDispatcher(
             _eventDispatcher.Dispatch(raftEvent);
         foreach (SnapshotOrder snapshotRequest in ready.Snapshots.Span)
             components.SnapshotCoordinator.HandleFetchRequest(snapshotRequest);
-        readyTracker?.Add(ready, isSentToLog);
+        inFlightReadies?.Add(ready, isSentToLog);
     }
 
     // Checked before anything is written, so that this build never acknowledges an entry in a format that it does not support.
@@ -48,7 +48,7 @@ internal sealed class RaftReadyDispatcher(
     {
         foreach (RaftEvent raftEvent in ready.Events.Span)
         {
-            if (raftEvent is ConfigurationChanged changed && stopCoordinator.StopIfFormatUnsupported(changed.Configuration))
+            if (raftEvent is ConfigurationChanged change && stopCoordinator.StopIfFormatUnsupported(change.Configuration))
                 return true;
         }
         foreach (SnapshotOrder snapshotRequest in ready.Snapshots.Span)

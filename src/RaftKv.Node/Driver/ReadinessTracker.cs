@@ -27,7 +27,7 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents c
     /// <summary>Returns why the member is not ready, or null if it is. Cheap while the member is ready.</summary>
     public string? GetNotReadyReason()
     {
-        if (stopCoordinator.Reason is { } reason)
+        if (stopCoordinator.StopReason is { } reason)
             return reason.Message;
         if (stopCoordinator.IsStopRequested || stopCoordinator.IsDraining)
             return "The member is stopping.";
@@ -61,8 +61,8 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents c
         // With peer discovery, the reason includes the peers that the replica waits for.
         if (context.Options.Voters > 0 && (_catchUpTracker.HasLostLeader || context.State.Leader == NodeId.None))
             _noLeaderReason = context.Options.AppendOutageDescription(NoLeaderMessage);
-        ElectionStallReason = membership.DuplicateBootstrapGuard.BlockedReason
-            ?? (_catchUpTracker.IsLeaderlessBeyondElection ? membership.WipedVoters.DescribeQuorumLoss(membership.Configuration) : null);
+        ElectionStallReason = membership.DuplicateBootstrapGuard.BootstrapBlockedReason
+            ?? (_catchUpTracker.IsLeaderElectionOverdue ? membership.WipedVoters.DescribeQuorumLoss(membership.Configuration) : null);
         if (ElectionStallReason is not null && ElectionStallReason != _loggedStallReason
             && _catchUpTracker.LeaderlessTicks >= StallLogDelayElectionTimeouts * context.Options.ElectionTicks)
             context.Observer.Stalled(_loggedStallReason = ElectionStallReason);

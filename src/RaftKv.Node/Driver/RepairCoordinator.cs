@@ -40,7 +40,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
     }
 
     /// <summary>Handles an input during a repair or rebuild.</summary>
-    public void Handle(NodeInput input, LogOrStateRepairTask repair)
+    public void HandleInputDuringRepair(NodeInput input, LogOrStateRepairTask repair)
     {
         switch (input)
         {
@@ -63,8 +63,8 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
             case StateFetchedInput fetchedSnapshot when stopCoordinator.StopIfFormatUnsupported(fetchedSnapshot.Description.Configuration):
                 break;
             default:
-                if (!repair.Handle(input))
-                    stopCoordinator.Refuse(input, repair.RequestRejectionError);
+                if (!repair.TryHandleInput(input))
+                    stopCoordinator.RejectInput(input, repair.RequestRejectionError);
                 break;
         }
         if (repair.StopReason is { } stopReason)
@@ -108,13 +108,13 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
     }
 
     /// <summary>Whether another voter stores data, so that it can lead and provide a snapshot.</summary>
-    public static bool HasOtherVoterWithData(Configuration members, NodeId self) =>
-        members.Members().Any(member => member != self && members.IsVoter(member) && !members.IsWitness(member));
+    public static bool HasOtherVoterWithData(Configuration configuration, NodeId self) =>
+        configuration.Members().Any(member => member != self && configuration.IsVoter(member) && !configuration.IsWitness(member));
 
     /// <summary>Begins to rebuild an untrusted state, unless this member is the leader.</summary>
     public void RebuildIfUntrusted()
     {
-        if (!_divergenceDetector.IsStateDivergedOrCorrupt || stopCoordinator.Reason is not null || context.State.Role == Role.Leader)
+        if (!_divergenceDetector.IsStateDivergedOrCorrupt || stopCoordinator.StopReason is not null || context.State.Role == Role.Leader)
             return;
         if (_divergenceDetector.RebuildsSinceLastMatch >= Persistence.PersistedGroupState.RebuildCountMax)
         {
@@ -129,7 +129,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
         stopCoordinator.FailRequests(NodeErrorFactory.RebuildingState());
         StateRebuildTask rebuild = CreateRebuildTask();
         components.ActiveRepair = rebuild;
-        rebuild.Begin();
+        rebuild.BeginRebuild();
     }
 
     // Fails the pending requests, which would otherwise use the untrusted state. A leader continues until another member takes over.

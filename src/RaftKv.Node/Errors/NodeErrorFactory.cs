@@ -25,14 +25,14 @@ internal static class NodeErrorFactory
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
     /// <summary>This build can neither read nor write the group's log format.</summary>
-    public static RaftKvException FormatNotSupported(NodeId node, LogFormat format, LogFormatRange supported)
+    public static RaftKvException FormatNotSupported(NodeId node, LogFormat format, LogFormatRange supportedFormats)
     {
-        string remedy = format.IsAtLeast(supported.Min)
+        string remedy = format.IsAtLeast(supportedFormats.Min)
             ? $"Install a build that supports {format} and restart the member"
             : $"On all members, first install an earlier build that supports both {format} and a newer format. Install this build once the newer "
                 + "format is active";
         return new RaftKvException(
-            $"The group writes log format {format}, but this build of member {node} supports {supported}. {remedy}. The data directory needs "
+            $"The group writes log format {format}, but this build of member {node} supports {supportedFormats}. {remedy}. The data directory needs "
             + "no change.",
             WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotSpoken };
     }
@@ -56,14 +56,15 @@ internal static class NodeErrorFactory
     /// <summary>The error for a state that keeps diverging. The member stops, because endless rebuilds would hide the cause.</summary>
     /// <param name="node">The member.</param>
     /// <param name="position">The entry at which the states were compared.</param>
-    /// <param name="slice">A description of the slice.</param>
+    /// <param name="sliceDescription">A description of the slice.</param>
     /// <param name="isUnreadable">Whether the state could not be read.</param>
     /// <param name="rebuildCount">The number of rebuilds so far.</param>
-    public static RaftKvException StateKeepsDiverging(NodeId node, LogPosition position, string slice, bool isUnreadable, int rebuildCount) => new(
-        $"The state of member {node} differs from that of the majority as of entry {position}, in the slice that begins {slice}. The state was "
-        + $"rebuilt {rebuildCount} times since it was last verified completely. Either the state machine is not deterministic, or the CPU, "
-        + "memory or disk of this member is faulty. Check the state machine and the hardware, and restart the member. The restart rebuilds the state "
-        + "again.",
+    public static RaftKvException StateKeepsDiverging(
+        NodeId node, LogPosition position, string sliceDescription, bool isUnreadable, int rebuildCount) => new(
+        $"The state of member {node} differs from that of the majority as of entry {position}, in the slice that begins {sliceDescription}. "
+        + $"The state was rebuilt {rebuildCount} times since it was last verified completely. Either the state machine is not deterministic, "
+        + $"or the CPU, memory or disk of this member is faulty. Check the state machine and the hardware, and restart the member. "
+        + "The restart rebuilds the state again.",
         WriteOutcome.NotApplied) { Error = isUnreadable ? RaftKvError.Storage : RaftKvError.Faulted };
 
     public static RaftKvException StateRepeatedlyDamaged(NodeId node, StorageCorruptException damage, int rebuildCount) => new(

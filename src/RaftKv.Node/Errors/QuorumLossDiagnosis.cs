@@ -6,7 +6,7 @@ internal static class QuorumLossDiagnosis
     /// <summary>The advice that is always safe.</summary>
     public const string StartMissingReplicasAdvice = "Start the missing replicas with their data directories, or repair the network.";
 
-    public static bool IsLost(int voterCount, int availableVoterCount) => 2 * availableVoterCount <= voterCount;
+    public static bool IsQuorumLost(int voterCount, int availableVoterCount) => 2 * availableVoterCount <= voterCount;
 
     /// <summary>The advice for a permanent loss, which discards writes. The text continues a sentence.</summary>
     /// <param name="survivor">A description of the member with the newest log.</param>

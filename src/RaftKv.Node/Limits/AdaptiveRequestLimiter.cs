@@ -8,7 +8,7 @@ namespace RaftKv.Node.Limits;
 /// two leave a quarter. While requests wait too long, the limits shrink, so that admitted requests complete in time and the rest fail immediately.
 /// Otherwise every request in a long queue would time out. The limits grow back when the backlog clears.
 /// </remarks>
-internal sealed class AdaptiveRequestLimiter(long countMax, MemoryQuota memory)
+internal sealed class AdaptiveRequestLimiter(long countMax, MemoryQuota memoryQuota)
 {
     /// <summary>The memory that a request uses in addition to its payload.</summary>
     public const int PerRequestOverheadBytes = 256;
@@ -25,26 +25,27 @@ internal sealed class AdaptiveRequestLimiter(long countMax, MemoryQuota memory)
     /// <summary>The approximate number of requests in flight.</summary>
     public long InFlightCount => Volatile.Read(ref _inFlightCount);
 
-    public bool TryEnter(int payloadBytes)
+    public bool TryAdmitRequest(int payloadBytes)
     {
         long bytes = PerRequestOverheadBytes + payloadBytes;
-        int scaleNumerator = Volatile.Read(ref _limitFractionNumerator);
+        int limitFractionNumerator = Volatile.Read(ref _limitFractionNumerator);
         long count = Interlocked.Increment(ref _inFlightCount);
         long groupBytes = Interlocked.Add(ref _inFlightBytes, bytes);
-        long freeBytes = memory.BytesMax - memory.UsedBytes;
+        long freeBytes = memoryQuota.BytesMax - memoryQuota.UsedBytes;
         bool isWithinLimits = count == 1
-            || (count <= countMax * scaleNumerator / LimitFractionDenominator && groupBytes <= freeBytes / LimitFractionDenominator * scaleNumerator);
-        if (isWithinLimits && memory.TryReserve(bytes))
+            || (count <= countMax * limitFractionNumerator / LimitFractionDenominator
+                && groupBytes <= freeBytes / LimitFractionDenominator * limitFractionNumerator);
+        if (isWithinLimits && memoryQuota.TryReserve(bytes))
             return true;
         DecrementCounters(bytes);
         return false;
     }
 
-    public void Leave(int payloadBytes)
+    public void OnRequestCompleted(int payloadBytes)
     {
         long bytes = PerRequestOverheadBytes + payloadBytes;
         DecrementCounters(bytes);
-        memory.Release(bytes);
+        memoryQuota.Release(bytes);
     }
 
     /// <summary>Called once per tick. Shrinks the limits by a quarter while requests wait too long, and otherwise grows them again.</summary>

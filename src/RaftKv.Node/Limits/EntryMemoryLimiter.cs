@@ -20,10 +20,10 @@ internal sealed class EntryMemoryLimiter(long cachedBytesMax, long unwrittenByte
     private const long InMemoryLogWindowBytesMax = 1024 * 1024;
 
     // A group can hold twice its apply limit: the pages being applied, and as many bytes again that wait to be applied, in addition to its window.
-    private const int ApplyLimitsHeldPerGroup = 2;
+    private const int ApplyMemoryFactor = 2;
 
     // The apply limit of a group that has the host to itself.
-    private readonly long _singleGroupApplyBytesMax = Math.Min(8 * 1024 * 1024, cachedBytesMax / 4 / ApplyLimitsHeldPerGroup);
+    private readonly long _singleGroupApplyBytesMax = Math.Min(8 * 1024 * 1024, cachedBytesMax / 4 / ApplyMemoryFactor);
     private readonly MemoryQuota _cachedEntriesQuota = new(cachedBytesMax);
     private readonly MemoryQuota _unwrittenEntriesQuota = new(unwrittenBytesMax);
     private int _groupCount;
@@ -59,12 +59,12 @@ internal sealed class EntryMemoryLimiter(long cachedBytesMax, long unwrittenByte
     {
         int groupCount = Math.Max(1, Volatile.Read(ref _groupCount));
         long windowBytes = cachedBytesMax / 4 / groupCount;
-        long minApplyBytes = Math.Max(1, cachedBytesMax / 4 / ApplyLimitsHeldPerGroup / groupCount);
+        long minApplyBytes = Math.Max(1, cachedBytesMax / 4 / ApplyMemoryFactor / groupCount);
         long freeBytes = cachedBytesMax / 2 - (CachedBytes - usage.CachedBytes);
         long unwrittenBytesAllowed = SingleGroupUnwrittenBytesMax - (UnwrittenBytes - usage.UnwrittenBytes);
         return new EntryLimits(
             Math.Min(InMemoryLogWindowBytesMax, windowBytes),
-            Math.Clamp(freeBytes / 2 / ApplyLimitsHeldPerGroup, minApplyBytes, Math.Max(minApplyBytes, _singleGroupApplyBytesMax)),
+            Math.Clamp(freeBytes / 2 / ApplyMemoryFactor, minApplyBytes, Math.Max(minApplyBytes, _singleGroupApplyBytesMax)),
             Math.Max(0, groupCount == 1 ? unwrittenBytesAllowed : unwrittenBytesAllowed / 2));
     }
 
@@ -72,12 +72,12 @@ internal sealed class EntryMemoryLimiter(long cachedBytesMax, long unwrittenByte
     public bool IsApplyLimitReduced(in EntryLimits limits) => limits.ApplyBytes < _singleGroupApplyBytesMax;
 
     /// <summary>Updates a group's usage.</summary>
-    public void UpdateUsage(ref GroupMemoryUsage usage, in GroupMemoryUsage currentUsage)
+    public void UpdateUsage(ref GroupMemoryUsage recordedUsage, in GroupMemoryUsage currentUsage)
     {
-        if (currentUsage.CachedBytes != usage.CachedBytes)
-            _cachedEntriesQuota.ReserveIgnoringLimit(currentUsage.CachedBytes - usage.CachedBytes);
-        if (currentUsage.UnwrittenBytes != usage.UnwrittenBytes)
-            _unwrittenEntriesQuota.ReserveIgnoringLimit(currentUsage.UnwrittenBytes - usage.UnwrittenBytes);
-        usage = currentUsage;
+        if (currentUsage.CachedBytes != recordedUsage.CachedBytes)
+            _cachedEntriesQuota.ReserveIgnoringLimit(currentUsage.CachedBytes - recordedUsage.CachedBytes);
+        if (currentUsage.UnwrittenBytes != recordedUsage.UnwrittenBytes)
+            _unwrittenEntriesQuota.ReserveIgnoringLimit(currentUsage.UnwrittenBytes - recordedUsage.UnwrittenBytes);
+        recordedUsage = currentUsage;
     }
 }

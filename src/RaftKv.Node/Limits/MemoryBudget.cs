@@ -19,13 +19,13 @@ internal sealed class MemoryBudget
     /// <param name="payloadBytesMax">The longest payload.</param>
     public MemoryBudget(long bytesMax, int payloadBytesMax)
     {
-        long partBytes = bytesMax / ShareDenominator;
-        RequestQuota = new MemoryQuota(4 * partBytes);
-        SendQueuesBytesMax = 3 * partBytes;
-        ReceivedMessageQuota = new MemoryQuota(2 * partBytes);
-        LogReadQuota = new MemoryQuota(2 * partBytes);
+        long shareUnitBytes = bytesMax / ShareDenominator;
+        RequestQuota = new MemoryQuota(4 * shareUnitBytes);
+        SendQueuesBytesMax = 3 * shareUnitBytes;
+        ReceivedMessageQuota = new MemoryQuota(2 * shareUnitBytes);
+        LogReadQuota = new MemoryQuota(2 * shareUnitBytes);
         EntryLimiter = new EntryMemoryLimiter(
-            cachedBytesMax: 3 * partBytes, unwrittenBytesMax: 2 * partBytes, MinimumMemoryCalculator.BatchBytesMax(payloadBytesMax));
+            cachedBytesMax: 3 * shareUnitBytes, unwrittenBytesMax: 2 * shareUnitBytes, MinimumMemoryCalculator.BatchBytesMax(payloadBytesMax));
     }
 
     /// <summary>Pending requests: proposals with their commands, and reads.</summary>

@@ -15,13 +15,13 @@ internal interface ILogEraser
     Task<bool> HasErasedAsync(long erasureId);
 
     /// <summary>Separates the entries written so far from all later ones.</summary>
-    Task BeginAsync(long erasureId);
+    Task BeginErasureAsync(long erasureId);
 
     /// <summary>Writes a checkpoint, and stops keeping entries for lagging members. Those members then need a snapshot.</summary>
-    /// <param name="through">An applied command that was proposed after <see cref="BeginAsync"/>, and so follows all entries to erase.</param>
+    /// <param name="through">An applied command that was proposed after <see cref="BeginErasureAsync"/>, and so follows all entries to erase.</param>
     Task ReleaseEntriesAsync(LogIndex through);
 
     /// <summary>Deletes the old bytes, and the damaged log files that were set aside.</summary>
     /// <returns>The paths of those damaged files, or null if the entries are still needed.</returns>
-    Task<IReadOnlyList<string>?> TryFinishAsync(long erasureId);
+    Task<IReadOnlyList<string>?> TryFinishErasureAsync(long erasureId);
 }

@@ -20,7 +20,7 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
 
     // Held while the state changes or the application reads it.
     private readonly Lock _lock = new();
-    private CheckpointFileStore? _files;
+    private CheckpointFileStore? _checkpointFiles;
     private long _bytesSinceCheckpoint;
     private bool _isStateIncomplete;
 
@@ -45,13 +45,13 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
     /// </summary>
     protected int Format { get; private set; } = 1;
 
-    LogPosition IStateMachine.Durable => Files.DurablePosition;
+    LogPosition IStateMachine.Durable => CheckpointFiles.DurablePosition;
 
-    bool IStateMachine.CheckpointDue => _bytesSinceCheckpoint >= Math.Max(CheckpointBytes, Files.SizeBytes);
+    bool IStateMachine.CheckpointDue => _bytesSinceCheckpoint >= Math.Max(CheckpointBytes, CheckpointFiles.SizeBytes);
 
     bool IStateMachine.KeepsCommands => false;
 
-    private CheckpointFileStore Files => _files ?? throw new InvalidOperationException(
+    private CheckpointFileStore CheckpointFiles => _checkpointFiles ?? throw new InvalidOperationException(
         $"{GetType().Name} has no directory. Pass it directly to RaftNode.StartAsync or NodeHost.StartGroupAsync, without a wrapper.");
 
     /// <summary>
@@ -93,30 +93,30 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
 
     void IStateMachine.Checkpoint()
     {
-        if (Applied != Files.DurablePosition)
+        if (Applied != CheckpointFiles.DurablePosition)
             WriteCheckpoint();
     }
 
     IMachineSnapshot ISnapshotMachine.OpenSnapshot()
     {
-        if (!Files.HasReadableCheckpoint)
+        if (!CheckpointFiles.HasReadableCheckpoint)
             WriteCheckpoint();
-        return Files.OpenSnapshot();
+        return CheckpointFiles.OpenSnapshot();
     }
 
-    IMachineReceiver ISnapshotMachine.BeginReceive() => Files.BeginReceive();
+    IMachineReceiver ISnapshotMachine.BeginReceive() => CheckpointFiles.BeginReceive();
 
     /// <summary>Loads the last checkpoint, and takes ownership of the directory.</summary>
     /// <exception cref="Storage.StorageCorruptException">The checkpoint is damaged. The state is unchanged, and the call may be repeated.</exception>
     internal void Open(IStorageDirectory directory)
     {
-        if (_files is not null || _isStateIncomplete)
+        if (_checkpointFiles is not null || _isStateIncomplete)
             throw new InvalidOperationException($"This {GetType().Name} was already started. Create a new instance for each start.");
-        _files = new CheckpointFileStore(directory, LoadCheckpoint);
+        _checkpointFiles = new CheckpointFileStore(directory, LoadCheckpoint);
     }
 
     /// <summary>Closes the directory. The state can still be read.</summary>
-    internal void Close() => _files?.Directory.Dispose();
+    internal void Close() => _checkpointFiles?.Directory.Dispose();
 
     /// <summary>Applies a command. The same commands must produce the same state on every member, so do not use clocks or random numbers.</summary>
     /// <param name="command">The proposed bytes. Reject invalid ones with a result, because an exception would stop every member.</param>
@@ -133,7 +133,7 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
 
     private void WriteCheckpoint()
     {
-        Files.Write(new CheckpointHeader(Applied, Format), Save);
+        CheckpointFiles.Write(new CheckpointHeader(Applied, Format), Save);
         _bytesSinceCheckpoint = 0;
     }
 

@@ -16,5 +16,5 @@ public sealed record MemberNotice(GroupId Group, LogIndex Index, bool IsCommitte
     /// Whether the sender has a committed configuration without the given node. False at any index if the sender knows no members, because its log is
     /// empty or was discarded.
     /// </summary>
-    internal bool Excludes(NodeId node) => IsCommitted && !Configuration.Voters.IsEmpty && !Configuration.IsMember(node);
+    internal bool IsCommittedWithout(NodeId node) => IsCommitted && !Configuration.Voters.IsEmpty && !Configuration.IsMember(node);
 }

@@ -21,10 +21,10 @@ internal static class CommandEnvelopeCodec
     private const byte DigestRequestVersionByte = 2;
 
     /// <summary>Copies a command into a buffer after space for the header, and returns the used part of the buffer.</summary>
-    public static Memory<byte> CopyPayloadAfterHeader(ReadOnlySpan<byte> payload, byte[] memory)
+    public static Memory<byte> CopyPayloadAfterHeader(ReadOnlySpan<byte> payload, byte[] buffer)
     {
-        payload.CopyTo(memory.AsSpan(HeaderBytes));
-        return memory.AsMemory(0, HeaderBytes + payload.Length);
+        payload.CopyTo(buffer.AsSpan(HeaderBytes));
+        return buffer.AsMemory(0, HeaderBytes + payload.Length);
     }
 
     public static void WriteHeader(Span<byte> envelope, NodeId origin, long sessionId, long requestId)
@@ -53,8 +53,8 @@ internal static class CommandEnvelopeCodec
     /// <summary>Reads the payload of an attestation entry. Returns false for any other payload.</summary>
     public static bool TryReadDigestRequest(ReadOnlyMemory<byte> payload, out ReadOnlyMemory<byte> sliceStart)
     {
-        bool isAttestation = payload.Length is >= 1 and <= SliceDigest.NextBytesMax + 1 && payload.Span[0] == DigestRequestVersionByte;
-        sliceStart = isAttestation ? payload[1..] : default;
-        return isAttestation;
+        bool isDigestRequest = payload.Length is >= 1 and <= SliceDigest.NextBytesMax + 1 && payload.Span[0] == DigestRequestVersionByte;
+        sliceStart = isDigestRequest ? payload[1..] : default;
+        return isDigestRequest;
     }
 }

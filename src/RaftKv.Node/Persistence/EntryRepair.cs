@@ -14,10 +14,10 @@ public sealed class EntryRepair
     private const long ResponseBytesMax = 1024 * 1024;
 
     private readonly RaftGroupLog _groupLog;
-    private readonly StateReplacement _replacement;
+    private readonly StateReplacement _stateReplacement;
     private readonly WalBatch _batch = new();
 
-    internal EntryRepair(RaftGroupLog group, StateReplacement replacement) => (_groupLog, _replacement) = (group, replacement);
+    internal EntryRepair(RaftGroupLog groupLog, StateReplacement stateReplacement) => (_groupLog, _stateReplacement) = (groupLog, stateReplacement);
 
     /// <summary>The damage in the group's log. Until it is repaired, the store can be used only for the repair.</summary>
     public GroupDamage Damage => _groupLog.Damage;
@@ -32,23 +32,23 @@ public sealed class EntryRepair
     /// <exception cref="RaftKvException">Data is missing, and no other member could provide it.</exception>
     public GroupDamage Examine(NodeId self, LogPosition machine)
     {
-        _replacement.ResolveUntrustedState(machine);
+        _stateReplacement.ResolveUntrustedState(machine);
         if (Damage.IsNone)
             return Damage;
         Configuration configuration = _groupLog.LatestReadableConfiguration(_groupLog.LastConfigurationIndex);
         bool isSoleMember = configuration.Members() is [var soleMember] && soleMember == self;
-        bool canRepair = _groupLog.Log.CanRepair;
-        if ((isSoleMember || !canRepair) && TryRelease(machine))
+        bool logSupportsRepair = _groupLog.Log.CanRepair;
+        if ((isSoleMember || !logSupportsRepair) && TryRelease(machine))
             return Damage;
-        bool canPeersRepair = !isSoleMember && ((canRepair && !Damage.IsDoubtful) || HasQuorumWithout(configuration, [self]));
+        bool canPeersRepair = !isSoleMember && ((logSupportsRepair && !Damage.IsDoubtful) || HasQuorumWithout(configuration, [self]));
         // A log that does not support repair is discarded, like one that lost its tail.
-        if (canPeersRepair && !canRepair && !Damage.IsDoubtful)
+        if (canPeersRepair && !logSupportsRepair && !Damage.IsDoubtful)
             Doubt();
         return Damage.IsNone || canPeersRepair ? Damage : throw NodeErrorFactory.IrreparableLog(Damage.Places);
     }
 
     /// <summary>Whether the group still has a quorum without the given members.</summary>
-    internal static bool HasQuorumWithout(Configuration configuration, IReadOnlyCollection<NodeId> excluded)
+    internal static bool HasQuorumWithout(Configuration configuration, IReadOnlyCollection<NodeId> excludedMembers)
     {
         return HasQuorumWithout(configuration.Voters) && HasQuorumWithout(configuration.VotersOutgoing);
 
@@ -56,7 +56,7 @@ public sealed class EntryRepair
         {
             int remainingVoterCount = 0;
             foreach (NodeId voter in voters)
-                remainingVoterCount += excluded.Contains(voter) ? 0 : 1;
+                remainingVoterCount += excludedMembers.Contains(voter) ? 0 : 1;
             return voters.IsEmpty || remainingVoterCount > voters.Length / 2;
         }
     }
@@ -100,7 +100,7 @@ public sealed class EntryRepair
     /// <param name="self">This member's ID.</param>
     /// <param name="machineApplied">The last command that the state machine has applied, which is therefore committed.</param>
     public bool IsRemoved(NodeId self, LogPosition machineApplied) =>
-        !Damage.IsNone && _groupLog.IsRemoved(self, LogIndex.Max(_groupLog.State.HardState.Commit, machineApplied.Index));
+        !Damage.IsNone && _groupLog.IsMemberRemoved(self, LogIndex.Max(_groupLog.State.HardState.Commit, machineApplied.Index));
 
     /// <summary>
     /// Releases the log through the state machine's durable position, if that covers all missing entries. Use it only if no other member could need
@@ -165,7 +165,7 @@ public sealed class EntryRepair
     /// <summary>Records that the log has lost entries, so that the member must be readmitted.</summary>
     public void Doubt()
     {
-        _groupLog.Write(_groupLog.State with { MayHaveLostData = true });
+        _groupLog.WriteState(_groupLog.State with { MayHaveLostData = true });
         _groupLog.RefreshDamage();
     }
 

@@ -59,7 +59,7 @@ public sealed class EntryStore
     }
 
     /// <summary>The configuration at the log's base.</summary>
-    public Configuration Configuration => _groupLog.State.Configuration;
+    public Configuration Configuration => _groupLog.State.BaseConfiguration;
 
     /// <summary>The last entry that the log no longer holds, regardless of the state machine's position.</summary>
     public LogPosition Base => _groupLog.State.LogBasePosition;
@@ -88,7 +88,7 @@ public sealed class EntryStore
                 $"Log entries are missing. The state machine has applied entry {machineApplied}, but the log ends at {lastIndex}.");
         }
         // A witness has no state, so it needs no entries.
-        bool isWitness = _groupLog.State.Configuration.IsWitness(self);
+        bool isWitness = _groupLog.State.BaseConfiguration.IsWitness(self);
         if (machineApplied.Index < basePosition.Index && !isWitness)
         {
             throw RaftGroupLog.DamagedLogError(
@@ -101,7 +101,7 @@ public sealed class EntryStore
         {
             HardState = _groupLog.State.HardState,
             Base = basePosition,
-            Configuration = _groupLog.State.Configuration,
+            Configuration = _groupLog.State.BaseConfiguration,
             TermRuns = ReadTermStarts(basePosition.Index, lastIndex),
             Last = lastIndex,
             Applied = LogIndex.Max(basePosition.Index, machineApplied.Index),
@@ -147,8 +147,8 @@ public sealed class EntryStore
                 state = state with { HardState = hardState };
             }
             Invariant.Check(persistRequest.Entries.IsEmpty
-                || (state.InstallingSnapshot is null && persistRequest.Entries.Span[0].Index > state.LogBasePosition.Index));
-            state = state.AfterAppend(persistRequest.Entries.Span);
+                || (state.PendingInstall is null && persistRequest.Entries.Span[0].Index > state.LogBasePosition.Index));
+            state = state.WithEntriesAppended(persistRequest.Entries.Span);
             foreach (Entry entry in persistRequest.Entries.Span)
                 batch.AddEntry(_groupLog.WalGroupId, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
         }
@@ -192,10 +192,10 @@ public sealed class EntryStore
         List<LogPosition> termStarts = [];
         if (lastIndex == baseIndex)
             return termStarts;
-        foreach ((long firstIndex, long tag) in _groupLog.Log.TagRuns(_groupLog.WalGroupId))
+        foreach ((long firstIndex, long termTag) in _groupLog.Log.TagRuns(_groupLog.WalGroupId))
         {
             // The log may still hold released entries, so a run that spans the base is clipped to start after it.
-            LogPosition termStart = new(new Term(tag), LogIndex.Max(new LogIndex(firstIndex), baseIndex.Next));
+            LogPosition termStart = new(new Term(termTag), LogIndex.Max(new LogIndex(firstIndex), baseIndex.Next));
             if (termStarts.Count > 0 && termStarts[^1].Index == termStart.Index)
                 termStarts[^1] = termStart;
             else

@@ -11,8 +11,8 @@ public sealed class GroupDamage
 {
     private const int LocationsListedMax = 4;
 
-    private GroupDamage(IReadOnlyList<LogHole> holes, bool mayHaveLostData, LogIndex configurationsThrough, string locations) =>
-        (Holes, IsDoubtful, ConfigurationsThrough, Places) = (holes, mayHaveLostData, configurationsThrough, locations);
+    private GroupDamage(IReadOnlyList<LogHole> holes, bool mayHaveLostData, LogIndex lastConfigurationIndex, string locations) =>
+        (Holes, IsDoubtful, ConfigurationsThrough, Places) = (holes, mayHaveLostData, lastConfigurationIndex, locations);
 
     /// <summary>No damage.</summary>
     public static GroupDamage None { get; } = new([], false, LogIndex.Zero, "");
@@ -36,24 +36,24 @@ public sealed class GroupDamage
     public string Places { get; }
 
     /// <summary>Determines a group's damage in an open log.</summary>
-    internal static GroupDamage Of(WriteAheadLog log, long walGroupId, PersistedGroupState state)
+    internal static GroupDamage FindInLog(WriteAheadLog log, long walGroupId, PersistedGroupState state)
     {
         if (log.Recovery.Damage.Count == 0 && !state.MayHaveLostData)
             return None;
         long firstIndex = Math.Max(log.FirstIndex(walGroupId), state.LogBasePosition.Index.Value + 1);
         long lastIndex = log.LastIndex(walGroupId);
-        bool lacksBeginning = lastIndex > state.LogBasePosition.Index.Value && firstIndex > state.LogBasePosition.Index.Value + 1;
+        bool isLogHeadMissing = lastIndex > state.LogBasePosition.Index.Value && firstIndex > state.LogBasePosition.Index.Value + 1;
         List<(long First, long Last)> missingRanges = FindMissingRanges(log, walGroupId, firstIndex, lastIndex);
         List<LogHole> holes = [];
-        bool lacksEnd = false;
+        bool isLogTailMissing = false;
         foreach ((long firstMissingIndex, long lastMissingIndex) in missingRanges)
         {
             if (FindKnownPositionAtHoleEnd(log, walGroupId, lastMissingIndex, lastIndex) is { } anchor)
                 holes.Add(new LogHole(new LogIndex(firstMissingIndex), new LogIndex(lastMissingIndex), anchor));
             else
-                lacksEnd = true;
+                isLogTailMissing = true;
         }
-        bool mayHaveLostData = state.MayHaveLostData || lacksBeginning || lacksEnd;
+        bool mayHaveLostData = state.MayHaveLostData || isLogHeadMissing || isLogTailMissing;
         if (holes.Count == 0 && !mayHaveLostData)
             return None;
         LogIndex lastConfigurationIndex = state.ConfigurationIndexes.Length == 0 ? state.LogBasePosition.Index : state.ConfigurationIndexes[^1];

@@ -16,27 +16,27 @@ internal static class LogDamageRecorder
 
     /// <summary>Marks the groups that may have lost an unknown amount of data, and records whether a whole group may have been lost.</summary>
     /// <param name="log">The log, just opened.</param>
-    /// <param name="epoch">A random number for this opening of the log.</param>
+    /// <param name="incarnationEpoch">A random number for this opening of the log.</param>
     /// <param name="hasQuarantinedFiles">Whether quarantined (renamed) log files still exist.</param>
     /// <exception cref="Storage.StorageException">The log cannot be written.</exception>
-    public static void RecordPossibleDataLoss(WriteAheadLog log, long epoch, bool hasQuarantinedFiles)
+    public static void RecordPossibleDataLoss(WriteAheadLog log, long incarnationEpoch, bool hasQuarantinedFiles)
     {
         bool isNewLog = log.Groups.Count == 0;
         WalBatch batch = new();
-        foreach (long group in log.Recovery.DoubtfulGroups.Where(group => group != MarkerWalGroupId))
+        foreach (long walGroupId in log.Recovery.DoubtfulGroups.Where(walGroupId => walGroupId != MarkerWalGroupId))
         {
-            ReadOnlyMemory<byte> encodedState = log.State(group);
+            ReadOnlyMemory<byte> encodedState = log.State(walGroupId);
             PersistedGroupState? state = encodedState.IsEmpty
                 ? new PersistedGroupState(default, LogPosition.Zero, Configuration.Empty)
                 : PersistedGroupState.Decode(encodedState.Span);
             if (state is { MayHaveLostData: false })
-                batch.SetState(group, (state with { MayHaveLostData = true }).Encode());
+                batch.SetState(walGroupId, (state with { MayHaveLostData = true }).Encode());
         }
         bool isLogLost = hasQuarantinedFiles && (isNewLog || WasPreviousLogQuarantined(log));
         if (log.Recovery.MayLackGroups || isLogLost != WasPreviousLogQuarantined(log))
         {
             Span<byte> marker = stackalloc byte[MarkerBytes];
-            BinaryPrimitives.WriteInt64LittleEndian(marker, epoch);
+            BinaryPrimitives.WriteInt64LittleEndian(marker, incarnationEpoch);
             marker[^1] = isLogLost ? (byte)1 : (byte)0;
             batch.SetState(MarkerWalGroupId, marker);
         }

@@ -8,36 +8,36 @@ namespace RaftKv.Node.Persistence;
 internal sealed class NewClusterLogWriter(RaftGroupLog groupLog)
 {
     /// <summary>Persists the outcome of an installation that a crash interrupted, so that later starts need not determine it again.</summary>
-    /// <param name="restored">The result of <see cref="EntryStore.Restore"/>.</param>
-    public void PersistInstallOutcome(RaftRestore restored)
+    /// <param name="restoredState">The result of <see cref="EntryStore.Restore"/>.</param>
+    public void PersistInstallOutcome(RaftRestore restoredState)
     {
-        groupLog.Write(groupLog.State);
-        groupLog.Log.Release(groupLog.WalGroupId, restored.Base.Index.Value);
+        groupLog.WriteState(groupLog.State);
+        groupLog.Log.Release(groupLog.WalGroupId, restoredState.Base.Index.Value);
     }
 
     /// <summary>
     /// Stages a configuration entry, in a later term, that makes a member the only one. This commits the whole log, because the only voter has it.
     /// </summary>
     /// <param name="self">The member.</param>
-    /// <param name="restored">The result of <see cref="EntryStore.Restore"/>.</param>
+    /// <param name="restoredState">The result of <see cref="EntryStore.Restore"/>.</param>
     /// <param name="batch">Receives the entry and the state. Nothing is durable until the caller appends it.</param>
-    public void StageSingleMemberConfiguration(NodeId self, RaftRestore restored, WalBatch batch)
+    public void StageSingleMemberConfiguration(NodeId self, RaftRestore restoredState, WalBatch batch)
     {
-        Configuration currentConfiguration = restored.ConfigurationAt(restored.Last);
+        Configuration currentConfiguration = restoredState.ConfigurationAt(restoredState.Last);
         Configuration singleMemberConfiguration = new(
             [self],
             incarnations: currentConfiguration.IncarnationOf(self) is var incarnation and not 0 ? [new MemberIncarnation(self, incarnation)] : [],
             addresses: currentConfiguration.AddressOf(self) is { } address ? [new MemberAddress(self, address)] : [],
             format: currentConfiguration.Format);
-        Term lastTerm = restored.TermRuns.Count > 0 ? restored.TermRuns[^1].Term : restored.Base.Term;
-        LogPosition position = new(new Term(Math.Max(restored.HardState.Term.Value, lastTerm.Value) + 1), restored.Last.Next);
+        Term lastTerm = restoredState.TermRuns.Count > 0 ? restoredState.TermRuns[^1].Term : restoredState.Base.Term;
+        LogPosition position = new(new Term(Math.Max(restoredState.HardState.Term.Value, lastTerm.Value) + 1), restoredState.Last.Next);
         Entry entry = new(position, EntryKind.Configuration, ConfigurationCodec.Encode(singleMemberConfiguration));
         batch.AddEntry(groupLog.WalGroupId, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
         // Trust the state again, because no other member is left that could provide a better one.
-        groupLog.State = groupLog.State.AfterAppend([entry]) with
+        groupLog.State = groupLog.State.WithEntriesAppended([entry]) with
         {
             HardState = new HardState(position.Term, self, position.Index),
-            InstallingSnapshot = null,
+            PendingInstall = null,
             NeedsStateRebuild = false,
         };
         batch.SetState(groupLog.WalGroupId, groupLog.State.Encode());
@@ -47,7 +47,8 @@ internal sealed class NewClusterLogWriter(RaftGroupLog groupLog)
     /// <param name="position">The last entry that the state machine includes.</param>
     public void StartLogAfter(LogPosition position)
     {
-        groupLog.Write(groupLog.State with { HardState = new HardState(position.Term, NodeId.None, position.Index), LogBasePosition = position });
+        groupLog.WriteState(
+            groupLog.State with { HardState = new HardState(position.Term, NodeId.None, position.Index), LogBasePosition = position });
         groupLog.Log.Release(groupLog.WalGroupId, position.Index.Value);
     }
 
@@ -56,23 +57,23 @@ internal sealed class NewClusterLogWriter(RaftGroupLog groupLog)
     public void AppendImportedLog(FormerLog importedLog)
     {
         WalBatch batch = new();
-        long term = Math.Max(importedLog.Term.Value, groupLog.State.LogBasePosition.Term.Value);
+        long highestTerm = Math.Max(importedLog.Term.Value, groupLog.State.LogBasePosition.Term.Value);
         LogIndex lastIndex = groupLog.State.LogBasePosition.Index;
         foreach (Command command in importedLog.Commands)
         {
             Invariant.Check(command.Position.Index == lastIndex.Next);
-            bool isEmpty = command.Payload.IsEmpty;
-            byte[] payload = isEmpty ? [] : new byte[CommandEnvelopeCodec.HeaderBytes + command.Payload.Length];
-            if (!isEmpty)
+            bool isNoop = command.Payload.IsEmpty;
+            byte[] payload = isNoop ? [] : new byte[CommandEnvelopeCodec.HeaderBytes + command.Payload.Length];
+            if (!isNoop)
             {
                 CommandEnvelopeCodec.CopyPayloadAfterHeader(command.Payload.Span, payload);
                 CommandEnvelopeCodec.WriteHeader(payload, NodeId.None, sessionId: 0, requestId: 0);
             }
-            EntryKind kind = isEmpty ? EntryKind.Noop : EntryKind.Command;
+            EntryKind kind = isNoop ? EntryKind.Noop : EntryKind.Command;
             batch.AddEntry(groupLog.WalGroupId, command.Position.Index.Value, command.Position.Term.Value, (byte)kind, payload);
-            (lastIndex, term) = (command.Position.Index, Math.Max(term, command.Position.Term.Value));
+            (lastIndex, highestTerm) = (command.Position.Index, Math.Max(highestTerm, command.Position.Term.Value));
         }
-        groupLog.State = groupLog.State with { HardState = groupLog.State.HardState with { Term = new Term(term + 1) } };
+        groupLog.State = groupLog.State with { HardState = groupLog.State.HardState with { Term = new Term(highestTerm + 1) } };
         batch.SetState(groupLog.WalGroupId, groupLog.State.Encode());
         groupLog.Log.Append(batch);
     }

@@ -80,9 +80,10 @@ internal static class OwnerOnlyFiles
 
     private static string FullPath(string path) => Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
 
-    private static void ThrowIfFlushFailed(int error, string path)
+    private static void ThrowIfFlushFailed(int errorCode, string path)
     {
-        if (error != 0)
-            throw new IOException($"Flushing {path} failed, so its content on disk is unknown: {Marshal.GetPInvokeErrorMessage(error)}.", error);
+        if (errorCode != 0)
+            throw new IOException(
+                $"Flushing {path} failed, so its content on disk is unknown: {Marshal.GetPInvokeErrorMessage(errorCode)}.", errorCode);
     }
 }

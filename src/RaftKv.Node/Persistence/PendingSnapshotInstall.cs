@@ -14,18 +14,18 @@ internal sealed record PendingSnapshotInstall(LogPosition Position, Configuratio
 
     public byte[] Encode()
     {
-        byte[] configuration = ConfigurationCodec.Encode(Configuration);
-        byte[] bytes = new byte[FixedFieldsBytes + configuration.Length];
+        byte[] encodedConfiguration = ConfigurationCodec.Encode(Configuration);
+        byte[] bytes = new byte[FixedFieldsBytes + encodedConfiguration.Length];
         BinaryPrimitives.WriteInt64LittleEndian(bytes, Position.Term.Value);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(8), Position.Index.Value);
-        configuration.CopyTo(bytes, FixedFieldsBytes);
+        encodedConfiguration.CopyTo(bytes, FixedFieldsBytes);
         return bytes;
     }
 
     /// <summary>Consumes a length-prefixed record from the start of the span. A length of 0 yields null.</summary>
-    public static bool TryRead(ref ReadOnlySpan<byte> remainingBytes, out PendingSnapshotInstall? pending)
+    public static bool TryRead(ref ReadOnlySpan<byte> remainingBytes, out PendingSnapshotInstall? pendingInstall)
     {
-        pending = null;
+        pendingInstall = null;
         if (remainingBytes.Length < sizeof(int))
             return false;
         int length = BinaryPrimitives.ReadInt32LittleEndian(remainingBytes);
@@ -40,7 +40,7 @@ internal sealed record PendingSnapshotInstall(LogPosition Position, Configuratio
         LogPosition position = new(
             new Term(BinaryPrimitives.ReadInt64LittleEndian(remainingBytes)),
             new LogIndex(BinaryPrimitives.ReadInt64LittleEndian(remainingBytes[8..])));
-        pending = new PendingSnapshotInstall(position, configuration);
+        pendingInstall = new PendingSnapshotInstall(position, configuration);
         remainingBytes = remainingBytes[length..];
         return true;
     }

@@ -20,7 +20,7 @@ namespace RaftKv.Node.Persistence;
 /// Numbers are little-endian. Version 1 had nothing between the base and its configuration. Versions 1 and 2 had no flags, epoch or
 /// "moved to". The log's own checksum covers the blob.
 /// </remarks>
-internal sealed record PersistedGroupState(HardState HardState, LogPosition LogBasePosition, Configuration Configuration)
+internal sealed record PersistedGroupState(HardState HardState, LogPosition LogBasePosition, Configuration BaseConfiguration)
 {
     private const byte EncodingVersion = 3;
     private const int FixedFieldsBytes = 58;
@@ -58,12 +58,12 @@ internal sealed record PersistedGroupState(HardState HardState, LogPosition LogB
     public long MovedToWalGroupId { get; init; }
 
     /// <summary>The snapshot that is being installed, or null.</summary>
-    public PendingSnapshotInstall? InstallingSnapshot { get; init; }
+    public PendingSnapshotInstall? PendingInstall { get; init; }
 
     public byte[] Encode()
     {
-        byte[] encodedConfiguration = ConfigurationCodec.Encode(Configuration);
-        byte[] encodedInstall = InstallingSnapshot?.Encode() ?? [];
+        byte[] encodedConfiguration = ConfigurationCodec.Encode(BaseConfiguration);
+        byte[] encodedInstall = PendingInstall?.Encode() ?? [];
         int indexesOffset = FixedFieldsBytes + sizeof(int);
         int installOffset = indexesOffset + ConfigurationIndexes.Length * sizeof(long);
         byte[] bytes = new byte[installOffset + sizeof(int) + encodedInstall.Length + encodedConfiguration.Length];
@@ -117,7 +117,7 @@ internal sealed record PersistedGroupState(HardState HardState, LogPosition LogB
         return new PersistedGroupState(hardState, basePosition, configuration)
         {
             ConfigurationIndexes = configurationIndexes,
-            InstallingSnapshot = pendingInstall,
+            PendingInstall = pendingInstall,
             MayHaveLostData = recoveryFieldsBytes > 0 && (bytes[1] & MayHaveLostDataFlag) != 0,
             NeedsStateRebuild = recoveryFieldsBytes > 0 && (bytes[1] & NeedsStateRebuildFlag) != 0,
             RebuildsSinceLastMatch = recoveryFieldsBytes > 0 ? bytes[1] >> RebuildCountShift : 0,
@@ -127,15 +127,15 @@ internal sealed record PersistedGroupState(HardState HardState, LogPosition LogB
     }
 
     /// <summary>Returns the state after appending entries, which overwrite the log from their first index on.</summary>
-    public PersistedGroupState AfterAppend(ReadOnlySpan<Entry> appended)
+    public PersistedGroupState WithEntriesAppended(ReadOnlySpan<Entry> appendedEntries)
     {
-        if (appended.IsEmpty)
+        if (appendedEntries.IsEmpty)
             return this;
         int keptCount = ConfigurationIndexes.Length;
-        while (keptCount > 0 && ConfigurationIndexes[keptCount - 1] >= appended[0].Index)
+        while (keptCount > 0 && ConfigurationIndexes[keptCount - 1] >= appendedEntries[0].Index)
             keptCount--;
         List<LogIndex>? addedIndexes = null;
-        foreach (Entry entry in appended)
+        foreach (Entry entry in appendedEntries)
         {
             if (entry.Kind == EntryKind.Configuration)
                 (addedIndexes ??= []).Add(entry.Index);

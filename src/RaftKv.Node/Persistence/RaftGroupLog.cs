@@ -14,7 +14,7 @@ internal sealed class RaftGroupLog
     public RaftGroupLog(WriteAheadLog log, GroupId group, Configuration initialConfiguration)
     {
         Log = log;
-        Id = WalGroupId = group.Value;
+        RaftGroupId = WalGroupId = group.Value;
         ReadOnlyMemory<byte> encodedState = log.State(WalGroupId);
         WasEmptyAtOpen = encodedState.IsEmpty;
         State = WasEmptyAtOpen
@@ -23,16 +23,16 @@ internal sealed class RaftGroupLog
                 LogIncarnationEpoch = LogDamageRecorder.EpochForNewGroup(log),
                 MayHaveLostData = LogDamageRecorder.WasPreviousLogQuarantined(log),
             }
-            : Decode(encodedState);
+            : DecodeState(encodedState);
         if (State.MovedToWalGroupId != 0)
             FollowWalGroupRedirect(State.MovedToWalGroupId);
-        Damage = GroupDamage.Of(log, WalGroupId, State);
+        Damage = GroupDamage.FindInLog(log, WalGroupId, State);
     }
 
     public WriteAheadLog Log { get; }
 
     /// <summary>The group's ID.</summary>
-    public long Id { get; }
+    public long RaftGroupId { get; }
 
     /// <summary>The number under which the log stores the group. It equals the group's ID until the group's log is discarded.</summary>
     public long WalGroupId { get; private set; }
@@ -46,9 +46,9 @@ internal sealed class RaftGroupLog
     /// <summary>The damage found by the last check.</summary>
     public GroupDamage Damage { get; private set; }
 
-    public void RefreshDamage() => Damage = GroupDamage.Of(Log, WalGroupId, State);
+    public void RefreshDamage() => Damage = GroupDamage.FindInLog(Log, WalGroupId, State);
 
-    public void Write(PersistedGroupState state)
+    public void WriteState(PersistedGroupState state)
     {
         _batch.Clear();
         _batch.SetState(WalGroupId, state.Encode());
@@ -62,7 +62,8 @@ internal sealed class RaftGroupLog
         long previousWalGroupId = WalGroupId;
         _batch.Clear();
         _batch.SetState(walGroupId, state.Encode());
-        _batch.SetState(Id, new PersistedGroupState(default, LogPosition.Zero, Configuration.Empty) { MovedToWalGroupId = walGroupId }.Encode());
+        _batch.SetState(
+            RaftGroupId, new PersistedGroupState(default, LogPosition.Zero, Configuration.Empty) { MovedToWalGroupId = walGroupId }.Encode());
         Log.Append(_batch);
         Log.Release(previousWalGroupId, Log.LastIndex(previousWalGroupId));
         (WalGroupId, State, Damage) = (walGroupId, state, GroupDamage.None);
@@ -72,39 +73,39 @@ internal sealed class RaftGroupLog
     public LogIndex LastConfigurationIndex => State.ConfigurationIndexes.Length == 0 ? State.LogBasePosition.Index : State.ConfigurationIndexes[^1];
 
     /// <summary>Releases the log's prefix. The new base is durable before any entry is removed.</summary>
-    public void ReleasePrefix(LogIndex through, LogPosition newBase)
+    public void ReleasePrefix(LogIndex throughIndex, LogPosition newBase)
     {
-        Write(State with
+        WriteState(State with
         {
             LogBasePosition = newBase,
-            Configuration = ConfigurationAt(through),
-            ConfigurationIndexes = [.. State.ConfigurationIndexes.Where(index => index > through)],
+            BaseConfiguration = ConfigurationAt(throughIndex),
+            ConfigurationIndexes = [.. State.ConfigurationIndexes.Where(index => index > throughIndex)],
         });
-        Log.Release(WalGroupId, through.Value);
+        Log.Release(WalGroupId, throughIndex.Value);
     }
 
     /// <summary>Reads every configuration after the base.</summary>
-    public List<ConfigurationEntry> ReadConfigurations(LogIndex last)
+    public List<ConfigurationEntry> ReadConfigurations(LogIndex lastIndex)
     {
         List<ConfigurationEntry> configurations = [];
         foreach (LogIndex index in State.ConfigurationIndexes)
         {
-            if (index > last)
-                throw DamagedLogError($"Entry {index} should contain a membership configuration, but the log ends at {last}.");
+            if (index > lastIndex)
+                throw DamagedLogError($"Entry {index} should contain a membership configuration, but the log ends at {lastIndex}.");
             configurations.Add(new ConfigurationEntry(index, ReadConfiguration(index)));
         }
         return configurations;
     }
 
     /// <summary>Returns the newest readable configuration up to an index. In a damaged log, configuration entries may be missing.</summary>
-    public Configuration LatestReadableConfiguration(LogIndex through)
+    public Configuration LatestReadableConfiguration(LogIndex throughIndex)
     {
         for (int i = State.ConfigurationIndexes.Length - 1; i >= 0; i--)
         {
-            if (State.ConfigurationIndexes[i] <= through && TryConfigurationAt(State.ConfigurationIndexes[i]) is { } configuration)
+            if (State.ConfigurationIndexes[i] <= throughIndex && TryReadConfigurationAt(State.ConfigurationIndexes[i]) is { } configuration)
                 return configuration;
         }
-        return State.Configuration;
+        return State.BaseConfiguration;
     }
 
     /// <summary>Returns the format that was active at an entry, or null if damage has made that unknown.</summary>
@@ -117,23 +118,23 @@ internal sealed class RaftGroupLog
         if (index < State.LogBasePosition.Index || index.Value > Math.Max(State.LogBasePosition.Index.Value, Log.LastIndex(WalGroupId)))
             return null;
         // If the latest stored state is lost, the surviving one may predate an entry that raised the format, so scan the entries.
-        return Damage.IsDoubtful && index > State.LogBasePosition.Index ? ReadFormatAt(position) : TryConfigurationAt(index)?.Format;
+        return Damage.IsDoubtful && index > State.LogBasePosition.Index ? ScanEntriesForFormatAt(position) : TryReadConfigurationAt(index)?.Format;
     }
 
     /// <summary>Returns the members of the last configuration, committed or not, or null if it has none.</summary>
     public PersistedMembership? ReadMembership()
     {
-        Configuration[] configurations = [State.Configuration, .. State.ConfigurationIndexes.Select(ReadConfiguration)];
+        Configuration[] configurations = [State.BaseConfiguration, .. State.ConfigurationIndexes.Select(ReadConfiguration)];
         Configuration currentConfiguration = configurations[^1];
         if (currentConfiguration.Members() is not [var firstMember, ..] members)
             return null;
-        bool hasFullLog = State.LogBasePosition.Index == LogIndex.Zero;
-        bool areInitialMembers = currentConfiguration.Identity != 0
+        bool isLogUncompacted = State.LogBasePosition.Index == LogIndex.Zero;
+        bool hasUnchangedMembers = currentConfiguration.Identity != 0
             ? !currentConfiguration.HasChanged
-            : hasFullLog && Array.TrueForAll(configurations, configuration => configuration.Members().AsSpan().SequenceEqual(members));
+            : isLogUncompacted && Array.TrueForAll(configurations, configuration => configuration.Members().AsSpan().SequenceEqual(members));
         // A member that has ever had peers has a recorded address, so a sole member without an address has always been alone.
         bool wasAlwaysSingleMember = members.Length == 1 && currentConfiguration.AddressOf(firstMember) is null;
-        return new PersistedMembership(configurations, areInitialMembers || wasAlwaysSingleMember);
+        return new PersistedMembership(configurations, hasUnchangedMembers || wasAlwaysSingleMember);
     }
 
     /// <summary>Returns the index of the last readable, committed configuration that includes a member, or null if there is none.</summary>
@@ -142,25 +143,25 @@ internal sealed class RaftGroupLog
         for (int i = State.ConfigurationIndexes.Length - 1; i >= 0; i--)
         {
             LogIndex index = State.ConfigurationIndexes[i];
-            if (index <= State.HardState.Commit && TryConfigurationAt(index)?.IsMember(member) == true)
+            if (index <= State.HardState.Commit && TryReadConfigurationAt(index)?.IsMember(member) == true)
                 return index;
         }
         // An initial member counts as admitted only once it has received an entry. Before that, it may never have belonged to the group.
         bool hasEntries = State.LogBasePosition.Index > LogIndex.Zero || Log.LastIndex(WalGroupId) > 0;
-        return hasEntries && State.Configuration.IsMember(member) ? State.LogBasePosition.Index : null;
+        return hasEntries && State.BaseConfiguration.IsMember(member) ? State.LogBasePosition.Index : null;
     }
 
     /// <summary>
     /// Whether a committed configuration excludes a former member, and no later one includes it. False if a configuration is unreadable.
     /// </summary>
-    public bool IsRemoved(NodeId member, LogIndex commitIndex)
+    public bool IsMemberRemoved(NodeId member, LogIndex commitIndex)
     {
         if (LastCommittedConfigIndexWith(member) is null)
             return false;
         for (int i = State.ConfigurationIndexes.Length - 1; i >= 0; i--)
         {
             LogIndex index = State.ConfigurationIndexes[i];
-            if (TryConfigurationAt(index)?.IsMember(member) != false)
+            if (TryReadConfigurationAt(index)?.IsMember(member) != false)
                 return false;
             if (index <= commitIndex)
                 return true;
@@ -171,7 +172,7 @@ internal sealed class RaftGroupLog
     public static RaftKvException DamagedLogError(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
-    private static PersistedGroupState Decode(ReadOnlyMemory<byte> encodedState) => PersistedGroupState.Decode(encodedState.Span)
+    private static PersistedGroupState DecodeState(ReadOnlyMemory<byte> encodedState) => PersistedGroupState.Decode(encodedState.Span)
         ?? throw DamagedLogError("The Raft state in the log was written by an unsupported version of RaftKv.");
 
     // Follows a redirect to the group's new number. If the redirect may have lost data (IsDoubtful), the group is marked the same way.
@@ -182,18 +183,18 @@ internal sealed class RaftGroupLog
         WalGroupId = walGroupId;
         State = encodedState.IsEmpty
             ? new PersistedGroupState(default, LogPosition.Zero, Configuration.Empty) { MayHaveLostData = true }
-            : Decode(encodedState);
+            : DecodeState(encodedState);
         if (mayHaveLostData && !State.MayHaveLostData)
             State = State with { MayHaveLostData = true };
     }
 
     private Configuration ConfigurationAt(LogIndex index)
     {
-        LogIndex entryIndex = State.ConfigurationIndexes.LastOrDefault(entry => entry <= index);
-        return entryIndex == LogIndex.Zero ? State.Configuration : ReadConfiguration(entryIndex);
+        LogIndex entryIndex = State.ConfigurationIndexes.LastOrDefault(configurationIndex => configurationIndex <= index);
+        return entryIndex == LogIndex.Zero ? State.BaseConfiguration : ReadConfiguration(entryIndex);
     }
 
-    private Configuration? TryConfigurationAt(LogIndex index)
+    private Configuration? TryReadConfigurationAt(LogIndex index)
     {
         try
         {
@@ -205,11 +206,11 @@ internal sealed class RaftGroupLog
         }
     }
 
-    private LogFormat? ReadFormatAt(LogPosition position)
+    private LogFormat? ScanEntriesForFormatAt(LogPosition position)
     {
         long configurationIndex = State.ConfigurationIndexes.LastOrDefault(entry => entry <= position.Index, State.LogBasePosition.Index).Value;
         if (Log.FirstIndex(WalGroupId) > configurationIndex + 1 || Log.Tag(WalGroupId, position.Index.Value) != position.Term.Value
-            || TryConfigurationAt(position.Index) is not { } configuration)
+            || TryReadConfigurationAt(position.Index) is not { } configuration)
         {
             return null;
         }

@@ -15,7 +15,7 @@ public sealed class StateReplacement
     private readonly RaftGroupLog _groupLog;
     private readonly WalBatch _batch = new();
 
-    internal StateReplacement(RaftGroupLog group) => _groupLog = group;
+    internal StateReplacement(RaftGroupLog groupLog) => _groupLog = groupLog;
 
     /// <summary>Whether the state machine's state is untrusted, and must be replaced by a snapshot before it is used.</summary>
     public bool IsDistrusted => _groupLog.State.NeedsStateRebuild;
@@ -24,15 +24,15 @@ public sealed class StateReplacement
     public int Rebuilds => _groupLog.State.RebuildsSinceLastMatch;
 
     /// <summary>Whether a snapshot installation is recorded as pending, as after a crash during one.</summary>
-    internal bool IsInstalling => _groupLog.State.InstallingSnapshot is not null;
+    internal bool IsInstalling => _groupLog.State.PendingInstall is not null;
 
     /// <summary>Whether the state can be rebuilt, either from a complete log or from another member that stores data.</summary>
     /// <param name="self">This member's ID.</param>
     public bool IsPossible(NodeId self)
     {
-        Configuration members = _groupLog.LatestReadableConfiguration(_groupLog.LastConfigurationIndex);
+        Configuration configuration = _groupLog.LatestReadableConfiguration(_groupLog.LastConfigurationIndex);
         return (_groupLog.Damage.IsNone && _groupLog.State.LogBasePosition == LogPosition.Zero)
-            || members.Members().Any(member => member != self && !members.IsWitness(member));
+            || configuration.Members().Any(member => member != self && !configuration.IsWitness(member));
     }
 
     /// <summary>Marks the state machine's state as untrusted until <see cref="End"/>.</summary>
@@ -40,7 +40,7 @@ public sealed class StateReplacement
     {
         if (!_groupLog.State.NeedsStateRebuild)
         {
-            _groupLog.Write(_groupLog.State with
+            _groupLog.WriteState(_groupLog.State with
             {
                 NeedsStateRebuild = true,
                 RebuildsSinceLastMatch = Math.Min(_groupLog.State.RebuildsSinceLastMatch + 1, PersistedGroupState.RebuildCountMax),
@@ -52,7 +52,7 @@ public sealed class StateReplacement
     public void Trust()
     {
         if (_groupLog.State.RebuildsSinceLastMatch > 0)
-            _groupLog.Write(_groupLog.State with { RebuildsSinceLastMatch = 0 });
+            _groupLog.WriteState(_groupLog.State with { RebuildsSinceLastMatch = 0 });
     }
 
     /// <summary>Durably records that a snapshot is about to be installed. Nothing else may be written until <see cref="End"/>.</summary>
@@ -61,7 +61,7 @@ public sealed class StateReplacement
     public void Begin(LogPosition position, Configuration configuration)
     {
         ArgumentNullException.ThrowIfNull(configuration);
-        _groupLog.Write(_groupLog.State with { InstallingSnapshot = new PendingSnapshotInstall(position, configuration) });
+        _groupLog.WriteState(_groupLog.State with { PendingInstall = new PendingSnapshotInstall(position, configuration) });
     }
 
     /// <summary>
@@ -70,18 +70,19 @@ public sealed class StateReplacement
     /// </summary>
     public void End()
     {
-        PendingSnapshotInstall install = _groupLog.State.InstallingSnapshot
+        PendingSnapshotInstall install = _groupLog.State.PendingInstall
             ?? throw new InvalidOperationException("The snapshot installation cannot be completed, because none is in progress.");
-        (LogPosition position, long index) = (install.Position, install.Position.Index.Value);
+        (LogPosition position, long snapshotIndex) = (install.Position, install.Position.Index.Value);
         (WriteAheadLog log, long walGroupId) = (_groupLog.Log, _groupLog.WalGroupId);
         bool logContainsPosition = position == _groupLog.State.LogBasePosition
-            || (index >= log.FirstIndex(walGroupId) && index <= log.LastIndex(walGroupId) && log.Tag(walGroupId, index) == position.Term.Value);
+            || (snapshotIndex >= log.FirstIndex(walGroupId) && snapshotIndex <= log.LastIndex(walGroupId)
+                && log.Tag(walGroupId, snapshotIndex) == position.Term.Value);
         LogIndex[] laterConfigurationIndexes =
-            [.. _groupLog.State.ConfigurationIndexes.Where(entry => logContainsPosition && entry > position.Index)];
+            [.. _groupLog.State.ConfigurationIndexes.Where(configurationIndex => logContainsPosition && configurationIndex > position.Index)];
         _batch.Clear();
         // Truncate the log by overwriting one entry, which removes all later entries. The release below removes the earlier ones.
-        if (!logContainsPosition && index <= log.LastIndex(walGroupId))
-            _batch.AddEntry(walGroupId, Math.Max(index, log.FirstIndex(walGroupId)), position.Term.Value, (byte)EntryKind.Noop, []);
+        if (!logContainsPosition && snapshotIndex <= log.LastIndex(walGroupId))
+            _batch.AddEntry(walGroupId, Math.Max(snapshotIndex, log.FirstIndex(walGroupId)), position.Term.Value, (byte)EntryKind.Noop, []);
         // Adopt the snapshot's term if it is newer. This member has not voted in that term.
         HardState hardState = position.Term > _groupLog.State.HardState.Term
             ? new HardState(position.Term, NodeId.None, _groupLog.State.HardState.Commit)
@@ -90,15 +91,15 @@ public sealed class StateReplacement
         {
             HardState = hardState,
             LogBasePosition = position,
-            Configuration = install.Configuration,
+            BaseConfiguration = install.Configuration,
             ConfigurationIndexes = laterConfigurationIndexes,
-            InstallingSnapshot = null,
+            PendingInstall = null,
             NeedsStateRebuild = false,
         };
         _batch.SetState(walGroupId, state.Encode());
         log.Append(_batch);
         _groupLog.State = state;
-        log.Release(walGroupId, index);
+        log.Release(walGroupId, snapshotIndex);
         _groupLog.RefreshDamage();
     }
 
@@ -110,13 +111,13 @@ public sealed class StateReplacement
     {
         ResolvePendingInstall(machineApplied);
         if (_groupLog.State.NeedsStateRebuild && machineApplied == LogPosition.Zero && _groupLog.State.LogBasePosition == LogPosition.Zero)
-            _groupLog.Write(_groupLog.State with { NeedsStateRebuild = false });
+            _groupLog.WriteState(_groupLog.State with { NeedsStateRebuild = false });
     }
 
     /// <summary>Completes or abandons an installation that a crash interrupted. The state machine's position shows how far it got.</summary>
     internal void ResolvePendingInstall(LogPosition machineApplied)
     {
-        if (_groupLog.State.InstallingSnapshot is not { } pendingInstall)
+        if (_groupLog.State.PendingInstall is not { } pendingInstall)
             return;
         // An untrusted state may be as new as the snapshot, so its position proves the installation only if the log ends before the snapshot.
         bool mayBeOldState = _groupLog.State.NeedsStateRebuild
@@ -125,7 +126,7 @@ public sealed class StateReplacement
         if (hasReachedSnapshot && !mayBeOldState)
             End();
         else
-            _groupLog.State = _groupLog.State with { InstallingSnapshot = null };
+            _groupLog.State = _groupLog.State with { PendingInstall = null };
         // A position between the old state and the new one means that the disk has lost part of the installed snapshot.
         bool isPartlyInstalled = machineApplied.Index < pendingInstall.Position.Index && machineApplied.Index > _groupLog.State.LogBasePosition.Index
             && machineApplied.Index.Value > _groupLog.Log.LastIndex(_groupLog.WalGroupId);

@@ -46,15 +46,15 @@ internal static class WalGroupIdMapper
     /// <summary>Forgets a group that is not running. The log releases its entries and keeps a tombstone.</summary>
     /// <param name="log">The log.</param>
     /// <param name="group">The group. Nothing is written if the log does not have it.</param>
-    /// <param name="epoch">
+    /// <param name="incarnationEpoch">
     /// A random, nonzero number. If the group runs here again, it has a new incarnation, and is not part of the quorum until the others readmit it.
     /// Its vote is kept.
     /// </param>
     /// <exception cref="Storage.StorageException">The log cannot be written.</exception>
-    public static void Forget(WriteAheadLog log, GroupId group, long epoch)
+    public static void ForgetGroup(WriteAheadLog log, GroupId group, long incarnationEpoch)
     {
         if (!log.State(group.Value).IsEmpty && !IsForgotten(log, group.Value))
-            new EntryStore(log, group, Configuration.Empty).Repair.BeginAnew(epoch, LogPosition.Zero);
+            new EntryStore(log, group, Configuration.Empty).Repair.BeginAnew(incarnationEpoch, LogPosition.Zero);
     }
 
     /// <summary>
@@ -84,6 +84,6 @@ internal static class WalGroupIdMapper
         PersistedGroupState.Decode(log.State(walGroupId).Span) is { MovedToWalGroupId: not 0 } redirectState
         && PersistedGroupState.Decode(
             log.State(redirectState.MovedToWalGroupId).Span) is { LogBasePosition.Index.Value: 0, MayHaveLostData: false } state
-        && state.Configuration.Members() is []
+        && state.BaseConfiguration.Members() is []
         && log.LastIndex(redirectState.MovedToWalGroupId) < log.FirstIndex(redirectState.MovedToWalGroupId);
 }

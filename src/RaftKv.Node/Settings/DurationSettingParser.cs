@@ -18,14 +18,17 @@ internal static class DurationSettingParser
         text = text.Trim();
         if (text == "0")
             return TimeSpan.Zero;
-        if (HoursMinutesSecondsPattern.Match(text) is { Success: true } clockMatch)
-            return Sum([(clockMatch.Groups[1].Value, "h"), (clockMatch.Groups[2].Value, "m"), (clockMatch.Groups[3].Value, "s")]);
+        if (HoursMinutesSecondsPattern.Match(text) is { Success: true } colonFormatMatch)
+            return SumParts(
+                [(colonFormatMatch.Groups[1].Value, "h"), (colonFormatMatch.Groups[2].Value, "m"), (colonFormatMatch.Groups[3].Value, "s")]);
         if (NumberWithUnitPattern.Match(text) is { Success: true } unitsMatch)
-            return Sum(unitsMatch.Groups[1].Captures.Zip(unitsMatch.Groups[2].Captures, static (number, unit) => (number.Value, unit.Value)));
-        return text.Contains(':', StringComparison.Ordinal) && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan time) ? time : null;
+            return SumParts(unitsMatch.Groups[1].Captures.Zip(unitsMatch.Groups[2].Captures, static (number, unit) => (number.Value, unit.Value)));
+        return text.Contains(':', StringComparison.Ordinal) && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan duration)
+            ? duration
+            : null;
     }
 
-    private static TimeSpan? Sum(IEnumerable<(string Number, string Unit)> parts)
+    private static TimeSpan? SumParts(IEnumerable<(string Number, string Unit)> parts)
     {
         decimal ticks = parts.Sum(static part => decimal.Parse(part.Number, CultureInfo.InvariantCulture) * part.Unit switch
         {

@@ -25,14 +25,16 @@ internal static class ListSettingReader
         IConfigurationSection[] entries = [.. section.GetChildren()];
         if (entries.Length > 0 && !string.IsNullOrEmpty(section.Value))
         {
-            IConfigurationProvider[] sources = root is IConfigurationRoot configurationRoot ? [.. Flatten(configurationRoot)] : SourcesOf(section);
-            int lastSourceIndex = Array.FindLastIndex(sources, source => source.TryGet(section.Path, out _));
-            if (lastSourceIndex < 0 || sources[lastSourceIndex].GetChildKeys([], section.Path).Any())
+            IConfigurationProvider[] sources = root is IConfigurationRoot configurationRoot
+                ? [.. FlattenProviders(configurationRoot)]
+                : SourcesOf(section);
+            int lastStringSourceIndex = Array.FindLastIndex(sources, source => source.TryGet(section.Path, out _));
+            if (lastStringSourceIndex < 0 || sources[lastStringSourceIndex].GetChildKeys([], section.Path).Any())
             {
                 error = $"{section.Path} is set both as a string and as a list of entries. Remove one of them.";
                 return null;
             }
-            string[] overridingKeys = [.. sources.Skip(lastSourceIndex + 1).SelectMany(source => source.GetChildKeys([], section.Path))];
+            string[] overridingKeys = [.. sources.Skip(lastStringSourceIndex + 1).SelectMany(source => source.GetChildKeys([], section.Path))];
             entries = [.. entries.Where(entry => overridingKeys.Contains(entry.Key, StringComparer.OrdinalIgnoreCase))];
         }
         if (entries.Length == 0)
@@ -46,7 +48,7 @@ internal static class ListSettingReader
     {
         try
         {
-            return section.GetType().FullName == SectionTypeName ? [.. Flatten(RootOf(section))] : [];
+            return section.GetType().FullName == SectionTypeName ? [.. FlattenProviders(RootOf(section))] : [];
         }
         catch (MissingMemberException)
         {
@@ -54,9 +56,9 @@ internal static class ListSettingReader
         }
     }
 
-    private static IEnumerable<IConfigurationProvider> Flatten(IConfigurationRoot root) => root.Providers.SelectMany(static source =>
+    private static IEnumerable<IConfigurationProvider> FlattenProviders(IConfigurationRoot root) => root.Providers.SelectMany(static source =>
         source.GetType().FullName == ChainedProviderTypeName && GetChainedConfiguration(source) is IConfigurationRoot chainedRoot
-            ? Flatten(chainedRoot)
+            ? FlattenProviders(chainedRoot)
             : [source]);
 
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_root")]

@@ -4,25 +4,26 @@ namespace RaftKv;
 internal static class LocalPathValidator
 {
     /// <summary>Returns an error message that includes the setting and the correction, or null if the path is a plain local path.</summary>
-    public static string? FindError(string setting, string? path)
+    public static string? FindError(string settingName, string? path)
     {
         if (string.IsNullOrWhiteSpace(path))
             return null;
         if (IsConnectionString(path))
-            return $"{setting} is a connection string, not a path. For backups, set AZURE_STORAGE_CONNECTION_STRING and write azblob://container.";
+            return $"{settingName} is a connection string, not a path. For backups, "
+                + "set AZURE_STORAGE_CONNECTION_STRING and write azblob://container.";
         return DescribeProblem(path) is { } problem
-            ? $"{setting} is '{UrlRedactor.RedactUrl(path).ReplaceLineEndings("\\n")}', which {problem}."
+            ? $"{settingName} is '{UrlRedactor.RedactUrl(path).ReplaceLineEndings("\\n")}', which {problem}."
             : null;
     }
 
     /// <summary>
     /// Checks a path in the same way, but accepts it if it exists, because an earlier release may have stored data under that literal name.
     /// </summary>
-    /// <param name="setting">The name of the setting.</param>
+    /// <param name="settingName">The name of the setting.</param>
     /// <param name="path">Its value.</param>
-    /// <param name="root">The folder at which a relative path begins; empty for the current directory.</param>
-    public static string? FindErrorUnlessExists(string setting, string? path, string root = "") =>
-        FindError(setting, path) is { } error && !Path.Exists(Path.Combine(root, path!)) ? error : null;
+    /// <param name="baseDirectory">The folder at which a relative path begins; empty for the current directory.</param>
+    public static string? FindErrorUnlessExists(string settingName, string? path, string baseDirectory = "") =>
+        FindError(settingName, path) is { } error && !Path.Exists(Path.Combine(baseDirectory, path!)) ? error : null;
 
     /// <summary>Returns a path that is safe to print. If the value is a URL or a connection string, its secret is removed.</summary>
     public static string? Redact(string? path) => path is null ? null : IsConnectionString(path) ? "…" : UrlRedactor.RedactUrl(path);

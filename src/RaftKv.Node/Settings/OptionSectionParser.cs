@@ -12,9 +12,9 @@ internal sealed class OptionSectionParser
     /// <summary>Hides an option from the binder, so that only its section property reads it.</summary>
     public const string UnbindableKeyName = "(read from its section)";
 
-    private readonly SortedDictionary<string, string> _errors = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, string> _errorsByPath = new(StringComparer.Ordinal);
 
-    public IEnumerable<string> Errors => _errors.Values;
+    public IEnumerable<string> Errors => _errorsByPath.Values;
 
     public NodeId ReadNodeId(IConfigurationSection? section, NodeId fallback)
     {
@@ -56,14 +56,14 @@ internal sealed class OptionSectionParser
         if (!string.IsNullOrEmpty(section.Value))
             return ReadList(section, withKeys: true) is { } text ? ParseMemberList(section, text, ExpectedFormat, fallback) : fallback;
         Dictionary<NodeId, EndPoint> members = new(fallback);
-        foreach (IConfigurationSection member in section.GetChildren())
+        foreach (IConfigurationSection memberSection in section.GetChildren())
         {
-            if (!TryParseNodeId(member.Key, out NodeId id))
-                RecordError(member, member.Key, "a member ID as its key", id);
-            else if (ReadAddress(member, null) is { } address)
+            if (!TryParseNodeId(memberSection.Key, out NodeId id))
+                RecordError(memberSection, memberSection.Key, "a member ID as its key", id);
+            else if (ReadAddress(memberSection, null) is { } address)
                 members[id] = address;
             else
-                _errors.TryAdd(member.Path, $"{member.Path} is empty, but must be the address of member {id}.");
+                _errorsByPath.TryAdd(memberSection.Path, $"{memberSection.Path} is empty, but must be the address of member {id}.");
         }
         return members;
     }
@@ -88,7 +88,7 @@ internal sealed class OptionSectionParser
             return null;
         string? text = ListSettingReader.ReadCommaSeparated(section, root: null, withKeys, out string? error);
         if (error is not null)
-            _errors[section.Path] = error;
+            _errorsByPath[section.Path] = error;
         return text;
     }
 
@@ -96,27 +96,27 @@ internal sealed class OptionSectionParser
     public void RecordError(IConfigurationSection? section)
     {
         if (section.Exists())
-            _errors[section!.Path] = $"{section.Path} cannot be set by configuration. It is an object, so set it in code.";
+            _errorsByPath[section!.Path] = $"{section.Path} cannot be set by configuration. It is an object, so set it in code.";
     }
 
     private static bool TryParseNodeId(string text, out NodeId id)
     {
-        bool isNumber = long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out long number) && number > 0;
+        bool isPositiveNumber = long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out long number) && number > 0;
         id = new NodeId(number);
-        return isNumber;
+        return isPositiveNumber;
     }
 
     // An empty value counts as unset, as is usual for environment variables.
     private string? ReadText(IConfigurationSection? section, string expectedFormat)
     {
         if (section?.GetChildren().Any() == true)
-            _errors[section.Path] = $"{section.Path} is a section, but must be {expectedFormat}.";
+            _errorsByPath[section.Path] = $"{section.Path} is a section, but must be {expectedFormat}.";
         return string.IsNullOrEmpty(section?.Value) ? null : section.Value;
     }
 
     private T RecordError<T>(IConfigurationSection section, string text, string expectedFormat, T fallback)
     {
-        _errors[section.Path] = $"{section.Path} is '{SecretRedactor.Redact(text)}', but must be {expectedFormat}.";
+        _errorsByPath[section.Path] = $"{section.Path} is '{SecretRedactor.Redact(text)}', but must be {expectedFormat}.";
         return fallback;
     }
 }

@@ -28,17 +28,20 @@ internal static class OptionsPropertyTable<[DynamicallyAccessedMembers(Dynamical
     ];
 
     /// <summary>Returns one message for each option that is out of its range.</summary>
-    public static IEnumerable<string> FindErrors(T options, string prefix = "") =>
-        Descriptors.Select(row => row.Attribute.FindError(prefix + row.Name, row.Property.GetValue(options))).OfType<string>();
+    public static IEnumerable<string> FindErrors(T options, string namePrefix = "") =>
+        Descriptors.Select(
+            descriptor => descriptor.Attribute.FindError(namePrefix + descriptor.Name, descriptor.Property.GetValue(options))).OfType<string>();
 
     /// <summary>Copies each option to the lower layer's option with the same name and type, unless the caller has converted it.</summary>
     public static TLower CopyMatchingOptionsTo<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TLower>(
-        T options, TLower target, params string[] converted)
+        T options, TLower target, params string[] excludedNames)
         where TLower : class
     {
-        foreach ((SettingDescriptor sourceSetting, SettingDescriptor targetSetting) in Descriptors.Where(row => !converted.Contains(row.Name))
+        foreach ((SettingDescriptor sourceSetting, SettingDescriptor targetSetting) in Descriptors.Where(
+            descriptor => !excludedNames.Contains(descriptor.Name))
             .Join(
-                OptionsPropertyTable<TLower>.Descriptors, static row => (row.Name, row.Type), static row => (row.Name, row.Type), ValueTuple.Create))
+                OptionsPropertyTable<TLower>.Descriptors, static descriptor => (descriptor.Name, descriptor.Type), static descriptor =>
+                    (descriptor.Name, descriptor.Type), ValueTuple.Create))
         {
             targetSetting.Property.SetValue(target, sourceSetting.Property.GetValue(options));
         }

@@ -23,9 +23,10 @@ internal static partial class SecretRedactor
         if (text.Length < SecretLengthMin || !text.Any(char.IsLetter) || IsPath(text))
             return false;
         // Long ordinary values are addresses, lists of addresses, URLs and times.
-        bool isStructured = text.AsSpan().ContainsAny('.', ':') && text.All(static c => char.IsLetterOrDigit(c) || @".:,;=/\[] +-_".Contains(c));
+        bool looksLikeAddressOrTime = text.AsSpan().ContainsAny('.', ':')
+            && text.All(static c => char.IsLetterOrDigit(c) || @".:,;=/\[] +-_".Contains(c));
         bool hasMixedCaseAndDigits = text.Any(char.IsUpper) && text.Any(char.IsLower) && text.Any(char.IsDigit);
-        return LongTokenPattern().IsMatch(text) || (!isStructured && (hasMixedCaseAndDigits || text.Length >= PassphraseLengthMin));
+        return LongTokenPattern().IsMatch(text) || (!looksLikeAddressOrTime && (hasMixedCaseAndDigits || text.Length >= PassphraseLengthMin));
     }
 
     // Matches a rooted path with a character that base64 lacks, one that begins with two words, and any path in lowercase.

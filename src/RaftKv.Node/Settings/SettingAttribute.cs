@@ -28,7 +28,7 @@ internal sealed class SettingAttribute : Attribute
         long? number = value switch { int intValue => intValue, long longValue => longValue, TimeSpan duration => duration.Ticks, _ => null };
         if (number is null || (number >= Min && number <= Max) || (AllowsZero && number == 0))
             return null;
-        string range = Max != long.MaxValue ? $"between {Min} and {Max}" : Min <= 1 ? $"{Min} or more" : $"at least {Min}";
-        return $"{name} is {value}, but must be {(AllowsZero ? "0 or " : "")}{RangeText ?? range}.";
+        string defaultRangeText = Max != long.MaxValue ? $"between {Min} and {Max}" : Min <= 1 ? $"{Min} or more" : $"at least {Min}";
+        return $"{name} is {value}, but must be {(AllowsZero ? "0 or " : "")}{RangeText ?? defaultRangeText}.";
     }
 }

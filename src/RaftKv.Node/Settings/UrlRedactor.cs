@@ -9,15 +9,15 @@ internal static class UrlRedactor
     /// <summary>Redacts a text that contains at most one URL, whose secret may contain spaces.</summary>
     public static string RedactUrl(string text)
     {
-        int start = text.IndexOf(":/", StringComparison.Ordinal);
-        if (start < 0)
+        int authorityStart = text.IndexOf(":/", StringComparison.Ordinal);
+        if (authorityStart < 0)
             return text;
-        start += text.AsSpan(start).StartsWith("://") ? 3 : 2;
+        authorityStart += text.AsSpan(authorityStart).StartsWith("://") ? 3 : 2;
         // Cut at the last @, because an unescaped password may contain any character. After a ?, the @ may be in the query, so hide everything.
         int atSignIndex = text.LastIndexOf('@');
-        int queryStart = text.IndexOf('?', start);
+        int queryStart = text.IndexOf('?', authorityStart);
         if (queryStart >= 0 && queryStart < atSignIndex)
-            return $"{text[..start]}…";
-        return text[..start] + text[Math.Max(start, atSignIndex + 1)..(queryStart < 0 ? text.Length : queryStart)];
+            return $"{text[..authorityStart]}…";
+        return text[..authorityStart] + text[Math.Max(authorityStart, atSignIndex + 1)..(queryStart < 0 ? text.Length : queryStart)];
     }
 }

@@ -13,7 +13,7 @@ namespace RaftKv.Node.Start;
 /// </remarks>
 internal static class BootstrapProposalFile
 {
-    private const string Name = "binding";
+    private const string FileName = "binding";
     private const string TemporaryFileName = "binding.new";
 
     private static ReadOnlySpan<byte> Magic => "RKBD"u8;
@@ -22,23 +22,24 @@ internal static class BootstrapProposalFile
     {
         byte[] bytes = [.. Magic, .. PeerDiscoveryReportCodec.Encode(report), 0, 0, 0, 0];
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(^sizeof(uint)), Crc32C.Compute(bytes.AsSpan(..^sizeof(uint))));
-        AtomicFileWriter.Write(directory, TemporaryFileName, Name, bytes, overwrite: true);
+        AtomicFileWriter.Write(directory, TemporaryFileName, FileName, bytes, overwrite: true);
     }
 
-    public static bool Exists(IStorageDirectory directory) => directory.Exists(Name);
+    public static bool Exists(IStorageDirectory directory) => directory.Exists(FileName);
 
     /// <summary>Returns null if the file does not exist.</summary>
     /// <exception cref="StorageCorruptException">The file is damaged.</exception>
     public static PeerDiscoveryReport? Read(IStorageDirectory directory)
     {
-        if (!directory.Exists(Name))
+        if (!directory.Exists(FileName))
             return null;
-        using IStorageFile file = directory.Open(Name);
+        using IStorageFile file = directory.Open(FileName);
         byte[] bytes = new byte[Math.Min(file.Length, PeerDiscoveryReportCodec.ReportBytesMax)];
         file.ReadExactly(0, bytes);
         bool isIntact = bytes.Length >= Magic.Length + sizeof(uint) && bytes.AsSpan().StartsWith(Magic)
             && BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(^sizeof(uint))) == Crc32C.Compute(bytes.AsSpan(..^sizeof(uint)));
         return (isIntact ? PeerDiscoveryReportCodec.Decode(bytes[Magic.Length..^sizeof(uint)]) : null)
-            ?? throw new StorageCorruptException(Path.Combine(directory.Path, Name), 0, "the list of initial members is damaged; delete the file");
+            ?? throw new StorageCorruptException(
+                Path.Combine(directory.Path, FileName), 0, "the list of initial members is damaged; delete the file");
     }
 }

@@ -18,39 +18,39 @@ internal sealed class CustomLogStoreHandle : IDisposable
     private readonly IStorageDirectory _dataDirectory;
     private readonly IStorageDirectory _logFolder;
     private readonly ILogger _logger;
-    private IDisposable? _lock;
+    private IDisposable? _logFolderLock;
     private ILogStore? _store;
 
     // The log that the check opened is reused, because opening reads every entry.
     private WriteAheadLog? _openedLog;
 
-    private CustomLogStoreHandle(IStorageDirectory root, IStorageDirectory folder, ILogger logger) =>
-        (_dataDirectory, _logFolder, _logger) = (root, folder, logger);
+    private CustomLogStoreHandle(IStorageDirectory dataDirectory, IStorageDirectory folder, ILogger logger) =>
+        (_dataDirectory, _logFolder, _logger) = (dataDirectory, folder, logger);
 
     private string DisplayName => $"{_store!.GetType().Name} (given {_logFolder.Path})";
 
     /// <summary>Opens the store. No log is changed.</summary>
-    /// <param name="root">The data directory.</param>
+    /// <param name="dataDirectory">The data directory.</param>
     /// <param name="identity">The data directory's identity, or null if it has none yet.</param>
     /// <param name="options">The options, with <see cref="RaftNodeOptions.OpenLog"/> set.</param>
     /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
-    public static CustomLogStoreHandle Open(IStorageDirectory root, NodeIdentity? identity, RaftNodeOptions options)
+    public static CustomLogStoreHandle Open(IStorageDirectory dataDirectory, NodeIdentity? identity, RaftNodeOptions options)
     {
-        if (identity?.ExternalLogLocation is { StoreIdentity: null } location)
+        if (identity?.ExternalLogLocation is { CustomStoreLogIdentity: null } location)
         {
             throw DirectoryErrors.WrongDirectory(
-                $"The log of the member in {root.Path} is in {location.Path}. Before you set OpenLog, move those files to "
-                + $"{Path.Combine(root.Path, LogDirectory.DefaultFolderName)} and start the member once without LogDirectory and OpenLog.");
+                $"The log of the member in {dataDirectory.Path} is in {location.Path}. Before you set OpenLog, move those files to "
+                + $"{Path.Combine(dataDirectory.Path, LogDirectory.DefaultFolderName)} and start the member once without LogDirectory and OpenLog.");
         }
         IStorageDirectory folder = options.LogDirectory is { } path
-            ? LogDirectory.OpenExternal(root, identity, path)
-            : root.OpenDirectory(FolderName);
-        CustomLogStoreHandle handle = new(root, folder, options.LoggerFactory?.CreateLogger(NodeLog.LoggerCategory) ?? NullLogger.Instance);
+            ? LogDirectory.OpenExternal(dataDirectory, identity, path)
+            : dataDirectory.OpenDirectory(FolderName);
+        CustomLogStoreHandle handle = new(dataDirectory, folder, options.LoggerFactory?.CreateLogger(NodeLog.LoggerCategory) ?? NullLogger.Instance);
         try
         {
-            handle._lock = options.LogDirectory is null ? null : DirectoryErrors.LockOrThrow(folder);
+            handle._logFolderLock = options.LogDirectory is null ? null : DirectoryErrors.LockOrThrow(folder);
             handle._store = OpenStore(options.OpenLog!, folder.Path);
-            handle._openedLog = WriteAheadLog.OpenExisting(handle._store, root);
+            handle._openedLog = WriteAheadLog.OpenExisting(handle._store, dataDirectory);
             handle.VerifyLogBelongsToNode(identity);
             return handle;
         }
@@ -68,7 +68,7 @@ internal sealed class CustomLogStoreHandle : IDisposable
             CopyOrCreateLog(identity);
         NodeIdentity updatedIdentity = identity with
         {
-            ExternalLogLocation = new LogLocation(_logFolder.Path, _openedLog?.Identity ?? identity.ExternalLogLocation!.StoreIdentity),
+            ExternalLogLocation = new LogLocation(_logFolder.Path, _openedLog?.Identity ?? identity.ExternalLogLocation!.CustomStoreLogIdentity),
         };
         if (updatedIdentity != identity)
             IdentityFile.Replace(_dataDirectory, updatedIdentity);
@@ -79,7 +79,7 @@ internal sealed class CustomLogStoreHandle : IDisposable
     public WriteAheadLog OpenLog()
     {
         (WriteAheadLog? alreadyOpenLog, _openedLog) = (_openedLog, null);
-        return alreadyOpenLog ?? Reopen();
+        return alreadyOpenLog ?? ReopenLog();
     }
 
     public void Dispose()
@@ -95,15 +95,15 @@ internal sealed class CustomLogStoreHandle : IDisposable
             // Only logged: everything acknowledged was flushed, and this error must not hide the reason why the member stops.
             NodeLog.LogStoreNotClosed(_logger, _dataDirectory.Path, e);
         }
-        _lock?.Dispose();
+        _logFolderLock?.Dispose();
         _logFolder.Dispose();
     }
 
-    private static ILogStore OpenStore(Func<string, ILogStore> open, string folder)
+    private static ILogStore OpenStore(Func<string, ILogStore> openStore, string folder)
     {
         try
         {
-            return open(folder) ?? throw new InvalidOperationException("The OpenLog delegate returned null.");
+            return openStore(folder) ?? throw new InvalidOperationException("The OpenLog delegate returned null.");
         }
         catch (Exception e)
         {
@@ -111,12 +111,12 @@ internal sealed class CustomLogStoreHandle : IDisposable
         }
     }
 
-    private static bool HaveSameContent(WriteAheadLog first, WriteAheadLog other) =>
-        first.Identity == other.Identity && first.Groups.SequenceEqual(other.Groups) && first.Groups.All(group =>
-            first.LastIndex(group) == other.LastIndex(group) && first.State(group).Span.SequenceEqual(other.State(group).Span)
-            && first.TagRuns(group).SequenceEqual(other.TagRuns(group)));
+    private static bool HaveSameContent(WriteAheadLog first, WriteAheadLog second) =>
+        first.Identity == second.Identity && first.Groups.SequenceEqual(second.Groups) && first.Groups.All(group =>
+            first.LastIndex(group) == second.LastIndex(group) && first.State(group).Span.SequenceEqual(second.State(group).Span)
+            && first.TagRuns(group).SequenceEqual(second.TagRuns(group)));
 
-    private WriteAheadLog Reopen() =>
+    private WriteAheadLog ReopenLog() =>
         WriteAheadLog.OpenExisting(_store!, _dataDirectory)
         ?? throw new StorageFailedException(
             $"The log store {DisplayName} lost data that it had just flushed: the log was empty when it was read back.");
@@ -125,8 +125,8 @@ internal sealed class CustomLogStoreHandle : IDisposable
     {
         if (identity?.ExternalLogLocation is { } location && _openedLog is null)
             throw DirectoryErrors.LogMissing(_dataDirectory, location, $"the log store {DisplayName} is empty");
-        if (_openedLog is null || _openedLog.Identity == identity?.ExternalLogLocation?.StoreIdentity
-            || (identity is { ExternalLogLocation: null } && IsFromInterruptedStart(identity)))
+        if (_openedLog is null || _openedLog.Identity == identity?.ExternalLogLocation?.CustomStoreLogIdentity
+            || (identity is { ExternalLogLocation: null } && IsLogFromInterruptedStart(identity)))
             return;
         string remedy = identity?.ExternalLogLocation is null
             ? "Use an empty log store. If the data directory that belongs to that log is lost permanently, empty the store."
@@ -134,18 +134,18 @@ internal sealed class CustomLogStoreHandle : IDisposable
         throw DirectoryErrors.WrongDirectory($"The log store {DisplayName} holds a log that does not belong to {_dataDirectory.Path}. {remedy}");
     }
 
-    private bool IsFromInterruptedStart(NodeIdentity identity) =>
+    private bool IsLogFromInterruptedStart(NodeIdentity identity) =>
         (_openedLog!.Identity == (long)identity.Incarnation && _openedLog.Groups.Count == 0)
-            || TryUseDefaultWal(defaultLog => HaveSameContent(defaultLog, _openedLog));
+            || TryRunWithDefaultLog(defaultLog => HaveSameContent(defaultLog, _openedLog));
 
     private void CopyOrCreateLog(NodeIdentity identity)
     {
         if (_openedLog is { Groups.Count: > 0 })
             return;
         _openedLog?.Dispose();
-        if (!TryUseDefaultWal(CopyToStore))
+        if (!TryRunWithDefaultLog(CopyToStore))
             WriteAheadLog.Create(_store!, (long)identity.Incarnation);
-        _openedLog = Reopen();
+        _openedLog = ReopenLog();
     }
 
     private bool CopyToStore(WriteAheadLog defaultLog)
@@ -162,7 +162,7 @@ internal sealed class CustomLogStoreHandle : IDisposable
     }
 
     // Returns false if there is no log in the folder wal.
-    private bool TryUseDefaultWal(Func<WriteAheadLog, bool> useLog)
+    private bool TryRunWithDefaultLog(Func<WriteAheadLog, bool> useLog)
     {
         using IStorageDirectory defaultLogFolder = _dataDirectory.OpenDirectory(LogDirectory.DefaultFolderName);
         if (LogDirectory.ListLogFiles(defaultLogFolder).Length == 0)

@@ -16,16 +16,16 @@ internal sealed class DataDirectory : IDisposable
 {
     private readonly IStorageDirectory _root;
     private readonly bool _ownsRoot;
-    private readonly IDisposable _lock;
+    private readonly IDisposable _directoryLock;
     private LogDirectory? _logDirectory;
-    private CustomLogStoreHandle? _customLog;
+    private CustomLogStoreHandle? _customLogStore;
     private IStorageDirectory? _defaultLogFolder;
 
     private DataDirectory(IStorageDirectory root, bool ownsRoot, IDisposable directoryLock)
     {
         _root = root;
         _ownsRoot = ownsRoot;
-        _lock = directoryLock;
+        _directoryLock = directoryLock;
     }
 
     /// <summary>Opens, locks and verifies a directory. A directory without an identity gets one from <see cref="GetOrCreateIdentity"/>.</summary>
@@ -98,21 +98,21 @@ internal sealed class DataDirectory : IDisposable
         if (options.OpenLog is null)
             _logDirectory = LogDirectory.Open(_root, identity, options.LogDirectory);
         else
-            _customLog = CustomLogStoreHandle.Open(_root, identity, options);
+            _customLogStore = CustomLogStoreHandle.Open(_root, identity, options);
     }
 
     /// <summary>Moves the log to the location that <see cref="OpenLogLocation"/> has checked, and records that location.</summary>
     public void RelocateLog(NodeIdentity identity, WalOptions options)
     {
         _logDirectory?.MigrateAndRecordLocation(identity, options);
-        _customLog?.MigrateAndRecordLocation(identity);
+        _customLogStore?.MigrateAndRecordLocation(identity);
     }
 
     /// <summary>Opens the log for a starting member, after <see cref="RelocateLog"/>. The caller closes the log before this directory.</summary>
-    public OpenedLog OpenLog(WalOptions options, int peerCount, long epoch) =>
-        _customLog is null
-            ? OpenedLog.Open(_logDirectory!.LogFolder, options, peerCount, epoch)
-            : OpenedLog.Of(_customLog.OpenLog(), peerCount, epoch);
+    public OpenedLog OpenLog(WalOptions options, int peerCount, long incarnationEpoch) =>
+        _customLogStore is null
+            ? OpenedLog.Open(_logDirectory!.LogFolder, options, peerCount, incarnationEpoch)
+            : OpenedLog.Of(_customLogStore.OpenLog(), peerCount, incarnationEpoch);
 
     /// <summary>
     /// Opens the log at its current location with all intact records, so that damage that was already repaired does not fail the call.
@@ -122,7 +122,7 @@ internal sealed class DataDirectory : IDisposable
         WalOptions options = new() { KeepWhatFollowsDamage = true };
         if (IdentityFile.Read(_root)?.ExternalLogLocation is null)
             return WriteAheadLog.Open(_defaultLogFolder ??= _root.OpenDirectory(LogDirectory.DefaultFolderName), options);
-        return _customLog?.OpenLog() ?? WriteAheadLog.Open(_logDirectory!.LogFolder, options);
+        return _customLogStore?.OpenLog() ?? WriteAheadLog.Open(_logDirectory!.LogFolder, options);
     }
 
     /// <summary>Opens the directory of a group's state machine. The state machine owns it, and outlives the node.</summary>
@@ -137,15 +137,15 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>Whether a group's state machine has any files.</summary>
     public bool HasStateMachineFiles(GroupId group)
     {
-        using IStorageDirectory store = OpenStateMachineDirectory(group);
-        return store.List().Count > 0;
+        using IStorageDirectory stateMachineDirectory = OpenStateMachineDirectory(group);
+        return stateMachineDirectory.List().Count > 0;
     }
 
     /// <summary>Deletes the files of a group's state machine, which must not be open.</summary>
     public void DeleteStateMachineFiles(GroupId group)
     {
-        using IStorageDirectory store = OpenStateMachineDirectory(group);
-        DeleteAllFiles(store);
+        using IStorageDirectory stateMachineDirectory = OpenStateMachineDirectory(group);
+        DeleteAllFiles(stateMachineDirectory);
     }
 
     /// <summary>Deletes every file of a directory, durably.</summary>
@@ -154,9 +154,9 @@ internal sealed class DataDirectory : IDisposable
     public void Dispose()
     {
         _logDirectory?.Dispose();
-        _customLog?.Dispose();
+        _customLogStore?.Dispose();
         _defaultLogFolder?.Dispose();
-        _lock.Dispose();
+        _directoryLock.Dispose();
         if (_ownsRoot)
             _root.Dispose();
     }

@@ -24,7 +24,7 @@ internal static class DataDirectorySeeder
     /// <param name="options">The options of the member that will own it.</param>
     /// <param name="groups">The initial groups, without duplicates.</param>
     /// <exception cref="RaftKvException">The directory contains something that must not be overwritten.</exception>
-    public static void Create(DataDirectory directory, RaftNodeOptions options, IReadOnlyCollection<FoundedGroup> groups)
+    public static void Seed(DataDirectory directory, RaftNodeOptions options, IReadOnlyCollection<FoundedGroup> groups)
     {
         IStorageDirectory root = directory.Root;
         if (IdentityFile.Read(root) is { } storedIdentity)

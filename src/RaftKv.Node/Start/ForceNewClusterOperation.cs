@@ -26,10 +26,11 @@ internal static class ForceNewClusterOperation
     }
 
     /// <summary>Writes the next identity and completes the move.</summary>
-    public static void MoveToNewCluster(IStorageDirectory root, WriteAheadLog log, NodeIdentity nextIdentity, IReadOnlyList<GroupInspection> groups)
+    public static void MoveToNewCluster(
+        IStorageDirectory root, WriteAheadLog log, NodeIdentity nextIdentity, IReadOnlyList<GroupInspection> inspections)
     {
         IdentityFile.WritePending(root, nextIdentity);
-        CompleteMove(root, log, nextIdentity.NodeId, groups);
+        CompleteMove(root, log, nextIdentity.NodeId, inspections);
     }
 
     /// <summary>Inspects every group in a log.</summary>
@@ -52,8 +53,8 @@ internal static class ForceNewClusterOperation
                 yield return new GroupInspection(group, store, new RaftRestore { Configuration = store.Configuration }, reason);
                 continue;
             }
-            bool isInstalling = store.Replacement.IsInstalling;
-            if (isInstalling && getAppliedPosition is null)
+            bool wasInstallingSnapshot = store.Replacement.IsInstalling;
+            if (wasInstallingSnapshot && getAppliedPosition is null)
             {
                 throw new RaftKvException(
                     $"Group {group} was installing a snapshot when it stopped, so its last applied entry is unknown. Pass machineApplied to report "
@@ -61,17 +62,17 @@ internal static class ForceNewClusterOperation
                     WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
             }
             RaftRestore restoredState = store.Restore(self, getAppliedPosition?.Invoke(group) ?? store.Base);
-            if (isInstalling)
+            if (wasInstallingSnapshot)
                 store.NewClusterWriter.PersistInstallOutcome(restoredState);
             Configuration currentConfiguration = restoredState.ConfigurationAt(restoredState.Last);
             yield return new GroupInspection(group, store, restoredState, SkipReason(currentConfiguration, self));
         }
     }
 
-    private static void CompleteMove(IStorageDirectory root, WriteAheadLog log, NodeId self, IReadOnlyList<GroupInspection> groups)
+    private static void CompleteMove(IStorageDirectory root, WriteAheadLog log, NodeId self, IReadOnlyList<GroupInspection> inspections)
     {
         WalBatch batch = new();
-        foreach (GroupInspection inspection in groups)
+        foreach (GroupInspection inspection in inspections)
         {
             if (inspection.SkipReason is null)
                 inspection.Store.NewClusterWriter.StageSingleMemberConfiguration(self, inspection.RestoredState, batch);

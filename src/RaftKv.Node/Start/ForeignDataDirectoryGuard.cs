@@ -24,5 +24,5 @@ internal static class ForeignDataDirectoryGuard
 
     private static bool HasEtcdData(string folder) => HasFile(folder, "member", "snap", "db");
 
-    private static bool HasFile(string folder, params string[] file) => File.Exists(Path.Combine([folder, .. file]));
+    private static bool HasFile(string folder, params string[] pathSegments) => File.Exists(Path.Combine([folder, .. pathSegments]));
 }

@@ -34,7 +34,7 @@ internal static class IdentityFile
     public const string TemporaryFileName = "identity.new";
 
     private const uint Magic = 0x44494B52;
-    private const ushort Version = 1;
+    private const ushort VersionWithoutLogLocation = 1;
     // A separate version, because builds that know only version 1 would start a new, empty log in the data directory.
     private const ushort VersionWithLogLocation = 2;
     private const int LogLocationHeaderBytes = 9;
@@ -76,15 +76,15 @@ internal static class IdentityFile
             ? new DateTimeOffset(file.LastWriteTimeUtc).ToUnixTimeSeconds()
             : 0;
 
-    private static void Write(IStorageDirectory directory, NodeIdentity identity, string name, bool overwrite = false) =>
-        AtomicFileWriter.Write(directory, TemporaryFileName, name, Encode(identity), overwrite);
+    private static void Write(IStorageDirectory directory, NodeIdentity identity, string fileName, bool overwrite = false) =>
+        AtomicFileWriter.Write(directory, TemporaryFileName, fileName, Encode(identity), overwrite);
 
-    private static NodeIdentity? Read(IStorageDirectory directory, string name)
+    private static NodeIdentity? Read(IStorageDirectory directory, string fileName)
     {
-        if (!directory.Exists(name))
+        if (!directory.Exists(fileName))
             return null;
-        string path = Path.Combine(directory.Path, name);
-        using IStorageFile file = directory.Open(name);
+        string path = Path.Combine(directory.Path, fileName);
+        using IStorageFile file = directory.Open(fileName);
         if (file.Length is < FixedFieldsBytes + ChecksumBytes or > FileBytesMax)
             throw new StorageCorruptException(path, 0, $"the identity file has an invalid length of {file.Length} bytes");
         byte[] bytes = new byte[file.Length];
@@ -94,10 +94,11 @@ internal static class IdentityFile
 
     private static byte[] Encode(NodeIdentity identity)
     {
-        byte[] location = identity.ExternalLogLocation is null ? [] : EncodeLocation(identity.ExternalLogLocation);
-        byte[] bytes = [.. new byte[FixedFieldsBytes + identity.ClusterId.Length], .. location, .. new byte[ChecksumBytes]];
+        byte[] encodedLocation = identity.ExternalLogLocation is null ? [] : EncodeLocation(identity.ExternalLogLocation);
+        byte[] bytes = [.. new byte[FixedFieldsBytes + identity.ClusterId.Length], .. encodedLocation, .. new byte[ChecksumBytes]];
         BinaryPrimitives.WriteUInt32LittleEndian(bytes, Magic);
-        BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(4), identity.ExternalLogLocation is null ? Version : VersionWithLogLocation);
+        BinaryPrimitives.WriteUInt16LittleEndian(
+            bytes.AsSpan(4), identity.ExternalLogLocation is null ? VersionWithoutLogLocation : VersionWithLogLocation);
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(6), (ushort)identity.ClusterId.Length);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(8), identity.NodeId.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(16), identity.Incarnation);
@@ -115,28 +116,28 @@ internal static class IdentityFile
         if (BinaryPrimitives.ReadUInt32LittleEndian(content) != Magic)
             throw new StorageCorruptException(path, 0, "this is not an identity file");
         ushort version = BinaryPrimitives.ReadUInt16LittleEndian(content[4..]);
-        if (version is not (Version or VersionWithLogLocation))
+        if (version is not (VersionWithoutLogLocation or VersionWithLogLocation))
         {
-            throw new RaftKvException($"The directory {path} has format {version}, but this version reads up to format {VersionWithLogLocation}.",
+            throw new RaftKvException($"The identity file {path} has format {version}, but this version reads up to format {VersionWithLogLocation}.",
                 WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
         }
         int clusterIdEnd = FixedFieldsBytes + BinaryPrimitives.ReadUInt16LittleEndian(content[6..]);
-        if (version == Version ? clusterIdEnd != content.Length : clusterIdEnd + LogLocationHeaderBytes > content.Length)
+        if (version == VersionWithoutLogLocation ? clusterIdEnd != content.Length : clusterIdEnd + LogLocationHeaderBytes > content.Length)
             throw new StorageCorruptException(path, 6, "the length of the cluster name does not match the size of the file");
         return new NodeIdentity(
             Encoding.ASCII.GetString(content[FixedFieldsBytes..clusterIdEnd]),
             new NodeId(BinaryPrimitives.ReadInt64LittleEndian(content[8..])),
             BinaryPrimitives.ReadUInt64LittleEndian(content[16..]))
         {
-            ExternalLogLocation = version == Version ? null : DecodeLocation(content[clusterIdEnd..]),
+            ExternalLogLocation = version == VersionWithoutLogLocation ? null : DecodeLocation(content[clusterIdEnd..]),
         };
     }
 
     private static byte[] EncodeLocation(LogLocation location)
     {
-        byte[] bytes = [location.StoreIdentity is null ? BuiltInLogKind : CustomLogKind,
+        byte[] bytes = [location.CustomStoreLogIdentity is null ? BuiltInLogKind : CustomLogKind,
             .. new byte[sizeof(long)], .. Encoding.UTF8.GetBytes(location.Path)];
-        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), location.StoreIdentity ?? 0);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), location.CustomStoreLogIdentity ?? 0);
         return bytes;
     }
 

@@ -21,11 +21,11 @@ internal static class InitialConfigurationFactory
         foreach (NodeId member in initialMembers)
         {
             if (member != options.NodeId && !options.Members.ContainsKey(member))
-                throw InvalidOptions($"Member {member} of group {group} is not a host of the cluster.");
+                throw InvalidOptionsError($"Member {member} of group {group} is not a host of the cluster.");
         }
         return initialMembers.Contains(options.NodeId)
             ? initialMembers
-            : throw InvalidOptions($"Host {options.NodeId} is not a member of group {group}.");
+            : throw InvalidOptionsError($"Host {options.NodeId} is not a member of group {group}.");
     }
 
     /// <summary>Rejects an invalid group ID.</summary>
@@ -33,7 +33,7 @@ internal static class InitialConfigurationFactory
     public static void RequireValidGroupId(GroupId group)
     {
         if (group.Value is < 0 or >= WalGroupIdMapper.FirstReservedId)
-            throw InvalidOptions($"A group ID must be 0 or more and less than 2^62, but is {group}.");
+            throw InvalidOptionsError($"A group ID must be 0 or more and less than 2^62, but is {group}.");
     }
 
     /// <summary>
@@ -69,6 +69,6 @@ internal static class InitialConfigurationFactory
         return new Configuration(members, addresses: [.. addresses], format: options.SupportedLogFormats.Min);
     }
 
-    private static RaftKvException InvalidOptions(string message) =>
+    private static RaftKvException InvalidOptionsError(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
 }

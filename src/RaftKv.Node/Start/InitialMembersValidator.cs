@@ -14,44 +14,45 @@ namespace RaftKv.Node.Start;
 internal static class InitialMembersValidator
 {
     /// <summary>Rejects options that do not match the directory.</summary>
-    /// <param name="persisted">The recorded members, or null if there are none.</param>
-    /// <param name="configured">The group's configured members.</param>
+    /// <param name="persistedMembership">The recorded members, or null if there are none.</param>
+    /// <param name="configuredMembers">The group's configured members.</param>
     /// <param name="options">The options.</param>
     /// <param name="incarnation">This member's incarnation.</param>
-    /// <param name="reportUnknown">Receives the configured members that are not recorded, if they are too few to do harm.</param>
+    /// <param name="reportUnknownMembers">Receives the configured members that are not recorded, if they are too few to do harm.</param>
     /// <exception cref="RaftKvException">The options do not match the directory. Nothing was changed.</exception>
     public static void ThrowIfMismatched(
-        PersistedMembership? persisted, NodeId[] configured, RaftNodeOptions options, long incarnation, Action<string> reportUnknown)
+        PersistedMembership? persistedMembership, NodeId[] configuredMembers, RaftNodeOptions options, long incarnation,
+        Action<string> reportUnknownMembers)
     {
-        if (persisted is not { AreInitialMembers: true } || options.AutomaticVoterCount > 0)
+        if (persistedMembership is not { HasUnchangedMembers: true } || options.AutomaticVoterCount > 0)
             return;
 
         // Skip the check after a disk replacement: the member may have installed an old snapshot that lists only the initial members.
-        if (!persisted.LatestConfiguration.Admits(options.NodeId, incarnation))
+        if (!persistedMembership.LatestConfiguration.Admits(options.NodeId, incarnation))
             return;
-        NodeId[] members = persisted.LatestConfiguration.Members();
+        NodeId[] recordedMembers = persistedMembership.LatestConfiguration.Members();
         string directory = options.DataDirectory ?? options.Storage!.Path;
-        if (options.WaitsToJoin && members.Length == 1 && members[0] == options.NodeId)
+        if (options.WaitsToJoin && recordedMembers.Length == 1 && recordedMembers[0] == options.NodeId)
         {
             throw WrongDirectoryError(
                 $"The directory {directory} holds a cluster that member {options.NodeId} bootstrapped alone, and cannot join another "
                 + "one. Start the member with an empty directory.");
         }
-        NodeId[] unknownMembers = [.. configured.Except(members).Order()];
+        NodeId[] unknownMembers = [.. configuredMembers.Except(recordedMembers).Order()];
         if (unknownMembers.Length == 0 || options.WaitsToJoin)
             return;
-        if (2 * unknownMembers.Length < configured.Length)
+        if (2 * unknownMembers.Length < configuredMembers.Length)
         {
-            reportUnknown(string.Join(", ", unknownMembers));
+            reportUnknownMembers(string.Join(", ", unknownMembers));
             return;
         }
-        bool hasAddress = persisted.LatestConfiguration.AddressOf(members[0]) is not null;
-        string addressAdvice = hasAddress ? "" : $"give member {members[0]} its address with ClusterMembers.MoveAsync, ";
+        bool hasAddress = persistedMembership.LatestConfiguration.AddressOf(recordedMembers[0]) is not null;
+        string addressAdvice = hasAddress ? "" : $"give member {recordedMembers[0]} its address with ClusterMembers.MoveAsync, ";
         throw WrongDirectoryError(
-            $"The directory {directory} holds a cluster bootstrapped with {Describe(members)}, but Members also lists {Describe(unknownMembers)}, "
-            + $"which would bootstrap a second cluster. To keep the data, leave only {Describe(members)} in Members, "
-            + $"{addressAdvice}and add the others with ClusterMembers.AddAsync or JoinThrough. Otherwise, "
-            + "start with empty directories on all members.");
+            $"The directory {directory} holds a cluster bootstrapped with {Describe(recordedMembers)}, "
+            + $"but Members also lists {Describe(unknownMembers)}, which would bootstrap a second cluster. To keep the data, "
+            + $"leave only {Describe(recordedMembers)} in Members, {addressAdvice}and add the others with ClusterMembers.AddAsync or JoinThrough. "
+            + "Otherwise, start with empty directories on all members.");
     }
 
     private static string Describe(NodeId[] members) => MemberListFormatter.Format(members);

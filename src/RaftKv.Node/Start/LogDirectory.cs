@@ -18,53 +18,55 @@ internal sealed class LogDirectory : IDisposable
 
     private readonly IStorageDirectory _dataDirectory;
     private readonly bool _isDefaultLocation;
-    private IDisposable? _lock;
+    private IDisposable? _logFolderLock;
 
-    private LogDirectory(IStorageDirectory root, IStorageDirectory logFolder, bool isDefaultLocation) =>
-        (_dataDirectory, LogFolder, _isDefaultLocation) = (root, logFolder, isDefaultLocation);
+    private LogDirectory(IStorageDirectory dataDirectory, IStorageDirectory logFolder, bool isDefaultLocation) =>
+        (_dataDirectory, LogFolder, _isDefaultLocation) = (dataDirectory, logFolder, isDefaultLocation);
 
     /// <summary>The directory. It is disposed of with this instance.</summary>
     public IStorageDirectory LogFolder { get; }
 
     /// <summary>Opens the configured log directory. No log is changed.</summary>
-    /// <param name="root">The data directory.</param>
+    /// <param name="dataDirectory">The data directory.</param>
     /// <param name="identity">The data directory's identity, or null if it has none yet.</param>
     /// <param name="path">The log's location, or null for <c>wal</c>.</param>
     /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
-    public static LogDirectory Open(IStorageDirectory root, NodeIdentity? identity, string? path)
+    public static LogDirectory Open(IStorageDirectory dataDirectory, NodeIdentity? identity, string? path)
     {
-        if (identity?.ExternalLogLocation is { StoreIdentity: not null })
+        if (identity?.ExternalLogLocation is { CustomStoreLogIdentity: not null })
         {
             throw DirectoryErrors.WrongDirectory(
-                $"The member in {root.Path} keeps its log in a custom log store. Open it with the same OpenLog as before.");
+                $"The member in {dataDirectory.Path} keeps its log in a custom log store. Open it with the same OpenLog as before.");
         }
         if (path is null)
-            return VerifyAndTakeOwnership(root, identity, root.OpenDirectory(DefaultFolderName), isDefaultLocation: true);
-        IStorageDirectory logFolder = OpenExternal(root, identity, path);
-        return VerifyAndTakeOwnership(root, identity, logFolder, isDefaultLocation: logFolder.Path == Path.Combine(root.Path, DefaultFolderName));
+            return VerifyAndLock(dataDirectory, identity, dataDirectory.OpenDirectory(DefaultFolderName), isDefaultLocation: true);
+        IStorageDirectory logFolder = OpenExternal(dataDirectory, identity, path);
+        return VerifyAndLock(
+            dataDirectory, identity, logFolder, isDefaultLocation: logFolder.Path == Path.Combine(dataDirectory.Path, DefaultFolderName));
     }
 
     /// <summary>
     /// Opens an external log directory. It is created only if no log is recorded there, because it may be on a disk that is not mounted.
     /// </summary>
-    public static IStorageDirectory OpenExternal(IStorageDirectory root, NodeIdentity? identity, string path) => identity?.ExternalLogLocation is null
+    public static IStorageDirectory OpenExternal(IStorageDirectory dataDirectory, NodeIdentity? identity, string path) =>
+        identity?.ExternalLogLocation is null
         ? OsDirectory.Open(path)
         : OsDirectory.OpenExisting(path)
-            ?? throw DirectoryErrors.LogMissing(root, identity.ExternalLogLocation, $"{Path.GetFullPath(path)} does not exist");
+            ?? throw DirectoryErrors.LogMissing(dataDirectory, identity.ExternalLogLocation, $"{Path.GetFullPath(path)} does not exist");
 
     /// <summary>Verifies a directory and takes ownership of it. Locks it, unless the data directory's lock covers it.</summary>
     /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
-    public static LogDirectory VerifyAndTakeOwnership(
-        IStorageDirectory root, NodeIdentity? identity, IStorageDirectory logFolder, bool isDefaultLocation)
+    public static LogDirectory VerifyAndLock(
+        IStorageDirectory dataDirectory, NodeIdentity? identity, IStorageDirectory logFolder, bool isDefaultLocation)
     {
-        LogDirectory directory = new(root, logFolder, isDefaultLocation);
+        LogDirectory directory = new(dataDirectory, logFolder, isDefaultLocation);
         try
         {
             // Check before locking too, so that the error identifies the owner even while that member is running.
             directory.VerifyOwnership(identity);
             if (isDefaultLocation)
                 return directory;
-            directory._lock = DirectoryErrors.LockOrThrow(logFolder);
+            directory._logFolderLock = DirectoryErrors.LockOrThrow(logFolder);
             directory.VerifyOwnership(identity);
             return directory;
         }
@@ -77,29 +79,29 @@ internal sealed class LogDirectory : IDisposable
 
     /// <summary>Returns the recorded log directory, for tools that are given only the data directory. Null means <c>wal</c>.</summary>
     /// <exception cref="RaftKvException">The data directory has been moved or copied since the log was last used.</exception>
-    public static string? RecordedPath(IStorageDirectory root, NodeIdentity identity)
+    public static string? RecordedPath(IStorageDirectory dataDirectory, NodeIdentity identity)
     {
-        if (identity.ExternalLogLocation is not { StoreIdentity: null } location)
+        if (identity.ExternalLogLocation is not { CustomStoreLogIdentity: null } location)
             return null;
-        using IStorageDirectory defaultFolder = root.OpenDirectory(DefaultFolderName);
+        using IStorageDirectory defaultFolder = dataDirectory.OpenDirectory(DefaultFolderName);
         using IStorageDirectory? logFolder = OsDirectory.OpenExisting(location.Path);
         // An operator has moved the log back into the data directory.
         if (LogOwnerFile.Read(defaultFolder) is not null && (logFolder is null || LogOwnerFile.Read(logFolder) is null))
             return null;
         // Refuse a copied or moved data directory, because operations on a copy must not touch the original's log.
         if (logFolder is not null && LogOwnerFile.Read(logFolder) is { } owner && owner.Incarnation == identity.Incarnation
-            && owner.DataDirectory != root.Path)
+            && owner.DataDirectory != dataDirectory.Path)
         {
             throw DirectoryErrors.WrongDirectory($"The log in {location.Path} was last used with {owner.DataDirectory}, "
-                + $"which was then copied or moved to {root.Path}. Specify the log directory that belongs to {root.Path}.");
+                + $"which was then copied or moved to {dataDirectory.Path}. Specify the log directory that belongs to {dataDirectory.Path}.");
         }
         return location.Path;
     }
 
     /// <summary>Deletes the log in <c>wal</c> after it has been copied to its new location.</summary>
-    public static void DeleteDefaultLog(IStorageDirectory root)
+    public static void DeleteDefaultLog(IStorageDirectory dataDirectory)
     {
-        using IStorageDirectory defaultFolder = root.OpenDirectory(DefaultFolderName);
+        using IStorageDirectory defaultFolder = dataDirectory.OpenDirectory(DefaultFolderName);
         // If the folder has an owner file, it is a link to the log directory itself, and must not be deleted.
         if (LogOwnerFile.Read(defaultFolder) is null)
             DeleteLog(defaultFolder);
@@ -137,16 +139,16 @@ internal sealed class LogDirectory : IDisposable
 
     public void Dispose()
     {
-        _lock?.Dispose();
+        _logFolderLock?.Dispose();
         LogFolder.Dispose();
     }
 
     private static void DeleteLog(IStorageDirectory directory)
     {
-        string[] names = ListLogFiles(directory);
-        foreach (string name in names)
+        string[] logFileNames = ListLogFiles(directory);
+        foreach (string name in logFileNames)
             directory.Delete(name);
-        if (names.Length > 0)
+        if (logFileNames.Length > 0)
             directory.Flush();
     }
 
@@ -207,10 +209,10 @@ internal sealed class LogDirectory : IDisposable
     {
         DeleteLog(LogFolder);
         using IStorageDirectory defaultFolder = _dataDirectory.OpenDirectory(DefaultFolderName);
-        string[] names = ListLogFiles(defaultFolder);
-        foreach (string name in names)
+        string[] logFileNames = ListLogFiles(defaultFolder);
+        foreach (string name in logFileNames)
             CopyFile(defaultFolder, LogFolder, name);
-        if (names.Length == 0)
+        if (logFileNames.Length == 0)
             WriteAheadLog.Open(LogFolder, options).Dispose();
         LogFolder.Flush();
     }

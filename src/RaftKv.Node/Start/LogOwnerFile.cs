@@ -38,8 +38,8 @@ internal sealed record LogOwnerFile(ulong Incarnation, string DataDirectory, boo
             throw new StorageCorruptException(Path.Combine(directory.Path, name), 0,
                 "the log's owner file, which identifies its data directory, is damaged");
         }
-        string path = Encoding.UTF8.GetString(bytes.AsSpan(FixedFieldsBytes..^sizeof(uint)));
-        return new LogOwnerFile(BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(Magic.Length)), path, name == FileName);
+        string dataDirectoryPath = Encoding.UTF8.GetString(bytes.AsSpan(FixedFieldsBytes..^sizeof(uint)));
+        return new LogOwnerFile(BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(Magic.Length)), dataDirectoryPath, name == FileName);
     }
 
     /// <summary>Deletes the file durably.</summary>

@@ -64,11 +64,12 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
         return FinishOpening(log, null, number, () => false);
     }
 
-    private static OpenedLog FinishOpening(WriteAheadLog log, StorageCorruptException? corruptionError, long epoch, Func<bool> hasQuarantinedFiles)
+    private static OpenedLog FinishOpening(
+        WriteAheadLog log, StorageCorruptException? corruptionError, long incarnationEpoch, Func<bool> hasQuarantinedFiles)
     {
         try
         {
-            LogDamageRecorder.RecordPossibleDataLoss(log, epoch, hasQuarantinedFiles());
+            LogDamageRecorder.RecordPossibleDataLoss(log, incarnationEpoch, hasQuarantinedFiles());
             WalGroupIdMapper.ReleaseEntriesOfUnusedIds(log);
             return new OpenedLog(log, corruptionError);
         }

@@ -13,11 +13,11 @@ internal static class StorageExceptionTranslator
     });
 
     /// <summary>Converts a storage exception to a RaftKvException with the same message.</summary>
-    public static T Run<T>(Func<T> open)
+    public static T Run<T>(Func<T> operation)
     {
         try
         {
-            return open();
+            return operation();
         }
         catch (StorageException e)
         {

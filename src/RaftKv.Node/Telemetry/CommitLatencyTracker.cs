@@ -13,15 +13,16 @@ internal sealed class CommitLatencyTracker(NodeMetrics metrics)
     /// <summary>Called when a batch is queued for the disk.</summary>
     public void OnQueuedForDisk(Ready ready)
     {
-        if (ready.Persist is not { Entries.Length: > 0 } persist || !metrics.IsCommitLatencyEnabled || _uncommittedBatches.Count == TrackedBatchesMax)
+        if (ready.Persist is not { Entries.Length: > 0 } persistRequest || !metrics.IsCommitLatencyEnabled
+            || _uncommittedBatches.Count == TrackedBatchesMax)
             return;
-        _uncommittedBatches.Enqueue(new UncommittedBatch(persist.Entries.Span[^1].Index, metrics.GetStartTimestamp()));
+        _uncommittedBatches.Enqueue(new UncommittedBatch(persistRequest.Entries.Span[^1].Index, metrics.GetStartTimestamp()));
     }
 
     /// <summary>Called when entries are passed to the state machine.</summary>
-    public void OnCommitted(LogIndex through)
+    public void OnCommitted(LogIndex throughIndex)
     {
-        while (_uncommittedBatches.TryPeek(out UncommittedBatch batch) && batch.LastIndex <= through)
+        while (_uncommittedBatches.TryPeek(out UncommittedBatch batch) && batch.LastIndex <= throughIndex)
             metrics.RecordCommit(_uncommittedBatches.Dequeue().StartTimestamp);
     }
 

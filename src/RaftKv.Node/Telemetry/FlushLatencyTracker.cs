@@ -8,15 +8,15 @@ internal sealed class FlushLatencyTracker(TimeProvider clock)
     private static readonly TimeSpan SampleAgeMax = TimeSpan.FromMinutes(10);
 
     private readonly Lock _lock = new();
-    private readonly (long Start, long End)[] _flushes = new (long, long)[SampleCountMax];
-    private long _count;
+    private readonly (long Start, long End)[] _recentFlushes = new (long, long)[SampleCountMax];
+    private long _totalFlushCount;
 
     /// <summary>Records a flush that has just ended.</summary>
     public void RecordFlush(long startTimestamp)
     {
         long endTimestamp = clock.GetTimestamp();
         lock (_lock)
-            _flushes[_count++ % SampleCountMax] = (startTimestamp, endTimestamp);
+            _recentFlushes[_totalFlushCount++ % SampleCountMax] = (startTimestamp, endTimestamp);
     }
 
     /// <summary>Returns the number of recent flushes and their median duration, which a single pause does not affect.</summary>
@@ -24,7 +24,7 @@ internal sealed class FlushLatencyTracker(TimeProvider clock)
     {
         (long Start, long End)[] flushes;
         lock (_lock)
-            flushes = _flushes[..(int)Math.Min(_count, SampleCountMax)];
+            flushes = _recentFlushes[..(int)Math.Min(_totalFlushCount, SampleCountMax)];
         TimeSpan[] durations =
         [
             .. flushes.Where(flush => clock.GetElapsedTime(flush.End) < SampleAgeMax).Select(

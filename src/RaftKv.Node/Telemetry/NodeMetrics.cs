@@ -88,8 +88,8 @@ internal sealed class NodeMetrics : IDisposable
         _meter.CreateObservableGauge("raftkv.loop.queue", () => host.InputQueueLength, "{input}");
         _meter.CreateObservableGauge("raftkv.log.queue", () => host.LogWriteQueueLength, "{write}");
         _meter.CreateObservableGauge("raftkv.log.full", () => host.IsLogDiskFull ? 1 : 0, "{log}");
-        _meter.CreateObservableGauge("raftkv.memory.limit", () => MeasureMemory(host, static part => part.BytesMax), "By");
-        _meter.CreateObservableGauge("raftkv.memory.used", () => MeasureMemory(host, static part => part.UsedBytes), "By");
+        _meter.CreateObservableGauge("raftkv.memory.limit", () => MeasureMemory(host, static quota => quota.BytesMax), "By");
+        _meter.CreateObservableGauge("raftkv.memory.used", () => MeasureMemory(host, static quota => quota.UsedBytes), "By");
         AddGroupGauge("raftkv.role", "{role}", host, group => (long)group.Status.Raft.Role);
         AddGroupGauge("raftkv.ready", "{group}", host, group => group.Status.IsReady ? 1 : 0);
         AddGroupGauge("raftkv.failures.tolerated", "{member}", host, group => group.Status.Health?.FailuresTolerated);
@@ -146,7 +146,7 @@ internal sealed class NodeMetrics : IDisposable
     public void RecordRepairedEntries(int entryCount) => _repairedEntries.Add(entryCount);
 
     /// <summary>A slice of the state was compared.</summary>
-    public void RecordAttestation(string outcome) => _comparedStateSlices.Add(1, new KeyValuePair<string, object?>("raftkv.outcome", outcome));
+    public void RecordConsistencyCheck(string outcome) => _comparedStateSlices.Add(1, new KeyValuePair<string, object?>("raftkv.outcome", outcome));
 
     public void RecordStateRebuild() => _stateRebuilds.Add(1);
 
@@ -174,8 +174,8 @@ internal sealed class NodeMetrics : IDisposable
 
     public void Dispose() => _meter.Dispose();
 
-    private static IEnumerable<Measurement<long>> MeasureMemory(IHostMetricsSource host, Func<MemoryQuotaUsage, long> value) =>
-        host.GetMemoryUsage().Select(part => new Measurement<long>(value(part), new KeyValuePair<string, object?>("raftkv.part", part.Name)));
+    private static IEnumerable<Measurement<long>> MeasureMemory(IHostMetricsSource host, Func<MemoryQuotaUsage, long> getValue) =>
+        host.GetMemoryUsage().Select(quota => new Measurement<long>(getValue(quota), new KeyValuePair<string, object?>("raftkv.part", quota.Name)));
 
     private static IEnumerable<Measurement<long>> MeasurePeerLags(IGroupMetricsSource group)
     {
@@ -190,10 +190,10 @@ internal sealed class NodeMetrics : IDisposable
     }
 
     // A null value produces no measurement.
-    private void AddGroupGauge(string name, string unit, IHostMetricsSource host, Func<IGroupMetricsSource, long?> value) =>
+    private void AddGroupGauge(string name, string unit, IHostMetricsSource host, Func<IGroupMetricsSource, long?> getValue) =>
         _meter.CreateObservableGauge(
         name,
-        () => host.Groups.Select(group => (group.Id, Value: value(group))).Where(sample => sample.Value is not null)
+        () => host.Groups.Select(group => (group.Id, Value: getValue(group))).Where(sample => sample.Value is not null)
             .Select(sample => new Measurement<long>(sample.Value!.Value, new KeyValuePair<string, object?>("raftkv.group", sample.Id.Value))),
         unit);
 

@@ -12,12 +12,12 @@ internal static class NodeRequestTracer
     public static bool IsEnabled => Source.HasListeners() && !TraceSuppressor.IsSuppressed;
 
     /// <summary>Runs a request inside an activity, and records any error.</summary>
-    public static async ValueTask<T> TraceAsync<T>(string name, NodeId node, GroupId group, Func<ValueTask<T>> request)
+    public static async ValueTask<T> TraceAsync<T>(string activityName, NodeId node, GroupId group, Func<ValueTask<T>> runRequest)
     {
-        using Activity? activity = StartActivity(name, node, group);
+        using Activity? activity = StartActivity(activityName, node, group);
         try
         {
-            return await request().InPlace();
+            return await runRequest().InPlace();
         }
         catch (RaftKvException e)
         {
@@ -27,12 +27,12 @@ internal static class NodeRequestTracer
     }
 
     /// <summary>The overload for a request without a result.</summary>
-    public static async ValueTask TraceAsync(string name, NodeId node, GroupId group, Func<ValueTask> request)
+    public static async ValueTask TraceAsync(string activityName, NodeId node, GroupId group, Func<ValueTask> runRequest)
     {
-        using Activity? activity = StartActivity(name, node, group);
+        using Activity? activity = StartActivity(activityName, node, group);
         try
         {
-            await request().InPlace();
+            await runRequest().InPlace();
         }
         catch (RaftKvException e)
         {
@@ -41,8 +41,8 @@ internal static class NodeRequestTracer
         }
     }
 
-    private static Activity? StartActivity(string name, NodeId node, GroupId group) =>
-        Source.StartActivity(name)?.SetTag("raftkv.node", node.Value).SetTag("raftkv.group", group.Value);
+    private static Activity? StartActivity(string activityName, NodeId node, GroupId group) =>
+        Source.StartActivity(activityName)?.SetTag("raftkv.node", node.Value).SetTag("raftkv.group", group.Value);
 
     private static void RecordError(Activity? activity, RaftKvException error) =>
         activity?.SetStatus(ActivityStatusCode.Error, error.Message).SetTag("raftkv.error", error.Error.ToString());

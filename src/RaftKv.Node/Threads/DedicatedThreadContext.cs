@@ -16,18 +16,18 @@ internal sealed class DedicatedThreadContext : SynchronizationContext
     public static SynchronizationContextScope MarkCurrentThread() => new(MarkerContext);
 
     /// <summary>Starts a thread that is permanently marked.</summary>
-    public static void StartMarkedThread(string name, Action run) => new Thread(() =>
+    public static void StartMarkedThread(string threadName, Action threadBody) => new Thread(() =>
     {
         SetSynchronizationContext(MarkerContext);
-        run();
+        threadBody();
     })
-    { IsBackground = true, Name = name }.UnsafeStart();
+    { IsBackground = true, Name = threadName }.UnsafeStart();
 
     /// <summary>Runs a function on a new thread, without blocking the caller.</summary>
-    public static Task<T> RunOnNewThreadAsync<T>(string name, Func<T> work)
+    public static Task<T> RunOnNewThreadAsync<T>(string threadName, Func<T> work)
     {
         TaskCompletionSource<T> completion = new();
-        StartMarkedThread(name, () =>
+        StartMarkedThread(threadName, () =>
         {
             try
             {

@@ -22,9 +22,9 @@ internal sealed class ExceptionCatchingTimeProvider(TimeProvider clock, Action<E
         {
             callback(state);
         }
-        catch (Exception unexpected)
+        catch (Exception exception)
         {
-            UnhandledErrorReporter.Report(unexpected, onError);
+            UnhandledErrorReporter.Report(exception, onError);
         }
     }
 }

@@ -40,18 +40,18 @@ internal abstract class Executor
 
     /// <summary>Pauses a job without holding a thread. If it is awaited in place (see InPlaceAwait), the job resumes on this executor.</summary>
     /// <param name="duration">How long to pause.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="stopping">Ends the pause early, without an exception.</param>
-    public async ValueTask PauseAsync(TimeSpan duration, TimeProvider time, CancellationToken stopping)
+    /// <param name="clock">The clock.</param>
+    /// <param name="stoppingToken">Ends the pause early, without an exception.</param>
+    public async ValueTask PauseAsync(TimeSpan duration, TimeProvider clock, CancellationToken stoppingToken)
     {
-        await InterruptibleDelay.WaitAsync(duration, time, stopping).InPlace();
+        await InterruptibleDelay.WaitAsync(duration, clock, stoppingToken).InPlace();
         await new SwitchToExecutorAwaiter(this);
     }
 
     /// <summary>
     /// Called after a flush. A real thread has already blocked in the flush, but a simulated job cannot block, so its time passes here.
     /// </summary>
-    public virtual ValueTask WaitForFlushAsync() => ValueTask.CompletedTask;
+    public virtual ValueTask WaitForSimulatedFlushAsync() => ValueTask.CompletedTask;
 
     /// <summary>Called with every tick, so that the executor can add a thread if all of its threads are blocked.</summary>
     public abstract void AddThreadIfBlocked();

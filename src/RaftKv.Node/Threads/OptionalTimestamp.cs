@@ -12,12 +12,12 @@ internal sealed class OptionalTimestamp
     public bool IsSet => Volatile.Read(ref _timestamp) != Unset;
 
     /// <summary>Records the current time, and returns whether it is the first that was recorded.</summary>
-    public bool SetToNow(TimeProvider time) => Interlocked.Exchange(ref _timestamp, time.GetTimestamp()) == Unset;
+    public bool SetToNow(TimeProvider clock) => Interlocked.Exchange(ref _timestamp, clock.GetTimestamp()) == Unset;
 
     /// <summary>Records the current time, unless a time is already recorded.</summary>
-    public void SetToNowIfUnset(TimeProvider time) => Interlocked.CompareExchange(ref _timestamp, time.GetTimestamp(), Unset);
+    public void SetToNowIfUnset(TimeProvider clock) => Interlocked.CompareExchange(ref _timestamp, clock.GetTimestamp(), Unset);
 
     /// <summary>Returns the time since the event, or null if none is recorded. Null is neither less nor greater than any duration.</summary>
-    public TimeSpan? Elapsed(TimeProvider time) =>
-        Volatile.Read(ref _timestamp) is not Unset and var timestamp ? time.GetElapsedTime(timestamp) : null;
+    public TimeSpan? Elapsed(TimeProvider clock) =>
+        Volatile.Read(ref _timestamp) is not Unset and var timestamp ? clock.GetElapsedTime(timestamp) : null;
 }

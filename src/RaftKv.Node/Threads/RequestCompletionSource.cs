@@ -4,13 +4,13 @@ namespace RaftKv.Node.Threads;
 /// The awaitable completion of a request. A caller that blocks, or uses <see cref="InPlaceAwait"/>, continues immediately. Any other continuation
 /// runs on the .NET thread pool.
 /// </summary>
-/// <param name="release">
+/// <param name="returnToPool">
 /// Called after the result was taken, if the driver completed the request successfully. The driver then has no reference to the request, so the
 /// request can be reused. A failed or cancelled request may still be in one of the driver's lists.
 /// </param>
-internal sealed class RequestCompletionSource<T>(Action release) : ReusableTaskSource<T>
+internal sealed class RequestCompletionSource<T>(Action returnToPool) : ReusableTaskSource<T>
 {
-    private CancellationTokenRegistration _cancellation;
+    private CancellationTokenRegistration _cancellationRegistration;
     private bool _canBeCancelled;
     private bool _isReusable;
 
@@ -23,7 +23,8 @@ internal sealed class RequestCompletionSource<T>(Action release) : ReusableTaskS
     {
         _canBeCancelled = token.CanBeCanceled;
         if (_canBeCancelled)
-            _cancellation = token.UnsafeRegister(static (completion, token) => ((RequestCompletionSource<T>)completion!).Cancel(token), this);
+            _cancellationRegistration = token.UnsafeRegister(
+                static (completion, token) => ((RequestCompletionSource<T>)completion!).Cancel(token), this);
     }
 
     /// <summary>Called on a thread that is marked by <see cref="DedicatedThreadContext"/>.</summary>
@@ -31,14 +32,14 @@ internal sealed class RequestCompletionSource<T>(Action release) : ReusableTaskS
     {
         // The request is reusable only if its cancellation callback has not started, because the callback refers to it. Only this call can then end
         // the wait.
-        _isReusable = !_canBeCancelled || _cancellation.Unregister();
+        _isReusable = !_canBeCancelled || _cancellationRegistration.Unregister();
         TrySucceed(result);
     }
 
     /// <inheritdoc cref="Succeed"/>
     public void Fail(RaftKvException reason)
     {
-        _cancellation.Unregister();
+        _cancellationRegistration.Unregister();
         TryFail(reason);
     }
 
@@ -46,8 +47,8 @@ internal sealed class RequestCompletionSource<T>(Action release) : ReusableTaskS
     {
         if (!_isReusable || IsVersionExhausted)
             return;
-        (_cancellation, _isReusable) = (default, false);
-        release();
+        (_cancellationRegistration, _isReusable) = (default, false);
+        returnToPool();
     }
 
     private void Cancel(CancellationToken token)

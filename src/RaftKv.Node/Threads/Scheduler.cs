@@ -11,10 +11,10 @@ internal abstract class Scheduler : TimeProvider
     public abstract int ProcessorCount { get; }
 
     /// <summary>The synchronization context that <see cref="MarkCurrentThread"/> sets.</summary>
-    protected abstract SynchronizationContext? Context { get; }
+    protected abstract SynchronizationContext? ThreadMarkerContext { get; }
 
     /// <summary>Returns the scheduler behind a clock. For a clock that the application provides, that is the scheduler with real threads.</summary>
-    public static Scheduler FromTimeProvider(TimeProvider time) => time switch
+    public static Scheduler FromTimeProvider(TimeProvider clock) => clock switch
     {
         Scheduler scheduler => scheduler,
         ExceptionCatchingTimeProvider wrapper => FromTimeProvider(wrapper.InnerClock),
@@ -23,9 +23,9 @@ internal abstract class Scheduler : TimeProvider
 
     /// <summary>Creates the executor for one kind of a member's work.</summary>
     /// <param name="kind">The kind of work.</param>
-    /// <param name="owner">The member, for the names of threads.</param>
+    /// <param name="ownerName">The member, for the names of threads.</param>
     /// <param name="onError">Receives what a job throws.</param>
-    public abstract Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> onError);
+    public abstract Executor CreateExecutor(ExecutorKind kind, string ownerName, Action<Exception> onError);
 
     /// <summary>Starts a long job that may call <see cref="BlockUntilCompleted"/>.</summary>
     public abstract Task RunAsync(Func<Task> job);
@@ -46,5 +46,5 @@ internal abstract class Scheduler : TimeProvider
     /// <summary>
     /// Keeps the application's continuations off the calling thread until the result is disposed of; see <see cref="DedicatedThreadContext"/>.
     /// </summary>
-    public DedicatedThreadContext.SynchronizationContextScope MarkCurrentThread() => new(Context);
+    public DedicatedThreadContext.SynchronizationContextScope MarkCurrentThread() => new(ThreadMarkerContext);
 }

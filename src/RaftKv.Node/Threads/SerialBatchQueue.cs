@@ -7,7 +7,7 @@ namespace RaftKv.Node.Threads;
 /// The work may pause (<see cref="Executor.PauseAsync"/>); later items wait for it. The first exception ends the queue permanently, and items that
 /// are queued afterwards are dropped.
 /// </remarks>
-internal sealed class SerialBatchQueue<T>(Executor pool, Func<List<T>, ValueTask> processBatch, Action<Exception> onError)
+internal sealed class SerialBatchQueue<T>(Executor executor, Func<List<T>, ValueTask> processBatch, Action<Exception> onError)
     : IPoolWorkItem, IInlinableWorkItem
 {
     private readonly Lock _lock = new();
@@ -18,9 +18,9 @@ internal sealed class SerialBatchQueue<T>(Executor pool, Func<List<T>, ValueTask
     private bool _isStopping;
 
     /// <summary>Creates a queue whose work never pauses.</summary>
-    public SerialBatchQueue(Executor pool, Action<List<T>> processBatch, Action<Exception> onError)
+    public SerialBatchQueue(Executor executor, Action<List<T>> processBatch, Action<Exception> onError)
         : this(
-            pool,
+            executor,
             items =>
             {
                 processBatch(items);
@@ -57,17 +57,17 @@ internal sealed class SerialBatchQueue<T>(Executor pool, Func<List<T>, ValueTask
             if (_isStopping)
                 return false;
             _queuedItems.Add(item);
-            bool isIdle = !_isScheduled;
+            bool wasIdle = !_isScheduled;
             _isScheduled = true;
-            return isIdle;
+            return wasIdle;
         }
     }
 
     /// <summary>Schedules the queue on its pool.</summary>
-    public void Schedule() => pool.Enqueue(this);
+    public void Schedule() => executor.Enqueue(this);
 
     /// <summary>Processes the only queued item on the caller's thread. If more have been queued meanwhile, the pool processes them all.</summary>
-    public void RunInline() => _ = RunAsync(itemsMax: 1);
+    public void RunInline() => _ = ProcessNextBatchAsync(itemsMax: 1);
 
     /// <summary>Rejects new items, and completes when the queued ones have been processed.</summary>
     public Task StopAsync()
@@ -82,9 +82,9 @@ internal sealed class SerialBatchQueue<T>(Executor pool, Func<List<T>, ValueTask
         return _completion.Task;
     }
 
-    void IPoolWorkItem.Run() => _ = RunAsync(int.MaxValue);
+    void IPoolWorkItem.Run() => _ = ProcessNextBatchAsync(int.MaxValue);
 
-    private async Task RunAsync(int itemsMax)
+    private async Task ProcessNextBatchAsync(int itemsMax)
     {
         lock (_lock)
         {
@@ -96,8 +96,8 @@ internal sealed class SerialBatchQueue<T>(Executor pool, Func<List<T>, ValueTask
             if (_batch.Count > 0)
                 await processBatch(_batch).InPlace();
             _batch.Clear();
-            if (IsMoreQueued())
-                pool.Enqueue(this);
+            if (EndBatchAndCheckForMore())
+                executor.Enqueue(this);
         }
         catch (Exception e)
         {
@@ -111,7 +111,7 @@ internal sealed class SerialBatchQueue<T>(Executor pool, Func<List<T>, ValueTask
         }
     }
 
-    private bool IsMoreQueued()
+    private bool EndBatchAndCheckForMore()
     {
         lock (_lock)
         {

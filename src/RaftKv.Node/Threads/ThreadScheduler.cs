@@ -18,7 +18,7 @@ internal sealed class ThreadScheduler : Scheduler
 
     public override long TimestampFrequency => TimerThreadTimeProvider.Instance.TimestampFrequency;
 
-    protected override SynchronizationContext Context => DedicatedThreadContext.MarkerContext;
+    protected override SynchronizationContext ThreadMarkerContext => DedicatedThreadContext.MarkerContext;
 
     public override long GetTimestamp() => TimerThreadTimeProvider.Instance.GetTimestamp();
 
@@ -26,8 +26,8 @@ internal sealed class ThreadScheduler : Scheduler
         TimerThreadTimeProvider.Instance.CreateTimer(callback, state, dueTime, period);
 
     // The kind comes before the owner, because Linux shows only 15 characters of a thread's name.
-    public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> onError) => new WorkerPool(
-        $"RaftKv {kind.ToString().ToLowerInvariant()} {owner}",
+    public override Executor CreateExecutor(ExecutorKind kind, string ownerName, Action<Exception> onError) => new WorkerPool(
+        $"RaftKv {kind.ToString().ToLowerInvariant()} {ownerName}",
         threadsMax: kind is ExecutorKind.Loop or ExecutorKind.Log ? 1 : ProcessorCount,
         hasSyncContext: kind == ExecutorKind.Work)
     {

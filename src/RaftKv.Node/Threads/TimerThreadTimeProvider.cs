@@ -24,7 +24,7 @@ internal sealed class TimerThreadTimeProvider : TimeProvider
     public override long TimestampFrequency => ContinuousClock.Instance.TimestampFrequency;
 
     /// <summary>Returns the given clock, or this one instead of the system clock.</summary>
-    public static TimeProvider ReplaceIfSystem(TimeProvider clock) => clock == System ? Instance : clock;
+    public static TimeProvider ReplaceIfSystemClock(TimeProvider clock) => clock == System ? Instance : clock;
 
     public override long GetTimestamp() => ContinuousClock.Instance.GetTimestamp();
 
@@ -101,9 +101,9 @@ internal sealed class TimerThreadTimeProvider : TimeProvider
         return _dueTimers.Count > 0;
     }
 
-    private long ToTimestampUnits(TimeSpan time) => (long)(time.TotalSeconds * TimestampFrequency);
+    private long ToTimestampUnits(TimeSpan duration) => (long)(duration.TotalSeconds * TimestampFrequency);
 
-    private sealed class ThreadTimer(TimerThreadTimeProvider time, TimerCallback callback, object? state) : ITimer
+    private sealed class ThreadTimer(TimerThreadTimeProvider timeProvider, TimerCallback callback, object? state) : ITimer
     {
         public long DueTimestamp { get; set; }
 
@@ -125,11 +125,11 @@ internal sealed class TimerThreadTimeProvider : TimeProvider
 
         public bool Change(TimeSpan dueTime, TimeSpan period)
         {
-            time.ScheduleTimer(this, dueTime, period);
+            timeProvider.ScheduleTimer(this, dueTime, period);
             return true;
         }
 
-        public void Dispose() => time.ScheduleTimer(this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        public void Dispose() => timeProvider.ScheduleTimer(this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
 
         public ValueTask DisposeAsync()
         {

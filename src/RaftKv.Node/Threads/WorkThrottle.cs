@@ -16,7 +16,7 @@ internal sealed class WorkThrottle(TimeProvider clock, Action<TimeSpan> sleep, i
 
     private long _lastStepAt = clock.GetTimestamp();
     private long _lastProgressAt = clock.GetTimestamp();
-    private TimeSpan _pendingSleep;
+    private TimeSpan _sleepTimeOwed;
 
     /// <summary>The time since the last step or other progress.</summary>
     public TimeSpan TimeSinceProgress => TimeSpan.FromTicks(Math.Max(0, clock.GetElapsedTime(Volatile.Read(ref _lastProgressAt)).Ticks));
@@ -29,18 +29,18 @@ internal sealed class WorkThrottle(TimeProvider clock, Action<TimeSpan> sleep, i
     public void ThrottleAfterStep()
     {
         long now = clock.GetTimestamp();
-        _pendingSleep += ClampToSleepMax(clock.GetElapsedTime(_lastStepAt, now) - (processorCount > 1 ? UnthrottledStepDuration : TimeSpan.Zero));
-        if (_pendingSleep >= SleepMin)
+        _sleepTimeOwed += ClampToSleepMax(clock.GetElapsedTime(_lastStepAt, now) - (processorCount > 1 ? UnthrottledStepDuration : TimeSpan.Zero));
+        if (_sleepTimeOwed >= SleepMin)
         {
             // Timers can be coarse (15.6 ms on Windows). Time that is overslept is deducted from the next pause.
-            sleep(ClampToSleepMax(_pendingSleep));
+            sleep(ClampToSleepMax(_sleepTimeOwed));
             long wokeAt = clock.GetTimestamp();
-            _pendingSleep = -ClampToSleepMax(clock.GetElapsedTime(now, wokeAt) - ClampToSleepMax(_pendingSleep));
+            _sleepTimeOwed = -ClampToSleepMax(clock.GetElapsedTime(now, wokeAt) - ClampToSleepMax(_sleepTimeOwed));
             now = wokeAt;
         }
         _lastStepAt = now;
         RecordProgress();
     }
 
-    private static TimeSpan ClampToSleepMax(TimeSpan length) => TimeSpan.FromTicks(Math.Clamp(length.Ticks, 0, SleepMax.Ticks));
+    private static TimeSpan ClampToSleepMax(TimeSpan duration) => TimeSpan.FromTicks(Math.Clamp(duration.Ticks, 0, SleepMax.Ticks));
 }

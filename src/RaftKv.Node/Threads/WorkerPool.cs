@@ -11,8 +11,8 @@ internal sealed class WorkerPool : Executor
 
     private static readonly TimeSpan StallCheckInterval = TimeSpan.FromMilliseconds(1);
 
-    private readonly string _name;
-    private readonly int _threadsMax;
+    private readonly string _threadName;
+    private readonly int _regularThreadsMax;
     private readonly Lock _lock = new();
     private readonly Queue<Job> _queuedJobs = new();
     private readonly TaskCompletionSource _stopCompletion = new();
@@ -34,7 +34,7 @@ internal sealed class WorkerPool : Executor
     /// <param name="threadsMax">The usual number of threads.</param>
     /// <param name="hasSyncContext">Whether a job that awaits with <c>ConfigureAwait(true)</c> resumes on this pool.</param>
     public WorkerPool(string name, int threadsMax, bool hasSyncContext = false)
-        : base(hasSyncContext) => (_name, _threadsMax) = (name, threadsMax);
+        : base(hasSyncContext) => (_threadName, _regularThreadsMax) = (name, threadsMax);
 
     /// <summary>How many idle threads are kept.</summary>
     /// <value>Default all.</value>
@@ -59,7 +59,7 @@ internal sealed class WorkerPool : Executor
             _queuedJobs.Enqueue(job);
             if (_idleThreadSignals.TryPop(out idleThreadSignal))
                 _wakingThreadCount++;
-            else if (_threadCount < _threadsMax)
+            else if (_threadCount < _regularThreadsMax)
                 StartThread();
             else if (DetectsStalls)
                 _stallCheckTimer ??= TimerThreadTimeProvider.Instance.CreateTimer(
@@ -73,7 +73,8 @@ internal sealed class WorkerPool : Executor
     {
         lock (_lock)
         {
-            if (!_hasTakenJobSinceStallCheck && _wakingThreadCount == 0 && _queuedJobs.Count > 0 && _threadCount < _threadsMax + ExtraThreadsMax)
+            if (!_hasTakenJobSinceStallCheck && _wakingThreadCount == 0 && _queuedJobs.Count > 0
+                && _threadCount < _regularThreadsMax + ExtraThreadsMax)
                 StartThread();
             _hasTakenJobSinceStallCheck = false;
             if (_queuedJobs.Count == 0)
@@ -98,7 +99,7 @@ internal sealed class WorkerPool : Executor
 
     private void StartThread()
     {
-        DedicatedThreadContext.StartMarkedThread(_name, RunWorkerLoop);
+        DedicatedThreadContext.StartMarkedThread(_threadName, RunWorkerLoop);
         _threadCount++;
         _wakingThreadCount++;
     }
@@ -108,11 +109,11 @@ internal sealed class WorkerPool : Executor
         if (SyncContext is not null)
             SynchronizationContext.SetSynchronizationContext(SyncContext);
         AutoResetSignal wakeSignal = new();
-        for (bool isNewThread = true; WaitForJob(wakeSignal, isNewThread) is { } work; isNewThread = false)
+        for (bool isNewThread = true; WaitForJob(wakeSignal, isNewThread) is { } job; isNewThread = false)
         {
             try
             {
-                work.Run();
+                job.Run();
             }
             catch (Exception unexpected)
             {
@@ -129,13 +130,13 @@ internal sealed class WorkerPool : Executor
             lock (_lock)
             {
                 _wakingThreadCount -= isWaking ? 1 : 0;
-                if (_queuedJobs.TryDequeue(out Job work))
+                if (_queuedJobs.TryDequeue(out Job job))
                 {
                     _hasTakenJobSinceStallCheck = true;
-                    return work;
+                    return job;
                 }
                 // An extra thread stays while others are stuck, so that the next job does not wait for a new one.
-                if (_isStopping || _idleThreadSignals.Count >= Math.Min(_threadsMax, IdleThreadsMax))
+                if (_isStopping || _idleThreadSignals.Count >= Math.Min(_regularThreadsMax, IdleThreadsMax))
                 {
                     if (--_threadCount > 0 || !_isStopping)
                         return null;

@@ -19,7 +19,7 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
 
     private readonly Lock _lock = new();
     private readonly Dictionary<string, (long ReportedAt, int Omitted)> _suppressionByLine = [];
-    private ITimer? _timer;
+    private ITimer? _summaryTimer;
     private bool _isDisposed;
 
     public void PeerConnected(NodeId peer, EndPoint address)
@@ -59,7 +59,7 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
         lock (_lock)
         {
             _isDisposed = true;
-            _timer?.Dispose();
+            _summaryTimer?.Dispose();
         }
     }
 
@@ -79,7 +79,7 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
             _suppressionByLine[line] = suppression with { Omitted = suppression.Omitted + 1 };
             if (!_isDisposed)
             {
-                _timer ??= clock.CreateTimer(
+                _summaryTimer ??= clock.CreateTimer(
                     static state => ((ConnectionLogger)state!).LogSuppressedCounts(), this, RepeatSuppressionInterval, Timeout.InfiniteTimeSpan);
             }
             return false;
@@ -91,8 +91,8 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
         List<KeyValuePair<string, (long ReportedAt, int Omitted)>> repeatedLines;
         lock (_lock)
         {
-            _timer?.Dispose();
-            _timer = null;
+            _summaryTimer?.Dispose();
+            _summaryTimer = null;
             if (_isDisposed)
                 return;
             repeatedLines = [.. _suppressionByLine.Where(line => line.Value.Omitted > 0)];

@@ -30,7 +30,7 @@ internal interface IClusterIdentityTracker
     void RecordHandshakeResponse(NodeId member, MemberIdentityInfo? identityInfo, bool hasCluster);
 
     /// <summary>Notes whether a process has accepted a connection at a member's address and has not finished the handshake.</summary>
-    void SetHandshakePending(NodeId member, bool isAwaiting);
+    void SetHandshakePending(NodeId member, bool isPending);
 
     /// <summary>Reports that a handshake has revealed another process with this member's ID.</summary>
     /// <param name="details">What is known about the other process, as part of a sentence.</param>

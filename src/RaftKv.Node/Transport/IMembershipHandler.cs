@@ -4,5 +4,5 @@ namespace RaftKv.Node.Transport;
 internal interface IMembershipHandler
 {
     /// <summary>Executes the request if this member leads. Completes within the request timeout.</summary>
-    Task<MembershipResponse> ChangeAsync(MembershipRequest request);
+    Task<MembershipResponse> HandleRequestAsync(MembershipRequest request);
 }

@@ -7,7 +7,7 @@ namespace RaftKv.Node.Transport;
 /// The claim is not authenticated, so always accepting it would make stretching useless. A real member of an earlier release also dials this one and
 /// proves the secret first, which shows that it exists.
 /// </remarks>
-internal sealed class LegacyAuthenticationPolicy(TimeProvider time)
+internal sealed class LegacyAuthenticationPolicy(TimeProvider clock)
 {
     // How long to wait for a member of an earlier release to dial this one. If it knows of this member, it dials within this time.
     private static readonly TimeSpan WaitForLegacyDialerTimeout = TimeSpan.FromSeconds(10);
@@ -28,7 +28,7 @@ internal sealed class LegacyAuthenticationPolicy(TimeProvider time)
     {
         if (_hasLegacyMember || purpose is ConnectionPurpose.Operator or ConnectionPurpose.Membership)
             return true;
-        _legacyProofFirstRequestedAt.SetToNowIfUnset(time);
-        return !_hasUpgradedMember && _legacyProofFirstRequestedAt.Elapsed(time) >= WaitForLegacyDialerTimeout;
+        _legacyProofFirstRequestedAt.SetToNowIfUnset(clock);
+        return !_hasUpgradedMember && _legacyProofFirstRequestedAt.Elapsed(clock) >= WaitForLegacyDialerTimeout;
     }
 }

@@ -27,7 +27,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     private readonly ConnectionAcceptor _acceptor;
     private readonly PeerConnector _connector;
     private readonly SendQueueMemoryLimiter _sendQueueLimiter;
-    private readonly WorkerPool _threads;
+    private readonly WorkerPool _workerPool;
 
     // Held only to replace the senders. Readers use the current list without locking.
     private readonly Lock _lock = new();
@@ -49,7 +49,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         _options = options;
         _receiver = receiver;
         _stoppingToken = _stopCancellation.Token;
-        _threads = new WorkerPool($"RaftKv {options.ClusterId}/{options.Self} net", int.MaxValue)
+        _workerPool = new WorkerPool($"RaftKv {options.ClusterId}/{options.Self} net", int.MaxValue)
         {
             IdleThreadsMax = IdleThreadsMax,
             OnError = options.OnUnhandledError,
@@ -57,12 +57,12 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         _sendQueueLimiter = new SendQueueMemoryLimiter(options.QueueBytesMax);
         _snapshotServer = new SnapshotServer(options);
         _connector = new PeerConnector(options, () => _advertisedAddress);
-        _snapshotFetchManager = new SnapshotFetchManager(options, _threads, _connector, peer => _senders.GetValueOrDefault(peer)?.PeerAddress);
+        _snapshotFetchManager = new SnapshotFetchManager(options, _workerPool, _connector, peer => _senders.GetValueOrDefault(peer)?.PeerAddress);
         DuplicateMemberDetector duplicateDetector = new(
             options, _connector, peer => _senders.GetValueOrDefault(peer) is { } sender ? (sender.PeerAddress, sender.PeerProcessInstanceId) : null);
         ProbeProtocol = new DiscoveryProbeProtocol(options, _connector);
         InboundConnectionRouter inboundRouter = new(options, receiver, _snapshotServer, ProbeProtocol, peer => _senders.GetValueOrDefault(peer));
-        _acceptor = new ConnectionAcceptor(options, _threads, receiver, inboundRouter, duplicateDetector, IsPeer);
+        _acceptor = new ConnectionAcceptor(options, _workerPool, receiver, inboundRouter, duplicateDetector, IsPeer);
         UpdatePeers(options.Peers);
         if (options.IdentityTracker is { } identityTracker)
             identityTracker.OnIdentityChanged = ResendIdentity;
@@ -92,9 +92,9 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         lock (_lock)
         {
             _started = true;
-            _threads.Enqueue(() => _acceptor.Run(_stoppingToken));
+            _workerPool.Enqueue(() => _acceptor.RunAcceptLoop(_stoppingToken));
             if (_options.Certificates is { } certificates)
-                _threads.Enqueue(() => MonitorCertificates(certificates));
+                _workerPool.Enqueue(() => MonitorCertificates(certificates));
             StartSenders();
         }
     }
@@ -181,7 +181,8 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
                     continue;
                 }
                 bool isUnchanged = currentSenders.TryGetValue(peer, out PeerSender? sender) && sender.PeerAddress.Equals(address);
-                newSenders.Add(peer, isUnchanged ? sender! : MakeSender(peer, address, sender?.InboundConnections ?? new InboundConnectionTracker()));
+                newSenders.Add(
+                    peer, isUnchanged ? sender! : CreateSender(peer, address, sender?.InboundConnections ?? new InboundConnectionTracker()));
             }
             _senders = newSenders;
             _sendQueueLimiter.SetPeerCount(newSenders.Count);
@@ -197,11 +198,11 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     public void FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink)
     {
         ArgumentNullException.ThrowIfNull(sink);
-        _snapshotFetchManager.Start(group, order, sink);
+        _snapshotFetchManager.StartFetch(group, order, sink);
     }
 
     /// <inheritdoc/>
-    public void StopFetching(GroupId group) => _snapshotFetchManager.Stop(group);
+    public void StopFetching(GroupId group) => _snapshotFetchManager.CancelFetch(group);
 
     /// <summary>Keeps connections open to these peers only. Others are connected while there is something to send to them.</summary>
     internal void SetAlwaysConnectedPeers(IReadOnlyCollection<NodeId> peers)
@@ -209,17 +210,17 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         lock (_lock)
         {
             _alwaysConnectedPeers = peers;
-            _threads.IdleThreadsMax = peers.Count == 0 ? 1 : IdleThreadsMax;
+            _workerPool.IdleThreadsMax = peers.Count == 0 ? 1 : IdleThreadsMax;
             StartSenders();
         }
     }
 
     /// <summary>Sends a membership request to a given member, or to any member at an address, and returns the result.</summary>
-    internal Task<MembershipCallResult> RequestMembershipAsync(
+    internal Task<MembershipCallResult> SendMembershipRequestAsync(
         NodeId member, EndPoint address, MembershipRequest request, CancellationToken token)
     {
         TaskCompletionSource<MembershipCallResult> replyCompletion = new();
-        _threads.Enqueue(() =>
+        _workerPool.Enqueue(() =>
         {
             using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(_stoppingToken, token);
             replyCompletion.SetResult(new MembershipClient(_connector).Send(member, address, request, linkedCancellation.Token));
@@ -243,7 +244,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         _snapshotFetchManager.Dispose();
         foreach (PeerSender sender in _senders.Values)
             sender.Dispose();
-        await _threads.StopAsync().InPlace();
+        await _workerPool.StopAsync().InPlace();
         _snapshotServer.Dispose();
         _options.ConnectionLog.Dispose();
         _stopCancellation.Dispose();
@@ -254,21 +255,21 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     // Runs on its own thread, because a certificate source may read files.
     private void MonitorCertificates(ICertificateSource source)
     {
-        string? failure = null;
+        string? lastLoggedError = null;
         while (!_stoppingToken.IsCancellationRequested)
         {
             try
             {
                 _options.ConnectionTrustMonitor.CloseUntrustedConnections(
                     source.Current().TrustedRoots, source.CurrentForDialing().TrustedRoots, source.Policy);
-                failure = null;
+                lastLoggedError = null;
             }
             catch (Exception e)
             {
                 // The source is the application's code. If it fails, no certificate has become untrusted, so the connections stay open.
-                if (failure != e.Message)
+                if (lastLoggedError != e.Message)
                     NodeLog.CertificatesKept(_options.Logger, e.Message);
-                failure = e.Message;
+                lastLoggedError = e.Message;
             }
             InterruptibleDelay.Wait(ConnectionTrustMonitor.CheckInterval, _options.Clock, _stoppingToken);
         }
@@ -289,10 +290,10 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
             sender.ResendIdentity();
     }
 
-    private PeerSender MakeSender(NodeId peer, EndPoint address, InboundConnectionTracker inbound) =>
-        new(_options, peer, address, _connector, _sendQueueLimiter, _receiver, _threads)
+    private PeerSender CreateSender(NodeId peer, EndPoint address, InboundConnectionTracker inboundConnections) =>
+        new(_options, peer, address, _connector, _sendQueueLimiter, _receiver, _workerPool)
         {
-            InboundConnections = inbound,
+            InboundConnections = inboundConnections,
             OnFormatsChanged = RefreshPeerLogFormats,
             OnReconnected = () => _acceptor.CloseIdleConnections(peer),
         };

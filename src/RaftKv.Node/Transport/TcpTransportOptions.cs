@@ -119,7 +119,7 @@ public sealed class TcpTransportOptions
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>The clock to use. Its timers must not depend on the thread pool.</summary>
-    internal TimeProvider Clock => TimerThreadTimeProvider.ReplaceIfSystem(Time);
+    internal TimeProvider Clock => TimerThreadTimeProvider.ReplaceIfSystemClock(Time);
 
     /// <summary>Receives unhandled exceptions from the transport's threads.</summary>
     internal Action<Exception>? OnUnhandledError { get; init; }

@@ -16,62 +16,63 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     private readonly HostRuntime _host;
     private readonly GroupLogSink _logSink;
     private readonly StateMachineRunner _machineRunner;
-    private readonly GroupDriverRunner _runner;
+    private readonly GroupDriverRunner _driverRunner;
     private readonly IRevisionedMachine? _revisionedMachine;
     private readonly NodeDriverFactory _driverFactory;
-    private readonly LogEraser _eraser;
+    private readonly LogEraser _logEraser;
     private readonly INodeTestHooks? _testHooks;
     private readonly bool _ownsHost;
     private readonly ClusterJoinWorker? _joinWorker;
     private readonly CancellationTokenSource _stopCancellation = new();
     private Task? _joinTask;
     private Task? _disposeTask;
-    private Task? _writesDoneTask;
+    private Task? _logWritesDoneTask;
 
     /// <summary>Assembles a group without starting it.</summary>
     /// <param name="id">The group's ID.</param>
     /// <param name="members">The initial members.</param>
     /// <param name="options">The group's options.</param>
     /// <param name="host">The host that runs the group.</param>
-    /// <param name="openMachine">Opens the state machine. It may inspect the group's part of the log.</param>
+    /// <param name="openStateMachine">Opens the state machine. It may inspect the group's part of the log.</param>
     /// <param name="ownsHost">Whether the host exists only for this group and closes with it.</param>
     public GroupRuntime(
-        GroupId id, NodeId[] members, RaftNodeOptions options, HostRuntime host, Func<EntryStore, IStateMachine> openMachine, bool ownsHost)
+        GroupId id, NodeId[] members, RaftNodeOptions options, HostRuntime host, Func<EntryStore, IStateMachine> openStateMachine, bool ownsHost)
     {
         Id = id;
         _host = host;
         (_ownsHost, _testHooks) = (ownsHost, options.TestHooks);
-        Publisher = new NodeStatusPublisher(host.Logger, host.Metrics, options.NodeId, id);
+        StatusPublisher = new NodeStatusPublisher(host.Logger, host.Metrics, options.NodeId, id);
         ProposalLimiter = new AdaptiveRequestLimiter(options.PendingProposalsMax, host.MemoryBudget.RequestQuota);
         ReadLimiter = new AdaptiveRequestLimiter(options.PendingReadsMax, host.MemoryBudget.RequestQuota);
-        EntryStore store = new(host.Log, id, InitialConfigurationFactory.Create(members, options));
-        PersistedMembership? persistedMembership = store.MembershipInLog;
-        IsConfiguredInitialMember = persistedMembership is { AreInitialMembers: true }
+        EntryStore entryStore = new(host.Log, id, InitialConfigurationFactory.Create(members, options));
+        PersistedMembership? persistedMembership = entryStore.MembershipInLog;
+        IsConfiguredInitialMember = persistedMembership is { HasUnchangedMembers: true }
             && persistedMembership.LatestConfiguration.IsMember(options.NodeId)
             && !host.HasBootstrapProposalFile;
-        ValidateConfiguredMembers(store, persistedMembership, members, options);
-        IStateMachine machine = openMachine(store);
+        ValidateConfiguredMembers(entryStore, persistedMembership, members, options);
+        IStateMachine machine = openStateMachine(entryStore);
         _revisionedMachine = machine as IRevisionedMachine;
         EnvelopePool = machine.KeepsCommands ? null : host.EnvelopePool;
-        CommitLatencyTracker timer = new(host.Metrics);
-        _logSink = new GroupLogSink(host.LogWriteWorker, store, host.Transport, host.ReadLimiter, timer, Publisher, host.Scheduler, Post)
+        CommitLatencyTracker commitLatencyTracker = new(host.Metrics);
+        _logSink = new GroupLogSink(
+            host.LogWriteWorker, entryStore, host.Transport, host.LogReadLimiter, commitLatencyTracker, StatusPublisher, host.Scheduler, Post)
         {
             TestHooks = _testHooks,
         };
-        _machineRunner = new StateMachineRunner(machine, options, host.Services, _logSink, Publisher, timer, Post);
-        LeaderLeaseClock? lease = options.LeaseReads ? new LeaderLeaseClock(host.Clock, options.TickInterval) : null;
-        _eraser = new(host, id, _logSink, store, _machineRunner, ownsHost);
+        _machineRunner = new StateMachineRunner(machine, options, host.Services, _logSink, StatusPublisher, commitLatencyTracker, Post);
+        LeaderLeaseClock? leaseClock = options.LeaseReads ? new LeaderLeaseClock(host.Clock, options.TickInterval) : null;
+        _logEraser = new(host, id, _logSink, entryStore, _machineRunner, ownsHost);
         IStoreStateMachine? storeMachine = machine as IStoreStateMachine;
-        storeMachine?.AttachLogEraser(_eraser);
-        _driverFactory = new NodeDriverFactory(id, options, host, store, _machineRunner, _logSink, Publisher)
+        storeMachine?.AttachLogEraser(_logEraser);
+        _driverFactory = new NodeDriverFactory(id, options, host, entryStore, _machineRunner, _logSink, StatusPublisher)
         {
-            GetErasedThroughIndex = () => _eraser.ReleaseThroughIndex,
+            GetErasedThroughIndex = () => _logEraser.ReleaseThroughIndex,
             CreateMemberRemovalCommand = storeMachine is null ? null : storeMachine.CreateMemberRemovalCommand,
         };
-        _runner = new GroupDriverRunner(
-            _driverFactory.CreateDriver, _machineRunner.BeginApply, Publisher, ProposalLimiter, lease, host.MemoryBudget.EntryLimiter,
+        _driverRunner = new GroupDriverRunner(
+            _driverFactory.CreateDriver, _machineRunner.BeginApply, StatusPublisher, ProposalLimiter, leaseClock, host.MemoryBudget.EntryLimiter,
             options.TestHooks);
-        _runner.PublishStatus();
+        _driverRunner.PublishStatus();
         if (options.JoinThrough is not null && !_driverFactory.WasMemberAtDriverCreation)
             _joinWorker = new ClusterJoinWorker(this, host.Transport, host.Services, options, options.Address ?? host.ListenEndPoint!);
     }
@@ -83,27 +84,27 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     public HostRuntime Host => _host;
 
-    public NodeStatusPublisher Publisher { get; }
+    public NodeStatusPublisher StatusPublisher { get; }
 
     /// <inheritdoc cref="GroupDriverRunner.Driver"/>
-    public NodeDriver Driver => _runner.Driver;
+    public NodeDriver Driver => _driverRunner.Driver;
 
-    public RaftNodeStatus Status => Publisher.Status;
+    public RaftNodeStatus Status => StatusPublisher.Status;
 
     public long? Revision => _revisionedMachine?.Revision;
 
     public int ApplyQueueLength => _machineRunner.ApplyQueueLength;
 
-    public bool HasLogEntriesToErase => _eraser.HasLogEntriesToErase;
+    public bool HasLogEntriesToErase => _logEraser.HasLogEntriesToErase;
 
     /// <summary>
     /// Whether all of the group's log writes have finished. A group that stopped while the disk was full may still have votes and acknowledgements
     /// queued behind a write.
     /// </summary>
-    public bool AreLogWritesDone => _writesDoneTask is { IsCompleted: true };
+    public bool AreLogWritesDone => _logWritesDoneTask is { IsCompleted: true };
 
     /// <inheritdoc cref="RaftNode.Recovered"/>
-    public Task WhenRecovered => _runner.WhenRecovered;
+    public Task WhenRecovered => _driverRunner.WhenRecovered;
 
     /// <summary>The pool for command buffers, or null if the state machine retains commands.</summary>
     public EnvelopePool? EnvelopePool { get; }
@@ -114,11 +115,12 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     public AdaptiveRequestLimiter ReadLimiter { get; }
 
-    public bool IsLowOnDiskSpace => _machineRunner.DiskSpaceGuard is { } diskSpace && (diskSpace.IsLowOnSpace || !_host.Log.HasRoom);
+    public bool IsLowOnDiskSpace => _machineRunner.DiskSpaceGuard is { } diskSpaceGuard && (diskSpaceGuard.IsLowOnSpace || !_host.Log.HasRoom);
 
     /// <summary>Returns this group, unless its log has a format that this build does not support.</summary>
     /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotSpoken"/>.</exception>
-    public GroupRuntime RequireSupportedLogFormat() => _runner.StopReason is { Error: RaftKvError.FormatNotSpoken } refusal ? throw refusal : this;
+    public GroupRuntime RequireSupportedLogFormat() =>
+        _driverRunner.StopReason is { Error: RaftKvError.FormatNotSpoken } unsupportedFormatError ? throw unsupportedFormatError : this;
 
     public void Start()
     {
@@ -126,7 +128,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         NodeLog.Started(
             _host.Logger, initialStatus.NodeId, Id, _host.Options.ClusterId, initialStatus.Raft.Term, initialStatus.Raft.Last, initialStatus.Applied);
         _host.AddGroup(this);
-        _host.Loop.AddGroup(Id, _runner);
+        _host.Loop.AddGroup(Id, _driverRunner);
         _ = _host.WorkThreads.RunAsync(CloseWhenStoppedAsync);
         if (_joinWorker is not null)
             _joinTask = _host.WorkThreads.RunAsync(() => _joinWorker.RunAsync(_stopCancellation.Token));
@@ -144,10 +146,10 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     public void Post(NodeInput input)
     {
         _testHooks?.BeforeWorkerPostsInput(input);
-        _host.Loop.Post(_runner, input);
+        _host.Loop.Post(_driverRunner, input);
     }
 
-    public void Post(RequestInput request, bool isOnlyRequest) => _host.Loop.Post(_runner, request, isOnlyRequest);
+    public void Post(RequestInput request, bool isOnlyRequest) => _host.Loop.Post(_driverRunner, request, isOnlyRequest);
 
     /// <summary>Whether to reject a command because it needs disk space and little is left.</summary>
     public bool LacksDiskSpaceFor(ReadOnlyMemory<byte> command) => IsLowOnDiskSpace && !_machineRunner.DiskSpaceGuard!.FreesSpace(command);
@@ -164,17 +166,17 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     /// <inheritdoc cref="RaftNode.PrepareStopAsync"/>
     public Task DrainAsync(long graceTicks)
     {
-        if (!_runner.WhenHandedOver.IsCompleted)
+        if (!_driverRunner.WhenRolesHandedOver.IsCompleted)
             Post(new ApplicationDrainStartedInput(graceTicks));
-        return _runner.WhenHandedOver;
+        return _driverRunner.WhenRolesHandedOver;
     }
 
     /// <summary>Completes on a worker thread, because the continuation reads the store.</summary>
-    public Task WaitUntilMayCloseAsync() => _runner.WhenStopped.IsCompleted ? Task.CompletedTask : _host.WorkThreads.RunAsync(async () =>
+    public Task WaitUntilMayCloseAsync() => _driverRunner.WhenStopped.IsCompleted ? Task.CompletedTask : _host.WorkThreads.RunAsync(async () =>
     {
-        ApplicationDrainedInput drainCompleted = new();
-        Post(drainCompleted);
-        await Task.WhenAny(drainCompleted.WhenSafeToClose, _runner.WhenStopped).ConfigureAwait(true);
+        ApplicationDrainedInput drainedInput = new();
+        Post(drainedInput);
+        await Task.WhenAny(drainedInput.WhenSafeToClose, _driverRunner.WhenStopped).ConfigureAwait(true);
     });
 
     public void EndShutdownGracePeriod() => Post(new ShutdownTimeoutInput());
@@ -189,25 +191,25 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     /// <summary>
     /// Closes the group and its state machine. The directory stays locked until the state machine is closed, unless the group had closed already.
     /// </summary>
-    public async Task CloseWithStateMachineAsync(Func<ValueTask> closeMachine)
+    public async Task CloseWithStateMachineAsync(Func<ValueTask> closeStateMachine)
     {
-        bool isClosing;
+        bool wasAlreadyClosing;
         lock (_lock)
         {
-            isClosing = _disposeTask is not null;
-            _disposeTask ??= _host.WorkThreads.RunAsync(() => CloseAsync(closeMachine));
+            wasAlreadyClosing = _disposeTask is not null;
+            _disposeTask ??= _host.WorkThreads.RunAsync(() => CloseAsync(closeStateMachine));
         }
         await _disposeTask.InPlace();
-        if (isClosing)
-            await closeMachine().InPlace();
+        if (wasAlreadyClosing)
+            await closeStateMachine().InPlace();
     }
 
     private void ValidateConfiguredMembers(
-        EntryStore store, PersistedMembership? persistedMembership, NodeId[] configuredMembers, RaftNodeOptions options)
+        EntryStore entryStore, PersistedMembership? persistedMembership, NodeId[] configuredMembers, RaftNodeOptions options)
     {
         InitialMembersValidator.ThrowIfMismatched(
-            persistedMembership, configuredMembers, options, store.Incarnation(_host.Incarnation),
-            unknown => NodeLog.MembersUnknown(_host.Logger, options.NodeId, Id, unknown));
+            persistedMembership, configuredMembers, options, entryStore.Incarnation(_host.Incarnation),
+            unknownMembers => NodeLog.MembersUnknown(_host.Logger, options.NodeId, Id, unknownMembers));
         foreach (Configuration persistedConfiguration in persistedMembership?.Configurations ?? [])
             _host.IdentityTracker.OnConfigurationChanged(Id, persistedConfiguration);
     }
@@ -215,46 +217,46 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     // A faulted group releases its resources automatically.
     private async Task CloseWhenStoppedAsync()
     {
-        await _runner.WhenStopped.ConfigureAwait(true);
+        await _driverRunner.WhenStopped.ConfigureAwait(true);
         await DisposeAsync().ConfigureAwait(true);
     }
 
-    private async Task CloseAsync(Func<ValueTask> closeMachine)
+    private async Task CloseAsync(Func<ValueTask> closeStateMachine)
     {
         _host.Discovery?.BeginStop();
         Post(StopInput.Instance);
         _stopCancellation.Cancel();
         await (_joinTask ?? Task.CompletedTask).ConfigureAwait(true);
-        await _runner.WhenStopped.ConfigureAwait(true);
+        await _driverRunner.WhenStopped.ConfigureAwait(true);
         _host.Discovery?.Stop();
-        _host.Loop.RemoveGroup(Id, _runner);
+        _host.Loop.RemoveGroup(Id, _driverRunner);
         _host.RemoveGroup(this);
         _host.Peers.RemoveGroup(Id);
         _host.IdentityTracker.RemoveGroup(Id);
-        await _host.LogWriteWorker.DrainAsync(_logSink, out _writesDoneTask).ConfigureAwait(true);
+        await _host.LogWriteWorker.DrainAsync(_logSink, out _logWritesDoneTask).ConfigureAwait(true);
         try
         {
             await _machineRunner.StopAsync().ConfigureAwait(true);
         }
         finally
         {
-            await CloseHostAndMachineAsync(closeMachine).ConfigureAwait(true);
+            await CloseHostAndMachineAsync(closeStateMachine).ConfigureAwait(true);
         }
     }
 
-    private async Task CloseHostAndMachineAsync(Func<ValueTask> closeMachine)
+    private async Task CloseHostAndMachineAsync(Func<ValueTask> closeStateMachine)
     {
         if (_ownsHost)
             await _host.CloseAsync().ConfigureAwait(true);
         try
         {
-            await closeMachine().ConfigureAwait(true);
+            await closeStateMachine().ConfigureAwait(true);
         }
         finally
         {
             if (_ownsHost)
                 _host.UnlockDirectory();
-            Publisher.OnShutdownCompleted(_runner.StopReason!);
+            StatusPublisher.OnShutdownCompleted(_driverRunner.StopReason!);
         }
     }
 }

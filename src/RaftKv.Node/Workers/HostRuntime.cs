@@ -25,7 +25,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     private readonly NodeId _self;
     private readonly DataDirectory _directory;
     private readonly Executor _loopThread;
-    private readonly Executor _diskThread;
+    private readonly Executor _logWriteThread;
     private readonly TimeSpan _tickInterval;
     private readonly TimeProvider _clock;
     private readonly TaskCompletionSource<RaftKvException> _faultCompletion = new();
@@ -44,7 +44,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     {
         (Options, Incarnation, Scheduler) = (options, incarnation, Scheduler.FromTimeProvider(options.TimeProvider));
         (_self, _directory) = (options.NodeId, directory);
-        _clock = new ExceptionCatchingTimeProvider(TimerThreadTimeProvider.ReplaceIfSystem(options.TimeProvider), FaultAllGroups);
+        _clock = new ExceptionCatchingTimeProvider(TimerThreadTimeProvider.ReplaceIfSystemClock(options.TimeProvider), FaultAllGroups);
         _tickInterval = options.TickInterval;
         ILogger logger = options.LoggerFactory?.CreateLogger(NodeLog.LoggerCategory) ?? NullLogger.Instance;
         Log = log;
@@ -60,7 +60,7 @@ internal sealed class HostRuntime : IHostMetricsSource
             _clock,
             new NodeMetrics(options),
             logger);
-        ReadLimiter = new LogReadLimiter(MemoryBudget.LogReadQuota, options.PayloadBytesMax, WorkThreads, Scheduler.ProcessorCount);
+        LogReadLimiter = new LogReadLimiter(MemoryBudget.LogReadQuota, options.PayloadBytesMax, WorkThreads, Scheduler.ProcessorCount);
         ListenEndPoint = listener?.LocalEndPoint as IPEndPoint;
         Peers = new PeerRegistry(options.NodeId, options.Members);
         long createdAt = IdentityFile.LastWriteUnixSeconds(directory.Root);
@@ -69,11 +69,12 @@ internal sealed class HostRuntime : IHostMetricsSource
         Discovery = options.UsesDiscovery ? new DiscoveryWorker(options, directory.Root, listener, Services, _conflictReporter) : null;
         Transport = OpenTransport(options, listener, additionalListeners);
         StateMachineReadThreads = CreateExecutor(ExecutorKind.Read);
-        _diskThread = CreateExecutor(ExecutorKind.Log);
+        _logWriteThread = CreateExecutor(ExecutorKind.Log);
         CatchUpThrottle throttle = new(options.CatchUpBytesPerSecond, _clock);
         SlowFlushLogger slowFlushLogger = new(Logger, options.NodeId, _clock);
         LogWriteWorker = new LogWriteWorker(
-            _diskThread, log, Transport, Metrics, slowFlushLogger, throttle, _clock, fullReason => ReportDiskSpaceChange(options.NodeId, fullReason),
+            _logWriteThread, log, Transport, Metrics, slowFlushLogger, throttle, _clock, diskFullReason =>
+                ReportDiskSpaceChange(options.NodeId, diskFullReason),
             FaultAllGroups);
         Metrics.RegisterGauges(this);
         if (options.AlsoListen.Prepend(ListenEndPoint).FirstOrDefault(
@@ -123,7 +124,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     public LogWriteWorker LogWriteWorker { get; }
 
     /// <summary>Null unless several groups share the log.</summary>
-    public SharedLogCompactor? Compactor { get; private set; }
+    public SharedLogCompactor? LogCompactor { get; private set; }
 
     /// <inheritdoc cref="HostServices.WorkThreads"/>
     public Executor WorkThreads => Services.WorkThreads;
@@ -137,7 +138,7 @@ internal sealed class HostRuntime : IHostMetricsSource
 
     public TimeProvider Clock => _clock;
 
-    public LogReadLimiter ReadLimiter { get; }
+    public LogReadLimiter LogReadLimiter { get; }
 
     /// <summary>Returns the approximate usage of each part of the memory budget. The limits add up to the budget, apart from rounding.</summary>
     public IReadOnlyList<MemoryQuotaUsage> GetMemoryUsage() =>
@@ -190,13 +191,14 @@ internal sealed class HostRuntime : IHostMetricsSource
             WalOptions logOptions = new() { KeepWhatFollowsDamage = true, SegmentBytes = options.LogSegmentBytes, SpareSegmentsMax = 1 };
             // A member that joined has no configured members, but it does have peers. The exception is a standalone store that now uses discovery: it
             // keeps ID 1, and may have the only copy of the log.
-            bool hasJoined = options.UsesDiscovery ? identity.NodeId.Value != 1 && options.Voters > 1 : options.WaitsToJoin;
+            bool hasJoinedCluster = options.UsesDiscovery ? identity.NodeId.Value != 1 && options.Voters > 1 : options.WaitsToJoin;
             directory.RelocateLog(identity, logOptions);
             long openId = Scheduler.FromTimeProvider(options.TimeProvider).NextRandom();
-            OpenedLog log = directory.OpenLog(logOptions, hasJoined ? 2 : options.Members.Count - 1, openId);
-            openedResources.Push(log.Log);
-            HostRuntime runtime = new(options, directory, identity.DeriveRaftIncarnation(log.Log.Identity), log.Log, listener, additionalListeners);
-            if (log.Unreadable is { } corruptionError)
+            OpenedLog openedLog = directory.OpenLog(logOptions, hasJoinedCluster ? 2 : options.Members.Count - 1, openId);
+            openedResources.Push(openedLog.Log);
+            HostRuntime runtime = new(
+                options, directory, identity.DeriveRaftIncarnation(openedLog.Log.Identity), openedLog.Log, listener, additionalListeners);
+            if (openedLog.Unreadable is { } corruptionError)
                 NodeLog.LogSetAside(runtime.Logger, options.NodeId, corruptionError.Message);
             return runtime;
         }
@@ -219,18 +221,19 @@ internal sealed class HostRuntime : IHostMetricsSource
     /// </summary>
     public void DeleteGroup(GroupId group)
     {
-        WalGroupIdMapper.Forget(Log, group, Scheduler.NextRandom() | 1);
+        WalGroupIdMapper.ForgetGroup(Log, group, Scheduler.NextRandom() | 1);
         _directory.DeleteStateMachineFiles(group);
     }
 
     /// <summary>Prepares the log for several groups. Call it before <see cref="Start"/>.</summary>
-    public void EnableSharedLogCompaction() => Compactor = new SharedLogCompactor(Log, LogWriteWorker, Options.LogSegmentBytes, Services, FindGroup);
+    public void EnableSharedLogCompaction() =>
+        LogCompactor = new SharedLogCompactor(Log, LogWriteWorker, Options.LogSegmentBytes, Services, FindGroup);
 
     public void Start()
     {
         (Transport as TcpTransport)?.Start();
         if (Discovery is null)
-            Peers.Attach(Transport);
+            Peers.AttachTransport(Transport);
         Loop.Start(Transport, LogWriteWorker);
         _tickTimer = _clock.CreateTimer(static host => ((HostRuntime)host!).Tick(), this, _tickInterval, _tickInterval);
     }
@@ -248,14 +251,15 @@ internal sealed class HostRuntime : IHostMetricsSource
     public IHostedGroup? FindGroup(GroupId group) => _groups.GetValueOrDefault(group);
 
     /// <summary>Called when a new configuration takes effect in a group.</summary>
-    public void OnConfigurationChanged(GroupId group, Configuration members)
+    public void OnConfigurationChanged(GroupId group, Configuration configuration)
     {
-        IdentityTracker.OnConfigurationChanged(group, members);
-        Peers.Update(group, members);
+        IdentityTracker.OnConfigurationChanged(group, configuration);
+        Peers.UpdateGroupMembers(group, configuration);
         // Voters stay connected to each other, so that an election can start at once. A learner connects only to the leader, so its thread count does
         // not grow with the cluster.
         if (Discovery is not null)
-            (Transport as TcpTransport)?.SetAlwaysConnectedPeers(members.IsVoter(_self) ? [.. members.Members().Where(members.IsVoter)] : []);
+            (Transport as TcpTransport)?.SetAlwaysConnectedPeers(
+                configuration.IsVoter(_self) ? [.. configuration.Members().Where(configuration.IsVoter)] : []);
     }
 
     public void AddGroup(IHostedGroup group)
@@ -276,7 +280,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         if (_tickTimer is not null)
             await _tickTimer.DisposeAsync().ConfigureAwait(true);
         await LogWriteWorker.StopAsync().ConfigureAwait(true);
-        await _diskThread.StopAsync().ConfigureAwait(true);
+        await _logWriteThread.StopAsync().ConfigureAwait(true);
         await Services.ApplyThreads.StopAsync().ConfigureAwait(true);
         await Services.CheckpointThreads.StopAsync().ConfigureAwait(true);
         if (Transport is IAsyncDisposable transport)
@@ -306,7 +310,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     {
         Loop.PostTick();
         Discovery?.Tick();
-        Compactor?.QueueCompactionIfLogChanged();
+        LogCompactor?.QueueCompactionIfLogChanged();
         StateMachineReadThreads.AddThreadIfBlocked();
         if (_isLogLowOnSpace || !Log.HasRoom)
             FreeLogSpace();
@@ -329,10 +333,10 @@ internal sealed class HostRuntime : IHostMetricsSource
             LogWriteWorker.ReserveSegmentSpace();
     }
 
-    private void ReportDiskSpaceChange(NodeId node, string? fullReason)
+    private void ReportDiskSpaceChange(NodeId node, string? diskFullReason)
     {
-        if (fullReason is not null)
-            NodeLog.DiskFull(Logger, node, fullReason);
+        if (diskFullReason is not null)
+            NodeLog.DiskFull(Logger, node, diskFullReason);
         else
             NodeLog.DiskHasRoom(Logger, node);
     }
@@ -365,10 +369,11 @@ internal sealed class HostRuntime : IHostMetricsSource
         }
         return listener is null && options.Connections is null
             ? StandaloneTransport.Instance
-            : OpenTcp(options, listener, additionalListeners, receiver);
+            : CreateTcpTransport(options, listener, additionalListeners, receiver);
     }
 
-    private TcpTransport OpenTcp(RaftNodeOptions options, Socket? listener, List<Socket> additionalListeners, TransportToLoopAdapter receiver) => new(
+    private TcpTransport CreateTcpTransport(
+        RaftNodeOptions options, Socket? listener, List<Socket> additionalListeners, TransportToLoopAdapter receiver) => new(
         new TcpTransportOptions
         {
             Self = options.NodeId,

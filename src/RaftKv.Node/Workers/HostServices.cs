@@ -25,10 +25,10 @@ internal sealed record HostServices(
     public Scheduler Scheduler { get; } = Scheduler.FromTimeProvider(Clock);
 
     /// <summary>Logs a shortage of disk space with its reason, or the end of the shortage if the reason is null.</summary>
-    public void LogDiskSpaceChange(string? reason)
+    public void LogDiskSpaceChange(string? shortageReason)
     {
-        if (reason is not null)
-            NodeLog.RoomShort(Logger, Self, reason);
+        if (shortageReason is not null)
+            NodeLog.RoomShort(Logger, Self, shortageReason);
         else
             NodeLog.RoomEnough(Logger, Self);
     }

@@ -14,7 +14,7 @@ internal interface IHostedGroup : IGroupMetricsSource
     Task WhenRecovered { get; }
 
     /// <summary>Publishes the group's status.</summary>
-    NodeStatusPublisher Publisher { get; }
+    NodeStatusPublisher StatusPublisher { get; }
 
     /// <summary>Receives datagrams from the layer above the node on other members. Null if there is no handler.</summary>
     Action<NodeId, ReadOnlyMemory<byte>>? DatagramReceived { get; }

@@ -8,7 +8,8 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>Erases one group's old entries from the log, on the log's thread.</summary>
 /// <remarks>An empty file in the data directory records the last finished erasure. After a crash, an unfinished one starts again.</remarks>
-internal sealed class LogEraser(HostRuntime host, GroupId group, GroupLogSink sink, EntryStore store, StateMachineRunner machine, bool ownsHost)
+internal sealed class LogEraser(
+    HostRuntime host, GroupId group, GroupLogSink sink, EntryStore store, StateMachineRunner stateMachineRunner, bool ownsHost)
     : ILogEraser
 {
     private readonly string _markerFilePrefix = $"erased-{group}-";
@@ -33,7 +34,7 @@ internal sealed class LogEraser(HostRuntime host, GroupId group, GroupLogSink si
     public Task<bool> HasErasedAsync(long erasureId) => RunOnLogThreadAsync(() => host.RootDirectory.Exists(MarkerFileName(erasureId)));
 
     // Begins only once, because each attempt would add a segment that is not released until the erasure succeeds.
-    public Task BeginAsync(long erasureId) => RunOnLogThreadAsync(() =>
+    public Task BeginErasureAsync(long erasureId) => RunOnLogThreadAsync(() =>
     {
         if (_currentErasureId != erasureId)
             host.Log.BeginErasure();
@@ -44,10 +45,10 @@ internal sealed class LogEraser(HostRuntime host, GroupId group, GroupLogSink si
     public Task ReleaseEntriesAsync(LogIndex through)
     {
         Volatile.Write(ref _releaseThroughIndex, through.Value);
-        return machine.CheckpointAsync();
+        return stateMachineRunner.CheckpointAsync();
     }
 
-    public Task<IReadOnlyList<string>?> TryFinishAsync(long erasureId) => RunOnLogThreadAsync(() =>
+    public Task<IReadOnlyList<string>?> TryFinishErasureAsync(long erasureId) => RunOnLogThreadAsync(() =>
     {
         if (store.Base.Index < ReleaseThroughIndex || !host.Log.TryFinishErasure())
             return null;

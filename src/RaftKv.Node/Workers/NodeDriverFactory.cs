@@ -6,9 +6,10 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>Creates a group's drivers from its log and state machine: one at startup, and a new one after each repair or rebuild.</summary>
 internal sealed class NodeDriverFactory(
-    GroupId id, RaftNodeOptions options, HostRuntime host, EntryStore store, StateMachineRunner machine, ILogSink log, NodeStatusPublisher publisher)
+    GroupId id, RaftNodeOptions options, HostRuntime host, EntryStore entryStore, StateMachineRunner machineRunner, ILogSink logSink,
+    NodeStatusPublisher publisher)
 {
-    private static readonly long InflightBytesMax = new RaftOptions { Self = default }.InflightBytesMax;
+    private static readonly long DefaultInflightBytesMax = new RaftOptions { Self = default }.InflightBytesMax;
 
     private readonly SplittableRandom _random = new((ulong)host.Scheduler.NextRandom());
 
@@ -18,7 +19,7 @@ internal sealed class NodeDriverFactory(
     /// <summary>The incarnation of the last driver created.</summary>
     public long LastDriverIncarnation { get; private set; }
 
-    /// <inheritdoc cref="NodeDriverOptions.GetErasedThroughIndex"/>
+    /// <inheritdoc cref="NodeDriverOptions.GetErasureReleaseIndex"/>
     public required Func<LogIndex> GetErasedThroughIndex { get; init; }
 
     /// <inheritdoc cref="NodeDriverOptions.CreateMemberRemovalCommand"/>
@@ -27,15 +28,15 @@ internal sealed class NodeDriverFactory(
     /// <exception cref="RaftKvException">The log cannot be repaired.</exception>
     public NodeDriver CreateDriver()
     {
-        GroupDamage damage = store.Repair.Examine(options.NodeId, machine.DurablePosition);
-        bool isIntact = damage.IsNone && !store.Replacement.IsDistrusted;
+        GroupDamage damage = entryStore.Repair.Examine(options.NodeId, machineRunner.DurablePosition);
+        bool isIntact = damage.IsNone && !entryStore.Replacement.IsDistrusted;
         RaftRestore restoredState = isIntact
-            ? store.Restore(options.NodeId, machine.InitialPosition)
-            : store.Repair.RestoreMeanwhile(machine.InitialPosition);
+            ? entryStore.Restore(options.NodeId, machineRunner.InitialPosition)
+            : entryStore.Repair.RestoreMeanwhile(machineRunner.InitialPosition);
         // Each driver gets a new session, so that it does not receive the results of the previous driver's requests.
         long sessionId = host.Scheduler.NextRandom();
-        machine.Applier.Begin(sessionId, restoredState);
-        long incarnation = LastDriverIncarnation = store.Incarnation(host.Incarnation);
+        machineRunner.Applier.Begin(sessionId, restoredState);
+        long incarnation = LastDriverIncarnation = entryStore.Incarnation(host.Incarnation);
         RaftCore core = new(CreateCoreOptions(sessionId, incarnation), restoredState, _random);
         NodeDriverOptions driverOptions = new()
         {
@@ -43,15 +44,15 @@ internal sealed class NodeDriverFactory(
             Group = id,
             Incarnation = incarnation,
             Damage = damage,
-            IsDistrusted = store.Replacement.IsDistrusted,
-            Rebuilds = store.Replacement.Rebuilds,
-            AttestationTicks = machine.SupportsAttestation ? (int)Math.Ceiling(options.AttestationInterval / options.TickInterval) : 0,
+            IsDistrusted = entryStore.Replacement.IsDistrusted,
+            Rebuilds = entryStore.Replacement.Rebuilds,
+            AttestationTicks = machineRunner.SupportsConsistencyChecks ? (int)Math.Ceiling(options.AttestationInterval / options.TickInterval) : 0,
             ElectionTicks = options.ElectionTicks,
             HeartbeatTicks = options.HeartbeatTicks,
             ReplaceVoterTicks = ToUnreachableTimeoutTicks(options.ReplaceVoterAfter),
             RemoveMemberTicks = ToUnreachableTimeoutTicks(options.RemoveMemberAfter),
-            AdmittedAt = store.AdmittedAt(options.NodeId),
-            IsRemoved = options.AutomaticVoterCount == 0 && store.Repair.IsRemoved(options.NodeId, machine.InitialPosition),
+            AdmittedAt = entryStore.AdmittedAt(options.NodeId),
+            IsRemoved = options.AutomaticVoterCount == 0 && entryStore.Repair.IsRemoved(options.NodeId, machineRunner.InitialPosition),
             Voters = options.AutomaticVoterCount,
             CampaignsAtStartup = options.AutomaticVoterCount > 0 && options.ElectionDelayTicks == 0,
             Zone = options.Zone,
@@ -64,21 +65,21 @@ internal sealed class NodeDriverFactory(
             Session = sessionId,
             RequestTicks = (int)Math.Ceiling(options.RequestTimeout / options.TickInterval),
             StopTicks = (int)Math.Ceiling(options.StopTimeout / options.TickInterval),
-            MachineDurable = machine.DurablePosition,
-            GivesState = machine.SupportsSnapshots,
+            MachineDurable = machineRunner.DurablePosition,
+            GivesState = machineRunner.SupportsSnapshots,
             LogBytesKeptMax = options.LogBytesKeptMax,
             ReleaseEntriesMin = options.ReleaseEntriesMin,
-            GetStateDamage = () => machine.StateCorruptionError,
-            IsApplyHalted = () => machine.IsHaltedForRepair,
-            GetErasedThroughIndex = GetErasedThroughIndex,
+            GetStateDamage = () => machineRunner.StateCorruptionError,
+            IsApplyHalted = () => machineRunner.IsHaltedForRepair,
+            GetErasureReleaseIndex = GetErasedThroughIndex,
             CreateMemberRemovalCommand = CreateMemberRemovalCommand,
-            IsNearSpaceShortage = () => host.Log.IsLowOnSpace || host.Compactor?.IsBlockedBy(id) == true,
+            IsNearSpaceShortage = () => host.Log.IsLowOnSpace || host.LogCompactor?.IsBlockedBy(id) == true,
             LogBytesKeptWhenLowOnSpace = options.LogSegmentBytes / 2,
-            IsShortOfSpace = () => !host.Log.HasRoom || machine.DiskSpaceGuard is { IsLowOnSpace: true },
+            IsShortOfSpace = () => !host.Log.HasRoom || machineRunner.DiskSpaceGuard is { IsLowOnSpace: true },
         };
         WasMemberAtDriverCreation = driverOptions.AdmittedAt is not null || !isIntact;
         INodeObserver observer = options.TestHooks?.Intercept(publisher, core, driverOptions) ?? publisher;
-        return new NodeDriver(driverOptions, core, log, machine.Sink, host.Transport, observer);
+        return new NodeDriver(driverOptions, core, logSink, machineRunner.ApplySink, host.Transport, observer);
     }
 
     // At least two election timeouts, because a shorter outage may be only a process pause.
@@ -103,6 +104,6 @@ internal sealed class NodeDriverFactory(
         PendingReadsMax = options.PendingReadsMax,
         ForwardedProposalsMax = options.PendingProposalsMax,
         // A follower with the same memory budget would drop anything beyond this, and all later entries would have to be reread and resent.
-        InflightBytesMax = Math.Min(InflightBytesMax, host.MemoryBudget.EntryLimiter.SingleGroupUnwrittenBytesMax),
+        InflightBytesMax = Math.Min(DefaultInflightBytesMax, host.MemoryBudget.EntryLimiter.SingleGroupUnwrittenBytesMax),
     };
 }

@@ -9,7 +9,7 @@ internal static partial class PlaceholderSecretDetector
 {
     private const int DistinctCharactersMin = 4;
 
-    public static bool IsPlaceholder(string secret) => Placeholder().IsMatch(secret.Trim()) || secret.Distinct().Count() < DistinctCharactersMin;
+    public static bool IsPlaceholder(string secret) => PlaceholderRegex().IsMatch(secret.Trim()) || secret.Distinct().Count() < DistinctCharactersMin;
 
     public static void WarnIfPlaceholder(ILogger logger, RaftNodeOptions options)
     {
@@ -24,7 +24,7 @@ internal static partial class PlaceholderSecretDetector
         @"^(\$\{.+\}|\$\(.+\)|\$[A-Z_]+|\{\{.+\}\}|#\{.+\}#?|%\w+%|<.+>|__\w+__)$"
         + @"|(change|replace)[-_ ]?(me|this)|placeholder|your[-_ ]?(shared[-_ ]?)?secret",
         RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
-    private static partial Regex Placeholder();
+    private static partial Regex PlaceholderRegex();
 
     [LoggerMessage(133, LogLevel.Warning, "Node {Node}: {Setting} looks like a placeholder, and anyone who guesses it can read and change all data. "
         + "Check that the variable was expanded, and use a random secret such as the output of 'openssl rand -hex 32'")]

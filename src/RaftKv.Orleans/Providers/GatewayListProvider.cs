@@ -9,7 +9,7 @@ namespace RaftKv.Orleans.Providers;
 /// </summary>
 internal sealed class GatewayListProvider(OrleansStoreAdapter store, GatewayOptions options) : IGatewayListProvider
 {
-    private readonly MembershipTableSchema _keys = new(store, store.ClusterId);
+    private readonly MembershipTableSchema _schema = new(store, store.ClusterId);
 
     // The revision of the roll call. It is reset to 0 once a silo has responded, because the store may later restart at a lower revision.
     private long _heartbeatRequestRevision;
@@ -22,20 +22,20 @@ internal sealed class GatewayListProvider(OrleansStoreAdapter store, GatewayOpti
 
     public Task InitializeGatewayListProviderAsync(CancellationToken cancellationToken = default) => store.RetryWhileUnavailableAsync(
         async () =>
-            _heartbeatRequestRevision = await new SiloPresenceVerifier(store, _keys, store.MembershipOptions).VerifyAsClientAsync(cancellationToken)
+            _heartbeatRequestRevision = await new SiloPresenceVerifier(store, _schema, store.MembershipOptions).VerifyAsClientAsync(cancellationToken)
                 .ConfigureAwait(false),
         cancellationToken);
 
     public async Task<IList<Uri>> GetGateways()
     {
-        long revision = await store.GetStoreRevisionAsync(_keys.VersionKey).ConfigureAwait(false);
-        StoredMembershipTable table = new(_keys, await store.ListAsync(_keys.AllKeys).ConfigureAwait(false));
+        long storeRevision = await store.GetStoreRevisionAsync(_schema.VersionKey).ConfigureAwait(false);
+        StoredMembershipTable table = new(_schema, await store.ListAsync(_schema.AllKeys).ConfigureAwait(false));
         if (!table.HasSiloWrittenAfter(_heartbeatRequestRevision))
             return [];
         _heartbeatRequestRevision = 0;
         return
         [
-            .. table.Rows.Where(row => !row.PredatesRestore(revision)).Select(static row => row.Entry)
+            .. table.Rows.Where(row => !row.PredatesRestore(storeRevision)).Select(static row => row.Entry)
                 .Where(static silo => silo is { Status: SiloStatus.Active, ProxyPort: > 0 })
                 .Select(static silo => SiloAddress.New(silo.SiloAddress.Endpoint.Address, silo.ProxyPort, silo.SiloAddress.Generation))
                 .Select(static gateway => gateway.ToGatewayUri()),

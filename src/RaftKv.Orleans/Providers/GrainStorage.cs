@@ -14,13 +14,13 @@ internal sealed class GrainStorage(OrleansStoreAdapter store, IGrainStorageSeria
 {
     public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
     {
-        if (await store.GetAsync(KeyOf(stateName, grainId)).ConfigureAwait(false) is not { } pair)
+        if (await store.GetAsync(KeyOf(stateName, grainId)).ConfigureAwait(false) is not { } storedState)
         {
             ResetState(grainState);
             return;
         }
-        grainState.State = serializer.Deserialize<T>(pair.Value);
-        (grainState.ETag, grainState.RecordExists) = (OrleansStoreAdapter.ETagOf(pair.ModRevision), true);
+        grainState.State = serializer.Deserialize<T>(storedState.Value);
+        (grainState.ETag, grainState.RecordExists) = (OrleansStoreAdapter.ETagOf(storedState.ModRevision), true);
     }
 
     public async Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
@@ -44,14 +44,16 @@ internal sealed class GrainStorage(OrleansStoreAdapter store, IGrainStorageSeria
     private void ResetState<T>(IGrainState<T> state) =>
         (state.State, state.ETag, state.RecordExists) = (activators.GetActivator<T>().Create(), null, false);
 
-    private async Task<long> WriteIfETagMatchesAsync(string key, string? etag, Operation change)
+    private async Task<long> WriteIfETagMatchesAsync(string key, string? etag, Operation writeOperation)
     {
-        Transaction transaction = Transaction.When(OrleansStoreAdapter.ETagMatches(key, etag)).Then(change)
+        Transaction transaction = Transaction.When(OrleansStoreAdapter.ETagMatchCondition(key, etag)).Then(writeOperation)
             .Else(Operation.Range(KeyRange.Single(key), new RangeOptions { KeysOnly = true }));
         TransactionResult result = await store.WriteAsync(transaction, $"the grain state {key}").ConfigureAwait(false);
         if (result.Succeeded)
             return result.Revision;
-        string? storedETag = result.Results is [RangeResult { Items: [KeyValue pair] }] ? OrleansStoreAdapter.ETagOf(pair.ModRevision) : null;
+        string? storedETag = result.Results is [RangeResult { Items: [KeyValue storedState] }]
+            ? OrleansStoreAdapter.ETagOf(storedState.ModRevision)
+            : null;
         throw new InconsistentStateException($"The grain state {key} has changed since it was read.", storedETag, etag);
     }
 }

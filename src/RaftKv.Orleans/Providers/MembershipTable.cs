@@ -12,11 +12,11 @@ namespace RaftKv.Orleans.Providers;
 /// <param name="localSilo">The local silo. Null if the table is used without a silo, such as by a tool.</param>
 internal sealed class MembershipTable(OrleansStoreAdapter store, SiloAddress? localSilo) : IMembershipTable, IDisposable
 {
-    private readonly MembershipTableSchema _keys = new(store, store.ClusterId);
+    private readonly MembershipTableSchema _schema = new(store, store.ClusterId);
 
     [SuppressMessage("Usage", "CA2213", Justification = "A token source without a timer holds nothing.")]
     private readonly CancellationTokenSource _stopSource = new();
-    private Task? _rollCallResponderTask;
+    private Task? _heartbeatResponderTask;
 
     public Task InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion);
 
@@ -24,17 +24,17 @@ internal sealed class MembershipTable(OrleansStoreAdapter store, SiloAddress? lo
     public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default)
     {
         await store.WaitForQuorumAsync(cancellationToken).ConfigureAwait(false);
-        if (localSilo is null || _rollCallResponderTask is not null)
+        if (localSilo is null || _heartbeatResponderTask is not null)
             return;
-        SiloPresenceVerifier verifier = new(store, _keys, store.MembershipOptions);
+        SiloPresenceVerifier verifier = new(store, _schema, store.MembershipOptions);
         await store.RetryWhileUnavailableAsync(
             () => verifier.EvictAbsentSilosAsync(localSilo, cancellationToken), cancellationToken).ConfigureAwait(false);
-        _rollCallResponderTask = Task.Run(() => verifier.RespondToRollCallsAsync(localSilo, _stopSource.Token), CancellationToken.None);
+        _heartbeatResponderTask = Task.Run(() => verifier.ServeHeartbeatRequestsAsync(localSilo, _stopSource.Token), CancellationToken.None);
     }
 
     public async Task<MembershipTableData> ReadAll()
     {
-        StoredMembershipTable table = new(_keys, await store.ListAsync(_keys.AllKeys).ConfigureAwait(false));
+        StoredMembershipTable table = new(_schema, await store.ListAsync(_schema.AllKeys).ConfigureAwait(false));
         return new MembershipTableData([.. table.Rows.Select(static row => Tuple.Create(row.Entry, row.ETag))], table.Version);
     }
 
@@ -45,13 +45,13 @@ internal sealed class MembershipTable(OrleansStoreAdapter store, SiloAddress? lo
     }
 
     public Task<bool> InsertRow(MembershipEntry entry, TableVersion tableVersion) =>
-        WriteRowAsync(entry, _keys.CreateInsertRowTransaction(entry, tableVersion));
+        WriteRowAsync(entry, _schema.CreateInsertRowTransaction(entry, tableVersion));
 
     public Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) =>
-        WriteRowAsync(entry, _keys.CreateUpdateRowTransaction(entry, etag, tableVersion));
+        WriteRowAsync(entry, _schema.CreateUpdateRowTransaction(entry, etag, tableVersion));
 
     public Task UpdateIAmAlive(MembershipEntry entry) =>
-        store.WriteAsync(_keys.CreateHeartbeatTransaction(entry.SiloAddress, entry.IAmAliveTime), _keys.HeartbeatKey(entry.SiloAddress));
+        store.WriteAsync(_schema.CreateHeartbeatTransaction(entry.SiloAddress, entry.IAmAliveTime), _schema.HeartbeatKey(entry.SiloAddress));
 
     public async Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate)
     {
@@ -61,9 +61,9 @@ internal sealed class MembershipTable(OrleansStoreAdapter store, SiloAddress? lo
             if (entry.Status != SiloStatus.Dead || updateTimes.Max() >= beforeDate.UtcDateTime)
                 continue;
             SiloAddress silo = entry.SiloAddress;
-            Transaction removal = Transaction.When(OrleansStoreAdapter.ETagMatches(_keys.RowKey(silo), etag))
-                .Then(Operation.Delete(_keys.RowKey(silo)), Operation.Delete(_keys.HeartbeatKey(silo)),
-                    Operation.Delete(_keys.LegacyShutdownKey(silo)));
+            Transaction removal = Transaction.When(OrleansStoreAdapter.ETagMatchCondition(_schema.RowKey(silo), etag))
+                .Then(Operation.Delete(_schema.RowKey(silo)), Operation.Delete(_schema.HeartbeatKey(silo)),
+                    Operation.Delete(_schema.LegacyShutdownKey(silo)));
             await WriteRowAsync(entry, removal).ConfigureAwait(false);
         }
     }
@@ -74,6 +74,6 @@ internal sealed class MembershipTable(OrleansStoreAdapter store, SiloAddress? lo
 
     public void Dispose() => _stopSource.Cancel();
 
-    private async Task<bool> WriteRowAsync(MembershipEntry entry, Transaction write) =>
-        (await store.WriteAsync(write, _keys.RowKey(entry.SiloAddress)).ConfigureAwait(false)).Succeeded;
+    private async Task<bool> WriteRowAsync(MembershipEntry entry, Transaction transaction) =>
+        (await store.WriteAsync(transaction, _schema.RowKey(entry.SiloAddress)).ConfigureAwait(false)).Succeeded;
 }

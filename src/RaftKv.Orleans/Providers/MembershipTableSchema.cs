@@ -28,16 +28,17 @@ internal sealed class MembershipTableSchema(OrleansStoreAdapter store, string cl
         CreateWriteRowTransaction(entry, version, Compare.Version(RowKey(entry.SiloAddress)).Equal(0));
 
     public Transaction CreateUpdateRowTransaction(MembershipEntry entry, string etag, TableVersion version) =>
-        CreateWriteRowTransaction(entry, version, RowExists(entry.SiloAddress), OrleansStoreAdapter.ETagMatches(RowKey(entry.SiloAddress), etag));
+        CreateWriteRowTransaction(
+            entry, version, RowExistsCondition(entry.SiloAddress), OrleansStoreAdapter.ETagMatchCondition(RowKey(entry.SiloAddress), etag));
 
     // The condition prevents a removed silo's late heartbeat from leaving an orphaned key.
-    public Transaction CreateHeartbeatTransaction(SiloAddress silo, DateTime time) =>
-        Transaction.When(RowExists(silo)).Then(Operation.Put(HeartbeatKey(silo), time, RowJsonContext.Default.DateTime));
+    public Transaction CreateHeartbeatTransaction(SiloAddress silo, DateTime heartbeatTime) =>
+        Transaction.When(RowExistsCondition(silo)).Then(Operation.Put(HeartbeatKey(silo), heartbeatTime, RowJsonContext.Default.DateTime));
 
-    private Compare RowExists(SiloAddress silo) => Compare.Version(RowKey(silo)).Greater(0);
+    private Compare RowExistsCondition(SiloAddress silo) => Compare.Version(RowKey(silo)).Greater(0);
 
     private Transaction CreateWriteRowTransaction(MembershipEntry entry, TableVersion version, params Compare[] conditions) =>
-        Transaction.When([OrleansStoreAdapter.ETagMatches(VersionKey, version.VersionEtag), .. conditions]).Then(
+        Transaction.When([OrleansStoreAdapter.ETagMatchCondition(VersionKey, version.VersionEtag), .. conditions]).Then(
             Operation.Put(RowKey(entry.SiloAddress), SiloRow.FromEntry(entry), RowJsonContext.Default.SiloRow),
             Operation.Put(VersionKey, version.Version, RowJsonContext.Default.Int32));
 }

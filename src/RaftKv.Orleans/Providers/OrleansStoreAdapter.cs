@@ -38,7 +38,7 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
     /// <summary>
     /// Creates the condition that a key has the given ETag. An empty ETag matches only a missing key. A malformed ETag matches nothing.
     /// </summary>
-    public static Compare ETagMatches(string key, string? etag) => Compare.ModRevision(key).Equal(
+    public static Compare ETagMatchCondition(string key, string? etag) => Compare.ModRevision(key).Equal(
         string.IsNullOrEmpty(etag) ? 0 : long.TryParse(etag, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) ? revision : -1);
 
     /// <summary>Waits for a quorum, which can take much longer than one request when all silos start together.</summary>
@@ -46,7 +46,7 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
         RetryWhileUnavailableAsync(() => Store.GetAsync(RootPrefix, cancellationToken: cancellationToken).AsTask(), cancellationToken);
 
     /// <summary>Runs a step of the startup, and repeats it while the cluster is unavailable.</summary>
-    public async Task RetryWhileUnavailableAsync(Func<Task> step, CancellationToken cancellationToken)
+    public async Task RetryWhileUnavailableAsync(Func<Task> startupStep, CancellationToken cancellationToken)
     {
         ThrowIfHttpPortIsShared();
         TimeSpan timeout = MembershipOptions.MaxJoinAttemptTime;
@@ -55,7 +55,7 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
         {
             try
             {
-                await step().ConfigureAwait(false);
+                await startupStep().ConfigureAwait(false);
                 return;
             }
             catch (Exception failure) when (TransientFailureClassifier.IsTransient(Store, failure))
@@ -85,12 +85,12 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
         CallAndTranslateErrorsAsync(() => Store.EnumerateAsync(range).ToListAsync(), $"read {range}");
 
     /// <param name="transaction">The write.</param>
-    /// <param name="subject">What is written, for the error message.</param>
-    public Task<TransactionResult> WriteAsync(Transaction transaction, string subject) =>
-        CallAndTranslateErrorsAsync(() => Store.TransactAsync(transaction), $"write {subject}", isWrite: true);
+    /// <param name="targetDescription">What is written, for the error message.</param>
+    public Task<TransactionResult> WriteAsync(Transaction transaction, string targetDescription) =>
+        CallAndTranslateErrorsAsync(() => Store.TransactAsync(transaction), $"write {targetDescription}", isWrite: true);
 
     // Orleans sends exceptions to callers on other silos and to clients, which may not know RaftKv's types. So there is no inner exception.
-    private static async Task<T> CallAndTranslateErrorsAsync<T>(Func<ValueTask<T>> call, string action, bool isWrite = false)
+    private static async Task<T> CallAndTranslateErrorsAsync<T>(Func<ValueTask<T>> call, string actionDescription, bool isWrite = false)
     {
         try
         {
@@ -98,11 +98,12 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
         }
         catch (RaftKvException failure) when (isWrite && failure.Outcome != WriteOutcome.NotApplied)
         {
-            throw new OrleansException($"The request to {action} failed, and may have been applied. Read before you write again. {failure.Message}");
+            throw new OrleansException(
+                $"The request to {actionDescription} failed, and may have been applied. Read before you write again. {failure.Message}");
         }
         catch (Exception failure) when (failure is RaftKvException or InvalidRequestException or CompactedException)
         {
-            throw new OrleansException($"Cannot {action}, and nothing was changed. {failure.Message}");
+            throw new OrleansException($"Cannot {actionDescription}, and nothing was changed. {failure.Message}");
         }
     }
 

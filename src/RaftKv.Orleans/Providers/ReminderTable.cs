@@ -31,7 +31,7 @@ internal sealed class ReminderTable(OrleansStoreAdapter store) : IReminderTable
     public async Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag)
     {
         string key = KeyOf(grainId, reminderName);
-        Transaction removal = Transaction.When(Compare.Version(key).Greater(0), OrleansStoreAdapter.ETagMatches(key, eTag))
+        Transaction removal = Transaction.When(Compare.Version(key).Greater(0), OrleansStoreAdapter.ETagMatchCondition(key, eTag))
             .Then(Operation.Delete(key));
         return (await store.WriteAsync(removal, key).ConfigureAwait(false)).Succeeded;
     }
@@ -40,7 +40,7 @@ internal sealed class ReminderTable(OrleansStoreAdapter store) : IReminderTable
 
     private string PrefixOf(GrainId grainId) => $"{_rootPrefix}{grainId.GetUniformHashCode():X8}/{KeyPartEncoder.Escape(grainId)}/";
 
-    private string KeyOf(GrainId grainId, string name) => PrefixOf(grainId) + KeyPartEncoder.Escape(name);
+    private string KeyOf(GrainId grainId, string reminderName) => PrefixOf(grainId) + KeyPartEncoder.Escape(reminderName);
 
     // '0' follows '/' in ASCII, so the result sorts after all keys with this hash and before those with the next hash.
     private string KeyAfterHash(uint hash) => $"{_rootPrefix}{hash:X8}0";
@@ -55,13 +55,13 @@ internal sealed class ReminderTable(OrleansStoreAdapter store) : IReminderTable
 
     private ReminderEntry ToEntry(KeyValue pair)
     {
-        if (pair.KeyText[_rootPrefix.Length..].Split('/') is not [_, string type, string key, string name])
+        if (pair.KeyText[_rootPrefix.Length..].Split('/') is not [_, string grainType, string grainKey, string reminderName])
             throw new OrleansException($"The key {pair.KeyText} is not a reminder. Delete it, or give Orleans another KeyPrefix.");
-        ReminderRow row = RowJsonContext.Read(pair, RowJsonContext.Default.ReminderRow);
+        ReminderRow row = RowJsonContext.DeserializeValue(pair, RowJsonContext.Default.ReminderRow);
         return new ReminderEntry
         {
-            GrainId = KeyPartEncoder.UnescapeToGrainId(type, key),
-            ReminderName = KeyPartEncoder.UnescapeToString(name),
+            GrainId = KeyPartEncoder.UnescapeToGrainId(grainType, grainKey),
+            ReminderName = KeyPartEncoder.UnescapeToString(reminderName),
             StartAt = row.StartAt,
             Period = row.Period,
             ETag = OrleansStoreAdapter.ETagOf(pair.ModRevision),

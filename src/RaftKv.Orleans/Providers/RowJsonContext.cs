@@ -11,15 +11,15 @@ namespace RaftKv.Orleans.Providers;
 [JsonSerializable(typeof(ReminderRow))]
 internal sealed partial class RowJsonContext : JsonSerializerContext
 {
-    public static T Read<T>(KeyValue pair, JsonTypeInfo<T> typeInfo)
+    public static T DeserializeValue<T>(KeyValue pair, JsonTypeInfo<T> typeInfo)
     {
         try
         {
             return JsonSerializer.Deserialize(pair.Value.Span, typeInfo) ?? throw new JsonException("The value is null.");
         }
-        catch (JsonException invalid)
+        catch (JsonException jsonError)
         {
-            throw new OrleansException($"The key {pair.KeyText} has a value that Orleans did not write. Correct or delete it. {invalid.Message}");
+            throw new OrleansException($"The key {pair.KeyText} has a value that Orleans did not write. Correct or delete it. {jsonError.Message}");
         }
     }
 }

@@ -16,7 +16,7 @@ namespace RaftKv.Orleans.Providers;
 /// The caller writes the roll-call key, and each silo answers with a heartbeat. One answer proves the whole table, because the answering silo
 /// verified the table when it joined. Silos of release dc9170f0 answer only with their periodic heartbeat, so the wait covers that period.
 /// </remarks>
-internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdapter, MembershipTableSchema keys, ClusterMembershipOptions options)
+internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdapter, MembershipTableSchema schema, ClusterMembershipOptions options)
 {
     private const int PollsBeforeWarning = 6;
 
@@ -30,14 +30,14 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
     /// <summary>Prepares the table for a joining silo: declares the other silos dead, unless they use this store.</summary>
     public async Task EvictAbsentSilosAsync(SiloAddress self, CancellationToken cancellationToken)
     {
-        long revision = await ReadRevisionAsync(cancellationToken).ConfigureAwait(false);
+        long storeRevision = await ReadRevisionAsync(cancellationToken).ConfigureAwait(false);
         // First evict the rows from before a restore or this silo's restart. Silos that restart together then do not wait for each other's old rows.
-        await EvictAsync(
-            self, table => table.LiveRows.FirstOrDefault(row => row.PredatesRestore(revision) || self.IsSuccessorOf(row.Entry.SiloAddress)),
+        await DeclareSilosDeadAsync(
+            self, table => table.LiveRows.FirstOrDefault(row => row.PredatesRestore(storeRevision) || self.IsSuccessorOf(row.Entry.SiloAddress)),
             "the store was restored or the silo has restarted", cancellationToken).ConfigureAwait(false);
-        long rollCallRevision = await RequestHeartbeatAsync(revision, cancellationToken).ConfigureAwait(false);
-        await EvictAsync(
-            self, table => table.HasSiloWrittenAfter(rollCallRevision) ? null : table.LiveRows.FirstOrDefault(),
+        long heartbeatRequestRevision = await RequestAndAwaitHeartbeatAsync(storeRevision, cancellationToken).ConfigureAwait(false);
+        await DeclareSilosDeadAsync(
+            self, table => table.HasSiloWrittenAfter(heartbeatRequestRevision) ? null : table.LiveRows.FirstOrDefault(),
             $"no silo has written to this store for {_heartbeatWaitTimeout}", cancellationToken).ConfigureAwait(false);
     }
 
@@ -47,19 +47,19 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
     /// </returns>
     public async Task<long> VerifyAsClientAsync(CancellationToken cancellationToken)
     {
-        long revision = await ReadRevisionAsync(cancellationToken).ConfigureAwait(false);
+        long storeRevision = await ReadRevisionAsync(cancellationToken).ConfigureAwait(false);
         try
         {
-            return await RequestHeartbeatAsync(revision, cancellationToken).ConfigureAwait(false);
+            return await RequestAndAwaitHeartbeatAsync(storeRevision, cancellationToken).ConfigureAwait(false);
         }
-        catch (RaftKvException refused) when (refused.Error is RaftKvError.AccessDenied or RaftKvError.NoSpace)
+        catch (RaftKvException refusal) when (refusal.Error is RaftKvError.AccessDenied or RaftKvError.NoSpace)
         {
             return 0;
         }
     }
 
     /// <summary>Answers roll calls until the token is canceled or the store fails permanently.</summary>
-    public async Task RespondToRollCallsAsync(SiloAddress self, CancellationToken stopping)
+    public async Task ServeHeartbeatRequestsAsync(SiloAddress self, CancellationToken stopping)
     {
         TraceSuppressor.Suppress();
         while (!stopping.IsCancellationRequested)
@@ -69,7 +69,7 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
                 // The first heartbeat answers any call that was made while the watch was down.
                 WatchOptions watchOptions = new() { FromRevision = await WriteHeartbeatAsync().ConfigureAwait(false) + 1 };
                 await foreach (WatchBatch batch in _store.WatchAsync(
-                    KeyRange.Single(keys.HeartbeatRequestKey), watchOptions, stopping).ConfigureAwait(false))
+                    KeyRange.Single(schema.HeartbeatRequestKey), watchOptions, stopping).ConfigureAwait(false))
                 {
                     if (batch.Events.Count > 0)
                         await WriteHeartbeatAsync().ConfigureAwait(false);
@@ -85,7 +85,8 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
         }
 
         async Task<long> WriteHeartbeatAsync() =>
-            (await _store.TransactAsync(keys.CreateHeartbeatTransaction(self, _timeProvider.GetUtcNow().UtcDateTime), stopping).ConfigureAwait(false))
+            (await _store.TransactAsync(
+                schema.CreateHeartbeatTransaction(self, _timeProvider.GetUtcNow().UtcDateTime), stopping).ConfigureAwait(false))
                 .Revision;
     }
 
@@ -96,11 +97,12 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
     private static partial void LogEvicted(ILogger logger, SiloAddress silo, string reason);
 
     // Returns 0 once a silo has answered. Returns the revision of the call if no silo is left to answer, or if the time is up.
-    private async Task<long> RequestHeartbeatAsync(long revision, CancellationToken cancellationToken)
+    private async Task<long> RequestAndAwaitHeartbeatAsync(long storeRevision, CancellationToken cancellationToken)
     {
         if (!HasLiveSilo(await ReadTableAsync(cancellationToken).ConfigureAwait(false)))
-            return revision;
-        long rollCallRevision = (await _store.PutAsync(keys.HeartbeatRequestKey, "", cancellationToken: cancellationToken).ConfigureAwait(false))
+            return storeRevision;
+        long heartbeatRequestRevision = (await _store.PutAsync(
+            schema.HeartbeatRequestKey, "", cancellationToken: cancellationToken).ConfigureAwait(false))
             .Revision;
         long startTimestamp = _timeProvider.GetTimestamp();
         for (int pollCount = 1; _timeProvider.GetElapsedTime(startTimestamp) < _heartbeatWaitTimeout; pollCount++)
@@ -108,20 +110,20 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
             await Task.Delay(
                 Backoff.DelayAfterFailures(PollDelayMin, PollDelayMax, pollCount), _timeProvider, cancellationToken).ConfigureAwait(false);
             StoredMembershipTable table = await ReadTableAsync(cancellationToken).ConfigureAwait(false);
-            if (table.HasSiloWrittenAfter(rollCallRevision))
+            if (table.HasSiloWrittenAfter(heartbeatRequestRevision))
                 return 0;
             if (!HasLiveSilo(table))
                 break;
             if (pollCount == PollsBeforeWarning)
                 LogWaiting(storeAdapter.Logger, _heartbeatWaitTimeout);
         }
-        return rollCallRevision;
+        return heartbeatRequestRevision;
 
-        bool HasLiveSilo(StoredMembershipTable table) => table.LiveRows.Any(row => !row.PredatesRestore(revision));
+        bool HasLiveSilo(StoredMembershipTable table) => table.LiveRows.Any(row => !row.PredatesRestore(storeRevision));
     }
 
     // Reads the table again after each write, because other silos may be joining too.
-    private async Task EvictAsync(
+    private async Task DeclareSilosDeadAsync(
         SiloAddress self, Func<StoredMembershipTable, StoredMembershipTable.VersionedMembershipRow?> selectRow, string reason,
         CancellationToken cancellationToken)
     {
@@ -129,16 +131,16 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
         {
             entry.Status = SiloStatus.Dead;
             entry.AddSuspector(self, _timeProvider.GetUtcNow().UtcDateTime);
-            if ((await _store.TransactAsync(keys.CreateUpdateRowTransaction(entry, etag, table.Version.Next()), cancellationToken)
+            if ((await _store.TransactAsync(schema.CreateUpdateRowTransaction(entry, etag, table.Version.Next()), cancellationToken)
                 .ConfigureAwait(false)).Succeeded)
                 LogEvicted(storeAdapter.Logger, entry.SiloAddress, reason);
         }
     }
 
     private async Task<long> ReadRevisionAsync(CancellationToken cancellationToken) =>
-        (await _store.RangeAsync(KeyRange.Single(keys.VersionKey), cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
+        (await _store.RangeAsync(KeyRange.Single(schema.VersionKey), cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
 
     private async Task<StoredMembershipTable> ReadTableAsync(CancellationToken cancellationToken) =>
-        new(keys, await _store.EnumerateAsync(keys.AllKeys, cancellationToken: cancellationToken).ToListAsync(cancellationToken)
+        new(schema, await _store.EnumerateAsync(schema.AllKeys, cancellationToken: cancellationToken).ToListAsync(cancellationToken)
             .ConfigureAwait(false));
 }

@@ -6,19 +6,19 @@ namespace RaftKv.Orleans.Providers;
 /// <summary>The membership table as it was read from the store.</summary>
 internal sealed class StoredMembershipTable
 {
-    public StoredMembershipTable(MembershipTableSchema keys, IEnumerable<KeyValue> pairs)
+    public StoredMembershipTable(MembershipTableSchema schema, IEnumerable<KeyValue> pairs)
     {
         Dictionary<string, KeyValue> pairsByKey = pairs.ToDictionary(static pair => pair.KeyText);
-        Rows = [.. pairsByKey.Values.Where(pair => pair.KeyText.StartsWith(keys.RowPrefix, StringComparison.Ordinal)).Select(ReadRow)];
-        KeyValue? version = pairsByKey.GetValueOrDefault(keys.VersionKey);
-        int versionNumber = version is null ? 0 : RowJsonContext.Read(version, RowJsonContext.Default.Int32);
-        Version = new TableVersion(versionNumber, OrleansStoreAdapter.ETagOf(version?.ModRevision ?? 0));
+        Rows = [.. pairsByKey.Values.Where(pair => pair.KeyText.StartsWith(schema.RowPrefix, StringComparison.Ordinal)).Select(DecodeRow)];
+        KeyValue? storedVersion = pairsByKey.GetValueOrDefault(schema.VersionKey);
+        int versionNumber = storedVersion is null ? 0 : RowJsonContext.DeserializeValue(storedVersion, RowJsonContext.Default.Int32);
+        Version = new TableVersion(versionNumber, OrleansStoreAdapter.ETagOf(storedVersion?.ModRevision ?? 0));
 
-        VersionedMembershipRow ReadRow(KeyValue pair)
+        VersionedMembershipRow DecodeRow(KeyValue pair)
         {
-            MembershipEntry entry = RowJsonContext.Read(pair, RowJsonContext.Default.SiloRow).ToEntry();
-            KeyValue? heartbeat = pairsByKey.GetValueOrDefault(keys.HeartbeatKey(entry.SiloAddress));
-            if (heartbeat is not null && RowJsonContext.Read(heartbeat, RowJsonContext.Default.DateTime) is var heartbeatTime
+            MembershipEntry entry = RowJsonContext.DeserializeValue(pair, RowJsonContext.Default.SiloRow).ToEntry();
+            KeyValue? heartbeat = pairsByKey.GetValueOrDefault(schema.HeartbeatKey(entry.SiloAddress));
+            if (heartbeat is not null && RowJsonContext.DeserializeValue(heartbeat, RowJsonContext.Default.DateTime) is var heartbeatTime
                 && heartbeatTime > entry.IAmAliveTime)
                 entry.IAmAliveTime = heartbeatTime;
             return new VersionedMembershipRow(

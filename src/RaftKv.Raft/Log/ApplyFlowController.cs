@@ -9,7 +9,7 @@ internal sealed class ApplyFlowController(LogIndex appliedIndex, long bytesMax)
     private readonly Queue<ApplyBatch> _outstandingBatches = new();
     private ReadOnlyMemory<Entry> _entriesReadFromDisk;
     private LogRange? _pendingDiskReadRange;
-    private bool _mayRetryDiskRead;
+    private bool _shouldRetryDiskReadOnTick;
 
     /// <summary>The limit on <see cref="OutstandingBytes"/>. A single entry may exceed it.</summary>
     public long OutstandingBytesMax { get; set; } = bytesMax;
@@ -26,13 +26,13 @@ internal sealed class ApplyFlowController(LogIndex appliedIndex, long bytesMax)
         HasCapacity && (!_entriesReadFromDisk.IsEmpty || (HasEntriesToApply(log, commitIndex) && log.IsInMemory(LastIndexSentToApply.Next)));
 
     /// <summary>Returns the range to read from the disk, if the next entries are neither in memory nor already requested.</summary>
-    public LogRange? NextRangeToRead(RaftLog log, LogIndex commitIndex)
+    public LogRange? TakeNextRangeToRead(RaftLog log, LogIndex commitIndex)
     {
         LogIndex firstIndex = LastIndexSentToApply.Next;
         if (!HasEntriesToApply(log, commitIndex) || log.IsInMemory(firstIndex) || !HasCapacity || !_entriesReadFromDisk.IsEmpty
             || _pendingDiskReadRange?.First == firstIndex)
             return null;
-        LogIndex lastIndex = LogIndex.Min(log.FirstInMemory.Previous, LogIndex.Min(commitIndex, log.DurableIndex));
+        LogIndex lastIndex = LogIndex.Min(log.FirstIndexInMemory.Previous, LogIndex.Min(commitIndex, log.DurableIndex));
         _pendingDiskReadRange = new LogRange(
             firstIndex, LogIndex.Min(lastIndex, new LogIndex(firstIndex.Value + EntriesPerDiskReadMax - 1)), OutstandingBytesMax - OutstandingBytes);
         return _pendingDiskReadRange;
@@ -47,8 +47,8 @@ internal sealed class ApplyFlowController(LogIndex appliedIndex, long bytesMax)
         if (range != _pendingDiskReadRange)
             return;
         // An empty result means that the log cannot be read now. Retry on the next tick.
-        _mayRetryDiskRead = entries.IsEmpty;
-        if (_mayRetryDiskRead)
+        _shouldRetryDiskReadOnTick = entries.IsEmpty;
+        if (_shouldRetryDiskReadOnTick)
             return;
         _pendingDiskReadRange = null;
         _entriesReadFromDisk = entries;
@@ -92,9 +92,9 @@ internal sealed class ApplyFlowController(LogIndex appliedIndex, long bytesMax)
 
     public void Tick()
     {
-        if (!_mayRetryDiskRead)
+        if (!_shouldRetryDiskReadOnTick)
             return;
-        _mayRetryDiskRead = false;
+        _shouldRetryDiskReadOnTick = false;
         _pendingDiskReadRange = null;
     }
 

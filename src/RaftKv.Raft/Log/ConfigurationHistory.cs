@@ -10,22 +10,22 @@ internal sealed class ConfigurationHistory
     // The disk identities from configurations that have been discarded.
     private readonly List<MemberIncarnation> _formerIncarnations = [];
 
-    public ConfigurationHistory(RaftRestore restored)
+    public ConfigurationHistory(RaftRestore restoredState)
     {
-        _entries.Add(new ConfigurationEntry(restored.Base.Index, restored.Configuration));
-        foreach (ConfigurationEntry entry in restored.Configurations)
+        _entries.Add(new ConfigurationEntry(restoredState.Base.Index, restoredState.Configuration));
+        foreach (ConfigurationEntry entry in restoredState.Configurations)
         {
-            Invariant.Check(entry.Index > _entries[^1].Index && entry.Index <= restored.Last);
+            Invariant.Check(entry.Index > _entries[^1].Index && entry.Index <= restoredState.Last);
             _entries.Add(entry);
         }
-        (Index, Current) = _entries[^1];
+        (CurrentEntryIndex, Current) = _entries[^1];
         UpdateFirstIndexWithIdentity();
     }
 
     public Configuration Current { get; private set; }
 
     /// <summary>The index of the current configuration's entry.</summary>
-    public LogIndex Index { get; private set; }
+    public LogIndex CurrentEntryIndex { get; private set; }
 
     /// <summary>The index of the first retained configuration that has the group's current identity, or zero if there is none.</summary>
     public LogIndex FirstIndexWithGroupIdentity { get; private set; }
@@ -42,9 +42,9 @@ internal sealed class ConfigurationHistory
 
     public void Append(LogIndex index, Configuration configuration)
     {
-        Invariant.Check(index > Index);
+        Invariant.Check(index > CurrentEntryIndex);
         _entries.Add(new ConfigurationEntry(index, configuration));
-        (Index, Current) = _entries[^1];
+        (CurrentEntryIndex, Current) = _entries[^1];
         UpdateFirstIndexWithIdentity();
     }
 
@@ -56,7 +56,7 @@ internal sealed class ConfigurationHistory
         int countBefore = _entries.Count;
         while (_entries[^1].Index >= index)
             _entries.RemoveAt(_entries.Count - 1);
-        (Index, Current) = _entries[^1];
+        (CurrentEntryIndex, Current) = _entries[^1];
         UpdateFirstIndexWithIdentity();
         return _entries.Count < countBefore;
     }
@@ -104,11 +104,11 @@ internal sealed class ConfigurationHistory
     /// <summary>Checks that the retained configurations match the log's configuration entries exactly.</summary>
     public void CheckInvariants(RaftLog log)
     {
-        Invariant.Check(_entries[0].Index <= log.Base.Index && Index == _entries[^1].Index && Current == _entries[^1].Configuration);
+        Invariant.Check(_entries[0].Index <= log.Base.Index && CurrentEntryIndex == _entries[^1].Index && Current == _entries[^1].Configuration);
         for (int i = 1; i < _entries.Count; i++)
             Invariant.Check(_entries[i].Index > _entries[i - 1].Index && _entries[i].Index > log.Base.Index);
         int countInLog = 0;
-        LogIndex firstIndex = LogIndex.Max(log.FirstInMemory, log.Base.Index.Next);
+        LogIndex firstIndex = LogIndex.Max(log.FirstIndexInMemory, log.Base.Index.Next);
         for (LogIndex index = firstIndex; index <= log.LastIndex; index = index.Next)
         {
             if (log[index].Kind != EntryKind.Configuration)
@@ -125,17 +125,17 @@ internal sealed class ConfigurationHistory
         _entries.ForEach(RememberIncarnations);
         _entries.Clear();
         _entries.Add(new ConfigurationEntry(newBase, configuration));
-        (Index, Current) = _entries[^1];
+        (CurrentEntryIndex, Current) = _entries[^1];
         UpdateFirstIndexWithIdentity();
     }
 
     private void UpdateFirstIndexWithIdentity()
     {
         // Count only the configurations with the current identity. A group that was forced into a new cluster had a different one before.
-        int firstIndex = _entries.Count;
-        while (firstIndex > 0 && Current.Identity != 0 && _entries[firstIndex - 1].Configuration.Identity == Current.Identity)
-            firstIndex--;
-        FirstIndexWithGroupIdentity = firstIndex < _entries.Count ? _entries[firstIndex].Index : LogIndex.Zero;
+        int firstListOffset = _entries.Count;
+        while (firstListOffset > 0 && Current.Identity != 0 && _entries[firstListOffset - 1].Configuration.Identity == Current.Identity)
+            firstListOffset--;
+        FirstIndexWithGroupIdentity = firstListOffset < _entries.Count ? _entries[firstListOffset].Index : LogIndex.Zero;
     }
 
     private void RememberIncarnations(ConfigurationEntry entry)

@@ -62,8 +62,8 @@ internal sealed class EntryChunk(EntryChunkPool pool)
     {
         if (Count == _entries.Length)
             Grow();
-        long bytes = EndByteOffset + entry.SizeBytes;
-        _cumulativeBytes[Count] = bytes;
+        long newEndByteOffset = EndByteOffset + entry.SizeBytes;
+        _cumulativeBytes[Count] = newEndByteOffset;
         _entries[Count] = entry;
         Count++;
     }
@@ -97,12 +97,12 @@ internal sealed class EntryChunk(EntryChunkPool pool)
     /// <summary>Checks each entry's index, term and cumulative byte count.</summary>
     public void CheckInvariants(LogTermMap terms)
     {
-        long bytes = StartByteOffset;
+        long expectedByteOffset = StartByteOffset;
         for (int i = 0; i < Count; i++)
         {
             Entry entry = _entries[i];
-            bytes += entry.SizeBytes;
-            Invariant.Check(entry.Index.Value == FirstIndex.Value + i && _cumulativeBytes[i] == bytes);
+            expectedByteOffset += entry.SizeBytes;
+            Invariant.Check(entry.Index.Value == FirstIndex.Value + i && _cumulativeBytes[i] == expectedByteOffset);
             Invariant.Check(entry.Index < terms.PositionBeforeFirstEntry.Index || terms.Contains(entry.Position));
         }
     }

@@ -11,7 +11,7 @@ internal sealed class EntryChunkPool
 
     public EntryChunk Rent(LogIndex firstIndex, long startByteOffset, long bytesMax)
     {
-        EntryChunk chunk = _freeChunks.Take() ?? new EntryChunk(this);
+        EntryChunk chunk = _freeChunks.TakeOrNull() ?? new EntryChunk(this);
         chunk.Initialize(firstIndex, startByteOffset, bytesMax);
         return chunk;
     }

@@ -31,7 +31,7 @@ internal sealed class InMemoryLogWindow(LogIndex lastIndex)
     {
         get
         {
-            (EntryChunk chunk, int offset) = Find(index);
+            (EntryChunk chunk, int offset) = LocateEntry(index);
             return chunk[offset];
         }
     }
@@ -50,12 +50,12 @@ internal sealed class InMemoryLogWindow(LogIndex lastIndex)
 
     public void TruncateFrom(LogIndex index)
     {
-        int keptCount = _chunks.Count;
-        while (keptCount > 0 && _chunks[keptCount - 1].FirstIndex >= index)
-            keptCount--;
-        long endByteOffset = StartByteOffset;
-        ReleaseChunks(keptCount, _chunks.Count - keptCount);
-        if (keptCount > 0 && _chunks[^1].EndIndex > index)
+        int keptChunkCount = _chunks.Count;
+        while (keptChunkCount > 0 && _chunks[keptChunkCount - 1].FirstIndex >= index)
+            keptChunkCount--;
+        long endByteOffsetIfEmpty = StartByteOffset;
+        ReleaseChunks(keptChunkCount, _chunks.Count - keptChunkCount);
+        if (keptChunkCount > 0 && _chunks[^1].EndIndex > index)
         {
             EntryChunk truncatedChunk = _chunks[^1];
             _chunks[^1] = truncatedChunk.CopyPrefix((int)(index.Value - truncatedChunk.FirstIndex.Value));
@@ -64,7 +64,7 @@ internal sealed class InMemoryLogWindow(LogIndex lastIndex)
         }
         EndIndex = index;
         FirstIndex = _chunks.Count == 0 ? index : _chunks[0].FirstIndex;
-        EndByteOffset = _lastChunk?.EndByteOffset ?? endByteOffset;
+        EndByteOffset = _lastChunk?.EndByteOffset ?? endByteOffsetIfEmpty;
     }
 
     public void ResetTo(LogIndex lastIndex)
@@ -78,20 +78,20 @@ internal sealed class InMemoryLogWindow(LogIndex lastIndex)
     /// <param name="throughIndex">The last entry that may be evicted.</param>
     public void EvictOldestChunks(long bytesMax, LogIndex throughIndex)
     {
-        int dropCount = 0;
-        while (dropCount < _chunks.Count && EndByteOffset - _chunks[dropCount].StartByteOffset > bytesMax
-            && _chunks[dropCount].EndIndex.Previous <= throughIndex)
-            dropCount++;
-        if (dropCount == 0)
+        int evictedChunkCount = 0;
+        while (evictedChunkCount < _chunks.Count && EndByteOffset - _chunks[evictedChunkCount].StartByteOffset > bytesMax
+            && _chunks[evictedChunkCount].EndIndex.Previous <= throughIndex)
+            evictedChunkCount++;
+        if (evictedChunkCount == 0)
             return;
-        ReleaseChunks(0, dropCount);
+        ReleaseChunks(0, evictedChunkCount);
         FirstIndex = _chunks.Count == 0 ? EndIndex : _chunks[0].FirstIndex;
     }
 
     /// <summary>Returns the requested entries up to the end of the first entry's chunk. Returns at least one entry.</summary>
     public EntrySlice SliceWithinChunk(LogIndex firstIndex, LogIndex lastIndex, long bytesMax)
     {
-        (EntryChunk chunk, int offset) = Find(firstIndex);
+        (EntryChunk chunk, int offset) = LocateEntry(firstIndex);
         return chunk.Slice(offset, (int)Math.Min(lastIndex.Value - firstIndex.Value + 1, EntryChunk.EntriesMax), bytesMax);
     }
 
@@ -128,7 +128,7 @@ internal sealed class InMemoryLogWindow(LogIndex lastIndex)
     {
         if (index < FirstIndex)
             return StartByteOffset;
-        (EntryChunk chunk, int offset) = Find(index);
+        (EntryChunk chunk, int offset) = LocateEntry(index);
         return chunk.CumulativeBytesThrough(offset);
     }
 
@@ -136,16 +136,16 @@ internal sealed class InMemoryLogWindow(LogIndex lastIndex)
     public void CheckInvariants(LogTermMap terms)
     {
         LogIndex nextIndex = FirstIndex;
-        long bytes = _chunks.Count == 0 ? 0 : _chunks[0].StartByteOffset;
+        long expectedByteOffset = _chunks.Count == 0 ? 0 : _chunks[0].StartByteOffset;
         for (int i = 0; i < _chunks.Count; i++)
         {
             EntryChunk chunk = _chunks[i];
-            Invariant.Check(chunk.FirstIndex == nextIndex && chunk.StartByteOffset == bytes);
+            Invariant.Check(chunk.FirstIndex == nextIndex && chunk.StartByteOffset == expectedByteOffset);
             Invariant.Check(chunk.Count > 0 && (chunk.IsFull || chunk == _lastChunk));
             chunk.CheckInvariants(terms);
-            (nextIndex, bytes) = (chunk.EndIndex, chunk.EndByteOffset);
+            (nextIndex, expectedByteOffset) = (chunk.EndIndex, chunk.EndByteOffset);
         }
-        Invariant.Check(nextIndex == EndIndex && EndIndex == terms.LastIndex.Next && (bytes == EndByteOffset || _chunks.Count == 0));
+        Invariant.Check(nextIndex == EndIndex && EndIndex == terms.LastIndex.Next && (expectedByteOffset == EndByteOffset || _chunks.Count == 0));
     }
 
     private void ReleaseChunks(int start, int count)
@@ -158,7 +158,7 @@ internal sealed class InMemoryLogWindow(LogIndex lastIndex)
 
     private long StartByteOffset => _chunks.Count == 0 ? EndByteOffset : _chunks[0].StartByteOffset;
 
-    private (EntryChunk Chunk, int Offset) Find(LogIndex index)
+    private (EntryChunk Chunk, int Offset) LocateEntry(LogIndex index)
     {
         Invariant.Check(Contains(index));
         if (index >= _lastChunk!.FirstIndex)

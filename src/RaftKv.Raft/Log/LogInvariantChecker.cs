@@ -10,7 +10,7 @@ internal sealed class LogInvariantChecker
 {
     private List<ChecksummedEntry> _previousEntries = [];
     private List<ChecksummedEntry> _currentEntries = [];
-    private LogPosition _committedPosition;
+    private LogPosition _commitPositionAtLastCheck;
 
     /// <param name="log">The log.</param>
     /// <param name="commitIndex">The last entry known to be committed.</param>
@@ -18,26 +18,26 @@ internal sealed class LogInvariantChecker
     {
         log.CheckInvariants();
         // The entry that was committed at the last audit must still be in the log, unless it has been compacted.
-        Invariant.Check(log.Base.Index >= _committedPosition.Index || log.Contains(_committedPosition));
+        Invariant.Check(log.Base.Index >= _commitPositionAtLastCheck.Index || log.Contains(_commitPositionAtLastCheck));
         _currentEntries.Clear();
-        for (LogIndex index = log.FirstInMemory; index <= log.LastIndex; index = index.Next)
+        for (LogIndex index = log.FirstIndexInMemory; index <= log.LastIndex; index = index.Next)
             _currentEntries.Add(new ChecksummedEntry(log[index], Checksum(log[index])));
         foreach (ref readonly ChecksummedEntry previous in CollectionsMarshal.AsSpan(_previousEntries))
-            CheckUnchanged(previous, log.FirstInMemory);
+            CheckUnchanged(previous, log.FirstIndexInMemory);
         (_previousEntries, _currentEntries) = (_currentEntries, _previousEntries);
         if (log.TermAt(commitIndex) is { } term)
-            _committedPosition = new LogPosition(term, commitIndex);
+            _commitPositionAtLastCheck = new LogPosition(term, commitIndex);
     }
 
-    private void CheckUnchanged(in ChecksummedEntry previous, LogIndex first)
+    private void CheckUnchanged(in ChecksummedEntry previous, LogIndex firstIndexInMemory)
     {
-        long offset = previous.Entry.Index.Value - first.Value;
+        long offset = previous.Entry.Index.Value - firstIndexInMemory.Value;
         if (offset < 0 || offset >= _currentEntries.Count)
             return;
         ChecksummedEntry current = _currentEntries[(int)offset];
         bool isPayloadUnchanged = current.Entry != previous.Entry || current.Checksum == previous.Checksum;
         Invariant.Check(isPayloadUnchanged);
-        bool isCommittedEntryPreserved = previous.Entry.Index > _committedPosition.Index || current.Entry.Position == previous.Entry.Position;
+        bool isCommittedEntryPreserved = previous.Entry.Index > _commitPositionAtLastCheck.Index || current.Entry.Position == previous.Entry.Position;
         Invariant.Check(isCommittedEntryPreserved);
     }
 

@@ -6,11 +6,11 @@ internal sealed class LogTermMap
 {
     private readonly List<LogPosition> _termStarts = [];
 
-    public LogTermMap(LogPosition @base, IReadOnlyList<LogPosition> starts, LogIndex last)
+    public LogTermMap(LogPosition @base, IReadOnlyList<LogPosition> termStarts, LogIndex lastIndex)
     {
         PositionBeforeFirstEntry = @base;
-        LastIndex = last;
-        _termStarts.AddRange(starts);
+        LastIndex = lastIndex;
+        _termStarts.AddRange(termStarts);
         CheckInvariants();
     }
 
@@ -30,7 +30,7 @@ internal sealed class LogTermMap
             return null;
         if (index == PositionBeforeFirstEntry.Index)
             return PositionBeforeFirstEntry.Term;
-        return _termStarts[FindTermStart(index)].Term;
+        return _termStarts[FindTermStartListOffset(index)].Term;
     }
 
     public bool Contains(LogPosition position) => TermAt(position.Index) == position.Term;
@@ -82,15 +82,15 @@ internal sealed class LogTermMap
     /// <remarks>The entries after it can be skipped, because their terms are too high to occur at those indexes in the other log.</remarks>
     public LogPosition LastPossibleMatch(LogPosition limit)
     {
-        LogIndex end = LogIndex.Min(limit.Index, LastIndex);
+        LogIndex candidateIndex = LogIndex.Min(limit.Index, LastIndex);
         for (int i = _termStarts.Count - 1; i >= 0; i--)
         {
             LogPosition termStart = _termStarts[i];
-            if (termStart.Index > end)
+            if (termStart.Index > candidateIndex)
                 continue;
             if (termStart.Term <= limit.Term)
-                return new LogPosition(termStart.Term, end);
-            end = termStart.Index.Previous;
+                return new LogPosition(termStart.Term, candidateIndex);
+            candidateIndex = termStart.Index.Previous;
         }
         return PositionBeforeFirstEntry;
     }
@@ -106,7 +106,7 @@ internal sealed class LogTermMap
         Invariant.Check(_termStarts.Count == 0 || _termStarts[^1].Index <= LastIndex);
     }
 
-    private int FindTermStart(LogIndex index)
+    private int FindTermStartListOffset(LogIndex index)
     {
         int low = 0;
         int high = _termStarts.Count - 1;

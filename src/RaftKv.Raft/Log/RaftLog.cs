@@ -11,17 +11,17 @@ internal sealed class RaftLog
     // The cumulative bytes through the commit index. It lags if the committed entry was evicted before it was committed.
     private long _cumulativeBytesAtCommit;
 
-    public RaftLog(RaftRestore restored)
+    public RaftLog(RaftRestore restoredState)
     {
-        _terms = new LogTermMap(restored.Base, restored.TermRuns, restored.Last);
-        _window = new InMemoryLogWindow(restored.Last);
-        _lastIndexSentToDisk = restored.Last;
-        DurableIndex = restored.Last;
+        _terms = new LogTermMap(restoredState.Base, restoredState.TermRuns, restoredState.Last);
+        _window = new InMemoryLogWindow(restoredState.Last);
+        _lastIndexSentToDisk = restoredState.Last;
+        DurableIndex = restoredState.Last;
     }
 
     public LogPosition Base => _terms.PositionBeforeFirstEntry;
 
-    public LogPosition Last => _terms.LastPosition;
+    public LogPosition LastPosition => _terms.LastPosition;
 
     public LogIndex LastIndex => _terms.LastIndex;
 
@@ -29,7 +29,7 @@ internal sealed class RaftLog
     public LogIndex DurableIndex { get; private set; }
 
     /// <summary>The first entry in memory.</summary>
-    public LogIndex FirstInMemory => _window.FirstIndex;
+    public LogIndex FirstIndexInMemory => _window.FirstIndex;
 
     public bool HasUnwrittenEntries => _lastIndexSentToDisk < LastIndex;
 

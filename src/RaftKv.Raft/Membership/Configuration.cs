@@ -56,8 +56,8 @@ public sealed class Configuration : IEquatable<Configuration>
         Array.Sort(_addresses, (left, right) => left.Node.CompareTo(right.Node));
         AutoLeave = autoLeave;
         Format = format == default ? LogFormat.First : format;
-        if (FindValidationError() is { } contradiction)
-            throw new ArgumentException(contradiction);
+        if (FindValidationError() is { } validationError)
+            throw new ArgumentException(validationError);
     }
 
     /// <summary>The configuration without members.</summary>
@@ -282,10 +282,10 @@ public sealed class Configuration : IEquatable<Configuration>
             if (IsVoter(learner))
                 return $"Member {learner} cannot be both a voter and a learner.";
         }
-        foreach (NodeId nextLearner in _learnersAfterJoint)
+        foreach (NodeId learnerAfterJoint in _learnersAfterJoint)
         {
-            if (!Contains(_votersOutgoing, nextLearner) || Contains(_voters, nextLearner))
-                return $"Member {nextLearner} can become a learner only if it is an outgoing voter and not an incoming one.";
+            if (!Contains(_votersOutgoing, learnerAfterJoint) || Contains(_voters, learnerAfterJoint))
+                return $"Member {learnerAfterJoint} can become a learner only if it is an outgoing voter and not an incoming one.";
         }
         foreach (NodeId joiningMember in _joiningMembers)
         {

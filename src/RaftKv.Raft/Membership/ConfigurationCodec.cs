@@ -19,7 +19,7 @@ namespace RaftKv.Raft.Membership;
 /// </remarks>
 public static class ConfigurationCodec
 {
-    private const byte Version = 1;
+    private const byte OriginalVersion = 1;
     private const byte VersionWithLogFormat = 2;
     private const byte VersionWithGroupIdentity = 3;
     private const byte AutoLeaveFlag = 1;
@@ -41,33 +41,33 @@ public static class ConfigurationCodec
             + configuration.LearnersNext.Length + configuration.Joining.Length + configuration.Witnesses.Length;
         int incarnationCount = configuration.Incarnations.Length;
         byte version = configuration.Identity != 0 ? VersionWithGroupIdentity
-            : configuration.Format == LogFormat.First ? Version : VersionWithLogFormat;
-        int headerBytes = 2 + (version == Version ? 0 : LogFormatFieldBytes) + (version == VersionWithGroupIdentity ? sizeof(long) : 0);
+            : configuration.Format == LogFormat.First ? OriginalVersion : VersionWithLogFormat;
+        int headerBytes = 2 + (version == OriginalVersion ? 0 : LogFormatFieldBytes) + (version == VersionWithGroupIdentity ? sizeof(long) : 0);
         byte[] bytes =
             new byte[headerBytes + (MemberSetCount + 1) * sizeof(ushort) + memberCount * sizeof(long) + incarnationCount * IncarnationBytes
                 + MeasureAddresses(configuration)];
-        bool hasChanged = version == VersionWithGroupIdentity && configuration.HasChanged;
+        bool hasChangedSinceBootstrap = version == VersionWithGroupIdentity && configuration.HasChanged;
         bytes[0] = version;
-        bytes[1] = (byte)((configuration.AutoLeave ? AutoLeaveFlag : 0) | (hasChanged ? ChangedSinceBootstrapFlag : 0));
+        bytes[1] = (byte)((configuration.AutoLeave ? AutoLeaveFlag : 0) | (hasChangedSinceBootstrap ? ChangedSinceBootstrapFlag : 0));
         Span<byte> remainingBytes = bytes.AsSpan(2);
-        if (version != Version)
+        if (version != OriginalVersion)
         {
-            WriteCount(ref remainingBytes, configuration.Format.Library);
-            WriteCount(ref remainingBytes, configuration.Format.Machine);
+            WriteUInt16(ref remainingBytes, configuration.Format.Library);
+            WriteUInt16(ref remainingBytes, configuration.Format.Machine);
         }
         if (version == VersionWithGroupIdentity)
-            WriteNumber(ref remainingBytes, configuration.Identity);
+            WriteInt64(ref remainingBytes, configuration.Identity);
         WriteSet(ref remainingBytes, configuration.Voters);
         WriteSet(ref remainingBytes, configuration.VotersOutgoing);
         WriteSet(ref remainingBytes, configuration.Learners);
         WriteSet(ref remainingBytes, configuration.LearnersNext);
         WriteSet(ref remainingBytes, configuration.Joining);
         WriteSet(ref remainingBytes, configuration.Witnesses);
-        WriteCount(ref remainingBytes, incarnationCount);
+        WriteUInt16(ref remainingBytes, incarnationCount);
         foreach (MemberIncarnation incarnation in configuration.Incarnations)
         {
-            WriteNumber(ref remainingBytes, incarnation.Node.Value);
-            WriteNumber(ref remainingBytes, incarnation.Incarnation);
+            WriteInt64(ref remainingBytes, incarnation.Node.Value);
+            WriteInt64(ref remainingBytes, incarnation.Incarnation);
         }
         WriteAddresses(ref remainingBytes, configuration.Addresses);
         return bytes;
@@ -77,7 +77,7 @@ public static class ConfigurationCodec
     public static bool TryDecode(ReadOnlySpan<byte> bytes, out Configuration configuration)
     {
         configuration = Configuration.Empty;
-        if (bytes.Length < 2 || bytes[0] is not (Version or VersionWithLogFormat or VersionWithGroupIdentity))
+        if (bytes.Length < 2 || bytes[0] is not (OriginalVersion or VersionWithLogFormat or VersionWithGroupIdentity))
             return false;
         (byte version, byte flags) = (bytes[0], bytes[1]);
         if (flags > (version == VersionWithGroupIdentity ? AutoLeaveFlag | ChangedSinceBootstrapFlag : AutoLeaveFlag))
@@ -85,7 +85,7 @@ public static class ConfigurationCodec
         bool autoLeave = (flags & AutoLeaveFlag) != 0;
         ReadOnlySpan<byte> remainingBytes = bytes[2..];
         LogFormat format = LogFormat.First;
-        if (version != Version && !TryReadFormat(ref remainingBytes, out format))
+        if (version != OriginalVersion && !TryReadFormat(ref remainingBytes, out format))
             return false;
         long groupIdentity = 0;
         if (version == VersionWithGroupIdentity && !TryReadIdentity(ref remainingBytes, format, out groupIdentity))
@@ -135,26 +135,26 @@ public static class ConfigurationCodec
         groupIdentity = 0;
         if (remainingBytes.Length < sizeof(long) || format.Library < IdentityFormat)
             return false;
-        groupIdentity = ReadNumber(ref remainingBytes);
+        groupIdentity = ReadInt64(ref remainingBytes);
         return groupIdentity != 0;
     }
 
     private static int MeasureAddresses(Configuration configuration)
     {
-        int bytes = configuration.Addresses.IsEmpty ? 0 : sizeof(ushort);
+        int encodedSize = configuration.Addresses.IsEmpty ? 0 : sizeof(ushort);
         foreach (MemberAddress address in configuration.Addresses)
-            bytes += sizeof(long) + 1 + address.Address.Length;
-        return bytes;
+            encodedSize += sizeof(long) + 1 + address.Address.Length;
+        return encodedSize;
     }
 
     private static void WriteAddresses(ref Span<byte> remainingBytes, ReadOnlySpan<MemberAddress> addresses)
     {
         if (addresses.IsEmpty)
             return;
-        WriteCount(ref remainingBytes, addresses.Length);
+        WriteUInt16(ref remainingBytes, addresses.Length);
         foreach (MemberAddress address in addresses)
         {
-            WriteNumber(ref remainingBytes, address.Node.Value);
+            WriteInt64(ref remainingBytes, address.Node.Value);
             remainingBytes[0] = checked((byte)address.Address.Length);
             Encoding.ASCII.GetBytes(address.Address, remainingBytes[1..]);
             remainingBytes = remainingBytes[(1 + address.Address.Length)..];
@@ -173,7 +173,7 @@ public static class ConfigurationCodec
         {
             if (remainingBytes.Length < sizeof(long) + 1)
                 return false;
-            NodeId node = new(ReadNumber(ref remainingBytes));
+            NodeId node = new(ReadInt64(ref remainingBytes));
             int length = remainingBytes[0];
             if (remainingBytes.Length <= length || !Ascii.IsValid(remainingBytes.Slice(1, length)) || (i > 0 && node <= addresses[i - 1].Node))
                 return false;
@@ -185,18 +185,18 @@ public static class ConfigurationCodec
 
     private static void WriteSet(ref Span<byte> remainingBytes, ReadOnlySpan<NodeId> set)
     {
-        WriteCount(ref remainingBytes, set.Length);
+        WriteUInt16(ref remainingBytes, set.Length);
         foreach (NodeId node in set)
-            WriteNumber(ref remainingBytes, node.Value);
+            WriteInt64(ref remainingBytes, node.Value);
     }
 
-    private static void WriteCount(ref Span<byte> remainingBytes, int count)
+    private static void WriteUInt16(ref Span<byte> remainingBytes, int value)
     {
-        BinaryPrimitives.WriteUInt16LittleEndian(remainingBytes, checked((ushort)count));
+        BinaryPrimitives.WriteUInt16LittleEndian(remainingBytes, checked((ushort)value));
         remainingBytes = remainingBytes[sizeof(ushort)..];
     }
 
-    private static void WriteNumber(ref Span<byte> remainingBytes, long number)
+    private static void WriteInt64(ref Span<byte> remainingBytes, long number)
     {
         BinaryPrimitives.WriteInt64LittleEndian(remainingBytes, number);
         remainingBytes = remainingBytes[sizeof(long)..];
@@ -210,7 +210,7 @@ public static class ConfigurationCodec
         set = new NodeId[count];
         for (int i = 0; i < count; i++)
         {
-            set[i] = new NodeId(ReadNumber(ref remainingBytes));
+            set[i] = new NodeId(ReadInt64(ref remainingBytes));
             if (i > 0 && set[i] <= set[i - 1])
                 return false;
         }
@@ -225,24 +225,24 @@ public static class ConfigurationCodec
         incarnations = new MemberIncarnation[count];
         for (int i = 0; i < count; i++)
         {
-            incarnations[i] = new MemberIncarnation(new NodeId(ReadNumber(ref remainingBytes)), ReadNumber(ref remainingBytes));
+            incarnations[i] = new MemberIncarnation(new NodeId(ReadInt64(ref remainingBytes)), ReadInt64(ref remainingBytes));
             if (i > 0 && incarnations[i].Node <= incarnations[i - 1].Node)
                 return false;
         }
         return true;
     }
 
-    private static bool TryReadCount(ref ReadOnlySpan<byte> remainingBytes, int itemBytes, out int count)
+    private static bool TryReadCount(ref ReadOnlySpan<byte> remainingBytes, int itemBytesMin, out int count)
     {
         count = 0;
         if (remainingBytes.Length < sizeof(ushort))
             return false;
         count = BinaryPrimitives.ReadUInt16LittleEndian(remainingBytes);
         remainingBytes = remainingBytes[sizeof(ushort)..];
-        return remainingBytes.Length >= count * itemBytes;
+        return remainingBytes.Length >= count * itemBytesMin;
     }
 
-    private static long ReadNumber(ref ReadOnlySpan<byte> remainingBytes)
+    private static long ReadInt64(ref ReadOnlySpan<byte> remainingBytes)
     {
         long number = BinaryPrimitives.ReadInt64LittleEndian(remainingBytes);
         remainingBytes = remainingBytes[sizeof(long)..];

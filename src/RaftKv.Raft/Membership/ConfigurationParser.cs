@@ -13,36 +13,36 @@ internal static class ConfigurationParser
         MemberIncarnation[] incarnations = [];
         MemberAddress[] addresses = [];
         LogFormat format = default;
-        bool autoLeave = false, hasChanged = false;
+        bool autoLeave = false, hasChangedSinceBootstrap = false;
         long groupIdentity = 0;
         ReadOnlySpan<char> remainingText = text.AsSpan().Trim();
         while (!remainingText.IsEmpty)
         {
-            if (TryTake(ref remainingText, "voters="))
+            if (TryConsumePrefix(ref remainingText, "voters="))
             {
                 voters = TakeSet(ref remainingText);
-                if (TryTake(ref remainingText, "&&"))
+                if (TryConsumePrefix(ref remainingText, "&&"))
                     outgoingVoters = TakeSet(ref remainingText);
             }
-            else if (TryTake(ref remainingText, "learners="))
+            else if (TryConsumePrefix(ref remainingText, "learners="))
                 learners = TakeSet(ref remainingText);
-            else if (TryTake(ref remainingText, "learners_next="))
+            else if (TryConsumePrefix(ref remainingText, "learners_next="))
                 learnersNext = TakeSet(ref remainingText);
-            else if (TryTake(ref remainingText, "joining="))
+            else if (TryConsumePrefix(ref remainingText, "joining="))
                 joining = TakeSet(ref remainingText);
-            else if (TryTake(ref remainingText, "witnesses="))
+            else if (TryConsumePrefix(ref remainingText, "witnesses="))
                 witnesses = TakeSet(ref remainingText);
-            else if (TryTake(ref remainingText, "incarnations="))
+            else if (TryConsumePrefix(ref remainingText, "incarnations="))
                 incarnations = TakeItems(ref remainingText, ParseIncarnation);
-            else if (TryTake(ref remainingText, "addresses="))
+            else if (TryConsumePrefix(ref remainingText, "addresses="))
                 addresses = TakeItems(ref remainingText, ParseAddress);
-            else if (TryTake(ref remainingText, "format="))
+            else if (TryConsumePrefix(ref remainingText, "format="))
                 format = TakeFormat(ref remainingText);
-            else if (TryTake(ref remainingText, "identity="))
+            else if (TryConsumePrefix(ref remainingText, "identity="))
                 groupIdentity = ParseNumber(TakeWord(ref remainingText), NumberStyles.AllowLeadingSign);
-            else if (TryTake(ref remainingText, "changed"))
-                hasChanged = true;
-            else if (TryTake(ref remainingText, "autoleave"))
+            else if (TryConsumePrefix(ref remainingText, "changed"))
+                hasChangedSinceBootstrap = true;
+            else if (TryConsumePrefix(ref remainingText, "autoleave"))
                 autoLeave = true;
             else
                 throw new FormatException($"The configuration text is invalid at '{remainingText}'.");
@@ -54,20 +54,20 @@ internal static class ConfigurationParser
                 voters, outgoingVoters, learners, learnersNext, autoLeave, joining, witnesses, incarnations, addresses, format)
             {
                 Identity = groupIdentity,
-                HasChanged = hasChanged,
+                HasChanged = hasChangedSinceBootstrap,
             };
         }
-        catch (ArgumentException contradiction)
+        catch (ArgumentException validationError)
         {
-            throw new FormatException(contradiction.Message, contradiction);
+            throw new FormatException(validationError.Message, validationError);
         }
     }
 
-    private static bool TryTake(ref ReadOnlySpan<char> remainingText, string word)
+    private static bool TryConsumePrefix(ref ReadOnlySpan<char> remainingText, string prefix)
     {
-        if (!remainingText.StartsWith(word, StringComparison.Ordinal))
+        if (!remainingText.StartsWith(prefix, StringComparison.Ordinal))
             return false;
-        remainingText = remainingText[word.Length..];
+        remainingText = remainingText[prefix.Length..];
         return true;
     }
 
@@ -75,18 +75,18 @@ internal static class ConfigurationParser
 
     private static T[] TakeItems<T>(ref ReadOnlySpan<char> remainingText, ParseItem<T> parse)
     {
-        int end = remainingText.IndexOf(')');
-        if (end < 0 || remainingText[0] != '(')
+        int closingParenthesisIndex = remainingText.IndexOf(')');
+        if (closingParenthesisIndex < 0 || remainingText[0] != '(')
             throw new FormatException($"Expected a member set in parentheses at '{remainingText}'.");
         List<T> items = [];
-        ReadOnlySpan<char> itemsText = remainingText[1..end];
+        ReadOnlySpan<char> itemsText = remainingText[1..closingParenthesisIndex];
         foreach (Range range in itemsText.Split(' '))
         {
             ReadOnlySpan<char> word = itemsText[range];
             if (!word.IsEmpty)
                 items.Add(parse(word));
         }
-        remainingText = remainingText[(end + 1)..];
+        remainingText = remainingText[(closingParenthesisIndex + 1)..];
         return [.. items];
     }
 

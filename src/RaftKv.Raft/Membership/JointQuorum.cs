@@ -30,17 +30,17 @@ public static class JointQuorum
     {
         if (voters.IsEmpty)
             return new LogIndex(long.MaxValue);
-        Span<long> indexes = voters.Length <= StackallocVotersMax ? stackalloc long[voters.Length] : new long[voters.Length];
+        Span<long> sortedAckedIndexes = voters.Length <= StackallocVotersMax ? stackalloc long[voters.Length] : new long[voters.Length];
         for (int i = 0; i < voters.Length; i++)
         {
             // Insertion sort, because groups are small and this runs for every acknowledgement.
             long ackedIndex = AckedIndexOf(voters[i], acks);
-            int position = i;
-            for (; position > 0 && indexes[position - 1] > ackedIndex; position--)
-                indexes[position] = indexes[position - 1];
-            indexes[position] = ackedIndex;
+            int insertAt = i;
+            for (; insertAt > 0 && sortedAckedIndexes[insertAt - 1] > ackedIndex; insertAt--)
+                sortedAckedIndexes[insertAt] = sortedAckedIndexes[insertAt - 1];
+            sortedAckedIndexes[insertAt] = ackedIndex;
         }
-        return new LogIndex(indexes[(voters.Length - 1) / 2]);
+        return new LogIndex(sortedAckedIndexes[(voters.Length - 1) / 2]);
     }
 
     /// <summary>Returns the state of an election.</summary>
@@ -65,17 +65,17 @@ public static class JointQuorum
     public static VoteResult VoteResult(ReadOnlySpan<NodeId> voters, ReadOnlySpan<Ballot> votes)
     {
         int grantedCount = 0;
-        int missingCount = 0;
+        int pendingVoteCount = 0;
         foreach (NodeId voter in voters)
         {
             bool? vote = VoteOf(voter, votes);
             grantedCount += vote == true ? 1 : 0;
-            missingCount += vote is null ? 1 : 0;
+            pendingVoteCount += vote is null ? 1 : 0;
         }
         int majority = voters.Length / 2 + 1;
         if (grantedCount >= majority || voters.IsEmpty)
             return Membership.VoteResult.Won;
-        return grantedCount + missingCount >= majority ? Membership.VoteResult.Pending : Membership.VoteResult.Lost;
+        return grantedCount + pendingVoteCount >= majority ? Membership.VoteResult.Pending : Membership.VoteResult.Lost;
     }
 
     private static long AckedIndexOf(NodeId voter, ReadOnlySpan<Ack> acks)

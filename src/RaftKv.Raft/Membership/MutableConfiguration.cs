@@ -88,7 +88,8 @@ internal sealed class MutableConfiguration
 
     public void SetFormat(LogFormat format) => _format = format;
 
-    public void SetGroupIdentity(long identity, bool hasChanged) => (_groupIdentity, _hasChangedSinceBootstrap) = (identity, hasChanged);
+    public void SetGroupIdentity(long identity, bool hasChangedSinceBootstrap) =>
+        (_groupIdentity, _hasChangedSinceBootstrap) = (identity, hasChangedSinceBootstrap);
 
     public void EnterJoint() => _outgoingVoters.UnionWith(_voters);
 

@@ -15,8 +15,8 @@ public abstract class Message
 
     /// <summary>Creates a pooled message from this member. The recipient, term and body are set on each use.</summary>
     [SetsRequiredMembers]
-    private protected Message(MessageKind kind, RaftOptions sender)
-        : this(kind) => _header = new MessageHeader(sender.Group, sender.Self, NodeId.None, default, sender.Incarnation);
+    private protected Message(MessageKind kind, RaftOptions senderOptions)
+        : this(kind) => _header = new MessageHeader(senderOptions.Group, senderOptions.Self, NodeId.None, default, senderOptions.Incarnation);
 
     /// <summary>The kind of message.</summary>
     public MessageKind Kind { get; }

@@ -15,7 +15,7 @@ internal sealed class MessagePool(RaftOptions options)
 
     public AppendRequest RentAppendRequest(NodeId to, Term term, LogPosition previous, LogIndex commitIndex, in EntrySlice slice)
     {
-        AppendRequest message = _appendRequests.Take() ?? new AppendRequest(options);
+        AppendRequest message = _appendRequests.TakeOrNull() ?? new AppendRequest(options);
         message.ResetHeaderForReuse(to, term);
         message.SetBody(previous, commitIndex, in slice);
         return message;
@@ -23,7 +23,7 @@ internal sealed class MessagePool(RaftOptions options)
 
     public AppendResponse RentAppendResponse(NodeId to, Term term, LogIndex matchIndex)
     {
-        AppendResponse message = _appendResponses.Take() ?? new AppendResponse(options);
+        AppendResponse message = _appendResponses.TakeOrNull() ?? new AppendResponse(options);
         message.ResetHeaderForReuse(to, term);
         message.SetBody(matchIndex);
         return message;
@@ -31,7 +31,7 @@ internal sealed class MessagePool(RaftOptions options)
 
     public Heartbeat RentHeartbeat(NodeId to, Term term, LogIndex commitIndex, long round, bool quiesce)
     {
-        Heartbeat message = _heartbeats.Take() ?? new Heartbeat(options);
+        Heartbeat message = _heartbeats.TakeOrNull() ?? new Heartbeat(options);
         message.ResetHeaderForReuse(to, term);
         message.SetBody(commitIndex, round, quiesce);
         return message;
@@ -39,7 +39,7 @@ internal sealed class MessagePool(RaftOptions options)
 
     public HeartbeatResponse RentHeartbeatResponse(NodeId to, Term term, long round)
     {
-        HeartbeatResponse message = _heartbeatResponses.Take() ?? new HeartbeatResponse(options);
+        HeartbeatResponse message = _heartbeatResponses.TakeOrNull() ?? new HeartbeatResponse(options);
         message.ResetHeaderForReuse(to, term);
         message.SetBody(round);
         return message;

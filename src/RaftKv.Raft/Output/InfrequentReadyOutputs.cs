@@ -23,7 +23,7 @@ internal sealed class InfrequentReadyOutputs
 
     public void Add(LogRange range) => _rangesToRead.Add(range);
 
-    public void Add(SnapshotOrder order) => _snapshotsToFetch.Add(order);
+    public void Add(SnapshotOrder fetchRequest) => _snapshotsToFetch.Add(fetchRequest);
 
     public void Add(ReadResult result) => _readResults.Add(result);
 

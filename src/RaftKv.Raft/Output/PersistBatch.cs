@@ -10,7 +10,7 @@ public sealed class PersistBatch
     // left to the garbage collector.
     private const int CopyBufferEntriesMax = 16 * EntryChunk.EntriesMax;
 
-    private EntryChunk? _chunk;
+    private EntryChunk? _pinnedChunk;
     private Entry[] _copyBuffer = [];
 
     internal PersistBatch()
@@ -34,17 +34,17 @@ public sealed class PersistBatch
         EntrySlice slice = log.TakeUnwritten(readyNumber, ref _copyBuffer);
         slice.Chunk?.Pin();
         (Entries, Bytes) = (slice.Entries, slice.Bytes);
-        _chunk = slice.Chunk;
+        _pinnedChunk = slice.Chunk;
     }
 
-    internal void Release()
+    internal void ReleaseEntries()
     {
         if (_copyBuffer.Length > CopyBufferEntriesMax)
             _copyBuffer = [];
-        else if (_chunk is null && _copyBuffer.Length > 0)
+        else if (_pinnedChunk is null && _copyBuffer.Length > 0)
             Array.Clear(_copyBuffer);
-        _chunk?.Unpin();
-        _chunk = null;
+        _pinnedChunk?.Unpin();
+        _pinnedChunk = null;
         Entries = default;
     }
 }

@@ -15,22 +15,22 @@ internal sealed class ReadyOutbox(MessagePool messagePool)
 
     private Ready NextReady => _nextReady ??= RentReady();
 
-    public void Send(Message message) => NextReady.Send(message);
+    public void Send(Message message) => NextReady.AddToSendNow(message);
 
-    public void SendAfterPersist(Message message) => NextReady.SendAfterPersisting(message);
+    public void SendAfterPersist(Message message) => NextReady.AddToSendAfterPersist(message);
 
-    public void Add(ReadResult result) => NextReady.Extras.Add(result);
+    public void Add(ReadResult result) => NextReady.InfrequentOutputs.Add(result);
 
-    public void Add(ProposalResult result) => NextReady.Extras.Add(result);
+    public void Add(ProposalResult result) => NextReady.InfrequentOutputs.Add(result);
 
-    public void Add(RaftEvent @event) => NextReady.Extras.Add(@event);
+    public void Add(RaftEvent @event) => NextReady.InfrequentOutputs.Add(@event);
 
-    public void Add(LogRange range) => NextReady.Extras.Add(range);
+    public void Add(LogRange range) => NextReady.InfrequentOutputs.Add(range);
 
-    public void Add(SnapshotOrder order) => NextReady.Extras.Add(order);
+    public void Add(SnapshotOrder fetchRequest) => NextReady.InfrequentOutputs.Add(fetchRequest);
 
     /// <summary>Numbers and returns the collected output. Later output goes into a new Ready.</summary>
-    public Ready Take(long readyNumber)
+    public Ready TakeReady(long readyNumber)
     {
         Ready ready = NextReady;
         ready.SetNumber(readyNumber);
@@ -48,7 +48,7 @@ internal sealed class ReadyOutbox(MessagePool messagePool)
 
     private Ready RentReady()
     {
-        Ready ready = _readyPool.Take() ?? new Ready(this);
+        Ready ready = _readyPool.TakeOrNull() ?? new Ready(this);
         ready.MarkInUse();
         return ready;
     }

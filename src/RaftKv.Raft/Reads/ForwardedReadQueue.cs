@@ -2,10 +2,10 @@ namespace RaftKv.Raft.Reads;
 
 /// <summary>A follower's pending reads (thesis 6.4). Reads that arrive while a read index request is in flight share the next request.</summary>
 /// <param name="timeoutTicks">How long to wait for a response.</param>
-/// <param name="nextSequence">
+/// <param name="takeNextSequence">
 /// Numbers the requests across role changes, so that a response to an earlier request cannot match a later request.
 /// </param>
-internal sealed class ForwardedReadQueue(int timeoutTicks, Func<long> nextSequence)
+internal sealed class ForwardedReadQueue(int timeoutTicks, Func<long> takeNextSequence)
 {
     private List<long> _waitingRequestIds = [];
     private List<long> _inFlightRequestIds = [];
@@ -53,10 +53,10 @@ internal sealed class ForwardedReadQueue(int timeoutTicks, Func<long> nextSequen
     {
         if (sequence != InFlightRequestSequence || _inFlightRequestIds.Count == 0)
             return [];
-        List<long> servedRequestIds = _inFlightRequestIds;
+        List<long> confirmedRequestIds = _inFlightRequestIds;
         _inFlightRequestIds = [];
         StartNextBatch();
-        return servedRequestIds;
+        return confirmedRequestIds;
     }
 
     public IReadOnlyList<long> TakeAll()
@@ -74,6 +74,6 @@ internal sealed class ForwardedReadQueue(int timeoutTicks, Func<long> nextSequen
         _ticksInFlight = 0;
         MustSendReadIndexRequest = _inFlightRequestIds.Count > 0;
         if (MustSendReadIndexRequest)
-            InFlightRequestSequence = nextSequence();
+            InFlightRequestSequence = takeNextSequence();
     }
 }

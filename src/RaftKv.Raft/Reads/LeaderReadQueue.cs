@@ -32,9 +32,9 @@ internal sealed class LeaderReadQueue
     }
 
     /// <summary>Returns the reads that a confirmed round serves, if any, and their read index. The list is valid until the next call.</summary>
-    public (List<LeaderReadRequest> Reads, LogIndex Index) TakeConfirmed(long round)
+    public (List<LeaderReadRequest> Reads, LogIndex Index) TakeConfirmed(long confirmedRound)
     {
-        if (_inFlightReads.Count == 0 || round < _inFlightHeartbeatRound)
+        if (_inFlightReads.Count == 0 || confirmedRound < _inFlightHeartbeatRound)
             return (_emptyList, default);
         _confirmedReads.Clear();
         (_confirmedReads, _inFlightReads) = (_inFlightReads, _confirmedReads);

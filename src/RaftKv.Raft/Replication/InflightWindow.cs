@@ -28,9 +28,9 @@ internal sealed class InflightWindow(int messagesMax, long bytesMax)
     }
 
     /// <summary>Removes the messages whose entries are all acknowledged.</summary>
-    public void FreeThrough(LogIndex index)
+    public void FreeThrough(LogIndex acknowledgedIndex)
     {
-        while (Count > 0 && _ring[_headIndex].LastIndex <= index)
+        while (Count > 0 && _ring[_headIndex].LastIndex <= acknowledgedIndex)
         {
             Bytes -= _ring[_headIndex].Bytes;
             _headIndex = (_headIndex + 1) % _ring.Length;

@@ -23,10 +23,10 @@ internal sealed class PeerDownDetector
     /// <param name="roundTicksMax">The duration of a round at which the peer counts as down.</param>
     public void Tick(LogIndex matchIndex, LogIndex leaderDurableIndex, int roundTicksMax)
     {
-        bool isLate = ++_ticksInCatchUpRound >= roundTicksMax;
+        bool isCatchUpRoundOverdue = ++_ticksInCatchUpRound >= roundTicksMax;
         if (matchIndex >= _roundTargetIndex)
-            (IsDown, _roundTargetIndex, _ticksInCatchUpRound) = (isLate || _isUnreachable, leaderDurableIndex, 0);
+            (IsDown, _roundTargetIndex, _ticksInCatchUpRound) = (isCatchUpRoundOverdue || _isUnreachable, leaderDurableIndex, 0);
         else
-            IsDown |= isLate;
+            IsDown |= isCatchUpRoundOverdue;
     }
 }

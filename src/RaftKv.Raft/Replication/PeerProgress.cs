@@ -5,7 +5,7 @@ namespace RaftKv.Raft.Replication;
 /// In Probe, the leader sends one message and waits for the response or the next heartbeat. In Replicate, it streams entries optimistically, up to
 /// the in-flight limit. In Snapshot, it sends no entries until the snapshot is installed, fails or times out. Match is always less than Next.
 /// </remarks>
-internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options)
+internal sealed class PeerProgress(NodeId id, LogIndex nextIndex, RaftOptions options)
 {
     private WriteLatencyEstimator _ackLatency;
 
@@ -15,7 +15,7 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
 
     public LogIndex MatchIndex { get; private set; }
 
-    public LogIndex NextIndex { get; private set; } = next;
+    public LogIndex NextIndex { get; private set; } = nextIndex;
 
     public InflightWindow Inflight { get; } = new(options.InflightMessagesMax, options.InflightBytesMax);
 
@@ -26,13 +26,13 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     public long Incarnation { get; set; }
 
     /// <summary>Whether the peer has responded since the last quorum check.</summary>
-    public bool IsActive { get; set; } = true;
+    public bool IsActiveSinceQuorumCheck { get; set; } = true;
 
     /// <summary>Whether the peer responded between the last two quorum checks.</summary>
     public bool WasActiveAtLastQuorumCheck { get; set; }
 
     /// <summary>Whether the peer has responded within the last one to two election timeouts.</summary>
-    public bool IsRecentlyActive => IsActive || WasActiveAtLastQuorumCheck;
+    public bool IsRecentlyActive => IsActiveSinceQuorumCheck || WasActiveAtLastQuorumCheck;
 
     /// <summary>The tick of the peer's last response. If there is none, the tick at which the leader began to wait.</summary>
     public long LastContactTick { get; set; }
@@ -47,7 +47,7 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     public LogIndex SentCommitIndex { get; set; }
 
     /// <summary>Whether a probe is in flight. Used only in the Probe state.</summary>
-    public bool IsProbeSent { get; set; }
+    public bool IsProbeInFlight { get; set; }
 
     /// <summary>The first index of the log read in flight for this peer, or zero if there is none.</summary>
     public LogIndex PendingLogReadIndex { get; set; }
@@ -55,7 +55,7 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     /// <summary>
     /// The value of <see cref="MatchIndex"/> at the last heartbeat. If it has not advanced since then, a message may have been lost.
     /// </summary>
-    public LogIndex MatchIndexAtHeartbeat { get; set; }
+    public LogIndex MatchIndexAtLastHeartbeat { get; set; }
 
     /// <summary>The number of heartbeats since the peer's last snapshot report.</summary>
     public int HeartbeatsSinceSnapshotReport { get; set; }
@@ -63,22 +63,22 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     /// <summary>How long the peer takes to acknowledge entries.</summary>
     public WriteLatencyEstimator AckLatency => _ackLatency;
 
-    public PeerDownDetector Availability { get; } = new();
+    public PeerDownDetector DownDetector { get; } = new();
 
     public bool CanSend => State switch
     {
-        PeerState.Probe => !IsProbeSent,
+        PeerState.Probe => !IsProbeInFlight,
         PeerState.Replicate => !Inflight.IsFull,
         _ => false,
     };
 
-    public void Tick() => _ackLatency.Tick(isWaiting: IsProbeSent || Inflight.Count > 0);
+    public void Tick() => _ackLatency.Tick(hasPendingWrites: IsProbeInFlight || Inflight.Count > 0);
 
     public void OnSent(LogIndex lastIndex, long bytes)
     {
         if (State == PeerState.Probe)
         {
-            IsProbeSent = true;
+            IsProbeInFlight = true;
             return;
         }
         Invariant.Check(State == PeerState.Replicate && lastIndex >= NextIndex);
@@ -119,7 +119,7 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
         if (NextIndex.Previous != previousIndex)
             return false;
         NextIndex = LogIndex.Max(MatchIndex.Next, LogIndex.Min(previousIndex, matchHint.Next));
-        IsProbeSent = false;
+        IsProbeInFlight = false;
         return true;
     }
 
@@ -155,7 +155,7 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     private void TransitionTo(PeerState nextState)
     {
         State = nextState;
-        IsProbeSent = false;
+        IsProbeInFlight = false;
         PendingLogReadIndex = LogIndex.Zero;
         Inflight.Clear();
         if (nextState != PeerState.Snapshot)

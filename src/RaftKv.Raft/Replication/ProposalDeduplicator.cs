@@ -9,17 +9,17 @@ internal sealed class ProposalDeduplicator
     // The most sessions to track. A restarted member has a new session, but messages from its earlier sessions may still be in flight.
     private const int SessionsMax = 64;
 
-    private readonly List<SessionSeenRequests> _sessions = [];
+    private readonly List<ProposerSession> _sessions = [];
 
     public bool TryMarkSeen(NodeId origin, long sessionId, long requestId)
     {
-        SessionSeenRequests tracked = FindSessionIndex(origin, sessionId) is { } index ? MarkMostRecentlyUsed(index) : AddSession(origin, sessionId);
-        return tracked.Window.TryMarkSeen(requestId);
+        ProposerSession session = FindSessionIndex(origin, sessionId) is { } index ? MarkMostRecentlyUsed(index) : AddSession(origin, sessionId);
+        return session.SeenRequestIds.TryMarkSeen(requestId);
     }
 
     /// <summary>Whether a proposal was seen, or belongs to a session that may have been evicted.</summary>
     public bool MayHaveSeen(NodeId origin, long sessionId, long requestId) =>
-        FindSessionIndex(origin, sessionId) is { } index ? _sessions[index].Window.MayHaveSeen(requestId) : _sessions.Count == SessionsMax;
+        FindSessionIndex(origin, sessionId) is { } index ? _sessions[index].SeenRequestIds.MayHaveSeen(requestId) : _sessions.Count == SessionsMax;
 
     private int? FindSessionIndex(NodeId origin, long sessionId)
     {
@@ -32,24 +32,24 @@ internal sealed class ProposalDeduplicator
     }
 
     // Moves a session to the end of the list, so that the least recently used session is evicted first.
-    private SessionSeenRequests MarkMostRecentlyUsed(int index)
+    private ProposerSession MarkMostRecentlyUsed(int index)
     {
-        SessionSeenRequests tracked = _sessions[index];
+        ProposerSession session = _sessions[index];
         if (index == _sessions.Count - 1)
-            return tracked;
+            return session;
         _sessions.RemoveAt(index);
-        _sessions.Add(tracked);
-        return tracked;
+        _sessions.Add(session);
+        return session;
     }
 
-    private SessionSeenRequests AddSession(NodeId origin, long sessionId)
+    private ProposerSession AddSession(NodeId origin, long sessionId)
     {
         if (_sessions.Count == SessionsMax)
             _sessions.RemoveAt(0);
-        SessionSeenRequests tracked = new(origin, sessionId, new SeenRequestIdWindow());
-        _sessions.Add(tracked);
-        return tracked;
+        ProposerSession session = new(origin, sessionId, new SeenRequestIdWindow());
+        _sessions.Add(session);
+        return session;
     }
 
-    private sealed record SessionSeenRequests(NodeId Origin, long SessionId, SeenRequestIdWindow Window);
+    private sealed record ProposerSession(NodeId Origin, long SessionId, SeenRequestIdWindow SeenRequestIds);
 }

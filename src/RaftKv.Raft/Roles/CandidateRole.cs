@@ -11,12 +11,12 @@ internal sealed class CandidateRole(Protocol protocol, bool isLeadershipTransfer
     // The best other candidate in this term, or null if none is known.
     private CandidateRank? _bestRival;
 
-    private int _flushTicks;
+    private int _ticksWaitedForVoteFlush;
 
     public override Role Kind => Role.Candidate;
 
     // Extend the timeout by this member's own flush time, because the voters' disks are probably just as slow.
-    protected override int ExtraTimeoutTicks => Protocol.ExtraTimeoutTicksForFlushes(Math.Max(0, _flushTicks - 1));
+    protected override int ExtraTimeoutTicks => Protocol.ExtraTimeoutTicksForFlushes(Math.Max(0, _ticksWaitedForVoteFlush - 1));
 
     public override void Enter()
     {
@@ -30,7 +30,7 @@ internal sealed class CandidateRole(Protocol protocol, bool isLeadershipTransfer
             Protocol.SendAfterPersist(new VoteRequest
             {
                 Header = Protocol.HeaderTo(member),
-                Last = Protocol.Log.Last,
+                Last = Protocol.Log.LastPosition,
                 Transfer = isLeadershipTransfer,
             });
         }
@@ -43,10 +43,10 @@ internal sealed class CandidateRole(Protocol protocol, bool isLeadershipTransfer
     public override void Tick()
     {
         // Pause the timeout during the flush, because the vote requests are sent only after it.
-        if (!Protocol.IsVoteDurable && ++_flushTicks > 1)
+        if (!Protocol.IsVoteDurable && ++_ticksWaitedForVoteFlush > 1)
             return;
         base.Tick();
-        bool isBestCandidate = _bestRival is { } rival && new CandidateRank(Protocol.Self, Protocol.Log.Last).Beats(rival);
+        bool isBestCandidate = _bestRival is { } rival && new CandidateRank(Protocol.Self, Protocol.Log.LastPosition).Beats(rival);
         if (Protocol.Role == this && isBestCandidate
             && ElapsedTicks >= SplitVoteTimeoutTicks + ExtraTimeoutTicks + Protocol.Options.ElectionDelayTicks)
             CampaignIfEligible();

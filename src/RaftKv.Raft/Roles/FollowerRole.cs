@@ -7,8 +7,8 @@ namespace RaftKv.Raft.Roles;
 /// <summary>Follows a leader, and forwards proposals and reads to it. Starts an election if the leader's messages stop (Raft 5.2).</summary>
 internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
 {
-    private readonly ForwardedProposalQueue _proposals = new(protocol.Options.ForwardedProposalsMax, 2 * protocol.Options.ElectionTicks);
-    private readonly ForwardedReadQueue _reads = new(2 * protocol.Options.ElectionTicks, protocol.NextReadSequence);
+    private readonly ForwardedProposalQueue _forwardedProposals = new(protocol.Options.ForwardedProposalsMax, 2 * protocol.Options.ElectionTicks);
+    private readonly ForwardedReadQueue _forwardedReads = new(2 * protocol.Options.ElectionTicks, protocol.NextReadSequence);
     private int _electionElapsedTicks;
 
     public override Role Kind => Role.Follower;
@@ -24,17 +24,17 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
 
     public override void Leave()
     {
-        DropReads(_reads.TakeAll());
-        CompleteProposals(_proposals.TakeUnsentIds(), ProposeStatus.NoLeader);
-        CompleteProposals(_proposals.TakeInFlightIds(), ProposeStatus.Unknown);
+        DropReads(_forwardedReads.TakeAll());
+        FailProposals(_forwardedProposals.TakeUnsentIds(), ProposeStatus.NoLeader);
+        FailProposals(_forwardedProposals.TakeInFlightIds(), ProposeStatus.Unknown);
     }
 
-    public override void OnLeaderChanged() => _reads.OnLeaderChanged();
+    public override void OnLeaderChanged() => _forwardedReads.OnLeaderChanged();
 
     public override void Tick()
     {
-        DropReads(_reads.TickAndTakeTimedOutIds());
-        CompleteProposals(_proposals.TickAndTakeTimedOutIds(), ProposeStatus.Unknown);
+        DropReads(_forwardedReads.TickAndTakeTimedOutIds());
+        FailProposals(_forwardedProposals.TickAndTakeTimedOutIds(), ProposeStatus.Unknown);
         // Pause the election timeout during the flush, because the candidate cannot win before this member's vote has been sent.
         if (Protocol.Leader == NodeId.None && !Protocol.IsVoteDurable)
             ResetElectionTimer();
@@ -85,17 +85,17 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
     {
         if (Protocol.Leader == NodeId.None)
             return new ProposeResult(ProposeStatus.NoLeader, default, NodeId.None);
-        ProposeStatus status = _proposals.TryAdd(proposals) ? ProposeStatus.Forwarded : ProposeStatus.Busy;
+        ProposeStatus status = _forwardedProposals.TryAdd(proposals) ? ProposeStatus.Forwarded : ProposeStatus.Busy;
         return new ProposeResult(status, default, Protocol.Leader);
     }
 
-    public override ReadStatus Read(long requestId)
+    public override ReadStatus RequestReadIndex(long requestId)
     {
         if (Protocol.Leader == NodeId.None)
             return ReadStatus.NoLeader;
-        if (_reads.Count >= Protocol.Options.PendingReadsMax)
+        if (_forwardedReads.Count >= Protocol.Options.PendingReadsMax)
             return ReadStatus.Busy;
-        _reads.Add(requestId);
+        _forwardedReads.Add(requestId);
         return ReadStatus.Waiting;
     }
 
@@ -117,23 +117,23 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
     {
         if (Protocol.Leader == NodeId.None)
             return;
-        while (_proposals.HasUnsent)
+        while (_forwardedProposals.HasUnsent)
         {
             Protocol.Send(new ProposeRequest
             {
                 Header = Protocol.HeaderTo(Protocol.Leader),
                 Session = Protocol.Options.Session,
-                Proposals = _proposals.TakeUnsent(Protocol.Options.MessageBytesMax),
+                Proposals = _forwardedProposals.TakeUnsent(Protocol.Options.MessageBytesMax),
             });
         }
-        if (!_reads.MustSendReadIndexRequest)
+        if (!_forwardedReads.MustSendReadIndexRequest)
             return;
-        _reads.MarkSent();
+        _forwardedReads.MarkSent();
         Protocol.Send(new ReadIndexRequest
         {
             Header = Protocol.HeaderTo(Protocol.Leader),
             Session = Protocol.Options.Session,
-            Sequence = _reads.InFlightRequestSequence,
+            Sequence = _forwardedReads.InFlightRequestSequence,
         });
     }
 
@@ -173,7 +173,7 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
     // Quiesces if this member is idle and has applied the whole log. Otherwise it responds, which wakes the leader.
     private void QuiesceOrRespond(Heartbeat heartbeat)
     {
-        bool isIdle = _reads.Count == 0 && _proposals.IsEmpty;
+        bool isIdle = _forwardedReads.Count == 0 && _forwardedProposals.IsEmpty;
         if (isIdle && heartbeat.Commit == Protocol.Log.LastIndex && Protocol.IsFullyApplied)
             Protocol.Quiescence.Quiesce();
         else
@@ -184,10 +184,10 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
     {
         if (response.Session != Protocol.Options.Session)
             return ReceiveStatus.Stale;
-        IReadOnlyList<long> servedRequestIds = _reads.TakeIdsCompletedByResponse(response.Sequence);
-        foreach (long requestId in servedRequestIds)
+        IReadOnlyList<long> confirmedRequestIds = _forwardedReads.TakeIdsCompletedByResponse(response.Sequence);
+        foreach (long requestId in confirmedRequestIds)
             Protocol.Outbox.Add(new ReadResult(requestId, ReadOutcome.Confirmed, response.Index));
-        return servedRequestIds.Count > 0 ? ReceiveStatus.Accepted : ReceiveStatus.Stale;
+        return confirmedRequestIds.Count > 0 ? ReceiveStatus.Accepted : ReceiveStatus.Stale;
     }
 
     private ReceiveStatus Receive(ProposeResponse response)
@@ -196,7 +196,7 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
             return ReceiveStatus.Stale;
         foreach (ref readonly ProposalResult result in response.Results.Span)
         {
-            if (_proposals.TryComplete(result.RequestId))
+            if (_forwardedProposals.TryComplete(result.RequestId))
                 Protocol.Outbox.Add(result);
         }
         return ReceiveStatus.Accepted;
@@ -208,7 +208,7 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
             Protocol.Outbox.Add(new ReadResult(requestIds[i], ReadOutcome.Dropped, default));
     }
 
-    private void CompleteProposals(IReadOnlyList<long> requestIds, ProposeStatus status)
+    private void FailProposals(IReadOnlyList<long> requestIds, ProposeStatus status)
     {
         for (int i = 0; i < requestIds.Count; i++)
             Protocol.Outbox.Add(new ProposalResult(requestIds[i], status, default, Protocol.Leader));

@@ -4,31 +4,32 @@ namespace RaftKv.Raft.Roles;
 internal sealed class HardStateTracker(HardState restoredState)
 {
     private readonly List<PendingWrite> _pendingWrites = [];
-    private HardState _submittedState = restoredState;
+    private HardState _stateSentToDisk = restoredState;
     private HardState _durableState = restoredState;
-    private bool _mustWriteCommit;
+    private bool _mustWriteCommitIndex;
 
     public bool IsWriting => _pendingWrites.Count > 0;
 
     public bool IsDurable(Term term, NodeId votedFor) => _durableState.Term == term && _durableState.VotedFor == votedFor;
 
     /// <summary>
-    /// Whether the hard state needs a write. The commit index is only a hint, so it waits for the next batch unless <see cref="ForceCommitWrite"/>
-    /// was called.
+    /// Whether the hard state needs a write. The commit index is only a hint, so it waits for the next batch unless
+    /// <see cref="ForceCommitIndexWrite"/> was called.
     /// </summary>
-    public bool MustWrite(Term term, NodeId votedFor) => _submittedState.Term != term || _submittedState.VotedFor != votedFor || _mustWriteCommit;
+    public bool MustWrite(Term term, NodeId votedFor) =>
+        _stateSentToDisk.Term != term || _stateSentToDisk.VotedFor != votedFor || _mustWriteCommitIndex;
 
     /// <summary>Forces a write of the new commit index, even if nothing else has changed.</summary>
-    public void ForceCommitWrite() => _mustWriteCommit = true;
+    public void ForceCommitIndexWrite() => _mustWriteCommitIndex = true;
 
     /// <summary>Returns the hard state to include in a batch, or null if it has not changed.</summary>
     public HardState? TakeIfChanged(long readyNumber, HardState current)
     {
-        if (current == _submittedState)
+        if (current == _stateSentToDisk)
             return null;
         if (MustWrite(current.Term, current.VotedFor))
             _pendingWrites.Add(new PendingWrite(readyNumber, current));
-        (_submittedState, _mustWriteCommit) = (current, false);
+        (_stateSentToDisk, _mustWriteCommitIndex) = (current, false);
         return current;
     }
 

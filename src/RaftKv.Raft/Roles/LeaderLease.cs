@@ -16,7 +16,7 @@ internal sealed class LeaderLease(Protocol protocol)
     public bool IsHeld =>
         protocol.CurrentTick - _renewedAtTick + RoundingMarginTicks + protocol.Options.LeaseDriftTicks <= protocol.Options.ElectionTicks;
 
-    public void OnRoundSent(long round)
+    public void OnHeartbeatRoundSent(long round)
     {
         _sentRounds.Enqueue(new SentHeartbeatRound(round, protocol.CurrentTick));
         if (_sentRounds.Count > 2 * protocol.Options.ElectionTicks)
@@ -30,7 +30,7 @@ internal sealed class LeaderLease(Protocol protocol)
         _renewedAtTick = NeverRenewedTick;
     }
 
-    public void OnRoundConfirmed(long round)
+    public void OnHeartbeatRoundConfirmed(long round)
     {
         while (_sentRounds.TryPeek(out SentHeartbeatRound sentRound) && sentRound.Round <= round)
             _renewedAtTick = _sentRounds.Dequeue().Tick;

@@ -16,14 +16,15 @@ internal sealed class LeaderMembershipManager(Protocol protocol, LogReplicator r
     private bool _mayAssignGroupIdentity = protocol.Options.GroupIdentity != 0;
 
     /// <summary>Whether the current configuration and an entry of this term are committed, so that the next change may start.</summary>
-    private bool CanStartChange => protocol.Configurations.Index <= protocol.CommitIndex && protocol.HasCommittedInTerm;
+    private bool CanStartChange => protocol.Configurations.CurrentEntryIndex <= protocol.CommitIndex && protocol.HasCommittedInTerm;
 
     /// <summary>
     /// Whether the leader must step down, because a committed configuration no longer has it as a voter (thesis 4.2.2). If it stepped down before the
     /// commit, the others might still need it to win an election.
     /// </summary>
     public bool IsLeaderRemoved =>
-        !protocol.Configuration.IsVoter(protocol.Self) && protocol.Configurations.Index <= protocol.CommitIndex && protocol.HasCommittedInTerm;
+        !protocol.Configuration.IsVoter(protocol.Self) && protocol.Configurations.CurrentEntryIndex <= protocol.CommitIndex
+            && protocol.HasCommittedInTerm;
 
     /// <summary>Whether no membership work is pending.</summary>
     public bool IsIdle =>
@@ -35,14 +36,16 @@ internal sealed class LeaderMembershipManager(Protocol protocol, LogReplicator r
             return Refuse(ChangeStatus.NoCommitInTerm, ChangeError.None);
         if (!CanStartChange || protocol.Configuration.IsJoint)
             return Refuse(ChangeStatus.InFlight, ChangeError.None);
-        if (AddsMemberLackingLogFormat(changes))
+        if (AddsIncompatibleMember(changes))
             return Refuse(ChangeStatus.Refused, ChangeError.FormatNotSpoken);
-        Configuration current = protocol.Configuration;
-        Configuration next = current;
-        ChangeError error = mode == ChangeMode.Automatic ? Changer.Simple(current, changes, out next) : ChangeError.NeedsJoint;
+        Configuration currentConfiguration = protocol.Configuration;
+        Configuration nextConfiguration = currentConfiguration;
+        ChangeError error = mode == ChangeMode.Automatic
+            ? Changer.Simple(currentConfiguration, changes, out nextConfiguration)
+            : ChangeError.NeedsJoint;
         if (error == ChangeError.NeedsJoint)
-            error = Changer.EnterJoint(current, mode != ChangeMode.JointUntilLeft, changes, out next);
-        return error == ChangeError.None ? AppendConfiguration(next) : Refuse(ChangeStatus.Refused, error);
+            error = Changer.EnterJoint(currentConfiguration, mode != ChangeMode.JointUntilLeft, changes, out nextConfiguration);
+        return error == ChangeError.None ? AppendConfiguration(nextConfiguration) : Refuse(ChangeStatus.Refused, error);
     }
 
     public ChangeResult LeaveJoint()
@@ -51,28 +54,28 @@ internal sealed class LeaderMembershipManager(Protocol protocol, LogReplicator r
             return Refuse(ChangeStatus.NoCommitInTerm, ChangeError.None);
         if (!CanStartChange)
             return Refuse(ChangeStatus.InFlight, ChangeError.None);
-        ChangeError error = Changer.LeaveJoint(protocol.Configuration, out Configuration next);
-        return error == ChangeError.None ? AppendConfiguration(next) : Refuse(ChangeStatus.Refused, error);
+        ChangeError error = Changer.LeaveJoint(protocol.Configuration, out Configuration nextConfiguration);
+        return error == ChangeError.None ? AppendConfiguration(nextConfiguration) : Refuse(ChangeStatus.Refused, error);
     }
 
     /// <summary>Raises the format to the newest that every member supports.</summary>
-    public ChangeResult RaiseLogFormat(bool ignoreNeverSeen = false)
+    public ChangeResult RaiseLogFormat(bool ignoreNeverSeenVoters = false)
     {
         if (!protocol.HasCommittedInTerm)
             return Refuse(ChangeStatus.NoCommitInTerm, ChangeError.None);
         if (!CanStartChange || protocol.Configuration.IsJoint)
             return Refuse(ChangeStatus.InFlight, ChangeError.None);
-        if (protocol.PeerFormats.FindNewerFormatAllSupport(ignoreNeverSeen) is not { } newerFormat)
+        if (protocol.PeerFormats.FindNewerCommonFormat(ignoreNeverSeenVoters) is not { } newerFormat)
             return Refuse(ChangeStatus.Refused, ChangeError.NoNewerFormat);
-        ChangeError error = Changer.Raise(protocol.Configuration, newerFormat, out Configuration next);
+        ChangeError error = Changer.Raise(protocol.Configuration, newerFormat, out Configuration nextConfiguration);
         Invariant.Check(error == ChangeError.None);
-        return AppendConfiguration(WithGroupIdentityIfDue(next) ?? next);
+        return AppendConfiguration(WithGroupIdentityIfDue(nextConfiguration) ?? nextConfiguration);
     }
 
     /// <summary>Handles new reports of supported formats. It wakes a quiesced group only if the format can be raised.</summary>
     public void OnPeerFormatsChanged()
     {
-        if (!protocol.Options.RaisesFormat || protocol.PeerFormats.FindNewerFormatAllSupport(ignoreNeverSeen: true) is null)
+        if (!protocol.Options.RaisesFormat || protocol.PeerFormats.FindNewerCommonFormat(ignoreNeverSeenVoters: true) is null)
             return;
         _mayRaiseLogFormat = true;
         protocol.Quiescence.RecordActivity();
@@ -185,27 +188,27 @@ internal sealed class LeaderMembershipManager(Protocol protocol, LogReplicator r
 
     private bool TryRaiseLogFormat()
     {
-        bool mayRaiseFormat = _mayRaiseLogFormat && protocol.PeerFormats.FindNewerFormatAllSupport(ignoreNeverSeen: true) is not null;
+        bool mayRaiseFormat = _mayRaiseLogFormat && protocol.PeerFormats.FindNewerCommonFormat(ignoreNeverSeenVoters: true) is not null;
         _mayRaiseLogFormat = false;
-        return mayRaiseFormat && RaiseLogFormat(ignoreNeverSeen: true).Status == ChangeStatus.Appended;
+        return mayRaiseFormat && RaiseLogFormat(ignoreNeverSeenVoters: true).Status == ChangeStatus.Appended;
     }
 
     private bool TryAssignGroupIdentity()
     {
-        Configuration? next = _mayAssignGroupIdentity ? WithGroupIdentityIfDue(protocol.Configuration) : null;
+        Configuration? nextConfiguration = _mayAssignGroupIdentity ? WithGroupIdentityIfDue(protocol.Configuration) : null;
         _mayAssignGroupIdentity = false;
-        return next is not null && AppendConfiguration(next).Status == ChangeStatus.Appended;
+        return nextConfiguration is not null && AppendConfiguration(nextConfiguration).Status == ChangeStatus.Appended;
     }
 
     // Returns the configuration with the group identity added, or null if that is not due. The disk identity of every member that has participated
     // must be recorded first. A member whose log lacks the group identity can then be recognized by its disk identity.
     private Configuration? WithGroupIdentityIfDue(Configuration configuration)
     {
-        bool needsIdentity = protocol.Options.GroupIdentity != 0 && configuration.Identity == 0
+        bool needsGroupIdentity = protocol.Options.GroupIdentity != 0 && configuration.Identity == 0
             && configuration.Format.Library >= ConfigurationCodec.IdentityFormat
             && Array.TrueForAll(
                 configuration.Members(), member => configuration.IncarnationOf(member) != 0 || protocol.PeerFormats.IsNeverSeenVoter(member));
-        if (!needsIdentity)
+        if (!needsGroupIdentity)
             return null;
         MutableConfiguration draft = new(configuration);
         draft.SetGroupIdentity(protocol.Options.GroupIdentity, protocol.Configurations.HasChangedSinceBootstrap);
@@ -213,13 +216,14 @@ internal sealed class LeaderMembershipManager(Protocol protocol, LogReplicator r
     }
 
     // Whether a change adds a member that is known not to support the active format. It would acknowledge entries that it cannot read.
-    private bool AddsMemberLackingLogFormat(ReadOnlySpan<MemberChange> changes)
+    private bool AddsIncompatibleMember(ReadOnlySpan<MemberChange> changes)
     {
         foreach (MemberChange change in changes)
         {
             bool isNewMember = change.Kind is not (MemberChangeKind.Remove or MemberChangeKind.Readdress)
                 && !protocol.Configuration.IsMember(change.Node);
-            if (isNewMember && protocol.PeerFormats.FormatsOf(change.Node) is not null && !protocol.PeerFormats.SupportsActiveFormat(change.Node))
+            if (isNewMember && protocol.PeerFormats.SupportedFormatsOf(change.Node) is not null
+                && !protocol.PeerFormats.SupportsActiveFormat(change.Node))
                 return true;
         }
         return false;
@@ -246,10 +250,10 @@ internal sealed class LeaderMembershipManager(Protocol protocol, LogReplicator r
         return false;
     }
 
-    private ChangeResult AppendConfiguration(Configuration next)
+    private ChangeResult AppendConfiguration(Configuration nextConfiguration)
     {
         LogPosition position = new(protocol.Term, protocol.Log.LastIndex.Next);
-        protocol.Append(new Entry(position, EntryKind.Configuration, ConfigurationCodec.Encode(next)));
+        protocol.Append(new Entry(position, EntryKind.Configuration, ConfigurationCodec.Encode(nextConfiguration)));
         return new ChangeResult(ChangeStatus.Appended, ChangeError.None, position, protocol.Self);
     }
 

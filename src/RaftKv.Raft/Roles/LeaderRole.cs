@@ -42,18 +42,18 @@ internal sealed class LeaderRole : RaftRoleBase
     public override void Enter()
     {
         // Without this, a failover that needs a witness would wait for the former leader a second time.
-        _replicator.FindPeer(Protocol.LastUnreachableLeader)?.Availability.MarkUnreachable();
+        _replicator.FindPeer(Protocol.LastUnreachableLeader)?.DownDetector.MarkUnreachable();
 
         // A new leader learns which earlier entries are committed only by committing an entry of its own term (Raft 5.4.2, 8). If the initial
         // configuration is not in the log and this build supports several formats, that entry carries the configuration. Every member then knows the
         // format before it reads a command.
-        if (Protocol.Configurations.Index == LogIndex.Zero && Protocol.Options.Formats.Max != LogFormat.First)
+        if (Protocol.Configurations.CurrentEntryIndex == LogIndex.Zero && Protocol.Options.Formats.Max != LogFormat.First)
             Append(EntryKind.Configuration, ConfigurationCodec.Encode(Protocol.Configuration));
         else
             Append(EntryKind.Noop, default);
     }
 
-    public override void Leave() => _readCoordinator.DropAll();
+    public override void Leave() => _readCoordinator.DropPendingReads();
 
     // Sends a heartbeat round after quiescence. It wakes the peers that quiesced, and shows which peers are still reachable.
     public override void OnWakeFromQuiescence()
@@ -91,7 +91,7 @@ internal sealed class LeaderRole : RaftRoleBase
         if (++_ticksSinceQuorumCheck >= Protocol.Options.ElectionTicks)
         {
             _ticksSinceQuorumCheck = 0;
-            if (!_replicator.CheckQuorumAndReset() && Protocol.Options.CheckQuorum)
+            if (!_replicator.CheckQuorumAndResetActivity() && Protocol.Options.CheckQuorum)
             {
                 Protocol.TransitionTo(Role.Follower, Protocol.Term, NodeId.None);
                 return;
@@ -154,8 +154,8 @@ internal sealed class LeaderRole : RaftRoleBase
 
     public override TransferCancelStatus CancelLeadershipTransfer() => _leadershipTransfer.Cancel();
 
-    public override ReadStatus Read(long requestId) =>
-        _readCoordinator.Add(new LeaderReadRequest(Protocol.Self, Protocol.Options.Session, requestId));
+    public override ReadStatus RequestReadIndex(long requestId) =>
+        _readCoordinator.AddRead(new LeaderReadRequest(Protocol.Self, Protocol.Options.Session, requestId));
 
     public override void OnLogRead(LogRange range, ReadOnlyMemory<Entry> entries) => _replicator.OnLogRead(range, entries);
 
@@ -165,7 +165,8 @@ internal sealed class LeaderRole : RaftRoleBase
         {
             case MessageKind.ReadIndexRequest:
                 ReadIndexRequest readRequest = (ReadIndexRequest)message;
-                return _readCoordinator.Add(new LeaderReadRequest(readRequest.From, readRequest.Session, readRequest.Sequence)) == ReadStatus.Waiting
+                return _readCoordinator.AddRead(
+                    new LeaderReadRequest(readRequest.From, readRequest.Session, readRequest.Sequence)) == ReadStatus.Waiting
                     ? ReceiveStatus.Accepted
                     : ReceiveStatus.NotForThisRole;
             case MessageKind.ProposeRequest:
@@ -183,7 +184,7 @@ internal sealed class LeaderRole : RaftRoleBase
         if (peer is null)
             return ReceiveStatus.UnknownSender;
         (peer.LastContactTick, peer.HasRespondedSinceElectionOrWake) = (Protocol.CurrentTick, true);
-        peer.Availability.OnResponse();
+        peer.DownDetector.OnResponse();
         if (peer.Incarnation != message.Incarnation)
         {
             peer.Incarnation = message.Incarnation;
@@ -229,7 +230,7 @@ internal sealed class LeaderRole : RaftRoleBase
     {
         if (response.Match > Protocol.Log.LastIndex)
             return ReceiveStatus.IndexPastEnd;
-        peer.IsActive = true;
+        peer.IsActiveSinceQuorumCheck = true;
         if (_replicator.OnAcknowledged(peer, response.Match) && response.Match > Protocol.CommitIndex)
             Protocol.CommitTo(_replicator.ComputeCommitIndex());
         return ReceiveStatus.Accepted;
@@ -237,7 +238,7 @@ internal sealed class LeaderRole : RaftRoleBase
 
     private ReceiveStatus Receive(PeerProgress peer, AppendRejection rejection)
     {
-        peer.IsActive = true;
+        peer.IsActiveSinceQuorumCheck = true;
         LogIndex matchHint = Protocol.Log.LastPossibleMatch(rejection.Hint).Index;
         return peer.OnRejected(rejection.Previous, matchHint) ? ReceiveStatus.Accepted : ReceiveStatus.Stale;
     }
@@ -246,7 +247,7 @@ internal sealed class LeaderRole : RaftRoleBase
     {
         if (response.Round > _readCoordinator.HeartbeatRound)
             return ReceiveStatus.Malformed;
-        peer.IsActive = true;
+        peer.IsActiveSinceQuorumCheck = true;
         peer.AcknowledgedHeartbeatRound = Math.Max(peer.AcknowledgedHeartbeatRound, response.Round);
         _readCoordinator.CompleteConfirmedReads();
         return ReceiveStatus.Accepted;
@@ -254,7 +255,7 @@ internal sealed class LeaderRole : RaftRoleBase
 
     private static ReceiveStatus ReceiveSnapshotReport(PeerProgress peer)
     {
-        peer.IsActive = true;
+        peer.IsActiveSinceQuorumCheck = true;
         if (peer.State != PeerState.Snapshot)
             return ReceiveStatus.Stale;
         // If the transfer failed, the next heartbeat repeats the offer, as it does when no report arrives.
@@ -296,8 +297,8 @@ internal sealed class LeaderRole : RaftRoleBase
             if (proposal.Payload.Length > Protocol.Options.EntryBytesMax)
                 return ProposeStatus.TooLarge;
         }
-        bool isFull = Protocol.IsWriteBacklogFull || Protocol.Log.UncommittedBytes >= Protocol.Options.UncommittedBytesMax;
-        return isFull ? ProposeStatus.Busy : ProposeStatus.Appended;
+        bool isBacklogFull = Protocol.IsWriteBacklogFull || Protocol.Log.UncommittedBytes >= Protocol.Options.UncommittedBytesMax;
+        return isBacklogFull ? ProposeStatus.Busy : ProposeStatus.Appended;
     }
 
     private LogPosition Append(EntryKind kind, ReadOnlyMemory<byte> payload)

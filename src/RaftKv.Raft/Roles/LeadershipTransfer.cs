@@ -53,7 +53,7 @@ internal sealed class LeadershipTransfer(Protocol protocol, LogReplicator replic
         PeerProgress? bestPeer = null;
         foreach (PeerProgress peer in replicator.Peers)
         {
-            bool isEligible = latencyTicksMax is { } ticks ? LogReplicator.RespondsWithin(peer, ticks) : peer.IsActive;
+            bool isEligible = latencyTicksMax is { } ticks ? LogReplicator.RespondsWithin(peer, ticks) : peer.IsActiveSinceQuorumCheck;
             if (MayLead(peer.Id) && isEligible && (bestPeer is null || peer.MatchIndex > bestPeer.MatchIndex))
                 bestPeer = peer;
         }

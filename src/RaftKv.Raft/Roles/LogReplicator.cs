@@ -75,12 +75,12 @@ internal sealed class LogReplicator
     }
 
     /// <summary>The last round that a quorum has echoed; the leader itself echoes at once.</summary>
-    public long QuorumConfirmedHeartbeatRound(long round)
+    public long QuorumConfirmedHeartbeatRound(long latestRound)
     {
         Span<Ack> roundAcks = _acks;
         for (int i = 0; i < _peers.Length; i++)
             roundAcks[i] = new Ack(_peers[i].Id, new LogIndex(_peers[i].AcknowledgedHeartbeatRound));
-        roundAcks[^1] = new Ack(_protocol.Self, new LogIndex(round));
+        roundAcks[^1] = new Ack(_protocol.Self, new LogIndex(latestRound));
         return JointQuorum.CommittedIndex(_protocol.Configuration, roundAcks).Value;
     }
 
@@ -88,14 +88,14 @@ internal sealed class LogReplicator
     /// Returns whether a quorum has responded since the last call. If not, the leader should step down, or clients would keep waiting on a
     /// partitioned leader (thesis 6.2).
     /// </summary>
-    public bool CheckQuorumAndReset()
+    public bool CheckQuorumAndResetActivity()
     {
         Ballot[] ballots = new Ballot[_peers.Length + 1];
         ballots[^1] = new Ballot(_protocol.Self, Granted: true);
         for (int i = 0; i < _peers.Length; i++)
         {
-            ballots[i] = new Ballot(_peers[i].Id, _peers[i].IsActive);
-            (_peers[i].WasActiveAtLastQuorumCheck, _peers[i].IsActive) = (_peers[i].IsActive, false);
+            ballots[i] = new Ballot(_peers[i].Id, _peers[i].IsActiveSinceQuorumCheck);
+            (_peers[i].WasActiveAtLastQuorumCheck, _peers[i].IsActiveSinceQuorumCheck) = (_peers[i].IsActiveSinceQuorumCheck, false);
         }
         return JointQuorum.VoteResult(_protocol.Configuration, ballots) == VoteResult.Won;
     }
@@ -115,13 +115,13 @@ internal sealed class LogReplicator
     {
         // A peer whose disk is no slower than the leader's does not count as down.
         int timeoutTicks = _protocol.Options.ElectionTicks;
-        int roundTicksMax = timeoutTicks + _protocol.ExtraTimeoutTicksForFlushes(_protocol.DiskLatency.CompletedWriteLatencyTicks);
+        int catchUpRoundTicksMax = timeoutTicks + _protocol.ExtraTimeoutTicksForFlushes(_protocol.DiskLatency.CompletedWriteLatencyTicks);
         foreach (PeerProgress peer in _peers)
         {
             peer.Tick();
             if (_protocol.CurrentTick - peer.LastContactTick >= timeoutTicks)
-                peer.Availability.MarkUnreachable();
-            peer.Availability.Tick(peer.MatchIndex, _protocol.Log.DurableIndex, roundTicksMax);
+                peer.DownDetector.MarkUnreachable();
+            peer.DownDetector.Tick(peer.MatchIndex, _protocol.Log.DurableIndex, catchUpRoundTicksMax);
         }
     }
 
@@ -134,8 +134,9 @@ internal sealed class LogReplicator
     /// <summary>Whether every peer has responded since the last quorum check and has the whole log.</summary>
     public bool AreAllPeersCaughtUp =>
         Array.TrueForAll(_peers, peer =>
-            peer is { State: PeerState.Replicate, IsActive: true } && peer.MatchIndex == _protocol.Log.LastIndex && peer.Inflight.Count == 0
-        && !peer.Availability.IsDown);
+            peer is { State: PeerState.Replicate, IsActiveSinceQuorumCheck: true } && peer.MatchIndex == _protocol.Log.LastIndex
+                && peer.Inflight.Count == 0
+        && !peer.DownDetector.IsDown);
 
     /// <summary>Tells every peer to quiesce, and includes the commit index.</summary>
     public void BroadcastQuiesce()
@@ -157,10 +158,10 @@ internal sealed class LogReplicator
                 RepeatSnapshotOffer(peer);
                 continue;
             }
-            bool isWaiting = peer.State == PeerState.Probe ? peer.IsProbeSent : peer.Inflight.Count > 0;
-            if (isWaiting && peer.MatchIndex == peer.MatchIndexAtHeartbeat)
+            bool isAwaitingResponse = peer.State == PeerState.Probe ? peer.IsProbeInFlight : peer.Inflight.Count > 0;
+            if (isAwaitingResponse && peer.MatchIndex == peer.MatchIndexAtLastHeartbeat)
                 SendAppend(peer, default);
-            peer.MatchIndexAtHeartbeat = peer.MatchIndex;
+            peer.MatchIndexAtLastHeartbeat = peer.MatchIndex;
             peer.PendingLogReadIndex = LogIndex.Zero;
         }
     }
@@ -270,7 +271,7 @@ internal sealed class LogReplicator
         peer.PendingLogReadIndex = peer.NextIndex;
         if (isReadAlreadyRequested)
             return;
-        LogIndex lastIndex = LogIndex.Min(_protocol.Log.FirstInMemory.Previous, new LogIndex(peer.NextIndex.Value + EntriesPerDiskReadMax - 1));
+        LogIndex lastIndex = LogIndex.Min(_protocol.Log.FirstIndexInMemory.Previous, new LogIndex(peer.NextIndex.Value + EntriesPerDiskReadMax - 1));
         _protocol.Outbox.Add(new LogRange(peer.NextIndex, lastIndex));
     }
 

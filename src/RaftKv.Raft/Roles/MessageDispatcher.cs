@@ -9,7 +9,7 @@ namespace RaftKv.Raft.Roles;
 internal sealed class MessageDispatcher(Protocol protocol)
 {
     /// <summary>The number of invalid messages. Routine rejections, such as stale messages, are not counted.</summary>
-    public long RefusedCount { get; private set; }
+    public long InvalidMessageCount { get; private set; }
 
     public ReceiveStatus Receive(Message message)
     {
@@ -19,7 +19,7 @@ internal sealed class MessageDispatcher(Protocol protocol)
         if (status is not (ReceiveStatus.Accepted or ReceiveStatus.Stale or ReceiveStatus.LeaderInContact or ReceiveStatus.NotForThisRole
             or ReceiveStatus.Amnesiac or ReceiveStatus.NoRoom))
         {
-            RefusedCount++;
+            InvalidMessageCount++;
             protocol.Outbox.Add(new MessageRefused { Term = protocol.Term, Status = status, From = message.From, Kind = message.Kind });
         }
         return status;
@@ -95,8 +95,8 @@ internal sealed class MessageDispatcher(Protocol protocol)
     // only if a later entry readmits it (Protocol.IsAwaitingAdmission). It may be the only member that can win. Trace: readmitted_candidate.
     private bool IsCandidateLogAhead(Message message) => message switch
     {
-        PreVoteRequest request => request.Last > protocol.Log.Last,
-        VoteRequest request => request.Last > protocol.Log.Last,
+        PreVoteRequest request => request.Last > protocol.Log.LastPosition,
+        VoteRequest request => request.Last > protocol.Log.LastPosition,
         _ => false,
     };
 

@@ -11,7 +11,7 @@ internal sealed class PeerLogFormatTracker(Protocol protocol)
     public void Update(IReadOnlyDictionary<NodeId, LogFormatRange> formats) => _reportedFormats = formats;
 
     /// <summary>Returns the formats that a member supports, or null if it has not reported them.</summary>
-    public LogFormatRange? FormatsOf(NodeId node)
+    public LogFormatRange? SupportedFormatsOf(NodeId node)
     {
         if (node == protocol.Self)
             return protocol.Options.Formats;
@@ -19,7 +19,7 @@ internal sealed class PeerLogFormatTracker(Protocol protocol)
     }
 
     /// <summary>Whether a member supports the active format. A member without a report is assumed to support only the first format.</summary>
-    public bool SupportsActiveFormat(NodeId node) => (FormatsOf(node) ?? LogFormatRange.First).Covers(protocol.Configuration.Format);
+    public bool SupportsActiveFormat(NodeId node) => (SupportedFormatsOf(node) ?? LogFormatRange.First).Covers(protocol.Configuration.Format);
 
     /// <summary>
     /// Whether a voter is an initial member that has never responded to a leader. Voters added later had to catch up first, so their disk identities
@@ -29,30 +29,30 @@ internal sealed class PeerLogFormatTracker(Protocol protocol)
         && configuration.IsVoter(node) && !configuration.IsWitness(node) && configuration.IncarnationOf(node) == 0;
 
     /// <summary>Returns the newest format that every member has reported as supported, or null if it is not newer than the active format.</summary>
-    /// <param name="ignoreNeverSeen">
+    /// <param name="ignoreNeverSeenVoters">
     /// Whether to ignore initial members that have never participated, provided that the other members form a quorum.
     /// </param>
-    public LogFormat? FindNewerFormatAllSupport(bool ignoreNeverSeen = false)
+    public LogFormat? FindNewerCommonFormat(bool ignoreNeverSeenVoters = false)
     {
         Configuration configuration = protocol.Configuration;
         LogFormat newestFormat = protocol.Options.Formats.Max;
         if (newestFormat == configuration.Format)
             return null;
         NodeId[] members = configuration.Members();
-        if (ignoreNeverSeen)
+        if (ignoreNeverSeenVoters)
         {
-            members = Array.FindAll(members, member => FormatsOf(member) is not null || !IsNeverSeenVoter(member));
+            members = Array.FindAll(members, member => SupportedFormatsOf(member) is not null || !IsNeverSeenVoter(member));
             if (JointQuorum.VoteResult(configuration, Array.ConvertAll(members, member => new Ballot(member, Granted: true))) != VoteResult.Won)
                 return null;
         }
         foreach (NodeId member in members)
         {
-            if (FormatsOf(member) is not { } formats)
+            if (SupportedFormatsOf(member) is not { } formats)
                 return null;
             newestFormat = LogFormat.Lower(newestFormat, formats.Max);
         }
         bool isNewer = newestFormat != configuration.Format && newestFormat.IsAtLeast(configuration.Format);
-        bool isSupported = Array.TrueForAll(members, member => FormatsOf(member) is not { } formats || formats.Covers(newestFormat));
-        return isNewer && isSupported ? newestFormat : null;
+        bool isSupportedByAll = Array.TrueForAll(members, member => SupportedFormatsOf(member) is not { } formats || formats.Covers(newestFormat));
+        return isNewer && isSupportedByAll ? newestFormat : null;
     }
 }

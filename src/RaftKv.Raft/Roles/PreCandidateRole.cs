@@ -22,7 +22,7 @@ internal sealed class PreCandidateRole(Protocol protocol, VoteTally? votes) : Ca
     public override void Tick()
     {
         base.Tick();
-        if (Protocol.Role == this && Protocol.EarlyElection.IsRunning)
+        if (Protocol.Role == this && Protocol.EarlyElection.IsInProgress)
             BroadcastPreVoteRequests();
     }
 
@@ -38,7 +38,7 @@ internal sealed class PreCandidateRole(Protocol protocol, VoteTally? votes) : Ca
     public void RequestPreVote(NodeId voter) => Protocol.Send(new PreVoteRequest
     {
         Header = Protocol.HeaderTo(voter, Protocol.Term.Next),
-        Last = Protocol.Log.Last,
+        Last = Protocol.Log.LastPosition,
     });
 
     public ReceiveStatus Receive(PreVoteResponse response)

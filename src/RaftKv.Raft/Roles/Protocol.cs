@@ -16,7 +16,7 @@ internal sealed class Protocol
     private LogIndex _lastIndexMatchingLeader;
     private long _readSequence;
     private long _lastLeaderContactTick;
-    private long _refusedShorterLogAtTick = long.MinValue / 2;
+    private long _laggingCandidateRefusalTick = long.MinValue / 2;
     private WriteLatencyEstimator _diskLatency;
 
     // Whether there was room for new entries at any time since the last tick.
@@ -35,7 +35,7 @@ internal sealed class Protocol
         Term = _restoredTerm = restored.HardState.Term;
         VotedFor = restored.HardState.VotedFor;
         CommitIndex = LogIndex.Max(LogIndex.Min(restored.HardState.Commit, restored.Last), ApplyFlow.AppliedIndex);
-        Invariant.Check(CommitIndex <= restored.Last && Log.Last.Term <= Term);
+        Invariant.Check(CommitIndex <= restored.Last && Log.LastPosition.Term <= Term);
         Log.OnCommitted(CommitIndex);
         Limits = options.EntryLimits;
         Log.SetInMemoryTargetBytes(Limits.WindowBytes);
@@ -139,14 +139,14 @@ internal sealed class Protocol
     /// learner_is_needed.
     /// </summary>
     public bool MayCampaign =>
-        (Configuration.IsVoter(Self) || Configurations.ConfigurationAt(CommitIndex).IsVoter(Self) || HasRecentlyRefusedShorterLog)
+        (Configuration.IsVoter(Self) || Configurations.ConfigurationAt(CommitIndex).IsVoter(Self) || RecentlyRefusedLaggingCandidate)
         && !Configuration.IsWitness(Self) && !IsDiskStuck && !IsAwaitingAdmission && Log.LastIndex >= CandidateLastIndexMin;
 
     /// <summary>The index that a log must reach before this member campaigns with it or votes for it.</summary>
     public LogIndex CandidateLastIndexMin { get; private set; }
 
     // Whether this member recently refused a candidate whose log is behind. Such a candidate retries within two election timeouts.
-    private bool HasRecentlyRefusedShorterLog => CurrentTick - _refusedShorterLogAtTick <= 2 * Options.ElectionTicks;
+    private bool RecentlyRefusedLaggingCandidate => CurrentTick - _laggingCandidateRefusalTick <= 2 * Options.ElectionTicks;
 
     /// <summary>
     /// Whether this member has no configuration yet, or its configuration records a different disk identity for it. It must then neither vote nor
@@ -170,14 +170,14 @@ internal sealed class Protocol
     public void OnLeaderContact()
     {
         _lastLeaderContactTick = CurrentTick;
-        EarlyElection.End();
+        EarlyElection.EndEarlyElection();
     }
 
     /// <summary>Records that a candidate counted on this member as a voter, but was refused because its log is behind.</summary>
-    public void OnRefusedShorterLog() => _refusedShorterLogAtTick = CurrentTick;
+    public void OnRefusedLaggingCandidate() => _laggingCandidateRefusalTick = CurrentTick;
 
     /// <summary>Sets <see cref="CandidateLastIndexMin"/>, and ends this member's campaign if its log is shorter.</summary>
-    public void RequireLogThrough(LogIndex index)
+    public void SetCandidateLastIndexMin(LogIndex index)
     {
         CandidateLastIndexMin = index;
         if (Role is CampaignRole && Log.LastIndex < index)
@@ -200,7 +200,7 @@ internal sealed class Protocol
         if (term > Term)
         {
             (Term, VotedFor, _lastIndexMatchingLeader, Deduplicator) = (term, NodeId.None, LogIndex.Zero, null);
-            EarlyElection.End();
+            EarlyElection.EndEarlyElection();
         }
         RandomizeElectionTimeout();
         Role = nextRole switch
@@ -261,7 +261,7 @@ internal sealed class Protocol
             return;
         // Persist the commit index once the group identity is committed, so that the next start knows its cluster without contacting a peer.
         if (CommitIndex < Configurations.FirstIndexWithGroupIdentity && index >= Configurations.FirstIndexWithGroupIdentity)
-            _hardState.ForceCommitWrite();
+            _hardState.ForceCommitIndexWrite();
         CommitIndex = index;
         Log.OnCommitted(CommitIndex);
     }
@@ -333,16 +333,16 @@ internal sealed class Protocol
         if (Quiescence.IsQuiesced)
             return;
         Quiescence.Tick();
-        _diskLatency.Tick(isWaiting: IsWritingToDisk || !_hadWriteCapacitySinceTick);
+        _diskLatency.Tick(hasPendingWrites: IsWritingToDisk || !_hadWriteCapacitySinceTick);
         _hadWriteCapacitySinceTick = !IsWriteBacklogFull;
         ApplyFlow.Tick();
         Role.Tick();
     }
 
-    public void Pump()
+    public void EmitPendingOutput()
     {
         Role.EmitPendingOutput();
-        if (ApplyFlow.NextRangeToRead(Log, CommitIndex) is { } range)
+        if (ApplyFlow.TakeNextRangeToRead(Log, CommitIndex) is { } range)
             Outbox.Add(range);
     }
 
@@ -405,14 +405,14 @@ internal sealed class Protocol
     public bool OnPersisted(long readyNumber)
     {
         _diskLatency.OnWriteCompleted();
-        bool hasLogAdvanced = Log.OnPersisted(readyNumber);
+        bool hasDurableIndexAdvanced = Log.OnPersisted(readyNumber);
         bool isVoteWritten = _hardState.OnPersisted(readyNumber);
-        if (!hasLogAdvanced && !isVoteWritten)
+        if (!hasDurableIndexAdvanced && !isVoteWritten)
             return false;
         EvictEntriesFromMemory();
-        (RaftRoleBase role, LogIndex commitIndex) = (Role, CommitIndex);
+        (RaftRoleBase previousRole, LogIndex previousCommitIndex) = (Role, CommitIndex);
         Role.OnPersisted();
-        return isVoteWritten || role != Role || commitIndex != CommitIndex || Configuration.Witnesses.Length > 0
+        return isVoteWritten || previousRole != Role || previousCommitIndex != CommitIndex || Configuration.Witnesses.Length > 0
             || !Log.IsInMemory(ApplyFlow.LastIndexSentToApply.Next);
     }
 
@@ -447,7 +447,7 @@ internal sealed class Protocol
 
     private void OnConfigurationChanged()
     {
-        Outbox.Add(new ConfigurationChanged { Term = Term, Index = Configurations.Index, Configuration = Configuration });
+        Outbox.Add(new ConfigurationChanged { Term = Term, Index = Configurations.CurrentEntryIndex, Configuration = Configuration });
         Role.OnConfigurationChanged();
     }
 }

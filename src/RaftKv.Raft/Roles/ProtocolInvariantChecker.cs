@@ -10,7 +10,7 @@ internal sealed class ProtocolInvariantChecker(Protocol protocol)
     public void Run()
     {
         _logChecker.Run(protocol.Log, protocol.CommitIndex);
-        Invariant.Check(protocol.CommitIndex <= protocol.Log.LastIndex && protocol.Log.Last.Term <= protocol.Term);
+        Invariant.Check(protocol.CommitIndex <= protocol.Log.LastIndex && protocol.Log.LastPosition.Term <= protocol.Term);
         protocol.Configurations.CheckInvariants(protocol.Log);
         protocol.ApplyFlow.CheckInvariants(protocol.Log, protocol.CommitIndex);
         (protocol.Role as LeaderRole)?.Replicator.CheckInvariants();

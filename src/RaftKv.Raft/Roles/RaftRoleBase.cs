@@ -80,20 +80,20 @@ internal abstract class RaftRoleBase(Protocol protocol)
 
     public virtual TransferCancelStatus CancelLeadershipTransfer() => TransferCancelStatus.NotLeader;
 
-    public virtual ReadStatus Read(long requestId) => ReadStatus.NoLeader;
+    public virtual ReadStatus RequestReadIndex(long requestId) => ReadStatus.NoLeader;
 
     /// <inheritdoc cref="RaftCore.Bootstrap"/>
-    public bool Bootstrap(Configuration initial)
+    public bool Bootstrap(Configuration initialConfiguration)
     {
         if (Protocol.Log.LastIndex != LogIndex.Zero || !Protocol.Configuration.Voters.IsEmpty || Protocol.Leader != NodeId.None
-            || Protocol.SnapshotReceiver.IsInProgress || initial.Voters.IsEmpty)
+            || Protocol.SnapshotReceiver.IsInProgress || initialConfiguration.Voters.IsEmpty)
         {
             return false;
         }
 
         LogPosition firstPosition = new(new Term(1), new LogIndex(1));
         Protocol.TransitionTo(Role.Follower, Protocol.Term < firstPosition.Term ? firstPosition.Term : Protocol.Term, NodeId.None);
-        Protocol.Append(new Entry(firstPosition, EntryKind.Configuration, ConfigurationCodec.Encode(initial)));
+        Protocol.Append(new Entry(firstPosition, EntryKind.Configuration, ConfigurationCodec.Encode(initialConfiguration)));
         return true;
     }
 
@@ -129,8 +129,9 @@ internal abstract class RaftRoleBase(Protocol protocol)
         List<ProposalResult> results = new(request.Proposals.Length);
         foreach (ref readonly Proposal proposal in request.Proposals.Span)
         {
-            bool mayBeAppended = request.Term == Protocol.Term && Protocol.MayHaveAppendedProposal(request.From, request.Session, proposal.RequestId);
-            if (!mayBeAppended)
+            bool mayHaveBeenAppended = request.Term == Protocol.Term
+                && Protocol.MayHaveAppendedProposal(request.From, request.Session, proposal.RequestId);
+            if (!mayHaveBeenAppended)
                 results.Add(new ProposalResult(proposal.RequestId, ProposeStatus.NotLeader, default, Protocol.Leader));
         }
         if (results.Count == 0)

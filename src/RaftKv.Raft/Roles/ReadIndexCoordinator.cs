@@ -7,7 +7,7 @@ namespace RaftKv.Raft.Roles;
 /// Confirms leadership for reads (thesis 6.4). If a quorum echoes a heartbeat round, no newer leader existed when the round started. Without this
 /// check, a deposed leader could serve stale reads.
 /// </summary>
-internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator replicator, LeadershipTransfer transfer)
+internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator replicator, LeadershipTransfer leadershipTransfer)
 {
     private readonly LeaderLease _lease = new(protocol);
     private readonly LeaderReadQueue _reads = new();
@@ -15,7 +15,7 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator repl
     /// <summary>The latest heartbeat round.</summary>
     public long HeartbeatRound { get; private set; } = 1;
 
-    public ReadStatus Add(LeaderReadRequest read)
+    public ReadStatus AddRead(LeaderReadRequest read)
     {
         if (_reads.Count >= protocol.Options.PendingReadsMax)
             return ReadStatus.Busy;
@@ -43,7 +43,7 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator repl
     {
         HeartbeatRound++;
         if (protocol.Options.LeaseReads)
-            _lease.OnRoundSent(HeartbeatRound);
+            _lease.OnHeartbeatRoundSent(HeartbeatRound);
         replicator.BroadcastHeartbeat(HeartbeatRound);
         CompleteConfirmedReads();
     }
@@ -55,13 +55,13 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator repl
             return;
         long confirmedRound = replicator.QuorumConfirmedHeartbeatRound(HeartbeatRound);
         if (protocol.Options.LeaseReads)
-            _lease.OnRoundConfirmed(confirmedRound);
-        (List<LeaderReadRequest> confirmedReads, LogIndex index) = _reads.TakeConfirmed(confirmedRound);
+            _lease.OnHeartbeatRoundConfirmed(confirmedRound);
+        (List<LeaderReadRequest> confirmedReads, LogIndex readIndex) = _reads.TakeConfirmed(confirmedRound);
         foreach (LeaderReadRequest read in confirmedReads)
-            Respond(read, index);
+            Respond(read, readIndex);
     }
 
-    public void DropAll()
+    public void DropPendingReads()
     {
         foreach (LeaderReadRequest read in _reads.TakeAll())
         {
@@ -77,14 +77,14 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator repl
     public bool MayServeLeaseReads =>
         protocol.Options is { LeaseReads: true, CheckQuorum: true }
         && protocol.HasCommittedInTerm
-        && !transfer.HasEverSentTimeoutNow
+        && !leadershipTransfer.HasEverSentTimeoutNow
         && _lease.IsHeld;
 
-    private void Respond(LeaderReadRequest read, LogIndex index)
+    private void Respond(LeaderReadRequest read, LogIndex readIndex)
     {
         if (read.From == protocol.Self)
         {
-            protocol.Outbox.Add(new ReadResult(read.RequestNumber, ReadOutcome.Confirmed, index));
+            protocol.Outbox.Add(new ReadResult(read.RequestNumber, ReadOutcome.Confirmed, readIndex));
             return;
         }
         protocol.Send(new ReadIndexResponse
@@ -92,7 +92,7 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator repl
             Header = protocol.HeaderTo(read.From),
             Session = read.SessionId,
             Sequence = read.RequestNumber,
-            Index = index,
+            Index = readIndex,
         });
     }
 }

@@ -17,7 +17,7 @@ internal static class VoteRequestHandler
         if (isNewTerm && protocol.VotedFor != NodeId.None && !protocol.IsVoteDurable)
             return ReceiveStatus.NotForThisRole;
         bool isCandidatePreferred = protocol.EarlyElection.ShouldYieldToCandidate(request);
-        bool granted = IsUpToDate(protocol, request.Last) && isNewTerm && !protocol.IsAwaitingAdmission && isCandidatePreferred;
+        bool granted = IsCandidateLogUpToDate(protocol, request.Last) && isNewTerm && !protocol.IsAwaitingAdmission && isCandidatePreferred;
         protocol.Send(new PreVoteResponse
         {
             Header = protocol.HeaderTo(request.From, granted ? request.Term : protocol.Term),
@@ -38,7 +38,7 @@ internal static class VoteRequestHandler
         if (request.Term > protocol.Term)
             protocol.TransitionTo(Role.Follower, request.Term, NodeId.None);
         bool canVote = protocol.VotedFor == request.From || (protocol.VotedFor == NodeId.None && protocol.Leader == NodeId.None);
-        bool granted = IsUpToDate(protocol, request.Last) && canVote && !protocol.IsAwaitingAdmission;
+        bool granted = IsCandidateLogUpToDate(protocol, request.Last) && canVote && !protocol.IsAwaitingAdmission;
         if (granted)
         {
             protocol.VoteFor(request.From);
@@ -62,14 +62,14 @@ internal static class VoteRequestHandler
     }
 
     // Whether a candidate's log is at least as up to date as this member's (Raft 5.4.1). Otherwise a new leader could lack committed entries. A
-    // refusal is recorded, because it can mean that this member must campaign itself (see <see cref="Protocol.MayLead"/>).
-    private static bool IsUpToDate(Protocol protocol, LogPosition candidateLastPosition)
+    // refusal is recorded, because it can mean that this member must campaign itself (see Protocol.MayCampaign).
+    private static bool IsCandidateLogUpToDate(Protocol protocol, LogPosition candidateLastPosition)
     {
         if (candidateLastPosition.Index < protocol.CandidateLastIndexMin)
             return false;
-        if (candidateLastPosition >= protocol.Log.Last)
+        if (candidateLastPosition >= protocol.Log.LastPosition)
             return true;
-        protocol.OnRefusedShorterLog();
+        protocol.OnRefusedLaggingCandidate();
         return false;
     }
 

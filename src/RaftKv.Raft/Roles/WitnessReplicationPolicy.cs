@@ -16,11 +16,11 @@ internal readonly struct WitnessReplicationPolicy(Protocol protocol, LogReplicat
         get
         {
             Configuration configuration = protocol.Configuration;
-            LogIndex lastOnAnyVoter = LogIndex.Max(
+            LogIndex lastIndexOnAnyVoter = LogIndex.Max(
                 LastIndexDurableOnDataVoters(1, configuration.Voters), LastIndexDurableOnDataVoters(1, configuration.VotersOutgoing));
-            LogIndex lastOnEnoughVoters = LogIndex.Min(
+            LogIndex lastIndexOnEnoughVoters = LogIndex.Min(
                 LastSendableIndexFor(configuration.Voters), LastSendableIndexFor(configuration.VotersOutgoing));
-            return LogIndex.Min(lastOnAnyVoter, LogIndex.Max(lastOnEnoughVoters, protocol.CommitIndex));
+            return LogIndex.Min(lastIndexOnAnyVoter, LogIndex.Max(lastIndexOnEnoughVoters, protocol.CommitIndex));
         }
     }
 
@@ -36,7 +36,7 @@ internal readonly struct WitnessReplicationPolicy(Protocol protocol, LogReplicat
             LogIndex requiredIndex = protocol.HasCommittedInTerm ? protocol.CommitIndex : LogIndex.Zero;
             int copyCount = IsDataVoter(protocol.Self) ? 1 : 0;
             foreach (PeerProgress peer in replicator.Peers)
-                copyCount += IsDataVoter(peer.Id) && !peer.Availability.IsDown && peer.MatchIndex >= requiredIndex ? 1 : 0;
+                copyCount += IsDataVoter(peer.Id) && !peer.DownDetector.IsDown && peer.MatchIndex >= requiredIndex ? 1 : 0;
             return copyCount < 2;
         }
     }
@@ -46,7 +46,7 @@ internal readonly struct WitnessReplicationPolicy(Protocol protocol, LogReplicat
         // The leader never counts as down. If its disk stalls, it transfers leadership instead.
         int availableVoterCount = 0;
         foreach (NodeId voter in voters)
-            availableVoterCount += IsDataVoter(voter) && replicator.FindPeer(voter) is not { Availability.IsDown: true } ? 1 : 0;
+            availableVoterCount += IsDataVoter(voter) && replicator.FindPeer(voter) is not { DownDetector.IsDown: true } ? 1 : 0;
         int failuresTolerated = (voters.Length - 1) / 2;
         return availableVoterCount == 0
             ? protocol.Log.LastIndex

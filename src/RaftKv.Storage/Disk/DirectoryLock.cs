@@ -42,7 +42,7 @@ internal sealed class DirectoryLock : IDisposable
         try
         {
             string path = Path.Combine(directory, FileName);
-            return new DirectoryLock(directory, OperatingSystem.IsWindows() ? OpenUnshared(directory, path) : OpenLocked(directory, path));
+            return new DirectoryLock(directory, OperatingSystem.IsWindows() ? OpenUnshared(directory, path) : OpenAndLock(directory, path));
         }
         catch
         {
@@ -63,22 +63,22 @@ internal sealed class DirectoryLock : IDisposable
 
     /// <summary>Creates the exception for a failed attempt to lock.</summary>
     /// <param name="directory">The directory.</param>
-    /// <param name="error">The error number of <c>flock</c>.</param>
-    internal static StorageException CreateLockError(string directory, int error) => LibC.IsWouldBlock(error)
+    /// <param name="errno">The error number of <c>flock</c>.</param>
+    internal static StorageException CreateLockError(string directory, int errno) => LibC.IsWouldBlock(errno)
         ? new StorageLockedException($"{directory} is locked by another live process.")
         : new StorageIoException(
-            $"{directory} cannot be locked: {LibC.DescribeError(error)}. The directory was not opened, "
+            $"{directory} cannot be locked: {LibC.DescribeError(errno)}. The directory was not opened, "
             + "because without a lock two processes could corrupt it; put it on a file system that can lock files.");
 
-    private static SafeFileHandle OpenLocked(string directory, string path)
+    private static SafeFileHandle OpenAndLock(string directory, string path)
     {
-        SafeFileHandle file = LibC.OpenOrCreate(path, out int error)
-            ?? throw new StorageIoException($"Opening {path} failed: {LibC.DescribeError(error)}.");
-        error = LibC.LockExclusively(file);
-        if (error == 0)
+        SafeFileHandle file = LibC.OpenOrCreate(path, out int errno)
+            ?? throw new StorageIoException($"Opening {path} failed: {LibC.DescribeError(errno)}.");
+        errno = LibC.LockExclusively(file);
+        if (errno == 0)
             return file;
         file.Dispose();
-        throw CreateLockError(directory, error);
+        throw CreateLockError(directory, errno);
     }
 
     private static SafeFileHandle OpenUnshared(string directory, string path)

@@ -33,14 +33,14 @@ internal static partial class LibC
     private const int CloseOnExecDarwin = 0x1000000;
 
     /// <summary>Whether an error number means a full device, an exceeded quota or an exceeded file size limit.</summary>
-    public static bool IsOutOfSpace(int error) =>
-        error is ErrnoNoSpace or ErrnoFileTooLarge || error == (OperatingSystem.IsLinux() ? ErrnoQuotaExceededLinux : ErrnoQuotaExceededDarwin);
+    public static bool IsOutOfSpace(int errno) =>
+        errno is ErrnoNoSpace or ErrnoFileTooLarge || errno == (OperatingSystem.IsLinux() ? ErrnoQuotaExceededLinux : ErrnoQuotaExceededDarwin);
 
     /// <summary>Whether an error number means that the lock is already held.</summary>
-    public static bool IsWouldBlock(int error) => error == (OperatingSystem.IsLinux() ? ErrnoWouldBlockLinux : ErrnoWouldBlockDarwin);
+    public static bool IsWouldBlock(int errno) => errno == (OperatingSystem.IsLinux() ? ErrnoWouldBlockLinux : ErrnoWouldBlockDarwin);
 
     /// <summary>Returns the system's message for an error number.</summary>
-    public static string DescribeError(int error) => $"{Marshal.GetPInvokeErrorMessage(error)} (error {error})";
+    public static string DescribeError(int errno) => $"{Marshal.GetPInvokeErrorMessage(errno)} (error {errno})";
 
     /// <summary>Returns the process's file size limit (<c>ulimit -f</c>), in bytes.</summary>
     /// <remarks>A process that exceeds the limit is killed by a signal.</remarks>
@@ -56,25 +56,25 @@ internal static partial class LibC
     public static int BeginWriteBack(SafeFileHandle file, long offset, long length) => CallSyncFileRange(file, offset, length, SyncRangeWrite);
 
     /// <summary>Waits for a range's writeback to complete. Linux only. Returns zero or the error number.</summary>
-    public static int AwaitWriteBack(SafeFileHandle file, long offset, long length) => CallSyncFileRange(file, offset, length, SyncRangeWaitBefore);
+    public static int WaitForWriteBack(SafeFileHandle file, long offset, long length) => CallSyncFileRange(file, offset, length, SyncRangeWaitBefore);
 
     private static int CallSyncFileRange(SafeFileHandle file, long offset, long length, int flags)
     {
-        int error;
+        int errno;
         do
-            error = SyncFileRange(file, offset, length, flags) == 0 ? 0 : Marshal.GetLastPInvokeError();
-        while (error == ErrnoInterrupted);
-        return error == ErrnoNotImplemented ? 0 : error;
+            errno = SyncFileRange(file, offset, length, flags) == 0 ? 0 : Marshal.GetLastPInvokeError();
+        while (errno == ErrnoInterrupted);
+        return errno == ErrnoNotImplemented ? 0 : errno;
     }
 
     /// <summary>Locks a file exclusively, without waiting. Returns zero or the error number.</summary>
     public static int LockExclusively(SafeFileHandle file)
     {
-        int error;
+        int errno;
         do
-            error = FLock(file, FlockExclusive | FlockNonBlocking) == 0 ? 0 : Marshal.GetLastPInvokeError();
-        while (error == ErrnoInterrupted);
-        return error;
+            errno = FLock(file, FlockExclusive | FlockNonBlocking) == 0 ? 0 : Marshal.GetLastPInvokeError();
+        while (errno == ErrnoInterrupted);
+        return errno;
     }
 
     /// <summary>Releases a lock, even if a child process has a copy of the handle.</summary>
@@ -83,11 +83,11 @@ internal static partial class LibC
     /// <summary>Reserves blocks and extends the length. Zero, or the error number.</summary>
     public static int PreallocateBlocks(SafeFileHandle file, long offset, long length)
     {
-        int error;
+        int errno;
         do
-            error = PosixFAllocate(file, offset, length);
-        while (error == ErrnoInterrupted);
-        return error;
+            errno = PosixFAllocate(file, offset, length);
+        while (errno == ErrnoInterrupted);
+        return errno;
     }
 
     /// <summary>
@@ -111,13 +111,13 @@ internal static partial class LibC
     }
 
     /// <summary>Opens a file for reading and writing, and creates it if necessary. On failure, returns null and the error number.</summary>
-    public static SafeFileHandle? OpenOrCreate(string path, out int error)
+    public static SafeFileHandle? OpenOrCreate(string path, out int errno)
     {
-        SafeFileHandle? file = Open(path, OpenReadWrite, out error);
-        if (file is not null || error != ErrnoNoSuchFile)
+        SafeFileHandle? file = Open(path, OpenReadWrite, out errno);
+        if (file is not null || errno != ErrnoNoSuchFile)
             return file;
-        error = CreateEmptyOwnerOnlyFile(path);
-        return error == 0 ? Open(path, OpenReadWrite, out error) : null;
+        errno = CreateEmptyOwnerOnlyFile(path);
+        return errno == 0 ? Open(path, OpenReadWrite, out errno) : null;
     }
 
     /// <summary>Makes an empty file that only its owner can read. Zero, or the error number.</summary>
@@ -130,23 +130,23 @@ internal static partial class LibC
         int descriptor;
         while ((descriptor = Create(path, OwnerOnlyFileMode)) < 0)
         {
-            if (Marshal.GetLastPInvokeError() is not ErrnoInterrupted and var error)
-                return error;
+            if (Marshal.GetLastPInvokeError() is not ErrnoInterrupted and var errno)
+                return errno;
         }
         new SafeFileHandle(descriptor, ownsHandle: true).Dispose();
         return 0;
     }
 
-    private static SafeFileHandle? Open(string path, int access, out int error)
+    private static SafeFileHandle? Open(string path, int access, out int errno)
     {
         int flags = access | (OperatingSystem.IsMacOS() ? CloseOnExecDarwin : CloseOnExecLinux);
         nint descriptor;
         do
         {
             descriptor = OpenPath(path, flags);
-            error = descriptor < 0 ? Marshal.GetLastPInvokeError() : 0;
+            errno = descriptor < 0 ? Marshal.GetLastPInvokeError() : 0;
         }
-        while (error == ErrnoInterrupted);
+        while (errno == ErrnoInterrupted);
         return descriptor < 0 ? null : new SafeFileHandle(descriptor, ownsHandle: true);
     }
 

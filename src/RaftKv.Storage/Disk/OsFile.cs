@@ -99,11 +99,11 @@ internal sealed class OsFile : IStorageFile
         if (!OperatingSystem.IsLinux())
             return;
         // The kernel reports a writeback error only once, so the next flush would miss it. Treat it as a failed flush here.
-        int error = _lastWriteBackRange.Length > 0 ? LibC.AwaitWriteBack(_handle, _lastWriteBackRange.Offset, _lastWriteBackRange.Length) : 0;
+        int error = _lastWriteBackRange.Length > 0 ? LibC.WaitForWriteBack(_handle, _lastWriteBackRange.Offset, _lastWriteBackRange.Length) : 0;
         if (error == 0 && length > 0)
             error = LibC.BeginWriteBack(_handle, offset, length);
         if (error != 0)
-            MarkFailed(new IOException($"sync_file_range: {LibC.DescribeError(error)}", error));
+            MarkFailedAndThrow(new IOException($"sync_file_range: {LibC.DescribeError(error)}", error));
         _lastWriteBackRange = (offset, length);
     }
 
@@ -124,14 +124,14 @@ internal sealed class OsFile : IStorageFile
         }
         catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
-            MarkFailed(error);
+            MarkFailedAndThrow(error);
         }
     }
 
     // Marks the file as failed. After a failed flush, the kernel may mark unwritten pages as clean. A second flush would then succeed falsely, and
     // the next process would read data that is not on disk. Evicting the cache makes later reads come from the device.
     [DoesNotReturn]
-    private void MarkFailed(Exception error)
+    private void MarkFailedAndThrow(Exception error)
     {
         _hasFailed = true;
         OsFileCacheEvictor.Evict(_handle, 0, 0);

@@ -61,11 +61,11 @@ internal static class RetryingFileOperations
     }
 
     /// <inheritdoc cref="RetryWhileFileInUse(Action, TimeSpan?)"/>
-    public static T Open<T>(Func<T> operation, TimeSpan? waitMax = null)
+    public static T Open<T>(Func<T> openFile, TimeSpan? waitMax = null)
         where T : class
     {
         T? openedFile = null;
-        RetryWhileFileInUse(() => openedFile = operation(), waitMax);
+        RetryWhileFileInUse(() => openedFile = openFile(), waitMax);
         return openedFile!;
     }
 }

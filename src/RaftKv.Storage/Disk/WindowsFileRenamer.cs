@@ -40,8 +40,8 @@ internal static partial class WindowsFileRenamer
         using SafeFileHandle file = CreateFile(ToExtendedPath(from), DeleteAccess | SynchronizeAccess, ShareAll, 0, OpenExisting, 0, 0);
         if (file.IsInvalid)
             throw CreateException(Marshal.GetLastPInvokeError());
-        byte[] request = BuildRenameInfo(ToExtendedPath(to));
-        if (SetFileInformation(file, FileRenameInfoEx, request, request.Length) != 0)
+        byte[] renameInfo = BuildRenameInfo(ToExtendedPath(to));
+        if (SetFileInformation(file, FileRenameInfoEx, renameInfo, renameInfo.Length) != 0)
             return true;
         int error = Marshal.GetLastPInvokeError();
         return error is ErrorInvalidFunction or ErrorNotSupported or ErrorInvalidParameter ? false : throw CreateException(error);
@@ -59,11 +59,11 @@ internal static partial class WindowsFileRenamer
     internal static byte[] BuildRenameInfo(string to)
     {
         int nameBytes = Encoding.Unicode.GetByteCount(to);
-        byte[] request = new byte[NameOffset + nameBytes + sizeof(char) + sizeof(ushort)];
-        BinaryPrimitives.WriteUInt32LittleEndian(request, ReplaceIfExists | PosixSemantics);
-        BinaryPrimitives.WriteInt32LittleEndian(request.AsSpan(NameLengthOffset), nameBytes);
-        Encoding.Unicode.GetBytes(to, request.AsSpan(NameOffset));
-        return request;
+        byte[] renameInfo = new byte[NameOffset + nameBytes + sizeof(char) + sizeof(ushort)];
+        BinaryPrimitives.WriteUInt32LittleEndian(renameInfo, ReplaceIfExists | PosixSemantics);
+        BinaryPrimitives.WriteInt32LittleEndian(renameInfo.AsSpan(NameLengthOffset), nameBytes);
+        Encoding.Unicode.GetBytes(to, renameInfo.AsSpan(NameOffset));
+        return renameInfo;
     }
 
     private static IOException CreateException(int error) =>

@@ -29,13 +29,13 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
     private int _backoffFactor = 1;
     private volatile bool _isClosed;
 
-    private TreeFileShrinker Shrinker => store.Trees.Shrinker;
+    private TreeFileShrinker Shrinker => store.TreeStore.Shrinker;
 
     /// <summary>Starts the background thread if the file has surplus pages.</summary>
     public void StartIfNeeded()
     {
         _backgroundFailure?.Throw();
-        if (Shrinker.SurplusPages == 0)
+        if (Shrinker.SurplusPageCount == 0)
             return;
         lock (_gate)
         {
@@ -54,19 +54,19 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
         for (int round = 0; round < ShrinkRoundsMax && !_isClosed; round++)
         {
             store.Checkpoint();
-            if (Shrinker.SurplusPages == 0)
+            if (Shrinker.SurplusPageCount == 0)
                 return true;
             do
             {
                 if (Shrinker.PagesCreated > pagesCreatedMax)
                     return true;
-                store.Trees.YieldToWriteLockWaiter();
+                store.TreeStore.YieldToWriteLockWaiter();
             }
             while (!_isClosed && store.ShrinkStep(PagesMovedPerStep));
         }
         if (!_isClosed)
             store.Checkpoint();
-        return Shrinker.SurplusPages == 0;
+        return Shrinker.SurplusPageCount == 0;
     }
 
     private void Run()
@@ -86,7 +86,7 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
     {
         try
         {
-            return ReleaseSurplusPages(Shrinker.PagesCreated + Shrinker.SurplusPages / IntervalsToFillSurplusMin);
+            return ReleaseSurplusPages(Shrinker.PagesCreated + Shrinker.SurplusPageCount / IntervalsToFillSurplusMin);
         }
         catch (StorageException exception) when (exception is StorageFullException or StorageBusyException)
         {
@@ -99,12 +99,12 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
     {
         lock (_gate)
         {
-            while (!_isClosed && Shrinker.SurplusPages > 0)
+            while (!_isClosed && Shrinker.SurplusPageCount > 0)
             {
                 long pagesCreatedBefore = Shrinker.PagesCreated;
                 Monitor.Wait(_gate, intervalMilliseconds * _backoffFactor);
                 if (!_isClosed && !store.CompactionPending
-                    && (Shrinker.PagesCreated - pagesCreatedBefore) * IntervalsToFillSurplusMin < Shrinker.SurplusPages)
+                    && (Shrinker.PagesCreated - pagesCreatedBefore) * IntervalsToFillSurplusMin < Shrinker.SurplusPageCount)
                     return true;
             }
             // Clear this under the lock, so that the next StartIfNeeded call starts a new thread.

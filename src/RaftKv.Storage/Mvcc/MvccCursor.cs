@@ -12,14 +12,14 @@ namespace RaftKv.Storage.Mvcc;
 /// </remarks>
 public sealed class MvccCursor
 {
-    private readonly VersionReader _versions;
+    private readonly VersionReader _versionReader;
     private readonly BTreeCursor _cursor;
     private byte[] _copyBuffer = [];
 
-    internal MvccCursor(VersionReader versions)
+    internal MvccCursor(VersionReader versionReader)
     {
-        _versions = versions;
-        _cursor = new BTreeCursor(versions.Reader.File, versions.Reader, versions.Trees[MvccTreeId.Keys].Root);
+        _versionReader = versionReader;
+        _cursor = new BTreeCursor(versionReader.PageReader.File, versionReader.PageReader, versionReader.Trees[MvccTreeId.Keys].Root);
     }
 
     /// <summary>The key, copied into the cursor.</summary>
@@ -31,23 +31,23 @@ public sealed class MvccCursor
         get
         {
             ReadOnlySpan<byte> storedBytes = GetStoredBytes(out bool isOverflow);
-            return isOverflow ? ReadOverflow(VersionRecord.Parse(storedBytes, isOverflow)) : VersionRecord.ValueOf(storedBytes);
+            return isOverflow ? ReadOverflowValue(VersionRecord.Parse(storedBytes, isOverflow)) : VersionRecord.ValueOf(storedBytes);
         }
     }
 
     /// <summary>The revision at which the key was created.</summary>
-    public long CreateRevision => Record.CreateRevision;
+    public long CreateRevision => CurrentRecord.CreateRevision;
 
     /// <summary>Revision of the newest put.</summary>
-    public long ModRevision => Record.ModRevision;
+    public long ModRevision => CurrentRecord.ModRevision;
 
     /// <summary>The number of puts since the key was created, starting at 1.</summary>
-    public long Version => Record.Version;
+    public long Version => CurrentRecord.Version;
 
     /// <summary>The ID of the lease that the key is attached to, or 0 for none.</summary>
-    public long Lease => Record.LeaseId;
+    public long Lease => CurrentRecord.LeaseId;
 
-    private VersionRecord Record
+    private VersionRecord CurrentRecord
     {
         get
         {
@@ -76,42 +76,42 @@ public sealed class MvccCursor
 
     private ReadOnlySpan<byte> GetStoredBytes(out bool isOverflow)
     {
-        if (BufferedVersionLookup.EstimateBufferedKeyCount(_versions.Trees) == 0 || !TryCopyBufferedVersion(out ReadOnlySpan<byte> version))
+        if (BufferedVersionLookup.EstimateBufferedKeyCount(_versionReader.Trees) == 0 || !TryCopyBufferedVersion(out ReadOnlySpan<byte> versionBytes))
             return _cursor.GetStoredBytes(out isOverflow);
         isOverflow = false;
-        return version;
+        return versionBytes;
     }
 
-    // Copies the key's waiting version, if it has one. A copy is needed because the cursor pins only its own leaf.
-    private bool TryCopyBufferedVersion(out ReadOnlySpan<byte> version)
+    // Copies the key's buffered version, if it has one. A copy is needed because the cursor pins only its own leaf.
+    private bool TryCopyBufferedVersion(out ReadOnlySpan<byte> versionBytes)
     {
         ReadOnlySpan<byte> key = _cursor.Key;
-        _versions.Reader.Pin();
+        _versionReader.PageReader.Pin();
         try
         {
-            if (!BufferedVersionLookup.TryGet(_versions.Reader, _versions.Trees, key, out version))
+            if (!BufferedVersionLookup.TryGet(_versionReader.PageReader, _versionReader.Trees, key, out versionBytes))
                 return false;
-            version.CopyTo(ScratchBuffer.EnsureCapacity(ref _copyBuffer, version.Length));
-            version = _copyBuffer.AsSpan(0, version.Length);
+            versionBytes.CopyTo(ScratchBuffer.EnsureCapacity(ref _copyBuffer, versionBytes.Length));
+            versionBytes = _copyBuffer.AsSpan(0, versionBytes.Length);
             return true;
         }
         finally
         {
-            _versions.Reader.Unpin();
+            _versionReader.PageReader.Unpin();
         }
     }
 
-    private Span<byte> ReadOverflow(scoped in VersionRecord record)
+    private Span<byte> ReadOverflowValue(scoped in VersionRecord record)
     {
         int length = checked((int)record.ValueLength);
         try
         {
-            record.CopyValue(_versions.Reader, _versions.Trees, ScratchBuffer.EnsureCapacity(ref _copyBuffer, length));
+            record.CopyValue(_versionReader.PageReader, _versionReader.Trees, ScratchBuffer.EnsureCapacity(ref _copyBuffer, length));
             return _copyBuffer.AsSpan(0, length);
         }
         finally
         {
-            _versions.Reader.Unpin();
+            _versionReader.PageReader.Unpin();
         }
     }
 }

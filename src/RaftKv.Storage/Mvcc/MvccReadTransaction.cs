@@ -14,40 +14,41 @@ public sealed class MvccReadTransaction : IDisposable
 
     private readonly TreeStore _store;
     private readonly PageReader _reader;
-    private readonly VersionReader _versions;
+    private readonly VersionReader _versionReader;
     private bool _isDisposed;
 
     internal MvccReadTransaction(TreeStore store)
     {
         _store = store;
         _reader = store.BeginRead(out CommittedTreeState state);
-        _versions = new VersionReader(store, _reader, state.Trees, state.MetaFields);
+        _versionReader = new VersionReader(store, _reader, state.Trees, state.MetaFields);
     }
 
-    internal VersionReader Versions
+    internal VersionReader VersionReader
     {
         get
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
-            return _versions;
+            return _versionReader;
         }
     }
 
     /// <summary>The last log entry that this view includes.</summary>
-    public StorePosition Applied => new(_versions.MetaFields[MvccMetaFieldIndex.AppliedTerm], _versions.MetaFields[MvccMetaFieldIndex.AppliedIndex]);
+    public StorePosition Applied =>
+        new(_versionReader.MetaFields[MvccMetaFieldIndex.AppliedTerm], _versionReader.MetaFields[MvccMetaFieldIndex.AppliedIndex]);
 
     /// <summary>The newest revision in this view.</summary>
-    public long Revision => _versions.Revision;
+    public long Revision => _versionReader.Revision;
 
     /// <summary>The oldest revision that can be read, or 0 if the store was never compacted.</summary>
-    public long CompactedRevision => _versions.CompactedRevision;
+    public long CompactedRevision => _versionReader.CompactedRevision;
 
     /// <summary>The newest version of a key, or null.</summary>
     /// <exception cref="StorageCorruptException">A page is damaged.</exception>
-    public KeyValue? Get(ReadOnlySpan<byte> key) => Versions.Get(key);
+    public KeyValue? Get(ReadOnlySpan<byte> key) => VersionReader.Get(key);
 
     /// <inheritdoc cref="VersionReader.GetMetadata"/>
-    internal KeyMetadata GetMetadata(ReadOnlySpan<byte> key) => Versions.GetMetadata(key);
+    internal KeyMetadata GetMetadata(ReadOnlySpan<byte> key) => VersionReader.GetMetadata(key);
 
     /// <summary>Copies the newest value of a key without allocating.</summary>
     /// <param name="key">The key.</param>
@@ -56,16 +57,16 @@ public sealed class MvccReadTransaction : IDisposable
     /// <returns>Whether the key exists.</returns>
     public bool TryGetValue(ReadOnlySpan<byte> key, Span<byte> destination, out int length)
     {
-        VersionReader versions = Versions;
+        VersionReader versionReader = VersionReader;
         length = 0;
         _reader.Pin();
         try
         {
-            if (!versions.TryGetNewest(key, out VersionRecord record))
+            if (!versionReader.TryGetNewest(key, out VersionRecord record))
                 return false;
             length = checked((int)record.ValueLength);
             if (length <= destination.Length)
-                record.CopyValue(versions.Reader, versions.Trees, destination);
+                record.CopyValue(versionReader.PageReader, versionReader.Trees, destination);
             return true;
         }
         finally
@@ -75,19 +76,19 @@ public sealed class MvccReadTransaction : IDisposable
     }
 
     /// <summary>Reads a range, optionally at a past revision.</summary>
-    public RangeResult Range(RangeQuery query) => Versions.ExecuteRangeQuery(query);
+    public RangeResult Range(RangeQuery query) => VersionReader.ExecuteRangeQuery(query);
 
     /// <summary>Creates a cursor over the current keys. Call one of its seek methods first.</summary>
-    public MvccCursor Cursor() => new(Versions);
+    public MvccCursor Cursor() => new(VersionReader);
 
     /// <summary>Reads changes of whole revisions in order.</summary>
     public ChangeBatch ReadChanges(ChangeQuery query)
     {
-        VersionReader versions = Versions;
+        VersionReader versionReader = VersionReader;
         _reader.Pin();
         try
         {
-            return new ChangeReader(versions).Read(query);
+            return new ChangeReader(versionReader).Read(query);
         }
         finally
         {
@@ -102,10 +103,10 @@ public sealed class MvccReadTransaction : IDisposable
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(fromRevision, CompactedRevision);
         ArgumentNullException.ThrowIfNull(visit);
-        VersionReader versions = Versions;
+        VersionReader versionReader = VersionReader;
         try
         {
-            new ChangeMetadataWalker(versions, fromRevision).Visit(visit);
+            new ChangeMetadataWalker(versionReader, fromRevision).Visit(visit);
         }
         finally
         {
@@ -120,10 +121,10 @@ public sealed class MvccReadTransaction : IDisposable
     public long MeasureHistory(long fromRevision, long bytesMax, out long nextRevision)
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(fromRevision, CompactedRevision);
-        VersionReader versions = Versions;
+        VersionReader versionReader = VersionReader;
         try
         {
-            return new ChangeMetadataWalker(versions, fromRevision).EstimateHistoryBytes(bytesMax, out nextRevision);
+            return new ChangeMetadataWalker(versionReader, fromRevision).EstimateHistoryBytes(bytesMax, out nextRevision);
         }
         finally
         {
@@ -132,20 +133,20 @@ public sealed class MvccReadTransaction : IDisposable
     }
 
     /// <summary>The keys attached to a lease, in key order.</summary>
-    public IReadOnlyList<ReadOnlyMemory<byte>> KeysOfLease(long lease) => LeaseIndex.KeysOf(Versions, lease);
+    public IReadOnlyList<ReadOnlyMemory<byte>> KeysOfLease(long lease) => LeaseIndex.KeysOf(VersionReader, lease);
 
     /// <summary>Whether any key is attached to a lease.</summary>
-    internal bool HasKeysOfLease(long leaseId) => LeaseIndex.KeysOf(Versions, leaseId, bytesMax: 1).Count > 0;
+    internal bool HasKeysOfLease(long leaseId) => LeaseIndex.KeysOf(VersionReader, leaseId, bytesMax: 1).Count > 0;
 
     /// <summary>A named blob stored with the batches, or null.</summary>
-    public byte[]? GetBlob(ReadOnlySpan<byte> name) => NamedBlobReader.Get(Versions, name);
+    public byte[]? GetBlob(ReadOnlySpan<byte> name) => NamedBlobReader.Get(VersionReader, name);
 
     /// <summary>Lists the named blobs with a name prefix, in name order.</summary>
     /// <param name="prefix">The name prefix, or empty for all blobs.</param>
     /// <param name="after">The last name of the previous page, or empty for the first page.</param>
     /// <param name="blobsMax">The maximum number of blobs to return.</param>
     public IReadOnlyList<NamedBlob> ListBlobs(ReadOnlySpan<byte> prefix, ReadOnlySpan<byte> after, int blobsMax) =>
-        NamedBlobReader.List(Versions, prefix, after, blobsMax);
+        NamedBlobReader.List(VersionReader, prefix, after, blobsMax);
 
     /// <summary>
     /// Reads all versions in revision order: first the keys as of the compacted revision, then all later changes. Passing them to
@@ -159,8 +160,8 @@ public sealed class MvccReadTransaction : IDisposable
     /// <param name="visit">Receives the versions.</param>
     /// <param name="sortBytesMax">Memory for sorting the compacted versions. Less memory means more passes over the keys.</param>
     public void ReadVersions(VersionVisitor visit, long sortBytesMax) => ReadVersions(
-        visit, (versions, visitor) =>
-            new RevisionOrderVersionWalker(versions, sortBytesMax).Walk(versions.CompactedRevision, versions.Revision, visitor));
+        visit, (versionReader, visitor) =>
+            new RevisionOrderVersionWalker(versionReader, sortBytesMax).Walk(versionReader.CompactedRevision, versionReader.Revision, visitor));
 
     /// <summary>
     /// Reads the versions that changes created, including deletions, in revision order. Each call reads one part, which may end inside a revision.
@@ -173,9 +174,9 @@ public sealed class MvccReadTransaction : IDisposable
     public void ReadVersionsFrom(long revision, int order, long bytesMax, VersionVisitor visit)
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(revision, CompactedRevision);
-        ReadVersions(visit, (versions, visitor) =>
+        ReadVersions(visit, (versionReader, visitor) =>
         {
-            ChangeCursor cursor = new(versions);
+            ChangeCursor cursor = new(versionReader);
             long bytes = 0;
             for (bool hasChange = cursor.SeekAtLeast(revision, order); hasChange; hasChange = bytes < bytesMax && cursor.MoveNext())
             {
@@ -193,7 +194,7 @@ public sealed class MvccReadTransaction : IDisposable
     /// <param name="visit">Receives the versions.</param>
     /// <exception cref="StorageCorruptException">A page is damaged.</exception>
     public void ReadVersionsUnsorted(VersionVisitor visit) => ReadVersions(
-        visit, static (versions, visitor) => new StorageOrderVersionWalker(versions).Walk(visitor));
+        visit, static (versionReader, visitor) => new StorageOrderVersionWalker(versionReader).Walk(visitor));
 
     /// <summary>
     /// Computes a CRC-32C of the history up to a revision, as etcd's HashKV does. Stores with the same history have the same hash, regardless of
@@ -220,11 +221,11 @@ public sealed class MvccReadTransaction : IDisposable
     public RevisionStatus TryHash(long revision, IReadOnlyList<TransientValues> transient, long memoryBytesMax, out uint hash)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(memoryBytesMax);
-        VersionReader versions = Versions;
+        VersionReader versionReader = VersionReader;
         _reader.Pin();
         try
         {
-            EtcdHashKvCalculator hasher = new(versions, memoryBytesMax) { TransientMatcher = new() { Rules = transient } };
+            EtcdHashKvCalculator hasher = new(versionReader, memoryBytesMax) { TransientMatcher = new() { Rules = transient } };
             return hasher.TryCompute(revision, out hash);
         }
         finally
@@ -243,12 +244,12 @@ public sealed class MvccReadTransaction : IDisposable
     /// <exception cref="StorageCorruptException">A page is damaged.</exception>
     public byte[] HashSlice(ReadOnlySpan<byte> from, long bytesMax, out byte[] next)
     {
-        VersionReader versions = Versions;
+        VersionReader versionReader = VersionReader;
         _reader.Pin();
         try
         {
-            using MvccSliceHasher hash = new(versions, bytesMax);
-            return hash.Compute(from, out next);
+            using MvccSliceHasher hasher = new(versionReader, bytesMax);
+            return hasher.Compute(from, out next);
         }
         finally
         {
@@ -266,19 +267,19 @@ public sealed class MvccReadTransaction : IDisposable
     }
 
     /// <summary>Begins a scan of the keys as of the compacted revision. Use it only while this transaction is open.</summary>
-    internal CompactedVersionCursor ScanCompactedVersions(long sortBytesMax) => new(Versions, CompactedRevision, sortBytesMax);
+    internal CompactedVersionCursor ScanCompactedVersions(long sortBytesMax) => new(VersionReader, CompactedRevision, sortBytesMax);
 
     private void ReadVersions(VersionVisitor visit, Action<VersionReader, RevisionOrderVersionWalker.Visitor> walk)
     {
         ArgumentNullException.ThrowIfNull(visit);
-        VersionReader versions = Versions;
+        VersionReader versionReader = VersionReader;
         byte[] scratch = [];
         _reader.Pin();
         try
         {
-            walk(versions, (ReadOnlySpan<byte> key, in VersionRecord version) =>
+            walk(versionReader, (ReadOnlySpan<byte> key, in VersionRecord version) =>
             {
-                StoredVersion copy = versions.CopyToScratch(key, version, ref scratch);
+                StoredVersion copy = versionReader.CopyToScratch(key, version, ref scratch);
                 // Unpin during the callback, which may wait for a disk or a client. A long pin would make the writer wait for memory.
                 _reader.Unpin();
                 visit(copy);

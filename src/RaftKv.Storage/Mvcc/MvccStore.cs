@@ -28,75 +28,75 @@ public sealed class MvccStore : IDisposable
     private readonly MvccOptions _options;
 
     // SwitchToFile replaces the trees while readers run, so a reader must read this field only once.
-    private volatile TreeStore _store;
+    private volatile TreeStore _treeStore;
     private StoreMaintenanceRunner _maintenance;
 
     private MvccStore(TreeStore store, MvccOptions options)
     {
         _options = options;
-        Attach(store);
+        AttachTreeStore(store);
     }
 
     /// <summary>The newest format version of the file that this release knows; see <see cref="MvccWriteTransaction.RaiseFormat"/>.</summary>
     public static int NewestFormat => StoreFormatVersion.PackedValues;
 
     /// <summary>The newest revision; 1 in a fresh store.</summary>
-    public long Revision => _store.CurrentState.MetaFields[MvccMetaFieldIndex.RevisionMinusOne] + 1;
+    public long Revision => _treeStore.CurrentState.MetaFields[MvccMetaFieldIndex.RevisionMinusOne] + 1;
 
     /// <summary>The oldest revision that can be read, or 0 if the store was never compacted.</summary>
-    public long CompactedRevision => _store.CurrentState.MetaFields[MvccMetaFieldIndex.CompactedRevision];
+    public long CompactedRevision => _treeStore.CurrentState.MetaFields[MvccMetaFieldIndex.CompactedRevision];
 
     /// <summary>Format version of the file as of the newest batch: 2 for a new store, until it is raised.</summary>
-    public int Format => MetaPage.FormatVersionOf(_store.CurrentState.MetaFields);
+    public int Format => MetaPage.FormatVersionOf(_treeStore.CurrentState.MetaFields);
 
     /// <summary>The log position of the last committed batch.</summary>
-    public StorePosition Applied => AppliedPositionOf(_store.CurrentState.MetaFields);
+    public StorePosition Applied => AppliedPositionOf(_treeStore.CurrentState.MetaFields);
 
     /// <summary>The log position of the last checkpoint. Later batches are lost in a crash, and must be replayed.</summary>
-    public StorePosition Durable => AppliedPositionOf(_store.LastCheckpoint.MetaFields);
+    public StorePosition Durable => AppliedPositionOf(_treeStore.LastCheckpoint.MetaFields);
 
     /// <summary>
     /// Whether you should call <see cref="Checkpoint"/>. It becomes true when a replay would take too long, when dirty pages use too much memory, or
     /// when <see cref="Tidy"/> has freed space that only a checkpoint can release.
     /// </summary>
-    public bool CheckpointDue => _store.PendingReplayCost.ToEquivalentPutBytes(_store.PageSizeBytes) >= _options.CheckpointBytes
-        || _store.Cache.DirtyPages.DirtyBytes > _options.CheckpointDirtyBytesThreshold || _maintenance.AwaitsCheckpoint;
+    public bool CheckpointDue => _treeStore.PendingReplayCost.ToEquivalentPutBytes(_treeStore.PageSizeBytes) >= _options.CheckpointBytes
+        || _treeStore.Cache.DirtyPages.DirtyBytes > _options.CheckpointDirtyBytesThreshold || _maintenance.AwaitsCheckpoint;
 
     /// <summary>Whether compacted versions wait to be removed by <see cref="Tidy"/>.</summary>
     public bool CompactionPending
         =>
-            _store.CurrentState.MetaFields[MvccMetaFieldIndex.PhysicallyCompactedRevision]
-                < _store.CurrentState.MetaFields[MvccMetaFieldIndex.CompactedRevision];
+            _treeStore.CurrentState.MetaFields[MvccMetaFieldIndex.PhysicallyCompactedRevision]
+                < _treeStore.CurrentState.MetaFields[MvccMetaFieldIndex.CompactedRevision];
 
     /// <summary>
     /// The first damaged page that any read, write, check or compaction has found since the store was opened; null if none has. The undamaged parts
     /// stay readable.
     /// </summary>
-    internal StorageCorruptException? CorruptionError => _store.File.CorruptionError;
+    internal StorageCorruptException? CorruptionError => _treeStore.File.CorruptionError;
 
     /// <summary>Bytes of the file up to its last used page.</summary>
-    public long FileBytes => _store.File.OffsetOf(_store.FreeList.PageCount);
+    public long FileBytes => _treeStore.File.OffsetOf(_treeStore.FreeList.PageCount);
 
     /// <summary>The bytes of the file that hold data. The rest is free for new pages.</summary>
     public long UsedBytes
     {
         get
         {
-            TreeStore store = _store;
+            TreeStore store = _treeStore;
             return store.File.OffsetOf(store.FreeList.PageCount) - (store.FreeList.FreeCount + store.FreeList.PendingFreeCount) * store.PageSizeBytes;
         }
     }
 
     /// <summary>Native memory that pages take now, in bytes; <see cref="MvccOptions.CacheBytes"/> is the budget.</summary>
-    public long MemoryBytes => _store.Cache.AllocatedBytes;
+    public long MemoryBytes => _treeStore.Cache.AllocatedBytes;
 
     /// <summary>Whether the last checkpoint still has history that was compacted since.</summary>
-    internal bool CheckpointPrecedesCompaction => _store.LastCheckpoint.MetaFields[MvccMetaFieldIndex.CompactedRevision] < CompactedRevision;
+    internal bool CheckpointPrecedesCompaction => _treeStore.LastCheckpoint.MetaFields[MvccMetaFieldIndex.CompactedRevision] < CompactedRevision;
 
     /// <inheritdoc cref="MvccMetaFieldIndex.ErasedRevision"/>
-    internal long ErasedRevision => _store.CurrentState.MetaFields[MvccMetaFieldIndex.ErasedRevision];
+    internal long ErasedRevision => _treeStore.CurrentState.MetaFields[MvccMetaFieldIndex.ErasedRevision];
 
-    internal VersionWriter Writer { get; private set; }
+    internal VersionWriter VersionWriter { get; private set; }
 
     internal BufferedVersionWriter BufferedVersionWriter { get; private set; }
 
@@ -106,7 +106,7 @@ public sealed class MvccStore : IDisposable
 
     internal IdleFileShrinker IdleShrinker { get; private set; }
 
-    internal TreeStore Trees => _store;
+    internal TreeStore TreeStore => _treeStore;
 
     /// <summary>Opens the store in a directory (file <c>store.db</c>), and creates an empty store if there is none.</summary>
     /// <exception cref="StorageCorruptException">The file is not a store, or its last checkpoint is damaged. Nothing was changed.</exception>
@@ -128,12 +128,12 @@ public sealed class MvccStore : IDisposable
     /// <exception cref="StorageFailedException">An earlier checkpoint failed; reopen the store.</exception>
     public MvccWriteTransaction BeginWrite()
     {
-        _store.ThrottleWriter(_options.CheckpointBytes);
+        _treeStore.ThrottleWriter(_options.CheckpointBytes);
         return BeginUnthrottledWrite();
     }
 
     /// <summary>Begins a read transaction, which is a snapshot of the last committed batch.</summary>
-    public MvccReadTransaction BeginRead() => new(_store);
+    public MvccReadTransaction BeginRead() => new(_treeStore);
 
     /// <summary>Reads the current version of a key, without a transaction. It allocates only the copy of the key and value.</summary>
     /// <param name="key">The key.</param>
@@ -142,15 +142,15 @@ public sealed class MvccStore : IDisposable
     /// <exception cref="StorageCorruptException">A page is damaged.</exception>
     public bool TryGet(ReadOnlySpan<byte> key, out KeyValueEntry found)
     {
-        TreeStore store = _store;
+        TreeStore store = _treeStore;
         PageReader reader = store.BeginSingleLookup(out CommittedTreeState state);
         try
         {
             reader.Pin();
             bool isOverflow = false;
-            bool exists = BufferedVersionLookup.TryGet(reader, state.Trees, key, out ReadOnlySpan<byte> value)
-                || TreePointReader.TryGet(reader, state.Trees[MvccTreeId.Keys].Root, key, out value, out isOverflow);
-            found = exists ? KeyValueEntry.CopyFromRecord(reader, state.Trees, key, VersionRecord.Parse(value, isOverflow)) : default;
+            bool exists = BufferedVersionLookup.TryGet(reader, state.Trees, key, out ReadOnlySpan<byte> versionBytes)
+                || TreePointReader.TryGet(reader, state.Trees[MvccTreeId.Keys].Root, key, out versionBytes, out isOverflow);
+            found = exists ? KeyValueEntry.CopyFromRecord(reader, state.Trees, key, VersionRecord.Parse(versionBytes, isOverflow)) : default;
             return exists;
         }
         finally
@@ -165,7 +165,7 @@ public sealed class MvccStore : IDisposable
     /// </summary>
     /// <exception cref="StorageFullException">The disk is full. The previous checkpoint is intact, and you can retry.</exception>
     /// <exception cref="StorageFailedException">A flush failed; the store must be reopened.</exception>
-    public void Checkpoint() => _store.Checkpoint();
+    public void Checkpoint() => _treeStore.Checkpoint();
 
     /// <summary>
     /// Extends the file in advance for puts that are already accepted but not yet applied. It adds half of the store's size, up to 32 MiB, on top of
@@ -175,10 +175,10 @@ public sealed class MvccStore : IDisposable
     /// False if the disk has no space for the headroom. Stop accepting puts in that case. The existing space serves the puts in flight, and
     /// deletions, compaction and checkpoints keep working.
     /// </returns>
-    public bool KeepHeadroom() => _store.TryPreallocateHeadroom();
+    public bool KeepHeadroom() => _treeStore.TryPreallocateHeadroom();
 
     /// <inheritdoc cref="Pages.FileSpaceAllocator.HeadroomFractionAfterWrite"/>
-    internal double HeadroomFractionAfterWrite(long bytes) => _store.SpaceAllocator.HeadroomFractionAfterWrite(bytes);
+    internal double HeadroomFractionAfterWrite(long bytes) => _treeStore.SpaceAllocator.HeadroomFractionAfterWrite(bytes);
 
     /// <summary>
     /// Lets <see cref="Tidy"/> try again to shrink the file, after a reader prevented it. Call it periodically while the disk is full.
@@ -203,25 +203,25 @@ public sealed class MvccStore : IDisposable
         else if (_maintenance.IsShrinkDue)
             ShrinkStep(stepsMax);
         // Do these last, because they fail on a full disk, and the other steps free space.
-        MergeBufferedStep(stepsMax);
-        ConvertValuesStep(stepsMax);
+        MergeBufferedVersionsStep(stepsMax);
+        UpgradeValueFormatStep(stepsMax);
         if (_options.WritesAhead)
             IdleShrinker.StartIfNeeded();
         return TidyDue;
     }
 
     /// <summary>Begins a backup of the last checkpoint. Reads, writes and later checkpoints continue meanwhile.</summary>
-    public StoreBackup BeginBackup() => new(_store);
+    public StoreBackup BeginBackup() => new(_treeStore);
 
     /// <summary>Verifies the whole file while the store is in use: checksums, key order, and that each page is either used once or free.</summary>
     /// <param name="progress">Called periodically and at the end. May be null.</param>
-    public CheckReport Check(Action<StoreProgress>? progress = null) => new StoreIntegrityChecker(_store, progress).Run();
+    public CheckReport Check(Action<StoreProgress>? progress = null) => new StoreIntegrityChecker(_treeStore, progress).Run();
 
     /// <summary>Closes the store without a checkpoint. Batches after <see cref="Durable"/> are lost, unless you replay them from a log.</summary>
     public void Dispose()
     {
         IdleShrinker.Dispose();
-        _store.Dispose();
+        _treeStore.Dispose();
     }
 
     /// <summary>Opens a store's file under another name than <see cref="FileName"/>.</summary>
@@ -232,7 +232,7 @@ public sealed class MvccStore : IDisposable
     internal void CommitErasedRevision(long revision)
     {
         using MvccWriteTransaction batch = BeginUnthrottledWrite();
-        batch.Transaction.MetaFields[MvccMetaFieldIndex.ErasedRevision] = revision;
+        batch.TreeTransaction.MetaFields[MvccMetaFieldIndex.ErasedRevision] = revision;
         batch.Commit(Applied);
     }
 
@@ -243,12 +243,12 @@ public sealed class MvccStore : IDisposable
     /// <exception cref="StorageFailedException">The store accepts no more writes, and must be reopened.</exception>
     internal IDisposable SwitchToFile(IStorageDirectory directory, string name)
     {
-        TreeStore oldStore = _store;
+        TreeStore oldStore = _treeStore;
         IdleShrinker.Dispose();
         try
         {
             AtomicFileWriter.RenameDurably(directory, name, FileName, overwrite: true);
-            Attach(TreeStore.OpenExisting(directory, FileName, _options.CacheBytes, _options.ReserveBytes, _options.WritesAhead));
+            AttachTreeStore(TreeStore.OpenExisting(directory, FileName, _options.CacheBytes, _options.ReserveBytes, _options.WritesAhead));
             return oldStore;
         }
         catch (Exception failure)
@@ -260,19 +260,19 @@ public sealed class MvccStore : IDisposable
     }
 
     /// <summary>Makes all later batches and checkpoints throw <see cref="StorageFailedException"/>.</summary>
-    internal void MarkFailed(string reason) => _store.Pages.FailureReason ??= reason;
+    internal void MarkFailed(string reason) => _treeStore.PageManager.FailureReason ??= reason;
 
     /// <summary>Begins a batch without throttling, for maintenance or as part of another operation.</summary>
-    internal MvccWriteTransaction BeginUnthrottledWrite() => new(this, _store);
+    internal MvccWriteTransaction BeginUnthrottledWrite() => new(this, _treeStore);
 
     /// <summary>Removes about the given number of compacted versions in a separate batch. Returns true if more remain.</summary>
     internal bool CompactStep(int changesMax = 1000) => _maintenance.SweepCompactedVersions(changesMax);
 
-    /// <summary>Merges waiting versions into their leaves in a separate batch. Returns true if it ran a batch.</summary>
-    internal bool MergeBufferedStep(int versionsMax = 64) => _maintenance.MergeBufferedVersions(versionsMax);
+    /// <summary>Merges buffered versions into their leaves in a separate batch. Returns true if it ran a batch.</summary>
+    internal bool MergeBufferedVersionsStep(int versionsMax = 64) => _maintenance.MergeBufferedVersions(versionsMax);
 
     /// <summary>Converts values of an earlier format in a separate batch. Returns true if more may remain.</summary>
-    internal bool ConvertValuesStep(int pagesMax = 64) => _maintenance.UpgradeValueFormat(pagesMax);
+    internal bool UpgradeValueFormatStep(int pagesMax = 64) => _maintenance.UpgradeValueFormat(pagesMax);
 
     /// <summary>Moves pages from the end of the file into gaps, in a separate batch. Returns true if the round is unfinished.</summary>
     internal bool ShrinkStep(int pagesMax = 256) => _maintenance.ShrinkFile(pagesMax);
@@ -286,17 +286,17 @@ public sealed class MvccStore : IDisposable
     }
 
     [MemberNotNull(
-        nameof(_store), nameof(_maintenance), nameof(BufferedVersionWriter), nameof(Writer), nameof(KeyDeleter), nameof(BlobWriter),
+        nameof(_treeStore), nameof(_maintenance), nameof(BufferedVersionWriter), nameof(VersionWriter), nameof(KeyDeleter), nameof(BlobWriter),
         nameof(IdleShrinker))]
-    private void Attach(TreeStore store)
+    private void AttachTreeStore(TreeStore store)
     {
         BufferedVersionWriter = new BufferedVersionWriter(store, _options);
-        Writer = new VersionWriter(store, BufferedVersionWriter);
-        KeyDeleter = new KeyRangeDeleter(store, Writer, BufferedVersionWriter);
+        VersionWriter = new VersionWriter(store, BufferedVersionWriter);
+        KeyDeleter = new KeyRangeDeleter(store, VersionWriter, BufferedVersionWriter);
         BlobWriter = new BlobWriter(store);
         _maintenance = new StoreMaintenanceRunner(this, store, shrinksWhenIdle: _options.WritesAhead);
         IdleShrinker = new IdleFileShrinker(this, _options.IdleBeforeShrinkMilliseconds);
-        _store = store;
+        _treeStore = store;
     }
 
     private static StorePosition AppliedPositionOf(long[] metaFields) =>

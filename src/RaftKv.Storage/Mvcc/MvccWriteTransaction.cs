@@ -13,28 +13,28 @@ namespace RaftKv.Storage.Mvcc;
 /// </remarks>
 public sealed class MvccWriteTransaction : IDisposable
 {
-    private readonly MvccStore _owner;
-    private readonly TreeStore _store;
+    private readonly MvccStore _mvccStore;
+    private readonly TreeStore _treeStore;
     private readonly TreeTransaction _transaction;
-    private readonly VersionReader _versions;
+    private readonly VersionReader _versionReader;
     private long _commandRevision;
     private int _nextSubRevision;
     private int _lastLoadedSubRevision = -1;    // the order of the last version that this batch loaded
     private bool _hasEnded;
 
-    internal MvccWriteTransaction(MvccStore owner, TreeStore store)
+    internal MvccWriteTransaction(MvccStore mvccStore, TreeStore treeStore)
     {
-        _owner = owner;
-        _store = store;
-        _transaction = store.BeginWrite();
-        owner.Writer.PendingPuts.Clear();     // a batch that failed may have left buffered puts
-        owner.Writer.TransientMatcher.Rules = [];
-        owner.Writer.LeasesWithDetachedKeys = null;
-        _versions = new VersionReader(store, _transaction.Reader, _transaction.Trees, _transaction.MetaFields);
+        _mvccStore = mvccStore;
+        _treeStore = treeStore;
+        _transaction = treeStore.BeginWrite();
+        mvccStore.VersionWriter.PendingPuts.Clear();     // a batch that failed may have left buffered puts
+        mvccStore.VersionWriter.TransientMatcher.Rules = [];
+        mvccStore.VersionWriter.LeasesWithDetachedKeys = null;
+        _versionReader = new VersionReader(treeStore, _transaction.Reader, _transaction.Trees, _transaction.MetaFields);
         BeginCommand();
     }
 
-    internal TreeTransaction Transaction => _transaction;
+    internal TreeTransaction TreeTransaction => _transaction;
 
     /// <summary>The leases that have lost a key in this batch, or null. Read it before the commit.</summary>
     internal IReadOnlyCollection<long>? LeasesWithDetachedKeys
@@ -42,25 +42,25 @@ public sealed class MvccWriteTransaction : IDisposable
         get
         {
             ApplyBufferedPuts();
-            return _owner.Writer.LeasesWithDetachedKeys;
+            return _mvccStore.VersionWriter.LeasesWithDetachedKeys;
         }
     }
 
     /// <summary>A reader that includes the batch's changes so far.</summary>
-    internal VersionReader Versions
+    internal VersionReader VersionReader
     {
         get
         {
             ApplyBufferedPuts();
-            return _versions;
+            return _versionReader;
         }
     }
 
     /// <summary>The newest revision, this batch included; it grows with the first change of a command.</summary>
-    public long Revision => _versions.Revision;
+    public long Revision => _versionReader.Revision;
 
     /// <summary>The compacted revision, this batch included; 0 when nothing was compacted.</summary>
-    public long CompactedRevision => _versions.CompactedRevision;
+    public long CompactedRevision => _versionReader.CompactedRevision;
 
     /// <summary>The number of changes that the current command has made.</summary>
     public int CommandChanges => _nextSubRevision;
@@ -83,10 +83,10 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         MvccStore.ValidateKeyAndValueSize(key, value);
-        if (!_owner.Writer.PendingPuts.HasRoom(key.Length, value.Length))
+        if (!_mvccStore.VersionWriter.PendingPuts.HasRoom(key.Length, value.Length))
             ApplyBufferedPuts();
         long revision = AllocateRevision(out int subRevision);
-        _owner.Writer.Put(_transaction, key, value, lease, revision, subRevision);
+        _mvccStore.VersionWriter.Put(_transaction, key, value, lease, revision, subRevision);
         return revision;
     }
 
@@ -108,16 +108,17 @@ public sealed class MvccWriteTransaction : IDisposable
         }
         if (version.IsDeletion)
         {
-            VersionReader versions = Versions;
-            _transaction.BeginChange(usesReserve: false);
-            _owner.KeyDeleter.Delete(_transaction, versions, new KeyInterval(version.Key.ToArray(), default), 1, version.Revision, version.Order);
+            VersionReader versionReader = VersionReader;
+            _transaction.BeginChange(mayUseReserve: false);
+            _mvccStore.KeyDeleter.DeleteFirstKeys(
+                _transaction, versionReader, new KeyInterval(version.Key.ToArray(), default), 1, version.Revision, version.Order);
             _transaction.EndChange();
         }
         else
         {
-            if (!_owner.Writer.PendingPuts.HasRoom(version.Key.Length, version.Value.Length))
+            if (!_mvccStore.VersionWriter.PendingPuts.HasRoom(version.Key.Length, version.Value.Length))
                 ApplyBufferedPuts();
-            _owner.Writer.Put(_transaction, version.Key, version.Value, version.Lease, version.Revision, version.Order,
+            _mvccStore.VersionWriter.Put(_transaction, version.Key, version.Value, version.Lease, version.Revision, version.Order,
                 new InitialKeyMetadata(version.CreateRevision, version.Version - 1));
         }
         _transaction.MetaFields[MvccMetaFieldIndex.RevisionMinusOne] = version.Revision - 1;
@@ -132,13 +133,13 @@ public sealed class MvccWriteTransaction : IDisposable
     public long DeleteRange(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd = default)
     {
         long deletedCount = 0;
-        int count;
+        int deletedInStep;
         do
         {
-            count = DeleteFirst(key, rangeEnd, int.MaxValue);
-            deletedCount += count;
+            deletedInStep = DeleteFirst(key, rangeEnd, int.MaxValue);
+            deletedCount += deletedInStep;
         }
-        while (count > 0 && !rangeEnd.IsEmpty);
+        while (deletedInStep > 0 && !rangeEnd.IsEmpty);
         return deletedCount;
     }
 
@@ -154,10 +155,10 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(keysMax);
-        VersionReader versions = Versions;
-        _transaction.BeginChange(usesReserve: true);
-        int deletedCount = _owner.KeyDeleter.Delete(
-            _transaction, versions, new KeyInterval(key, rangeEnd), keysMax, _commandRevision, _nextSubRevision);
+        VersionReader versionReader = VersionReader;
+        _transaction.BeginChange(mayUseReserve: true);
+        int deletedCount = _mvccStore.KeyDeleter.DeleteFirstKeys(
+            _transaction, versionReader, new KeyInterval(key, rangeEnd), keysMax, _commandRevision, _nextSubRevision);
         _transaction.EndChange();
         if (deletedCount > 0)
             AllocateRevision(out _);
@@ -169,28 +170,28 @@ public sealed class MvccWriteTransaction : IDisposable
     public KeyValue? Get(ReadOnlySpan<byte> key)
     {
         ThrowIfEnded();
-        return Versions.Get(key);
+        return VersionReader.Get(key);
     }
 
     /// <inheritdoc cref="VersionReader.GetMetadata"/>
     internal KeyMetadata GetMetadata(ReadOnlySpan<byte> key)
     {
         ThrowIfEnded();
-        return Versions.GetMetadata(key);
+        return VersionReader.GetMetadata(key);
     }
 
     /// <summary>Reads a range, this batch included.</summary>
     public RangeResult Range(RangeQuery query)
     {
         ThrowIfEnded();
-        return Versions.ExecuteRangeQuery(query);
+        return VersionReader.ExecuteRangeQuery(query);
     }
 
     /// <summary>The keys attached to a lease, in key order, this batch included.</summary>
     public IReadOnlyList<ReadOnlyMemory<byte>> KeysOfLease(long lease)
     {
         ThrowIfEnded();
-        return LeaseIndex.KeysOf(Versions, lease);
+        return LeaseIndex.KeysOf(VersionReader, lease);
     }
 
     /// <summary>A page of the keys attached to a lease, in key order, this batch included; empty when there are no more.</summary>
@@ -201,7 +202,7 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(bytesMax);
-        return LeaseIndex.KeysOf(Versions, lease, [.. after, 0], bytesMax);
+        return LeaseIndex.KeysOf(VersionReader, lease, [.. after, 0], bytesMax);
     }
 
     /// <summary>Returns the blob with this name, or null if there is none. It sees this batch's uncommitted writes.</summary>
@@ -209,7 +210,7 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         _transaction.ThrowIfChangeFailed();
-        return NamedBlobReader.Get(_versions, name);
+        return NamedBlobReader.Get(_versionReader, name);
     }
 
     /// <summary>Lists the named blobs with a name prefix, in name order, including this batch's changes.</summary>
@@ -220,7 +221,7 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         _transaction.ThrowIfChangeFailed();
-        return NamedBlobReader.List(_versions, prefix, after, blobsMax);
+        return NamedBlobReader.List(_versionReader, prefix, after, blobsMax);
     }
 
     /// <summary>Puts a named blob: published with the batch, without a revision. Names have 1 to 128 bytes.</summary>
@@ -229,14 +230,14 @@ public sealed class MvccWriteTransaction : IDisposable
         ThrowIfEnded();
         if (name.Length is 0 or > MvccStore.BlobNameBytesMax)
             throw new ArgumentException($"A blob's name must be 1 to {MvccStore.BlobNameBytesMax} bytes long.", nameof(name));
-        _owner.BlobWriter.PutBlob(_transaction, name, value);
+        _mvccStore.BlobWriter.PutBlob(_transaction, name, value);
     }
 
     /// <summary>Deletes a named blob if there is one.</summary>
     public void DeleteBlob(ReadOnlySpan<byte> name)
     {
         ThrowIfEnded();
-        _owner.BlobWriter.DeleteBlob(_transaction, name);
+        _mvccStore.BlobWriter.DeleteBlob(_transaction, name);
     }
 
     /// <summary>
@@ -249,7 +250,7 @@ public sealed class MvccWriteTransaction : IDisposable
         ThrowIfEnded();
         ArgumentNullException.ThrowIfNull(values);
         ApplyBufferedPuts();
-        _owner.Writer.TransientMatcher.Rules = values;
+        _mvccStore.VersionWriter.TransientMatcher.Rules = values;
     }
 
     /// <summary>
@@ -299,13 +300,13 @@ public sealed class MvccWriteTransaction : IDisposable
         ThrowIfEnded();
         ArgumentOutOfRangeException.ThrowIfLessThan(format, StoreFormatVersion.PreviousVersionsInHistory);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(format, MvccStore.NewestFormat);
-        if (format <= _versions.FormatVersion)
+        if (format <= _versionReader.FormatVersion)
             return;
         ApplyBufferedPuts();
         long[] metaFields = _transaction.MetaFields;
         metaFields[MetaPage.FormatVersionFieldIndex] = format;
         metaFields[MetaPage.HasUnpackedValuesFieldIndex] = format == StoreFormatVersion.PackedValues && _transaction.OverflowPageCount > 0 ? 1 : 0;
-        // The sweep marks have a different meaning in the new format, so restart the sweep.
+        // The sweep's meta fields have a different meaning in the new format, so restart the sweep.
         metaFields[MvccMetaFieldIndex.SweepTargetRevision] = metaFields[MvccMetaFieldIndex.PhysicallyCompactedRevision];
         metaFields[MvccMetaFieldIndex.SweepCursorRevision] = metaFields[MvccMetaFieldIndex.SweepCursorSubRevision] = 0;
     }
@@ -320,7 +321,7 @@ public sealed class MvccWriteTransaction : IDisposable
         ApplyBufferedPuts();
         _transaction.MetaFields[MvccMetaFieldIndex.AppliedTerm] = applied.Term;
         _transaction.MetaFields[MvccMetaFieldIndex.AppliedIndex] = applied.Index;
-        _store.Commit(_transaction);
+        _treeStore.Commit(_transaction);
         _hasEnded = true;
     }
 
@@ -330,14 +331,14 @@ public sealed class MvccWriteTransaction : IDisposable
         if (_hasEnded)
             return;
         _hasEnded = true;
-        _store.Rollback(_transaction);
+        _treeStore.Rollback(_transaction);
     }
 
     // Applies the buffered puts. It must run before any other read or change; see PutBuffer.
     private void ApplyBufferedPuts()
     {
         _transaction.ThrowIfChangeFailed();
-        _owner.Writer.ApplyBufferedPuts(_transaction);
+        _mvccStore.VersionWriter.ApplyBufferedPuts(_transaction);
     }
 
     private long AllocateRevision(out int subRevision)

@@ -3,11 +3,11 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Runs deferred maintenance in short slices. It merges waiting versions into their leaves, removes compacted versions, converts values of an earlier
-/// format, and moves pages toward the start of the file so that the file can be truncated. The last three tasks request a checkpoint, because freed
-/// pages are reusable only after one.
+/// Runs deferred maintenance in short slices. It merges buffered versions into their leaves, removes compacted versions, converts values of an
+/// earlier format, and moves pages toward the start of the file so that the file can be truncated. The last three tasks request a checkpoint, because
+/// freed pages are reusable only after one.
 /// </summary>
-internal sealed class StoreMaintenanceRunner(MvccStore owner, TreeStore store, bool shrinksWhenIdle)
+internal sealed class StoreMaintenanceRunner(MvccStore mvccStore, TreeStore treeStore, bool shrinksWhenIdle)
 {
     // After this many consecutive rounds that do not make the file smaller, shrinking slows to one round per regular checkpoint. A round takes up to
     // two checkpoints to have an effect, so a longer wait means that an old reader or a busy writer is in the way.
@@ -16,10 +16,10 @@ internal sealed class StoreMaintenanceRunner(MvccStore owner, TreeStore store, b
     // Removing a value's fragments copies several pages, and the copies of one slice must fit the reserve.
     private const int SweepChangesOnFullDiskMax = 16;
 
-    private readonly Format2HistorySweeper _sweeper = new(owner.Writer);
-    private readonly CompactedChangeSweeper _compactor = new(owner.Writer);
-    private readonly BufferedVersionMerger _merger = new(store, owner.BufferedVersionWriter);
-    private readonly ValueFormatUpgrader _valueUpgrader = new(store);
+    private readonly Format2HistorySweeper _format2Sweeper = new(mvccStore.VersionWriter);
+    private readonly CompactedChangeSweeper _changeSweeper = new(mvccStore.VersionWriter);
+    private readonly BufferedVersionMerger _merger = new(treeStore, mvccStore.BufferedVersionWriter);
+    private readonly ValueFormatUpgrader _valueUpgrader = new(treeStore);
     private bool _isDiskReserveLow;    // after the last sweep
     private long _lastStepTransactionId;       // the last slice's transaction number
     private uint _smallestPageCount = uint.MaxValue;     // the smallest file size after a round, since the last sweep
@@ -29,26 +29,27 @@ internal sealed class StoreMaintenanceRunner(MvccStore owner, TreeStore store, b
     /// <summary>Whether slices have freed enough pages to justify a checkpoint, and can free no more until it happens.</summary>
     public bool AwaitsCheckpoint => SweepNeedsCheckpoint
         || (!IsSweepDue && (!_isShrinking || DefersShrinkUntilIdle) && _ineffectiveShrinkRounds < IneffectiveShrinkRoundsMax
-        && _lastStepTransactionId > store.LastCheckpoint.TransactionId
-        && store.Shrinker.IsEarlyCheckpointWorthwhile(store.PendingReplayCost.PagesToReread));
+        && _lastStepTransactionId > treeStore.LastCheckpoint.TransactionId
+        && treeStore.Shrinker.IsEarlyCheckpointWorthwhile(treeStore.PendingReplayCost.PagesToReread));
 
     /// <summary>Whether there is maintenance work to do.</summary>
-    public bool IsDue => IsSweepDue || IsShrinkDue || _merger.IsDue(store.CurrentState) || _valueUpgrader.IsDue;
+    public bool IsDue => IsSweepDue || IsShrinkDue || _merger.IsDue(treeStore.CurrentState) || _valueUpgrader.IsDue;
 
     /// <summary>Whether compacted versions should be removed now.</summary>
-    public bool IsSweepDue => owner.CompactionPending && !SweepNeedsCheckpoint;
+    public bool IsSweepDue => mvccStore.CompactionPending && !SweepNeedsCheckpoint;
 
     /// <summary>Whether pages should be moved toward the start of the file.</summary>
-    public bool IsShrinkDue => !SweepNeedsCheckpoint && !DefersShrinkUntilIdle && (_isShrinking || (store.Shrinker.IsDue && MayBeginShrinkRound));
+    public bool IsShrinkDue => !SweepNeedsCheckpoint && !DefersShrinkUntilIdle && (_isShrinking || (treeStore.Shrinker.IsDue && MayBeginShrinkRound));
 
-    private bool DefersShrinkUntilIdle => shrinksWhenIdle && store.Shrinker.CanWaitForIdle;
+    private bool DefersShrinkUntilIdle => shrinksWhenIdle && treeStore.Shrinker.CanWaitForIdle;
 
     // Removing fragments copies their leaves. On a full disk, a checkpoint must free the originals before the copies use up the reserve.
-    private bool SweepNeedsCheckpoint => _isDiskReserveLow && owner.CompactionPending && _lastStepTransactionId > store.LastCheckpoint.TransactionId;
+    private bool SweepNeedsCheckpoint =>
+        _isDiskReserveLow && mvccStore.CompactionPending && _lastStepTransactionId > treeStore.LastCheckpoint.TransactionId;
 
     private bool MayBeginShrinkRound => _ineffectiveShrinkRounds < IneffectiveShrinkRoundsMax
-        ? _lastStepTransactionId <= store.LastCheckpoint.TransactionId
-        : _lastStepTransactionId < store.LastCheckpoint.TransactionId;
+        ? _lastStepTransactionId <= treeStore.LastCheckpoint.TransactionId
+        : _lastStepTransactionId < treeStore.LastCheckpoint.TransactionId;
 
     /// <summary>Resets the count of shrink rounds that had no effect.</summary>
     public void ResetIneffectiveShrinkRounds() => _ineffectiveShrinkRounds = 0;
@@ -56,19 +57,19 @@ internal sealed class StoreMaintenanceRunner(MvccStore owner, TreeStore store, b
     /// <summary>Removes compacted versions in a separate batch. Returns true if more remain.</summary>
     public bool SweepCompactedVersions(int changesMax)
     {
-        if (!owner.CompactionPending)
+        if (!mvccStore.CompactionPending)
             return false;
-        using MvccWriteTransaction batch = owner.BeginUnthrottledWrite();
-        if (store.SpaceAllocator.IsDiskFull && batch.Versions.FormatVersion >= StoreFormatVersion.PackedValues)
+        using MvccWriteTransaction batch = mvccStore.BeginUnthrottledWrite();
+        if (treeStore.SpaceAllocator.IsDiskFull && batch.VersionReader.FormatVersion >= StoreFormatVersion.PackedValues)
             changesMax = Math.Min(changesMax, SweepChangesOnFullDiskMax);
-        if (batch.Versions.FormatVersion >= StoreFormatVersion.EmbeddedPreviousVersions)
-            _compactor.Step(batch.Transaction, batch.Versions, changesMax);
+        if (batch.VersionReader.FormatVersion >= StoreFormatVersion.EmbeddedPreviousVersions)
+            _changeSweeper.Step(batch.TreeTransaction, batch.VersionReader, changesMax);
         else
-            _sweeper.Step(batch.Transaction, batch.Versions, changesMax);
-        store.Writer.ValueWriter.RemoveFreedFragments(batch.Transaction);
-        _isDiskReserveLow = store.SpaceAllocator.IsReserveLow;
+            _format2Sweeper.Step(batch.TreeTransaction, batch.VersionReader, changesMax);
+        treeStore.Writer.ValueWriter.RemoveFreedFragments(batch.TreeTransaction);
+        _isDiskReserveLow = treeStore.SpaceAllocator.IsReserveLow;
         CommitAndResetShrinking(batch);
-        return owner.CompactionPending;
+        return mvccStore.CompactionPending;
     }
 
     /// <summary>Converts values of an earlier format in a separate batch. Returns true if more may remain.</summary>
@@ -76,21 +77,21 @@ internal sealed class StoreMaintenanceRunner(MvccStore owner, TreeStore store, b
     {
         if (!_valueUpgrader.IsDue)
             return false;
-        using MvccWriteTransaction batch = owner.BeginUnthrottledWrite();
-        _valueUpgrader.Step(batch.Transaction, pagesMax);
+        using MvccWriteTransaction batch = mvccStore.BeginUnthrottledWrite();
+        _valueUpgrader.Step(batch.TreeTransaction, pagesMax);
         CommitAndResetShrinking(batch);
         _valueUpgrader.OnStepCommitted();
         return _valueUpgrader.IsDue;
     }
 
-    /// <summary>Merges waiting versions into their leaves in a separate batch, if too many are waiting. Returns true if it ran a batch.</summary>
+    /// <summary>Merges buffered versions into their leaves in a separate batch, if too many are waiting. Returns true if it ran a batch.</summary>
     public bool MergeBufferedVersions(int versionsMax)
     {
-        if (!_merger.IsDue(store.CurrentState))
+        if (!_merger.IsDue(treeStore.CurrentState))
             return false;
-        using MvccWriteTransaction batch = owner.BeginUnthrottledWrite();
-        _merger.Step(batch.Transaction, batch.Versions, versionsMax);
-        batch.Commit(owner.Applied);
+        using MvccWriteTransaction batch = mvccStore.BeginUnthrottledWrite();
+        _merger.Step(batch.TreeTransaction, batch.VersionReader, versionsMax);
+        batch.Commit(mvccStore.Applied);
         _merger.OnStepCommitted();
         return true;
     }
@@ -98,13 +99,13 @@ internal sealed class StoreMaintenanceRunner(MvccStore owner, TreeStore store, b
     /// <summary>Moves pages in a separate batch. Returns true if the round over the trees is unfinished.</summary>
     public bool ShrinkFile(int pagesMax)
     {
-        using MvccWriteTransaction batch = owner.BeginUnthrottledWrite();
+        using MvccWriteTransaction batch = mvccStore.BeginUnthrottledWrite();
         // IdleShrinker calls this on another thread, so update all round state while the batch holds the write lock.
-        bool hasMore = _isShrinking = store.Shrinker.Step(batch.Transaction, pagesMax);
+        bool hasMore = _isShrinking = treeStore.Shrinker.Step(batch.TreeTransaction, pagesMax);
         if (!hasMore)
         {
-            _ineffectiveShrinkRounds = store.FreeList.PageCount < _smallestPageCount ? 0 : _ineffectiveShrinkRounds + 1;
-            _smallestPageCount = Math.Min(_smallestPageCount, store.FreeList.PageCount);
+            _ineffectiveShrinkRounds = treeStore.FreeList.PageCount < _smallestPageCount ? 0 : _ineffectiveShrinkRounds + 1;
+            _smallestPageCount = Math.Min(_smallestPageCount, treeStore.FreeList.PageCount);
         }
         Commit(batch);
         return hasMore;
@@ -120,8 +121,8 @@ internal sealed class StoreMaintenanceRunner(MvccStore owner, TreeStore store, b
 
     private void Commit(MvccWriteTransaction batch)
     {
-        _lastStepTransactionId = batch.Transaction.Id;
-        batch.Transaction.IsMaintenance = true;
-        batch.Commit(owner.Applied);
+        _lastStepTransactionId = batch.TreeTransaction.Id;
+        batch.TreeTransaction.IsMaintenance = true;
+        batch.Commit(mvccStore.Applied);
     }
 }

@@ -9,6 +9,6 @@ internal sealed class CommittedTreeState(long transactionId, TreeRoot[] trees, l
 
     public TreeRoot[] Trees => trees;
 
-    /// <summary>The marks: numbers that the layer above stores with each checkpoint.</summary>
+    /// <summary>Numbers that the layer above stores with each checkpoint.</summary>
     public long[] MetaFields => metaFields;
 }

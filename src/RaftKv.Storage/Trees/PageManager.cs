@@ -17,18 +17,18 @@ internal sealed class PageManager : IDisposable
     private CommittedTreeState _currentState;
     private volatile bool _closed;
 
-    public PageManager(PageFile file, MetaPage meta, PageBitmap free, long cacheBytes, long reserveBytes, bool writesInBackground)
+    public PageManager(PageFile file, MetaPage meta, PageBitmap freePages, long cacheBytes, long reserveBytes, bool writesInBackground)
     {
         File = file;
         PageSizeBytes = file.PageSizeBytes;
         Cache = new TreePageCache(file, Readers, cacheBytes);
-        FreeList = new PageFreeList(file.FirstDataPageNumber, free);
+        FreeList = new PageFreeList(file.FirstDataPageNumber, freePages);
         SpaceAllocator = new FileSpaceAllocator(file, FreeList, reserveBytes);
         if (reserveBytes > 0)
             FreeList.TrimTrailingFreePages();     // the file may have been truncated, so trailing free pages may have no space
         DurableTransactionId = LatestCheckpointTransactionId = meta.TransactionId;
         _currentState = new CommittedTreeState(meta.TransactionId, meta.Trees, meta.MetaFields);
-        WriterPageReader = new PageReader(Cache, Readers, Readers.Acquire());
+        WriterPageReader = new PageReader(Cache, Readers, Readers.AcquireSlot());
         Spiller = new DirtyPageSpiller(file, Cache, writesInBackground ? new BackgroundPageWriter(file, Cache) : null);
         _isPageBeingWritten = Spiller.IsWriting;
     }
@@ -76,7 +76,7 @@ internal sealed class PageManager : IDisposable
     public CommittedTreeState CurrentState => Volatile.Read(ref _currentState);
 
     /// <summary>Notes a leaf that was filled sequentially and is unlikely to change. Writer only.</summary>
-    public void MarkLeafFull(uint leaf) => Spiller.QueueFilledPage(leaf);
+    public void MarkLeafFull(uint leafPageNumber) => Spiller.QueueFilledPage(leafPageNumber);
 
     /// <summary>Spills pages to the file if too many are dirty. Writer only, between two changes.</summary>
     public void SpillIfNeeded() => Spiller.SpillIfNeeded(CheckpointingTransactionId);
@@ -121,7 +121,7 @@ internal sealed class PageManager : IDisposable
     public void Dispose()
     {
         _closed = true;
-        ReaderRegistry.Release(WriterPageReader.Slot);
+        ReaderRegistry.ReleaseSlot(WriterPageReader.Slot);
         Spiller.Dispose();
     }
 }

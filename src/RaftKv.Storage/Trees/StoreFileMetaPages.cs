@@ -28,7 +28,7 @@ internal static class StoreFileMetaPages
     public static void WriteMeta(IStorageFile file, MetaPage meta)
     {
         Span<byte> bytes = stackalloc byte[MetaPage.SizeBytes];
-        meta.Write(bytes);
+        meta.Encode(bytes);
         file.Write(meta.CheckpointSequence % 2 * MetaPage.MetaPageStrideBytes, bytes);
     }
 
@@ -44,7 +44,7 @@ internal static class StoreFileMetaPages
         {
             long offset = (long)slot * MetaPage.MetaPageStrideBytes;
             file.ReadExactly(offset, bytes);
-            MetaPage? meta = MetaPage.TryRead(bytes, file.Name, offset);
+            MetaPage? meta = MetaPage.TryDecode(bytes, file.Name, offset);
             bool isNewer = newest is null || meta?.CheckpointSequence > newest.CheckpointSequence;
             if (meta is not null && meta.CheckpointSequence % 2 == slot && isNewer)
                 newest = meta;

@@ -34,29 +34,29 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         for (int treeId = 0; treeId < MetaPage.UserTreeCount; treeId++)
             Check(treeId, trees[treeId]);
         if (!_fragmentCoverage.FragmentsMatchReferences && Defects.Count == 0)
-            Report($"the fragments hold {_fragmentCoverage.StoredBytes} bytes, but values refer to {_fragmentCoverage.ReferencedBytes} bytes");
+            ReportDefect($"the fragments hold {_fragmentCoverage.StoredBytes} bytes, but values refer to {_fragmentCoverage.ReferencedBytes} bytes");
     }
 
     private void Check(int treeId, TreeRoot root)
     {
-        long count = 0;
+        long entryCount = 0;
         if (!root.Root.IsNone)
-            count = CheckPage(treeId, root.Root, -1, null, null);
-        if (count != root.EntryCount && Defects.Count == 0)
-            Report($"tree {treeId} holds {count} entries but its root says {root.EntryCount}");
+            entryCount = CheckPage(treeId, root.Root, -1, null, null);
+        if (entryCount != root.EntryCount && Defects.Count == 0)
+            ReportDefect($"tree {treeId} holds {entryCount} entries but its root says {root.EntryCount}");
     }
 
-    public void MarkReached(uint page, string source)
+    public void MarkReached(uint page, string referrer)
     {
         if (page < store.File.FirstDataPageNumber || page >= pageCount)
-            Report($"{source} leads to page {page}, outside of the file");
+            ReportDefect($"{referrer} leads to page {page}, outside of the file");
         else if (ReachedPages[page])
-            Report($"page {page} is used twice, the second time by {source}");
+            ReportDefect($"page {page} is used twice, the second time by {referrer}");
         else
             SetReachedBit(page);
     }
 
-    public void Report(string defect)
+    public void ReportDefect(string defect)
     {
         if (Defects.Count < DefectsMax)
             Defects.Add(defect);
@@ -71,7 +71,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
     private static PageBitmap NewBitmap(uint pageCount) => new(pageCount);
 
     // Returns the number of entries below. Bounds are the separators around the page: low inclusive, high exclusive.
-    private long CheckPage(int treeId, PagePointer pointer, int level, byte[]? lowKey, byte[]? highKey)
+    private long CheckPage(int treeId, PagePointer pointer, int expectedLevel, byte[]? lowKey, byte[]? highKey)
     {
         int defectsBefore = Defects.Count;
         MarkReached(pointer.PageNumber, $"tree {treeId}");
@@ -80,9 +80,9 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         fixed (byte* address = bytes)
         {
             var page = new NodePage(address);
-            if (level >= 0 && page.Level != level)
+            if (expectedLevel >= 0 && page.Level != expectedLevel)
             {
-                Report($"page {pointer.PageNumber} has tree level {page.Level}, but level {level} was expected");
+                ReportDefect($"page {pointer.PageNumber} has tree level {page.Level}, but level {expectedLevel} was expected");
                 return 0;
             }
             CheckKeyOrder(page, pointer.PageNumber, lowKey, highKey);
@@ -110,7 +110,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         {
             if (page.KeyLength(i) != ValueFragmentTree.KeyBytes || page.CellHasOverflow(i))
             {
-                Report($"page {page.PageNumber} has an entry at slot {i} that is not a fragment");
+                ReportDefect($"page {page.PageNumber} has an entry at slot {i} that is not a fragment");
                 continue;
             }
             long position = ValueFragmentTree.PositionOf(page, i, store.File);
@@ -118,32 +118,33 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             ValueFragmentTree.WriteKey(endKey, position + page.Value(i).Length);
         }
         if (highKey is not null && endKey.SequenceCompareTo(highKey) > 0)
-            Report($"the last fragment of page {page.PageNumber} extends into the range of the next page");
+            ReportDefect($"the last fragment of page {page.PageNumber} extends into the range of the next page");
         return page.CellCount;
     }
 
-    private void CheckValue(uint ownerPage, OutOfCellValueReference value)
+    private void CheckValue(uint ownerPage, OutOfCellValueReference valueReference)
     {
         int defectsBefore = Defects.Count;
-        if (value.IsFragmented)
+        if (valueReference.IsFragmented)
         {
             _overflowCount++;
-            _fragmentCoverage.AddReference(value.Location, value.StoredLength);
+            _fragmentCoverage.AddReference(valueReference.Location, valueReference.StoredLength);
         }
         else
         {
-            CheckOverflow("a value", ownerPage, value.Overflow);
+            CheckOverflow("a value", ownerPage, valueReference.Overflow);
         }
-        if (!value.IsCompressed || Defects.Count > defectsBefore || (value.IsFragmented && _fragmentRoot is null))
+        if (!valueReference.IsCompressed || Defects.Count > defectsBefore || (valueReference.IsFragmented && _fragmentRoot is null))
             return;
         try
         {
             TreeValueReader.ReadOutOfCellValue(
-                reader, _fragmentRoot.GetValueOrDefault(), value, ScratchBuffer.EnsureCapacity(ref _valueBuffer, value.UncompressedLength));
+                reader, _fragmentRoot.GetValueOrDefault(), valueReference,
+                ScratchBuffer.EnsureCapacity(ref _valueBuffer, valueReference.UncompressedLength));
         }
         catch (StorageException exception) when (IndicatesDamage(exception))
         {
-            Report(exception.Message);
+            ReportDefect(exception.Message);
         }
         finally
         {
@@ -153,7 +154,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
 
     private long CheckBranch(int treeId, NodePage page, byte[]? lowKey, byte[]? highKey)
     {
-        long count = 0;
+        long entryCount = 0;
         for (int i = 0; i < page.CellCount && Defects.Count < DefectsMax; i++)
         {
             CheckKeyOverflow(page, i);
@@ -162,12 +163,12 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             long overflowCountBefore = _overflowCount;
             long childEntryCount = CheckPage(treeId, page.Child(i), page.Level - 1, childLowKey, childHighKey);
             if (childEntryCount != page.SubtreeEntryCount(i) && Defects.Count == 0)
-                Report($"page {page.PageNumber} counts {page.SubtreeEntryCount(i)} entries below slot {i} but there are {childEntryCount}");
+                ReportDefect($"page {page.PageNumber} counts {page.SubtreeEntryCount(i)} entries below slot {i} but there are {childEntryCount}");
             if (page.SubtreeHasNoOverflow(i) && _overflowCount > overflowCountBefore)
-                Report($"page {page.PageNumber} marks the subtree at slot {i} as having no overflow pages, but it has some");
-            count += childEntryCount;
+                ReportDefect($"page {page.PageNumber} marks the subtree at slot {i} as having no overflow pages, but it has some");
+            entryCount += childEntryCount;
         }
-        return count;
+        return entryCount;
     }
 
     private void CheckKeyOrder(NodePage page, uint pageNumber, byte[]? lowKey, byte[]? highKey)
@@ -181,7 +182,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             int comparison = previousKey is null ? 1 : key.AsSpan().SequenceCompareTo(previousKey);
             if (comparison < 0 || (comparison == 0 && !isFirstKey) || (highKey is not null && key.AsSpan().SequenceCompareTo(highKey) >= 0))
             {
-                Report($"page {pageNumber} has its keys out of order at slot {i}");
+                ReportDefect($"page {pageNumber} has its keys out of order at slot {i}");
                 return;
             }
             previousKey = key;
@@ -195,12 +196,12 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             CheckOverflow("a key", page.PageNumber, page.GetKeyOverflow(index));
     }
 
-    private void CheckOverflow(string source, uint ownerPage, OverflowReference overflow)
+    private void CheckOverflow(string referrer, uint ownerPage, OverflowReference overflow)
     {
         _overflowCount++;
         uint overflowPageCount = overflow.PageCount(store.PageSizeBytes);
         for (uint i = 0; i < overflowPageCount && Defects.Count < DefectsMax; i++)
-            MarkReached(overflow.FirstPageNumber + i, $"{source} of page {ownerPage}");
+            MarkReached(overflow.FirstPageNumber + i, $"{referrer} of page {ownerPage}");
         uint runningChecksum = uint.MaxValue;
         try
         {
@@ -213,11 +214,11 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         }
         catch (StorageException exception) when (IndicatesDamage(exception))
         {
-            Report(exception.Message);
+            ReportDefect(exception.Message);
             return;
         }
         if (PageChecksum.Finish(runningChecksum) != overflow.Checksum)
-            Report(store.File.ReportCorruption(overflow.FirstPageNumber, $"{source} of page {ownerPage} fails its checksum").Message);
+            ReportDefect(store.File.ReportCorruption(overflow.FirstPageNumber, $"{referrer} of page {ownerPage} fails its checksum").Message);
     }
 
     // Loads a page from the file, or from memory if it has not been written yet.
@@ -228,19 +229,19 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         try
         {
             if (store.Cache.PendingChecksums.NeedsCheckpointWrite(pointer.PageNumber))
-                new ReadOnlySpan<byte>(reader.Get(pointer).Start, bytes.Length).CopyTo(bytes);
+                new ReadOnlySpan<byte>(reader.GetPage(pointer).StartAddress, bytes.Length).CopyTo(bytes);
             else
                 store.File.Read(pointer.PageNumber, store.Cache.PendingChecksums.ChecksumOf(pointer), bytes);
             fixed (byte* address = bytes)
             {
                 if (new NodePage(address).Validate(pointer.PageNumber, bytes.Length) is not string defect)
                     return bytes;
-                Report(store.File.ReportCorruption(pointer.PageNumber, defect).Message);
+                ReportDefect(store.File.ReportCorruption(pointer.PageNumber, defect).Message);
             }
         }
         catch (StorageException exception) when (IndicatesDamage(exception))
         {
-            Report(exception.Message);
+            ReportDefect(exception.Message);
         }
         finally
         {

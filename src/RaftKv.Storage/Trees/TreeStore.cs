@@ -10,27 +10,27 @@ internal sealed class TreeStore : IDisposable
     private readonly TransactionPageLists _pageLists = new();
     private readonly Checkpointer _checkpointer;
 
-    private TreeStore(PageManager pages, MetaPage meta, List<uint> freeListPages)
+    private TreeStore(PageManager pageManager, MetaPage meta, List<uint> freeListPages)
     {
-        Pages = pages;
+        PageManager = pageManager;
         Writer = new TreeWriter(PageSizeBytes);
-        Shrinker = new TreeFileShrinker(pages, Writer.Path);
-        _checkpointer = new Checkpointer(pages, _writeLock, Shrinker, meta, freeListPages);
+        Shrinker = new TreeFileShrinker(pageManager, Writer.Path);
+        _checkpointer = new Checkpointer(pageManager, _writeLock, Shrinker, meta, freeListPages);
     }
 
-    public PageManager Pages { get; }
+    public PageManager PageManager { get; }
 
-    public PageFile File => Pages.File;
+    public PageFile File => PageManager.File;
 
-    public TreePageCache Cache => Pages.Cache;
+    public TreePageCache Cache => PageManager.Cache;
 
-    public PageFreeList FreeList => Pages.FreeList;
+    public PageFreeList FreeList => PageManager.FreeList;
 
-    public FileSpaceAllocator SpaceAllocator => Pages.SpaceAllocator;
+    public FileSpaceAllocator SpaceAllocator => PageManager.SpaceAllocator;
 
-    public int PageSizeBytes => Pages.PageSizeBytes;
+    public int PageSizeBytes => PageManager.PageSizeBytes;
 
-    public CommittedTreeState CurrentState => Pages.CurrentState;
+    public CommittedTreeState CurrentState => PageManager.CurrentState;
 
     /// <inheritdoc cref="Checkpointer.LastCheckpoint"/>
     public MetaPage LastCheckpoint => _checkpointer.LastCheckpoint;
@@ -75,7 +75,7 @@ internal sealed class TreeStore : IDisposable
     public PageReader BeginRead(out CommittedTreeState state)
     {
         ReaderSlot slot = RegisterReader(out state);
-        return EnsureOpen(new PageReader(Cache, Pages.Readers, slot));
+        return EnsureOpen(new PageReader(Cache, PageManager.Readers, slot));
     }
 
     /// <summary>
@@ -84,15 +84,15 @@ internal sealed class TreeStore : IDisposable
     public PageReader BeginSingleLookup(out CommittedTreeState state)
     {
         ReaderSlot slot = RegisterReader(out state);
-        PageReader reader = slot.LookupReader ??= new PageReader(Cache, Pages.Readers, slot);
+        PageReader reader = slot.LookupReader ??= new PageReader(Cache, PageManager.Readers, slot);
         reader.ResetForNewOwner();
         return EnsureOpen(reader);
     }
 
     private ReaderSlot RegisterReader(out CommittedTreeState state)
     {
-        ObjectDisposedException.ThrowIf(Pages.IsClosed, this);
-        ReaderSlot slot = Pages.Readers.Acquire();
+        ObjectDisposedException.ThrowIf(PageManager.IsClosed, this);
+        ReaderSlot slot = PageManager.Readers.AcquireSlot();
         do
         {
             state = CurrentState;
@@ -104,7 +104,7 @@ internal sealed class TreeStore : IDisposable
 
     private PageReader EnsureOpen(PageReader reader)
     {
-        if (!Pages.IsClosed)
+        if (!PageManager.IsClosed)
             return reader;
         EndRead(reader);    // Dispose may have left freeing the memory to this reader
         throw new ObjectDisposedException(GetType().FullName);
@@ -113,8 +113,8 @@ internal sealed class TreeStore : IDisposable
     public void EndRead(PageReader reader)
     {
         reader.ReleaseSlot();
-        if (Pages.IsClosed)
-            FreeMemoryWhenUnused();
+        if (PageManager.IsClosed)
+            FreeMemoryIfNoReaders();
     }
 
     /// <summary>Begins a read with a consistent root, set of free pages and set of free list pages. A page in none of them has leaked.</summary>
@@ -143,11 +143,11 @@ internal sealed class TreeStore : IDisposable
         _checkpointer.SuspendWritesAndCheckpoints();
         try
         {
-            ObjectDisposedException.ThrowIf(Pages.IsClosed, this);
+            ObjectDisposedException.ThrowIf(PageManager.IsClosed, this);
             meta = LastCheckpoint;
-            ReaderSlot slot = Pages.Readers.Acquire();
+            ReaderSlot slot = PageManager.Readers.AcquireSlot();
             Interlocked.Exchange(ref slot.SnapshotTransactionId, meta.TransactionId);
-            return new PageReader(Cache, Pages.Readers, slot);
+            return new PageReader(Cache, PageManager.Readers, slot);
         }
         finally
         {
@@ -161,9 +161,9 @@ internal sealed class TreeStore : IDisposable
         _writeLock.Enter();
         try
         {
-            Pages.PrepareTransaction();
+            PageManager.PrepareTransaction();
             _pageLists.Clear();
-            return new TreeTransaction(Pages, CurrentState, _pageLists);
+            return new TreeTransaction(PageManager, CurrentState, _pageLists);
         }
         catch
         {
@@ -178,7 +178,7 @@ internal sealed class TreeStore : IDisposable
         _writeLock.Enter();
         try
         {
-            Pages.ThrowIfUnusable();
+            PageManager.ThrowIfUnusable();
             return SpaceAllocator.TryPreallocateHeadroom();
         }
         finally
@@ -194,12 +194,12 @@ internal sealed class TreeStore : IDisposable
     {
         transaction.ThrowIfChangeFailed();
         Writer.ValueWriter.RemoveFreedFragments(transaction);
-        if (Pages.CheckpointingTransactionId != 0)
+        if (PageManager.CheckpointingTransactionId != 0)
         {
-            Pages.WriterPageReader.Pin();
+            PageManager.WriterPageReader.Pin();
             Cache.PendingChecksums.FillChildChecksums(transaction.BranchesNeedingChecksums);
         }
-        Pages.Publish(new CommittedTreeState(transaction.Id, transaction.Trees, transaction.MetaFields));
+        PageManager.Publish(new CommittedTreeState(transaction.Id, transaction.Trees, transaction.MetaFields));
         FreeList.AddFreedPages(transaction.Id, transaction.FreedVolatilePages, inCheckpoint: false);
         FreeList.AddShortLivedPages(
             transaction.Id, transaction.FreedShortLivedPages, transaction.OldestShortLivedPageTransactionId, inCheckpoint: false);
@@ -208,15 +208,15 @@ internal sealed class TreeStore : IDisposable
         FreeList.AddFreedPages(transaction.Id, transaction.FreedDurablePages, inCheckpoint: true);
         _checkpointer.OnCommit(transaction);
         Shrinker.OnCommit(transaction);
-        Pages.WriterPageReader.Unpin();
+        PageManager.WriterPageReader.Unpin();
         _writeLock.Leave();
     }
 
     /// <summary>Discards the transaction's changes.</summary>
     public void Rollback(TreeTransaction transaction)
     {
-        Pages.WriterPageReader.Unpin();
-        Pages.Spiller.WaitForWrites();
+        PageManager.WriterPageReader.Unpin();
+        PageManager.Spiller.WaitForWrites();
         Cache.Discard(transaction.CreatedPages);
         foreach (uint page in transaction.CreatedPages)
             FreeList.ReturnUnpublishedPage(page);
@@ -227,7 +227,7 @@ internal sealed class TreeStore : IDisposable
     public void Checkpoint() => _checkpointer.Checkpoint();
 
     /// <inheritdoc cref="Checkpointer.ThrottleWriter"/>
-    public void ThrottleWriter(long bytesMax) => _checkpointer.ThrottleWriter(bytesMax);
+    public void ThrottleWriter(long checkpointThresholdBytes) => _checkpointer.ThrottleWriter(checkpointThresholdBytes);
 
     /// <inheritdoc cref="StoreWriteLock.YieldToWaiter"/>
     public void YieldToWriteLockWaiter() => _writeLock.YieldToWaiter();
@@ -236,9 +236,9 @@ internal sealed class TreeStore : IDisposable
     public void Dispose()
     {
         _checkpointer.SuspendWritesAndCheckpoints();
-        if (!Pages.IsClosed)
+        if (!PageManager.IsClosed)
         {
-            Pages.Dispose();
+            PageManager.Dispose();
             _checkpointer.Dispose();
             Writer.Dispose();
         }
@@ -246,12 +246,12 @@ internal sealed class TreeStore : IDisposable
         // Either a reader that ends now sees that the store is closed, or this thread sees that the reader ended. The process-wide barrier saves the
         // readers a fence.
         Interlocked.MemoryBarrierProcessWide();
-        FreeMemoryWhenUnused();
+        FreeMemoryIfNoReaders();
     }
 
-    private void FreeMemoryWhenUnused()
+    private void FreeMemoryIfNoReaders()
     {
-        if (Pages.Readers.CountTakenSlots() > 0)
+        if (PageManager.Readers.CountTakenSlots() > 0)
             return;
         Cache.Dispose();
         File.Dispose();

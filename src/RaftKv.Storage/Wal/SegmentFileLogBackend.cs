@@ -10,7 +10,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
     private readonly WalGroupCommitWriter _writer;
     private readonly GroupCommitQueue _queue;
     private readonly WalOptions _options;
-    private readonly SegmentFileManager _files;
+    private readonly SegmentFileManager _fileManager;
     private volatile bool _disposed;
 
     private SegmentFileLogBackend(RecoveredLog recovered, WalOptions options)
@@ -18,10 +18,10 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         RecoveryReport = recovered.Report;
         LogIdentity = recovered.LogIdentity;
         _options = options;
-        _files = recovered.FileManager;
+        _fileManager = recovered.FileManager;
         _state = new DurableWalState(recovered);
         _writer = new WalGroupCommitWriter(_state, recovered, options);
-        _queue = new GroupCommitQueue(_writer.WriteBytesMax, _writer.Commit);
+        _queue = new GroupCommitQueue(_writer.GetNextWriteBytesMax, _writer.Commit);
     }
 
     public WalRecoveryReport RecoveryReport { get; }
@@ -39,7 +39,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
 
     public bool HasDiskSpace => _writer.Preallocator.HasDiskSpace;
 
-    public bool IsLowOnSpace => _files.IsLowOnSpace;
+    public bool IsLowOnSpace => _fileManager.IsLowOnSpace;
 
     public bool CanErase => true;
 
@@ -77,19 +77,19 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         if (batch.IsEmpty)
             return;
         batch.Compress(_options.Codec, _options.CompressionThresholdBytes);
-        Submit(batch);
+        SubmitAndWait(batch);
     }
 
     public long FirstIndex(long groupId)
     {
         lock (_state.Gate)
-            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? groupIndex) ? groupIndex.FirstIndex : 1;
+            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? group) ? group.FirstIndex : 1;
     }
 
     public long LastIndex(long groupId)
     {
         lock (_state.Gate)
-            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? groupIndex) ? groupIndex.LastIndex : 0;
+            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? group) ? group.LastIndex : 0;
     }
 
     public long TagAt(long groupId, long index)
@@ -101,13 +101,13 @@ internal sealed class SegmentFileLogBackend : ILogBackend
     public IReadOnlyList<(long FirstIndex, long Tag)> TagRuns(long groupId)
     {
         lock (_state.Gate)
-            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? groupIndex) ? groupIndex.CopyTagRuns() : [];
+            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? group) ? group.CopyTagRuns() : [];
     }
 
     public ReadOnlyMemory<byte> GetState(long groupId)
     {
         lock (_state.Gate)
-            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? groupIndex) ? groupIndex.StateBlob : ReadOnlyMemory<byte>.Empty;
+            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? group) ? group.StateBlob : ReadOnlyMemory<byte>.Empty;
     }
 
     public int Read(long groupId, long firstIndex, long lastIndex, long maxBytes, List<WalEntry> destination)
@@ -115,11 +115,11 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         List<EntryLocation> locations = [];
         lock (_state.Gate)
         {
-            WalGroupIndex groupIndex = RequireGroupWithRange(groupId, firstIndex, lastIndex);
+            WalGroupIndex group = RequireGroupWithRange(groupId, firstIndex, lastIndex);
             long bytes = 0;
             for (long index = firstIndex; index <= lastIndex; index++)
             {
-                EntryLocation location = groupIndex.Locate(index);
+                EntryLocation location = group.Locate(index);
                 bytes += location.PayloadLength;
                 if (bytes > maxBytes && index > firstIndex)
                     break;
@@ -151,7 +151,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
     public List<GroupLogDiskUsage> GetUsageByGroup()
     {
         lock (_state.Gate)
-            return _state.GetUsageByGroup(erasedBeforeSegment: _files.FirstReusableSegment);
+            return _state.GetUsageByGroup(erasedBeforeSegment: _fileManager.FirstReusableSegment);
     }
 
     /// <summary>Copies all entries of some groups to the end of the log, and frees the segments that no group needs any more.</summary>
@@ -161,40 +161,40 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         ObjectDisposedException.ThrowIf(_disposed, this);
         _writer.RelocateEntries(groupIds);
         // A separate write frees the originals. Damage to the log's last write looks like a crash, and would silently lose the only copies.
-        Submit(CreateDurabilityMarkBatch());
+        SubmitAndWait(CreateDurabilityMarkBatch());
     }
 
     public void RetryReserveSpace()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         _writer.Preallocator.RequestRetry();
-        Submit(CreateDurabilityMarkBatch());
+        SubmitAndWait(CreateDurabilityMarkBatch());
     }
 
     public IReadOnlyList<string> CopyDamagedSegments() =>
-        [.. RecoveryReport.Damage.Select(damage => damage.File).Distinct().Select(_files.CopyDamagedFile).OfType<string>()];
+        [.. RecoveryReport.Damage.Select(damage => damage.File).Distinct().Select(_fileManager.CopyDamagedFile).OfType<string>()];
 
-    public IReadOnlyList<string> DeleteDamagedSegments() => _files.DeleteDamagedCopies();
+    public IReadOnlyList<string> DeleteDamagedSegments() => _fileManager.DeleteDamagedCopies();
 
     public void BeginErasure()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         _writer.RequestUnrecycledSegment();
-        Submit(CreateDurabilityMarkBatch());
+        SubmitAndWait(CreateDurabilityMarkBatch());
     }
 
     public bool TryFinishErasure()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         // A release becomes durable with the next write, which also drops the segments that it has freed.
-        Submit(CreateDurabilityMarkBatch());
-        long firstReusableSegment = _files.FirstReusableSegment;
+        SubmitAndWait(CreateDurabilityMarkBatch());
+        long firstReusableSegment = _fileManager.FirstReusableSegment;
         lock (_state.Gate)
         {
             if (_state.FirstRetainedSegment < firstReusableSegment)
                 return false;
         }
-        _files.DeleteSegmentsOutside(firstReusableSegment, long.MaxValue);
+        _fileManager.DeleteSegmentsOutside(firstReusableSegment, long.MaxValue);
         return true;
     }
 
@@ -206,7 +206,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         _disposed = true;
         try
         {
-            Submit(CreateDurabilityMarkBatch());
+            SubmitAndWait(CreateDurabilityMarkBatch());
         }
         catch (StorageException)
         {
@@ -222,7 +222,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
     private static WalBatch CreateDurabilityMarkBatch()
     {
         WalBatch markBatch = new();
-        markBatch.Add(WalRecordType.Mark, 0, 0, 0, 0, []);
+        markBatch.AddRecord(WalRecordType.Mark, 0, 0, 0, 0, []);
         return markBatch;
     }
 
@@ -233,24 +233,24 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         _ => new StorageFailedException(error.Message, error),
     };
 
-    private void Submit(WalBatch batch)
+    private void SubmitAndWait(WalBatch batch)
     {
         WalAppendRequest request = WalAppendRequest.ForCurrentThread(batch);
         _queue.SubmitAndWait(request);
         if (request.ValidationError is { } validationError)
             throw validationError;
-        if (request.Error is { } error)
+        if (request.StorageError is { } error)
             throw CloneException(error);
     }
 
     private WalGroupIndex RequireGroupWithRange(long groupId, long first, long lastIndex)
     {
-        if (_state.Groups.TryGetValue(groupId, out WalGroupIndex? groupIndex) && first >= groupIndex.FirstIndex && lastIndex <= groupIndex.LastIndex
+        if (_state.Groups.TryGetValue(groupId, out WalGroupIndex? group) && first >= group.FirstIndex && lastIndex <= group.LastIndex
             && first <= lastIndex)
-            return groupIndex;
+            return group;
         throw new ArgumentOutOfRangeException(
             nameof(first),
-            $"Group {groupId} has entries {groupIndex?.FirstIndex ?? 1} to {groupIndex?.LastIndex ?? 0}, "
+            $"Group {groupId} has entries {group?.FirstIndex ?? 1} to {group?.LastIndex ?? 0}, "
                 + $"but entries {first} to {lastIndex} were requested.");
     }
 }

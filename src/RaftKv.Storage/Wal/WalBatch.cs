@@ -31,7 +31,7 @@ public sealed class WalBatch
     /// <param name="state">
     /// The blob, which is copied. Keep it to a few kilobytes, because it stays in memory and is written to each new segment.
     /// </param>
-    public void SetState(long group, ReadOnlySpan<byte> state) => Add(WalRecordType.State, group, 0, 0, 0, state);
+    public void SetState(long group, ReadOnlySpan<byte> state) => AddRecord(WalRecordType.State, group, 0, 0, 0, state);
 
     /// <summary>Adds an entry. If the index exists, the entry at that index and all later entries are replaced.</summary>
     /// <param name="group">The group, not negative.</param>
@@ -42,7 +42,7 @@ public sealed class WalBatch
     public void AddEntry(long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(index);
-        Add(WalRecordType.Entry, group, index, tag, kind, payload);
+        AddRecord(WalRecordType.Entry, group, index, tag, kind, payload);
     }
 
     /// <summary>Restores an entry that was lost to damage. It replaces only the entry at its index, and keeps the later entries.</summary>
@@ -54,7 +54,7 @@ public sealed class WalBatch
     public void AddRepair(long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(index);
-        Add(WalRecordType.Repair, group, index, tag, kind, payload);
+        AddRecord(WalRecordType.Repair, group, index, tag, kind, payload);
     }
 
     /// <summary>Empties the batch for reuse.</summary>
@@ -82,10 +82,10 @@ public sealed class WalBatch
         int writeOffset = 0;
         while (readOffset < EncodedBytes)
         {
-            WalRecordHeader header = WalRecordHeader.ReadUnchecked(_buffer.AsSpan(readOffset));
+            WalRecordHeader header = WalRecordHeader.DecodeUnchecked(_buffer.AsSpan(readOffset));
             bool shouldTryCompression = header.Type is WalRecordType.Entry or WalRecordType.Repair && (header.Flags & WalRecordFlags.Compressed) == 0
                 && header.PayloadLength >= thresholdBytes;
-            int size = header.RecordSize;
+            int originalRecordSize = header.RecordSize;
             shouldTryCompression = shouldTryCompression && !LooksRandom(_buffer.AsSpan(readOffset + WalRecordHeader.SizeBytes, header.PayloadLength));
             int compressedLength = shouldTryCompression
                 ? codec.Compress(
@@ -94,8 +94,8 @@ public sealed class WalBatch
             if (compressedLength > 0)
                 header = ReplaceWithCompressed(writeOffset, header, _compressionBuffer.AsSpan(0, compressedLength));
             else if (writeOffset < readOffset)
-                _buffer.AsSpan(readOffset, size).CopyTo(_buffer.AsSpan(writeOffset));
-            readOffset += size;
+                _buffer.AsSpan(readOffset, originalRecordSize).CopyTo(_buffer.AsSpan(writeOffset));
+            readOffset += originalRecordSize;
             writeOffset += header.RecordSize;
         }
 
@@ -106,11 +106,12 @@ public sealed class WalBatch
 
     /// <summary>Adds a group's current bounds and state, for the start of a segment.</summary>
     internal void AddGroupStartRecord(WalGroupIndex group) =>
-        Add(WalRecordType.GroupStart, group.GroupId, group.FirstIndex - 1, group.LastIndex, 0, group.StateBlob, group.EntryWriteCount,
+        AddRecord(WalRecordType.GroupStart, group.GroupId, group.FirstIndex - 1, group.LastIndex, 0, group.StateBlob, group.EntryWriteCount,
             group.StateWriteCount);
 
-    internal void Add(
-        WalRecordType type, long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload, uint entryCounter = 0, uint stateCounter = 0)
+    internal void AddRecord(
+        WalRecordType type, long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload, uint entryWriteCount = 0,
+        uint stateWriteCount = 0)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(group);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(payload.Length, WalRecordHeader.PayloadBytesMax);
@@ -130,8 +131,8 @@ public sealed class WalBatch
             PayloadLength = payload.Length,
             UncompressedLength = payload.Length,
             PayloadChecksum = Crc32C.Compute(storedPayload),
-            EntryWriteCount = entryCounter,
-            StateWriteCount = stateCounter,
+            EntryWriteCount = entryWriteCount,
+            StateWriteCount = stateWriteCount,
         };
         header.WriteWithoutChecksum(record);
         EncodedBytes += size;
@@ -151,17 +152,17 @@ public sealed class WalBatch
         const int expectedSumOfSquares = sampledBytes + (sampledBytes * sampledBytes / 256);
         if (payload.Length < sampledBytes)
             return false;
-        Span<ushort> byteCounts = stackalloc ushort[256];
-        byteCounts.Clear();
+        Span<ushort> byteHistogram = stackalloc ushort[256];
+        byteHistogram.Clear();
         int sampleStride = payload.Length / sampleCount;
         for (int sample = 0; sample < sampleCount; sample++)
         {
             foreach (byte value in payload.Slice(sample * sampleStride, bytesPerSample))
-                byteCounts[value]++;
+                byteHistogram[value]++;
         }
 
         int sumOfSquares = 0;
-        foreach (ushort count in byteCounts)
+        foreach (ushort count in byteHistogram)
             sumOfSquares += count * count;
         return sumOfSquares < expectedSumOfSquares * 5 / 4;
     }

@@ -22,18 +22,18 @@ internal sealed class WalEntryReader(long groupId, IBlockCodec codec, long maxBy
         {
             if (locations[0].PayloadLength == EntryLocation.LostEntryLength)
                 throw CorruptionError(locations[0], $"entry {firstIndex} of group {groupId} was lost in a damaged region before this offset");
-            int batchCount = CountAdjacent(locations);
-            if (!TryReadBatch(firstIndex, locations[..batchCount], out bool shouldContinue))
+            int entriesInBatch = CountEntriesForOneRead(locations);
+            if (!TryReadBatch(firstIndex, locations[..entriesInBatch], out bool shouldContinue))
             {
                 // The unreadable sector may be between two entries, so retry with a single entry.
-                batchCount = 1;
-                if (!TryReadBatch(firstIndex, locations[..batchCount], out shouldContinue))
+                entriesInBatch = 1;
+                if (!TryReadBatch(firstIndex, locations[..entriesInBatch], out shouldContinue))
                     throw CorruptionError(locations[0], $"the device cannot read entry {firstIndex} of group {groupId}");
             }
             if (!shouldContinue)
                 break;
-            firstIndex += batchCount;
-            locations = locations[batchCount..];
+            firstIndex += entriesInBatch;
+            locations = locations[entriesInBatch..];
         }
 
         return _entriesRead;
@@ -42,14 +42,14 @@ internal sealed class WalEntryReader(long groupId, IBlockCodec codec, long maxBy
     /// <summary>Returns the header of a record, which must be the given entry and intact.</summary>
     public static WalRecordHeader VerifyEntryRecord(EntryLocation location, ReadOnlySpan<byte> record, long groupId, long index)
     {
-        bool isIntact = WalRecordHeader.TryRead(record, location.Segment.Header.ChecksumSeed, location.Offset, out WalRecordHeader header)
+        bool isIntact = WalRecordHeader.TryDecode(record, location.Segment.Header.ChecksumSeed, location.Offset, out WalRecordHeader header)
             && header.Type is WalRecordType.Entry or WalRecordType.Repair
             && header.GroupId == groupId && header.Index == index && header.PayloadLength == location.PayloadLength
             && Crc32C.Compute(record[WalRecordHeader.SizeBytes..]) == header.PayloadChecksum;
         return isIntact ? header : throw CorruptionError(location, $"entry {index} of group {groupId} is damaged");
     }
 
-    private static int CountAdjacent(ReadOnlySpan<EntryLocation> locations)
+    private static int CountEntriesForOneRead(ReadOnlySpan<EntryLocation> locations)
     {
         EntryLocation firstLocation = locations[0];
         long endOffset = firstLocation.Offset + WalRecordHeader.RecordBytesForPayload(firstLocation.PayloadLength);
@@ -58,9 +58,9 @@ internal sealed class WalEntryReader(long groupId, IBlockCodec codec, long maxBy
         {
             EntryLocation next = locations[count];
             long nextEnd = next.Offset + WalRecordHeader.RecordBytesForPayload(next.PayloadLength);
-            bool isIntact = next.PayloadLength != EntryLocation.LostEntryLength && next.Segment == firstLocation.Segment;
+            bool isPresentInSameSegment = next.PayloadLength != EntryLocation.LostEntryLength && next.Segment == firstLocation.Segment;
             bool isWithinGapLimit = next.Offset >= endOffset && next.Offset - endOffset <= CombinedReadGapBytesMax;
-            if (!isIntact || !isWithinGapLimit || nextEnd - firstLocation.Offset > CombinedReadBytesMax)
+            if (!isPresentInSameSegment || !isWithinGapLimit || nextEnd - firstLocation.Offset > CombinedReadBytesMax)
                 break;
             endOffset = nextEnd;
             count++;

@@ -40,8 +40,8 @@ internal sealed class WalGroupIndex(long groupId)
         get
         {
             long oldestSequence = long.MaxValue;
-            foreach (SegmentEntryRange extent in _segmentEntryRanges)
-                oldestSequence = Math.Min(oldestSequence, extent.OldestNeededSegment);
+            foreach (SegmentEntryRange entryRange in _segmentEntryRanges)
+                oldestSequence = Math.Min(oldestSequence, entryRange.OldestNeededSegment);
             return oldestSequence;
         }
     }
@@ -49,13 +49,14 @@ internal sealed class WalGroupIndex(long groupId)
     public bool IsEmpty => LastIndex < FirstIndex;
 
     /// <summary>The size of the entries' records.</summary>
-    public long StoredBytes => _segmentEntryRanges.Sum(static extent => extent.RecordBytes);
+    public long StoredBytes => _segmentEntryRanges.Sum(static entryRange => entryRange.TotalRecordBytes);
 
     /// <summary>Returns the entries' locations, for use outside the log's lock.</summary>
     public WalGroupIndex CopyLocations()
     {
         WalGroupIndex copy = new(groupId) { FirstIndex = FirstIndex, LastIndex = LastIndex };
-        copy._segmentEntryRanges.AddRange(_segmentEntryRanges.Select(static extent => extent.Slice(extent.FirstIndex, extent.LastIndex)));
+        copy._segmentEntryRanges.AddRange(
+            _segmentEntryRanges.Select(static entryRange => entryRange.Slice(entryRange.FirstIndex, entryRange.LastIndex)));
         return copy;
     }
 
@@ -78,8 +79,8 @@ internal sealed class WalGroupIndex(long groupId)
         LastIndex = lastIndex;
     }
 
-    public void Add(WalSegment segment, long index, long tag, long offset, int length) =>
-        Add(segment, index, tag, offset, length, segment.Header.Sequence);
+    public void AddEntry(WalSegment segment, long index, long tag, long offset, int length) =>
+        AddEntry(segment, index, tag, offset, length, segment.Header.Sequence);
 
     /// <summary>Adds an entry that is lost.</summary>
     /// <param name="segment">The segment in which the loss was detected.</param>
@@ -87,9 +88,9 @@ internal sealed class WalGroupIndex(long groupId)
     /// <param name="offset">The offset at which the loss was detected.</param>
     /// <param name="oldestNeededSegment">The oldest segment that recovery needs in order to detect the loss again.</param>
     public void AddLostEntry(WalSegment segment, long index, long offset, long oldestNeededSegment) =>
-        Add(segment, index, WriteAheadLog.UnknownTag, offset, EntryLocation.LostEntryLength, oldestNeededSegment);
+        AddEntry(segment, index, WriteAheadLog.UnknownTag, offset, EntryLocation.LostEntryLength, oldestNeededSegment);
 
-    private void Add(WalSegment segment, long index, long tag, long offset, int length, long oldestNeededSegment)
+    private void AddEntry(WalSegment segment, long index, long tag, long offset, int length, long oldestNeededSegment)
     {
         if (IsEmpty && index > LastIndex)
             ResetToEmptyAfter(index - 1);
@@ -110,14 +111,14 @@ internal sealed class WalGroupIndex(long groupId)
     {
         if (index < FirstIndex || index > LastIndex)
             return;
-        int position = _segmentEntryRanges.FindIndex(extent => extent.LastIndex >= index);
-        SegmentEntryRange original = _segmentEntryRanges[position];
+        int rangeIndex = _segmentEntryRanges.FindIndex(entryRange => entryRange.LastIndex >= index);
+        SegmentEntryRange original = _segmentEntryRanges[rangeIndex];
         // A repair record does not create an entry, so recovery still needs the segment of the original.
         SegmentEntryRange repaired = new(segment, index, original.OldestNeededSegment);
         repaired.Append(offset, length);
         SegmentEntryRange[] parts = [original.Slice(original.FirstIndex, index - 1), repaired, original.Slice(index + 1, original.LastIndex)];
-        _segmentEntryRanges.RemoveAt(position);
-        _segmentEntryRanges.InsertRange(position, parts.Where(part => part.LastIndex >= part.FirstIndex));
+        _segmentEntryRanges.RemoveAt(rangeIndex);
+        _segmentEntryRanges.InsertRange(rangeIndex, parts.Where(part => part.LastIndex >= part.FirstIndex));
         ReplaceTag(index, tag);
     }
 
@@ -183,21 +184,21 @@ internal sealed class WalGroupIndex(long groupId)
 
     private void ReplaceTag(long index, long tag)
     {
-        int position = _tagRuns.FindLastIndex(run => run.FirstIndex <= index);
-        long oldTag = _tagRuns[position].Tag;
+        int tagRunIndex = _tagRuns.FindLastIndex(run => run.FirstIndex <= index);
+        long oldTag = _tagRuns[tagRunIndex].Tag;
         if (oldTag == tag)
             return;
-        bool endsRun = index == LastIndex || (position + 1 < _tagRuns.Count && _tagRuns[position + 1].FirstIndex == index + 1);
+        bool endsRun = index == LastIndex || (tagRunIndex + 1 < _tagRuns.Count && _tagRuns[tagRunIndex + 1].FirstIndex == index + 1);
         if (!endsRun)
-            _tagRuns.Insert(position + 1, (index + 1, oldTag));
-        if (Math.Max(_tagRuns[position].FirstIndex, FirstIndex) == index)
-            _tagRuns[position] = (index, tag);
+            _tagRuns.Insert(tagRunIndex + 1, (index + 1, oldTag));
+        if (Math.Max(_tagRuns[tagRunIndex].FirstIndex, FirstIndex) == index)
+            _tagRuns[tagRunIndex] = (index, tag);
         else
-            _tagRuns.Insert(++position, (index, tag));
-        if (position + 1 < _tagRuns.Count && _tagRuns[position + 1].Tag == tag)
-            _tagRuns.RemoveAt(position + 1);
-        if (position > 0 && _tagRuns[position - 1].Tag == tag)
-            _tagRuns.RemoveAt(position);
+            _tagRuns.Insert(++tagRunIndex, (index, tag));
+        if (tagRunIndex + 1 < _tagRuns.Count && _tagRuns[tagRunIndex + 1].Tag == tag)
+            _tagRuns.RemoveAt(tagRunIndex + 1);
+        if (tagRunIndex > 0 && _tagRuns[tagRunIndex - 1].Tag == tag)
+            _tagRuns.RemoveAt(tagRunIndex);
     }
 
     private void TruncateFrom(long index)
@@ -231,7 +232,7 @@ internal sealed class WalGroupIndex(long groupId)
 
         public long LastIndex => firstIndex + _endSlot - 1;
 
-        public long RecordBytes { get; private set; }
+        public long TotalRecordBytes { get; private set; }
 
         public void Append(long offset, int length)
         {
@@ -247,7 +248,7 @@ internal sealed class WalGroupIndex(long groupId)
             }
             slots[slot] = ((uint)(offset / WalRecordHeader.AlignmentBytes), length);
             _endSlot++;
-            RecordBytes += RecordBytesForPayload(length);
+            TotalRecordBytes += RecordBytesForPayload(length);
         }
 
         public EntryLocation Locate(long index)
@@ -290,7 +291,7 @@ internal sealed class WalGroupIndex(long groupId)
         private void SubtractEntryBytes(long first, long last)
         {
             for (long index = first; index <= last; index++)
-                RecordBytes -= RecordBytesForPayload(Locate(index).PayloadLength);
+                TotalRecordBytes -= RecordBytesForPayload(Locate(index).PayloadLength);
         }
     }
 }

@@ -44,10 +44,10 @@ public static class WalInspector
         using IStorageFile segmentFile = candidate.File;
         if (candidate.Damage is { } damage)
             throw new StorageCorruptException(damage.File, damage.Offset, damage.What);
-        return [.. candidate.ReadRecords().Records.Select(Describe)];
+        return [.. candidate.ReadRecords().Records.Select(ToRecordInfo)];
     }
 
-    private static WalRecordInfo Describe(ScannedRecord record)
+    private static WalRecordInfo ToRecordInfo(ScannedRecord record)
     {
         WalRecordHeader header = record.Header;
         return new WalRecordInfo(

@@ -68,7 +68,7 @@ public sealed class WriteAheadLog : IDisposable
     public static WriteAheadLog? OpenExisting(ILogStore store)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return CustomLogStoreBackend.OpenExisting(store, markDirectory: null) is { } log ? new WriteAheadLog(log) : null;
+        return CustomLogStoreBackend.OpenExisting(store, flushCountDirectory: null) is { } log ? new WriteAheadLog(log) : null;
     }
 
     /// <summary>Opens the log in a store, and also detects whether the store has lost its last flushes.</summary>

@@ -32,11 +32,15 @@ internal sealed class BackupWorkload
     private int _activeFaultCount;
     private bool _areObjectsIntact = true;
 
-    public BackupWorkload(Workload workload, bool canSeek, string? keyMode, int sessionsMax)
+    public BackupWorkload(Workload workload, bool canSeek, string? encryptionMode, int sessionsMax)
     {
         (_workload, _random) = (workload, workload.Cluster.Random.Fork("restores"));
         DateTimeOffset start = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
-        SimulatedBackupTarget target = new(workload.Cluster.Random.Fork("target")) { AreDownloadsSeekable = canSeek, Keys = new(keyMode) };
+        SimulatedBackupTarget target = new(workload.Cluster.Random.Fork("target"))
+        {
+            AreDownloadsSeekable = canSeek,
+            EncryptionKeys = new(encryptionMode),
+        };
         Environment = new SimulatedBackupEnvironment(workload.Cluster, target, new ExpectedStateLedger(null, sessionsMax), start)
         {
             IsNodeStateTrusted = node => workload.CreateTrustTracker(node).IsTrusted,
@@ -52,21 +56,21 @@ internal sealed class BackupWorkload
         if (!random.Chance(scenario.Build == SimulatedBuildCatalog.LastBuild ? 0.7 : 0.1))
             return scenario;
         SplittableRandom encryptionRandom = new SplittableRandom(scenario.Seed).Fork("encryption");
-        string keyMode = encryptionRandom.Chance(0.6)
+        string encryptionMode = encryptionRandom.Chance(0.6)
             ? $" {SimulatedBackupEncryptionKeys.EncryptionModes[encryptionRandom.Next(SimulatedBackupEncryptionKeys.EncryptionModes.Count)]}"
             : "";
-        List<ScenarioStep> steps = [new(0, $"do b0 1 backup on {(random.Chance(0.5) ? "seeks" : "streams")}{keyMode}"), .. scenario.Steps];
+        List<ScenarioStep> steps = [new(0, $"do b0 1 backup on {(random.Chance(0.5) ? "seeks" : "streams")}{encryptionMode}"), .. scenario.Steps];
         void AddRandomSteps(double perSecond, Func<FormattableString> nextAction)
         {
             for (int stepsLeft = (int)(random.NextDouble() + (perSecond * scenario.RunMicros / 1e6)); stepsLeft > 0; stepsLeft--)
             {
-                string client = FormattableString.Invariant($"b{steps.Count} {1 + random.Next(scenario.Members)}");
-                steps.Add(new(1 + random.Next(scenario.RunMicros - 1), $"do {client} {FormattableString.Invariant(nextAction())}"));
+                string clientAndMember = FormattableString.Invariant($"b{steps.Count} {1 + random.Next(scenario.Members)}");
+                steps.Add(new(1 + random.Next(scenario.RunMicros - 1), $"do {clientAndMember} {FormattableString.Invariant(nextAction())}"));
             }
         }
         double RandomRate(double perSecond) => random.Chance(0.5) ? perSecond * random.NextDouble() : 0;
 
-        AddRandomSteps(2 + (8 * random.NextDouble()), () => $"backup {BackupWorkloadActions.PickRandom(random)}");
+        AddRandomSteps(2 + (8 * random.NextDouble()), () => $"backup {BackupWorkloadActions.PickRandomAction(random)}");
         AddRandomSteps(
             RandomRate(1), () => $"backup target {BackupTargetFaultNames[random.Next(BackupTargetFaultNames.Length)]} {100 + random.Next(1500)}");
         AddRandomSteps(RandomRate(1), () => $"backup clock {ClockErrorHours[random.Next(ClockErrorHours.Length)]} {100 + random.Next(1000)}");
@@ -86,8 +90,8 @@ internal sealed class BackupWorkload
                 ScheduleFaultEnd(millis, () => Environment.Target.ActiveFaultName = null);
                 break;
             case ["clock", var hours, var millis]:
-                Environment.ClockOffsets[node.Id] = TimeSpan.FromHours(int.Parse(hours, CultureInfo.InvariantCulture));
-                ScheduleFaultEnd(millis, () => Environment.ClockOffsets.Remove(node.Id));
+                Environment.WallClockOffsets[node.Id] = TimeSpan.FromHours(int.Parse(hours, CultureInfo.InvariantCulture));
+                ScheduleFaultEnd(millis, () => Environment.WallClockOffsets.Remove(node.Id));
                 break;
             case ["archive"]:
                 foreach (SimulatedBackupFile fullBackup in Environment.Target.Files.Values.Where(static file => file.Name is { IsFullBackup: true }))
@@ -112,7 +116,7 @@ internal sealed class BackupWorkload
     /// <summary>Called after a member has applied entries. It records whether every member's state is still trusted.</summary>
     public void UpdateObjectIntegrity() => _areObjectsIntact &= Environment.Cluster.Nodes.All(Environment.IsNodeStateTrusted);
 
-    public void CloseCounter(NodeId member)
+    public void CloseReplicatedCounter(NodeId member)
     {
         if (_replicatedCounters.Remove(member, out ReplicatedObject<ReplicatedCounterState>? counter))
             counter.Dispose();
@@ -128,7 +132,7 @@ internal sealed class BackupWorkload
         {
             using MvccReadTransaction view = ((KeyValueStateMachine)leader.Machine!).Store.BeginRead();
             BackupState state = BackupState.Read(view);
-            Environment.Target.Keys.RequireOnlyCurrentKey(state, Environment.Target);
+            Environment.Target.EncryptionKeys.RequireOnlyCurrentKey(state, Environment.Target);
             return _activeFaultCount == 0 && state is { LastFullBackup: { } fullBackup, Failure: null, HasKeyChangedSinceFullBackup: false }
                 && state.LastSuccessRevision == view.Revision
                 && state.ErasedRevision >= Machine.ErasureRecord.Read(view).Revision
@@ -144,7 +148,7 @@ internal sealed class BackupWorkload
     /// <summary>Throws if the Restore property is violated.</summary>
     public void VerifyRestoreProperty()
     {
-        if (!_workload.HasEverDiverged && Environment.Ledger.RevisionErasedBeforeBackup is { } revision)
+        if (!_workload.HasAnyMemberEverDiverged && Environment.Ledger.RevisionErasedBeforeBackup is { } revision)
             throw new SimulationException($"Restore: an erasure compacted revision {revision} before it was backed up.");
         new RestoreChecker(Environment, _random).CheckAll(sampleCount: 4);
         using DisasterRecoveryScenario scenario = new(Environment, _random, _areObjectsIntact);

@@ -15,7 +15,7 @@ internal static class BackupWorkloadActions
 
     private static readonly string[] ActionNames = ["user", "record", "cache", "cache", "grant", "command", "command", "snapshot"];
 
-    public static string PickRandom(SplittableRandom random) => ActionNames[random.Next(ActionNames.Length)];
+    public static string PickRandomAction(SplittableRandom random) => ActionNames[random.Next(ActionNames.Length)];
 
     public static async Task RunAsync(
         string action, KeyValueStore store, Func<ReplicatedObject<ReplicatedCounterState>> getCounter, SplittableRandom random)
@@ -41,10 +41,10 @@ internal static class BackupWorkloadActions
                     random.Next(4) switch { 0 => "", 1 => randomNumberText, _ => CacheValuePrefix + randomNumberText }).InPlace();
                 break;
             case "grant":
-                long lease = (await store.Leases.GrantAsync(TimeSpan.FromMilliseconds(1000 + random.Next(1000))).InPlace()).Id;
-                await store.PutAsync("~leased/" + randomNumberText, "", new PutOptions { Lease = lease }).InPlace();
+                long leaseId = (await store.Leases.GrantAsync(TimeSpan.FromMilliseconds(1000 + random.Next(1000))).InPlace()).Id;
+                await store.PutAsync("~leased/" + randomNumberText, "", new PutOptions { Lease = leaseId }).InPlace();
                 if (random.Chance(0.5))
-                    await store.Leases.RevokeAsync(lease).InPlace();
+                    await store.Leases.RevokeAsync(leaseId).InPlace();
                 break;
             case "command":
                 await getCounter().ExecuteAsync(ReplicatedCounterState.IncrementCommand).InPlace();

@@ -29,7 +29,7 @@ internal sealed record ComparableStoreContents(
     public static ComparableStoreContents Read(MvccReadTransaction view, long index, long revision = 0)
     {
         Storage.Mvcc.RangeResult allKeys = view.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1], Revision = revision });
-        ILookup<bool, string> records = view.ListBlobs(BlobNames.Record([]), default, int.MaxValue)
+        ILookup<bool, string> records = view.ListBlobs(BlobNames.ForRecord([]), default, int.MaxValue)
             .Select(static blob => $"{DecodeLatin1(blob.Name[1..])}={Convert.ToHexString(StoredRecordTable.Decode("", blob.Value).Value.Span)}")
             .Where(static record => !record.StartsWith("raftkv/backup", StringComparison.Ordinal)
                 && !record.StartsWith("raftkv/restored", StringComparison.Ordinal))

@@ -27,16 +27,16 @@ internal sealed class DisasterRecoveryScenario(SimulatedBackupEnvironment origin
     private RestoreChecker Checker => new(_currentCluster?.Environment ?? originalEnvironment, random);
 
     /// <summary>Restores a cluster's backups under another name, and lets the copy write and save to the same target.</summary>
-    public static void RunRestoreDrill(SimulatedBackupEnvironment production, SplittableRandom random)
+    public static void RunRestoreDrill(SimulatedBackupEnvironment productionEnvironment, SplittableRandom random)
     {
-        RestoreChecker checker = new(production, random);
-        if (production.Target is not { HasBackupOfCorruptState: false, WasAnyFileDamaged: false, ActiveFaultName: null }
-            || checker.RestoreOptionsForThisCluster is not { } ownOptions)
+        RestoreChecker checker = new(productionEnvironment, random);
+        if (productionEnvironment.Target is not { HasBackupOfCorruptState: false, WasAnyFileDamaged: false, ActiveFaultName: null }
+            || checker.RestoreOptionsForThisCluster is not { } restoreOptions)
             return;
-        if (checker.BuildReport().Ranges.LastOrDefault(range => range.History == ownOptions.History) is not { } range)
+        if (checker.BuildReport().Ranges.LastOrDefault(range => range.History == restoreOptions.History) is not { } range)
             return;
-        RestorePoint point = checker.FindRestorePoint(ownOptions with { Revision = range.LastRevision });
-        using (RestoredCluster drillCluster = RestoredCluster.FromRestorePoint("drill", point, production, random))
+        RestorePoint point = checker.FindRestorePoint(restoreOptions with { Revision = range.LastRevision });
+        using (RestoredCluster drillCluster = RestoredCluster.FromRestorePoint("drill", point, productionEnvironment, random))
         {
             drillCluster.RunUntilComplete(drillCluster.Store.PutAsync("drill", "").AsTask());
             drillCluster.WaitForBackup();
@@ -46,9 +46,9 @@ internal sealed class DisasterRecoveryScenario(SimulatedBackupEnvironment origin
 
     public void Run()
     {
-        if (originalEnvironment.Target.HasBackupOfCorruptState || Checker.RestoreOptionsForThisCluster is not { } ownOptions)
+        if (originalEnvironment.Target.HasBackupOfCorruptState || Checker.RestoreOptionsForThisCluster is not { } restoreOptions)
             return;
-        Restore(ownOptions);
+        Restore(restoreOptions);
         for (int step = 0; step < StepCount; step++)
         {
             RunStep(random.Next(7));
@@ -116,10 +116,10 @@ internal sealed class DisasterRecoveryScenario(SimulatedBackupEnvironment origin
     private void MakeOneFileUndeletable()
     {
         BackupFileName newestFileName = Checker.FindRestorePoint(Checker.RestoreOptionsForThisCluster!).LastChangeFile;
-        SimulatedBackupFile lockedFile = originalEnvironment.Target.Files[newestFileName];
+        SimulatedBackupFile undeletableFile = originalEnvironment.Target.Files[newestFileName];
         SimulatedBackupFile[] otherFiles =
-            [.. originalEnvironment.Target.Files.Values.Where(file => file != lockedFile && file.Name?.HistoryId == newestFileName.HistoryId)];
-        lockedFile.IsUndeletable = true;
+            [.. originalEnvironment.Target.Files.Values.Where(file => file != undeletableFile && file.Name?.HistoryId == newestFileName.HistoryId)];
+        undeletableFile.IsUndeletable = true;
         for (int backupCount = 0; CurrentCluster.Store.BackupStatus!.PruningFailure is null
             || otherFiles.Any(originalEnvironment.Target.Files.ContainsValue); backupCount++)
         {
@@ -134,19 +134,19 @@ internal sealed class DisasterRecoveryScenario(SimulatedBackupEnvironment origin
         }
     }
 
-    private void RunStep(int step)
+    private void RunStep(int stepKind)
     {
         RunRandomWrites();
-        switch (step)
+        switch (stepKind)
         {
             case 0:
-                RollBackDirectory();
+                RollBackDirectoryToOlderCopy();
                 break;
             case 1:
-                CurrentCluster.Environment.ClockOffsets[CurrentCluster.Node.Id] =
+                CurrentCluster.Environment.WallClockOffsets[CurrentCluster.Node.Id] =
                     TimeSpan.FromHours(random.Chance(0.5) ? 2 : 60 * 24) * (random.Chance(0.7) ? 1 : -1);
                 CurrentCluster.WaitForBackup();
-                CurrentCluster.Environment.ClockOffsets.Clear();
+                CurrentCluster.Environment.WallClockOffsets.Clear();
                 RunRandomWrites();
                 break;
             case 2:
@@ -161,7 +161,7 @@ internal sealed class DisasterRecoveryScenario(SimulatedBackupEnvironment origin
                 DamageNewestFile();
                 break;
             case 5:
-                StopCleanly();
+                CheckFinalBackupAndRestart();
                 break;
             default:
                 CurrentCluster.CutPowerAndRestart();
@@ -180,7 +180,7 @@ internal sealed class DisasterRecoveryScenario(SimulatedBackupEnvironment origin
     {
         for (int writesLeft = 1 + random.Next(4); writesLeft > 0; writesLeft--)
         {
-            string action = BackupWorkloadActions.PickRandom(random);
+            string action = BackupWorkloadActions.PickRandomAction(random);
             if (areObjectsIntact || action is not ("command" or "snapshot"))
                 CurrentCluster.RunUntilComplete(
                     BackupWorkloadActions.RunAsync(action, CurrentCluster.Store, () => CurrentCluster.ReplicatedCounter, random));
@@ -189,7 +189,7 @@ internal sealed class DisasterRecoveryScenario(SimulatedBackupEnvironment origin
         }
     }
 
-    private void RollBackDirectory()
+    private void RollBackDirectoryToOlderCopy()
     {
         (IReadOnlyDictionary<string, byte[]> files, ExpectedStateLedger ledger) = CurrentCluster.CopyDirectory();
         for (int backupsLeft = 1 + random.Next(2); backupsLeft > 0; backupsLeft--)
@@ -206,7 +206,7 @@ internal sealed class DisasterRecoveryScenario(SimulatedBackupEnvironment origin
             RunRandomWrites();
     }
 
-    private void StopCleanly()
+    private void CheckFinalBackupAndRestart()
     {
         long revision = PutRandomValue();
         CurrentCluster.RunUntilComplete(CurrentCluster.Store.Backups!.SaveFinalBackupAsync(TimeSpan.FromSeconds(5)));

@@ -7,16 +7,16 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Testing.Backups;
 
 /// <summary>Every state that a cluster has had. They are computed by applying its committed commands one at a time to a fault-free store.</summary>
-/// <param name="initialFile">The store's initial file, or null for an empty store.</param>
+/// <param name="initialStoreFile">The store's initial file, or null for an empty store.</param>
 /// <param name="sessionsMax">The cluster's session limit, which determines whether some commands are applied.</param>
-internal sealed class ExpectedStateLedger(byte[]? initialFile, int sessionsMax = SessionTable.SessionsMax) : ICommandResults
+internal sealed class ExpectedStateLedger(byte[]? initialStoreFile, int sessionsMax = SessionTable.SessionsMax) : ICommandResults
 {
     public static readonly MvccOptions StoreOptions = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, ReserveBytes = 0 };
 
     private readonly List<Command> _commands = [];
     private readonly List<ComparableStoreContents> _states = [];
     private readonly HashSet<BackupFileName> _savedBackups = [];
-    private DateTimeOffset? _lastSuccessTime;
+    private DateTimeOffset? _lastBackupSuccessTime;
     private (long Erased, long Compacted) _previousRevisions;
     private long? _revisionErasedBeforeBackup;
     private int _replayedCommandCount = -1;
@@ -30,7 +30,7 @@ internal sealed class ExpectedStateLedger(byte[]? initialFile, int sessionsMax =
     /// <summary>The first revision that an erasure compacted although the backups could still have saved it, or null.</summary>
     public long? RevisionErasedBeforeBackup => ReplayPendingCommands()._revisionErasedBeforeBackup;
 
-    public void Add(Command command)
+    public void AddCommittedCommand(Command command)
     {
         if (_commands.Count == 0 || _commands[^1].Position.Index < command.Position.Index)
             _commands.Add(command);
@@ -39,7 +39,7 @@ internal sealed class ExpectedStateLedger(byte[]? initialFile, int sessionsMax =
     /// <summary>Returns the ledger for a copy of the cluster's directory that is taken now.</summary>
     public ExpectedStateLedger Copy()
     {
-        ExpectedStateLedger copy = new(initialFile, sessionsMax);
+        ExpectedStateLedger copy = new(initialStoreFile, sessionsMax);
         copy._commands.AddRange(_commands);
         return copy;
     }
@@ -55,10 +55,10 @@ internal sealed class ExpectedStateLedger(byte[]? initialFile, int sessionsMax =
         if (_replayedCommandCount == _commands.Count)
             return this;
         using MemoryDirectory directory = new();
-        if (initialFile is not null)
+        if (initialStoreFile is not null)
         {
             using IStorageFile file = directory.Create(MvccStore.FileName);
-            file.Write(0, initialFile);
+            file.Write(0, initialStoreFile);
         }
         using KeyValueStateMachine machine = new(directory, StoreOptions, wakesWatchesInline: true) { SessionsMax = sessionsMax };
         for (int nextCommandIndex = 0; nextCommandIndex <= _commands.Count; nextCommandIndex++)
@@ -66,13 +66,13 @@ internal sealed class ExpectedStateLedger(byte[]? initialFile, int sessionsMax =
             if (nextCommandIndex > 0)
                 machine.Apply([_commands[nextCommandIndex - 1]], this);
             if (nextCommandIndex > _replayedCommandCount)
-                RecordState(machine);
+                CaptureState(machine);
         }
         _replayedCommandCount = _commands.Count;
         return this;
     }
 
-    private void RecordState(KeyValueStateMachine machine)
+    private void CaptureState(KeyValueStateMachine machine)
     {
         using MvccReadTransaction view = machine.Store.BeginRead();
         long index = machine.Applied.Index.Value;
@@ -87,9 +87,9 @@ internal sealed class ExpectedStateLedger(byte[]? initialFile, int sessionsMax =
         _states.Add(ComparableStoreContents.Read(view, index));
         BackupState backupState = BackupState.Read(view);
         if (backupState is { LastChangeFile: { } lastChangeFile, LastFullBackup: { } lastFullBackup }
-            && backupState.LastSuccessTime != _lastSuccessTime)
+            && backupState.LastSuccessTime != _lastBackupSuccessTime)
             _savedBackups.UnionWith([lastChangeFile, lastFullBackup]);
-        _lastSuccessTime = backupState.LastSuccessTime;
+        _lastBackupSuccessTime = backupState.LastSuccessTime;
         long erasedRevision = machine.AppliedErasureRecord.Revision;
         // A chain of files offers no restore points until its full backup is saved, and none after a gap.
         long? newestSavedRevision = backupState.LastChangeFile is { } file && _savedBackups.Contains(file) ? file.Revision : null;

@@ -13,21 +13,21 @@ internal sealed class RestoredCluster : IDisposable
 {
     private const string StoreFilePath = "store/" + MvccStore.FileName;
 
-    private readonly string _name;
+    private readonly string _clusterId;
     private KeyValueStateMachine? _machine;
     private KeyValueStore? _store;
-    private ReplicatedObject<ReplicatedCounterState>? _counter;
+    private ReplicatedObject<ReplicatedCounterState>? _replicatedCounter;
 
-    /// <param name="name">The cluster ID.</param>
+    /// <param name="clusterId">The cluster ID.</param>
     /// <param name="files">The initial files of the member's directory.</param>
     /// <param name="ledger">The cluster's history so far.</param>
     /// <param name="previousEnvironment">The previous cluster, which provides the target and the time.</param>
     /// <param name="random">The source of randomness for the run.</param>
     public RestoredCluster(
-        string name, IReadOnlyDictionary<string, byte[]> files, ExpectedStateLedger ledger, SimulatedBackupEnvironment previousEnvironment,
+        string clusterId, IReadOnlyDictionary<string, byte[]> files, ExpectedStateLedger ledger, SimulatedBackupEnvironment previousEnvironment,
         SplittableRandom random)
     {
-        _name = name;
+        _clusterId = clusterId;
         SimulatedCluster cluster = new(new SimulatedClusterOptions
         {
             Seed = random.NextUInt64(),
@@ -37,7 +37,7 @@ internal sealed class RestoredCluster : IDisposable
                 _machine = new KeyValueStateMachine(directory, ExpectedStateLedger.StoreOptions, wakesWatchesInline: true),
         })
         {
-            TraceLine = previousEnvironment.Cluster.TraceLine is { } trace ? line => trace($"{name}: {line.TrimStart()}") : null,
+            TraceLine = previousEnvironment.Cluster.TraceLine is { } trace ? line => trace($"{clusterId}: {line.TrimStart()}") : null,
         };
         Environment = new SimulatedBackupEnvironment(
             cluster, previousEnvironment.Target, ledger, previousEnvironment.TrueWallTime.AddMilliseconds(10));
@@ -56,15 +56,16 @@ internal sealed class RestoredCluster : IDisposable
     public KeyValueStateMachine Machine => _machine!;
 
     /// <summary>The store, which begins to save backups when it is first used.</summary>
-    public KeyValueStore Store => _store ??= KeyValueStore.Over(Node.Requests!, Machine, CreateOptions(Environment.Target.Keys.KeysForNextProcess()));
+    public KeyValueStore Store =>
+        _store ??= KeyValueStore.Over(Node.Requests!, Machine, CreateOptions(Environment.Target.EncryptionKeys.KeysForNextProcess()));
 
-    public ReplicatedObject<ReplicatedCounterState> ReplicatedCounter => _counter ??= Backups.ReplicatedCounterState.Open(Store);
+    public ReplicatedObject<ReplicatedCounterState> ReplicatedCounter => _replicatedCounter ??= Backups.ReplicatedCounterState.Open(Store);
 
     public SimulatedNode Node => Environment.Cluster.Nodes[0];
 
     /// <summary>Restores as <see cref="RestorePoint.Restore"/> does.</summary>
     public static RestoredCluster FromRestorePoint(
-        string name, RestorePoint point, SimulatedBackupEnvironment previousEnvironment, SplittableRandom random)
+        string clusterId, RestorePoint point, SimulatedBackupEnvironment previousEnvironment, SplittableRandom random)
     {
         SimulatedDisk disk = new(random.Fork("disk"));
         using (MvccStore store = point.BuildStore(disk.Root.OpenDirectory("store"), new KeyValueStoreOptions(), StoreRecovery.RevisionBump, null))
@@ -74,17 +75,17 @@ internal sealed class RestoredCluster : IDisposable
                 batch.Commit(default);
             store.Checkpoint();
         }
-        return new RestoredCluster(name, FilesOf(disk), new ExpectedStateLedger(disk.ReadFile(StoreFilePath)), previousEnvironment, random);
+        return new RestoredCluster(clusterId, ReadAllFiles(disk), new ExpectedStateLedger(disk.ReadFile(StoreFilePath)), previousEnvironment, random);
     }
 
     /// <summary>Restores as <see cref="KeyValueStoreOptions.Restore"/> does, with a power failure in the middle.</summary>
-    public void RestoreAtBootstrap(RestoreOptions restore, SplittableRandom random)
+    public void RestoreAtBootstrap(RestoreOptions restoreOptions, SplittableRandom random)
     {
         Task StartRestore() => new BootstrapRestoreRunner(Node.Requests!, Machine, new KeyValueStoreOptions
         {
-            Restore = restore, RequestBytesMax = 512 + random.Next(1024), TimeProvider = Environment.CreateClock(Node),
-            BackupEncryptionKey = Environment.Target.Keys.KeysForRestore.Current,
-            PreviousBackupEncryptionKey = Environment.Target.Keys.KeysForRestore.Previous,
+            Restore = restoreOptions, RequestBytesMax = 512 + random.Next(1024), TimeProvider = Environment.CreateClock(Node),
+            BackupEncryptionKey = Environment.Target.EncryptionKeys.KeysForRestore.Current,
+            PreviousBackupEncryptionKey = Environment.Target.EncryptionKeys.KeysForRestore.Previous,
         }, default).EnsureRestoredAsync();
 
         Task firstRestoreTask = StartRestore();
@@ -98,7 +99,8 @@ internal sealed class RestoredCluster : IDisposable
     }
 
     /// <summary>Copies the directory, as a snapshot of its volume does.</summary>
-    public (IReadOnlyDictionary<string, byte[]> Files, ExpectedStateLedger Ledger) CopyDirectory() => (FilesOf(Node.Disk), Environment.Ledger.Copy());
+    public (IReadOnlyDictionary<string, byte[]> Files, ExpectedStateLedger Ledger) CopyDirectory() =>
+        (ReadAllFiles(Node.Disk), Environment.Ledger.Copy());
 
     /// <summary>Cuts the power and starts the member again.</summary>
     public void CutPowerAndRestart()
@@ -119,41 +121,41 @@ internal sealed class RestoredCluster : IDisposable
     public void WaitForBackup()
     {
         _ = Store;
-        long index = Machine.Applied.Index.Value;
-        int roundCount = 0;
+        long lastSeenAppliedIndex = Machine.Applied.Index.Value;
+        int completedBackupCount = 0;
         // Wait for two rounds, because the first may have begun before the last write.
         Environment.Cluster.RunUntil(() =>
         {
-            if (Machine.Applied.Index.Value == index)
+            if (Machine.Applied.Index.Value == lastSeenAppliedIndex)
                 return false;
             using MvccReadTransaction view = Machine.Store.BeginRead();
             BackupState state = BackupState.Read(view);
             if (state is { LastSuccessTime: not null, LastChangeFile: { } lastChangeFile } && Store.BackupStatus!.Failure is null)
                 RequireFullBackup(lastChangeFile);
-            Environment.Target.Keys.RequireOnlyCurrentKey(state, Environment.Target);
-            roundCount += state.RecordVersion > index && state is { LastFullBackup: not null, Failure: null }
+            Environment.Target.EncryptionKeys.RequireOnlyCurrentKey(state, Environment.Target);
+            completedBackupCount += state.RecordVersion > lastSeenAppliedIndex && state is { LastFullBackup: not null, Failure: null }
                 && state.LastSuccessRevision == view.Revision
                 ? 1
                 : 0;
-            index = Machine.Applied.Index.Value;
-            return roundCount == 2;
+            lastSeenAppliedIndex = Machine.Applied.Index.Value;
+            return completedBackupCount == 2;
         });
     }
 
     public void Dispose()
     {
         Node.Crash();
-        _counter?.Dispose();
+        _replicatedCounter?.Dispose();
         if (_store is not null)
             _ = _store.DisposeAsync().AsTask();
         _machine?.Dispose();
-        (_machine, _store, _counter) = (null, null, null);
+        (_machine, _store, _replicatedCounter) = (null, null, null);
     }
 
     private KeyValueStoreOptions CreateOptions((string? Current, string? Previous) keys) => new()
     {
-        ClusterId = _name, Peers = HasGeneratedId ? null : "replicas:7000",
-        Backup = Environment.CreateOptions(Node), TimeProvider = Environment.CreateClock(Node),
+        ClusterId = _clusterId, Peers = HasGeneratedId ? null : "replicas:7000",
+        Backup = Environment.CreateBackupOptions(Node), TimeProvider = Environment.CreateClock(Node),
         LeaseTimeProvider = Node.Requests!.Time, BackupEncryptionKey = keys.Current, PreviousBackupEncryptionKey = keys.Previous,
     };
 
@@ -167,5 +169,5 @@ internal sealed class RestoredCluster : IDisposable
         }
     }
 
-    private static Dictionary<string, byte[]> FilesOf(SimulatedDisk disk) => disk.Files().ToDictionary(static path => path, disk.ReadFile);
+    private static Dictionary<string, byte[]> ReadAllFiles(SimulatedDisk disk) => disk.Files().ToDictionary(static path => path, disk.ReadFile);
 }

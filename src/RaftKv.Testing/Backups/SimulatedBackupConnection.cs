@@ -33,16 +33,16 @@ internal sealed class SimulatedBackupConnection(SimulatedBackupEnvironment envir
         return UploadAsync(name, content, file);
     }
 
-    public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) => RequestAsync(() => Target.Open(name));
+    public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) => SimulateRequestAsync(() => Target.Open(name));
 
     public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) =>
-        RequestAsync<IReadOnlyList<string>>(() => [.. Target.Files.Keys]);
+        SimulateRequestAsync<IReadOnlyList<string>>(() => [.. Target.Files.Keys]);
 
     public Task DeleteAsync(string name, CancellationToken cancellationToken)
     {
         SimulatedBackupFile? file = Target.Files.GetValueOrDefault(name);
         file?.WasDeletionAttempted = true;
-        return RequestAsync(() =>
+        return SimulateRequestAsync(() =>
         {
             if (Target.ActiveFaultName == "locks" || file?.IsUndeletable == true)
                 throw new IOException("The file is locked.");
@@ -69,7 +69,7 @@ internal sealed class SimulatedBackupConnection(SimulatedBackupEnvironment envir
             file.Bytes[random.Next(file.Bytes.Length)] ^= 1;
             Target.WasAnyFileDamaged = file.IsGarbled = true;
         }
-        await RequestAsync(() =>
+        await SimulateRequestAsync(() =>
         {
             environment.Cluster.TraceEvent(node.Id, $"saves {name}");
             Target.AllWrittenFiles.Add(file);
@@ -78,25 +78,25 @@ internal sealed class SimulatedBackupConnection(SimulatedBackupEnvironment envir
         }).InPlace();
     }
 
-    private async Task<T> RequestAsync<T>(Func<T> serve)
+    private async Task<T> SimulateRequestAsync<T>(Func<T> handleRequest)
     {
         string? fault = Target.ActiveFaultName == "throttles" && random.Chance(0.5) ? "refuses" : Target.ActiveFaultName;
-        TaskCompletionSource<T> responseSource = new();
+        TaskCompletionSource<T> pendingResponse = new();
         environment.Cluster.Events.ScheduleAfter(1 + random.Next(fault == "hangs" ? HangMicrosMax : NormalLatencyMicrosMax), () =>
         {
             try
             {
-                T result = fault == "refuses" ? throw new IOException("The target refuses the request.") : serve();
-                responseSource.SetResult(fault == "drops" ? throw new IOException("The target's response was lost.") : result);
+                T result = fault == "refuses" ? throw new IOException("The target refuses the request.") : handleRequest();
+                pendingResponse.SetResult(fault == "drops" ? throw new IOException("The target's response was lost.") : result);
             }
             catch (Exception failure) when (failure is IOException or InvalidDataException)
             {
-                responseSource.SetException(failure);
+                pendingResponse.SetException(failure);
             }
         });
-        await Task.WhenAny(responseSource.Task).InPlace();
+        await Task.WhenAny(pendingResponse.Task).InPlace();
         // Wait on the process's own clock, which delays the response during a pause, and drops it after a crash.
         await Task.Delay(TimeSpan.FromMilliseconds(1), _process.Time).InPlace();
-        return await responseSource.Task.InPlace();
+        return await pendingResponse.Task.InPlace();
     }
 }

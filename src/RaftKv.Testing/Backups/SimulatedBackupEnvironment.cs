@@ -19,7 +19,7 @@ internal sealed class SimulatedBackupEnvironment
     public SimulatedBackupEnvironment(SimulatedCluster cluster, SimulatedBackupTarget target, ExpectedStateLedger ledger, DateTimeOffset start)
     {
         (Cluster, Target, Ledger, _startTime, _random) = (cluster, target, ledger, start, cluster.Random.Fork("backups"));
-        cluster.InvariantChecker.OnCommitted = ledger.Add;
+        cluster.InvariantChecker.OnCommitted = ledger.AddCommittedCommand;
     }
 
     public SimulatedCluster Cluster { get; }
@@ -32,14 +32,14 @@ internal sealed class SimulatedBackupEnvironment
     public DateTimeOffset TrueWallTime => _startTime.AddMicroseconds(Cluster.NowMicros);
 
     /// <summary>The error of each member's wall clock.</summary>
-    public SortedDictionary<NodeId, TimeSpan> ClockOffsets { get; } = [];
+    public SortedDictionary<NodeId, TimeSpan> WallClockOffsets { get; } = [];
 
     public Func<SimulatedNode, bool> IsNodeStateTrusted { get; init; } = static _ => true;
 
-    public bool IsClockCorrect(SimulatedNode node) => ClockOffsets.GetValueOrDefault(node.Id) == TimeSpan.Zero;
+    public bool IsClockCorrect(SimulatedNode node) => WallClockOffsets.GetValueOrDefault(node.Id) == TimeSpan.Zero;
 
     /// <summary>The options for a member's current process.</summary>
-    public BackupOptions CreateOptions(SimulatedNode node) => new()
+    public BackupOptions CreateBackupOptions(SimulatedNode node) => new()
     {
         Target = new SimulatedBackupConnection(this, node, _random),
         Interval = BackupInterval,
@@ -57,7 +57,7 @@ internal sealed class SimulatedBackupEnvironment
 
         public override long GetTimestamp() => processClock.GetTimestamp();
 
-        public override DateTimeOffset GetUtcNow() => environment.TrueWallTime + environment.ClockOffsets.GetValueOrDefault(member);
+        public override DateTimeOffset GetUtcNow() => environment.TrueWallTime + environment.WallClockOffsets.GetValueOrDefault(member);
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
             processClock.CreateTimer(callback, state, dueTime, period);

@@ -27,7 +27,7 @@ internal sealed class SimulatedBackupTarget(SplittableRandom random) : IBackupTa
 
     public bool AreDownloadsSeekable { get; set; } = true;
 
-    public SimulatedBackupEncryptionKeys Keys { get; init; } = new(null);
+    public SimulatedBackupEncryptionKeys EncryptionKeys { get; init; } = new(null);
 
     public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken) => throw UnexpectedWriteError();
 

@@ -16,7 +16,7 @@ public sealed class ExactlyOnce : IHistoryChecker
     public IReadOnlyList<string> Check(History history)
     {
         ArgumentNullException.ThrowIfNull(history);
-        RevisionLog log = history.Revisions;
+        RevisionLog log = history.RevisionLog;
         Dictionary<(string Key, string Value), (int Requested, int Happened)> countsByPut = [];
         foreach (HistoryCall call in history.Calls)
         {

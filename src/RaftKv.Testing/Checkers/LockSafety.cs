@@ -21,19 +21,19 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
     public IReadOnlyList<string> Check(History history)
     {
         ArgumentNullException.ThrowIfNull(history);
-        return [.. CheckRevisions(history.Revisions), .. CheckClientView(history.Calls)];
+        return [.. CheckRevisions(history.RevisionLog), .. CheckClientView(history.Calls)];
     }
 
     // Checks the store's changes, revision by revision. A revision is atomic, so its fenced writes are checked against the previous holder.
     private IEnumerable<string> CheckRevisions(RevisionLog log)
     {
-        Dictionary<string, string> holders = [];
+        Dictionary<string, string> holderByLock = [];
         for (long revision = log.First; log.IsComplete && revision <= log.Last; revision++)
         {
             IReadOnlyList<HistoryChange> changes = log[revision]?.Changes ?? [];
             foreach (HistoryChange write in changes)
             {
-                string? holder = StripPrefix(write.Key, fenced) is { } name ? holders.GetValueOrDefault(name, "nobody") : null;
+                string? holder = StripPrefix(write.Key, fenced) is { } name ? holderByLock.GetValueOrDefault(name, "nobody") : null;
                 if (holder is not null && write.Value is { } value && !value.StartsWith($"{holder}.", StringComparison.Ordinal))
                     yield return $"revision {revision} put {value} to {write.Key} while {holder} held its lock.";
             }
@@ -41,12 +41,12 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
             {
                 if (StripPrefix(change.Key, locks) is not { } name)
                     continue;
-                if (change.Value is { } token && holders.TryGetValue(name, out string? holder))
+                if (change.Value is { } token && holderByLock.TryGetValue(name, out string? holder))
                     yield return $"revision {revision} gave {change.Key} to {token} while {holder} held it.";
                 if (change.Value is null)
-                    holders.Remove(name);
+                    holderByLock.Remove(name);
                 else
-                    holders[name] = change.Value;
+                    holderByLock[name] = change.Value;
             }
         }
     }
@@ -54,7 +54,7 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
     // Checks the clients' view. A lock is certainly held from the response that grants it until the start of a call that releases or breaks it.
     private IEnumerable<string> CheckClientView(IReadOnlyList<HistoryCall> calls)
     {
-        Dictionary<string, string> holders = [];
+        Dictionary<string, string> holderByLock = [];
         HashSet<string> releasedTokens = [];
         IEnumerable<(int At, HistoryCall Call, bool IsEnd)> lockEvents =
         [
@@ -62,23 +62,23 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
                 .Select(call => (call.Ended, call, true)),
             .. calls.Where(call => FindLockReleaseGuard(call.Call) is not null).Select(call => (call.Started, call, false)),
         ];
-        foreach ((_, HistoryCall call, bool isEnd) in lockEvents.OrderBy(lockEvent => lockEvent.At))
+        foreach ((_, HistoryCall call, bool isAcquisition) in lockEvents.OrderBy(lockEvent => lockEvent.At))
         {
-            if (!isEnd)
+            if (!isAcquisition)
             {
                 StoreGuard releaseGuard = FindLockReleaseGuard(call.Call)!;
                 releasedTokens.Add(releaseGuard.Value!);
-                if (holders.GetValueOrDefault(releaseGuard.Key) == releaseGuard.Value)
-                    holders.Remove(releaseGuard.Key);
+                if (holderByLock.GetValueOrDefault(releaseGuard.Key) == releaseGuard.Value)
+                    holderByLock.Remove(releaseGuard.Key);
                 continue;
             }
             // Skip a late response if another client has already asked to break this hold, because the caller may no longer have the lock.
             StoreStep acquisition = FindLockAcquiringPut(call.Call)!;
             if (releasedTokens.Contains(acquisition.Text!))
                 continue;
-            if (holders.TryGetValue(acquisition.Key, out string? holder))
+            if (holderByLock.TryGetValue(acquisition.Key, out string? holder))
                 yield return $"{call}: the lock was acquired while {holder} held it, and no release had been requested.";
-            holders[acquisition.Key] = acquisition.Text!;
+            holderByLock[acquisition.Key] = acquisition.Text!;
         }
     }
 

@@ -12,7 +12,7 @@ public sealed class NoAcknowledgedWriteLost : IHistoryChecker
     public IReadOnlyList<string> Check(History history)
     {
         ArgumentNullException.ThrowIfNull(history);
-        RevisionLog log = history.Revisions;
+        RevisionLog log = history.RevisionLog;
         List<string> violations = [];
         foreach (HistoryCall call in history.Calls.Where(call => call.Answer is not null && !call.Call.IsReadOnly))
         {

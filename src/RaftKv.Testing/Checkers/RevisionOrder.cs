@@ -15,7 +15,7 @@ public sealed class RevisionOrder : IHistoryChecker
     public IReadOnlyList<string> Check(History history)
     {
         ArgumentNullException.ThrowIfNull(history);
-        RevisionLog log = history.Revisions;
+        RevisionLog log = history.RevisionLog;
         List<string> violations = [.. CheckRealTimeOrder(history)];
         if (!log.IsComplete)
             return violations;
@@ -43,11 +43,11 @@ public sealed class RevisionOrder : IHistoryChecker
         if (call.Call.AtRevision > 0)
             return call.Call.AtRevision;
         StoreAnswer response = call.Answer!;
-        return IsWrite(call) ? response.Revision - 1 : response.Revision;
+        return CreatedNewRevision(call) ? response.Revision - 1 : response.Revision;
     }
 
     // A transaction whose branch changed nothing has no revision of its own.
-    private static bool IsWrite(HistoryCall call)
+    private static bool CreatedNewRevision(HistoryCall call)
     {
         IReadOnlyList<StoreStep> steps = call.Answer!.Succeeded ? call.Call.Then : call.Call.Else;
         return steps.Zip(call.Answer.Results).Any(step =>
@@ -64,23 +64,24 @@ public sealed class RevisionOrder : IHistoryChecker
     private static IEnumerable<string> CheckRealTimeOrder(History history)
     {
         // Sweep the starts and ends in order, tracking the highest revision that was returned before each call began.
-        HistoryCall[] callsByEnd = [.. history.Calls.Where(call => call.Answer is not null).OrderBy(call => call.Ended)];
+        HistoryCall[] callsSortedByEndTime = [.. history.Calls.Where(call => call.Answer is not null).OrderBy(call => call.Ended)];
         (long newestRevision, HistoryCall? newestCall, int endedCount) = (0L, null, 0);
         foreach (HistoryCall call in history.Calls.Where(call => call.Answer is not null && call.Call.IsLinearizable))
         {
-            for (; endedCount < callsByEnd.Length && callsByEnd[endedCount].Ended < call.Started; endedCount++)
+            for (; endedCount < callsSortedByEndTime.Length && callsSortedByEndTime[endedCount].Ended < call.Started; endedCount++)
             {
-                if (callsByEnd[endedCount].Answer!.Revision > newestRevision)
-                    (newestRevision, newestCall) = (callsByEnd[endedCount].Answer!.Revision, callsByEnd[endedCount]);
+                if (callsSortedByEndTime[endedCount].Answer!.Revision > newestRevision)
+                    (newestRevision, newestCall) = (callsSortedByEndTime[endedCount].Answer!.Revision, callsSortedByEndTime[endedCount]);
             }
-            long minRevision = IsWrite(call) ? newestRevision + 1 : newestRevision;
+            long minRevision = CreatedNewRevision(call) ? newestRevision + 1 : newestRevision;
             if (call.Answer!.Revision < minRevision)
                 yield return $"{call} began after revision {newestRevision} had been returned to {newestCall}.";
         }
-        foreach (IGrouping<long, HistoryCall> revision in callsByEnd.Where(IsWrite).GroupBy(call => call.Answer!.Revision))
+        foreach (IGrouping<long, HistoryCall> writesAtRevision in callsSortedByEndTime.Where(CreatedNewRevision)
+            .GroupBy(call => call.Answer!.Revision))
         {
-            if (revision.Count() > 1)
-                yield return $"revision {revision.Key} was given to {string.Join(" and to ", revision)}.";
+            if (writesAtRevision.Count() > 1)
+                yield return $"revision {writesAtRevision.Key} was given to {string.Join(" and to ", writesAtRevision)}.";
         }
     }
 }

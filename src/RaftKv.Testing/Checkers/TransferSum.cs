@@ -23,12 +23,12 @@ public sealed class TransferSum(string prefix, long total) : IHistoryChecker
             foreach ((StoreStep step, string result) in call.Call.Then.Zip(call.Answer!.Results))
             {
                 if (step.Kind == StoreStepKind.Range && step.Covers(prefix) && call.Answer.Succeeded)
-                    CheckSum(StoreAnswer.Pairs(result), $"{call}", violations);
+                    CheckTotalBalance(StoreAnswer.Pairs(result), $"{call}", violations);
             }
         }
         foreach (MemberState state in history.Events.OfType<MemberState>())
-            CheckSum(state.Pairs, $"{state.Actor} at revision {state.Revision}", violations);
-        RevisionLog log = history.Revisions;
+            CheckTotalBalance(state.Pairs, $"{state.Actor} at revision {state.Revision}", violations);
+        RevisionLog log = history.RevisionLog;
         StoreModelState currentState = StoreModelState.Empty;
         for (long revision = log.First; log.IsComplete && revision <= log.Last; revision++)
         {
@@ -36,13 +36,13 @@ public sealed class TransferSum(string prefix, long total) : IHistoryChecker
             foreach (HistoryChange change in log[revision]?.Changes ?? [])
                 currentState = IsAccount(change.Key) ? currentState.With(change.Key, change.Value) : currentState;
             if (!ReferenceEquals(currentState, stateBefore))
-                CheckSum(currentState.Pairs, $"revision {revision}", violations);
+                CheckTotalBalance(currentState.Pairs, $"revision {revision}", violations);
         }
         return violations;
     }
 
     // A state without any account is skipped, because the accounts are not created yet.
-    private void CheckSum(IReadOnlyList<KeyValuePair<string, string>> pairs, FormattableString context, List<string> violations)
+    private void CheckTotalBalance(IReadOnlyList<KeyValuePair<string, string>> pairs, FormattableString context, List<string> violations)
     {
         (long sum, bool hasAccounts) = (0, false);
         foreach ((string key, string balance) in pairs)

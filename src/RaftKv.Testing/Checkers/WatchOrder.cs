@@ -15,7 +15,7 @@ public sealed class WatchOrder : IHistoryChecker
     public IReadOnlyList<string> Check(History history)
     {
         ArgumentNullException.ThrowIfNull(history);
-        RevisionLog log = history.Revisions;
+        RevisionLog log = history.RevisionLog;
         List<string> violations = [];
         Dictionary<string, long> nextRevisionByWatch = [];
         foreach (HistoryEvent historyEvent in history.Events)

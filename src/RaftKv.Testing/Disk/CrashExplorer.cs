@@ -44,62 +44,62 @@ public sealed class CrashExplorer(SimulatedDisk disk, SplittableRandom random, i
     public void Explore(Action<SimulatedDisk> check)
     {
         ArgumentNullException.ThrowIfNull(check);
-        int[] choiceCounts = disk.CrashOutcomeCounts();
+        int[] outcomeCounts = disk.CrashOutcomeCounts();
         Moments++;
-        bool isExhaustive = CountCombinations(choiceCounts) <= statesMax;
+        bool isExhaustive = CountCombinations(outcomeCounts) <= statesMax;
         MomentsComplete += isExhaustive ? 1 : 0;
-        foreach (int[] choices in isExhaustive ? AllCombinations(choiceCounts) : SampleCombinations(choiceCounts))
+        foreach (int[] outcomes in isExhaustive ? AllCombinations(outcomeCounts) : SampleCombinations(outcomeCounts))
         {
             States++;
-            check(disk.CopyAfterCrash(choices));
+            check(disk.CopyAfterCrash(outcomes));
         }
     }
 
-    private static double CountCombinations(int[] choiceCounts)
+    private static double CountCombinations(int[] outcomeCounts)
     {
         double product = 1;
-        foreach (int count in choiceCounts)
+        foreach (int count in outcomeCounts)
             product *= count;
         return product;
     }
 
     /// <summary>Counts through all combinations like an odometer.</summary>
-    private static IEnumerable<int[]> AllCombinations(int[] choiceCounts)
+    private static IEnumerable<int[]> AllCombinations(int[] outcomeCounts)
     {
-        int[] choices = new int[choiceCounts.Length];
+        int[] outcomes = new int[outcomeCounts.Length];
         while (true)
         {
-            yield return choices;
+            yield return outcomes;
             int position = 0;
-            while (position < choiceCounts.Length && ++choices[position] == choiceCounts[position])
-                choices[position++] = 0;
-            if (position == choiceCounts.Length)
+            while (position < outcomeCounts.Length && ++outcomes[position] == outcomeCounts[position])
+                outcomes[position++] = 0;
+            if (position == outcomeCounts.Length)
                 yield break;
         }
     }
 
-    private IEnumerable<int[]> SampleCombinations(int[] choiceCounts)
+    private IEnumerable<int[]> SampleCombinations(int[] outcomeCounts)
     {
-        int[] allLostChoices = new int[choiceCounts.Length];
-        int[] allKeptChoices = [.. choiceCounts.Select(count => count - 1)];
-        yield return allLostChoices;
-        yield return allKeptChoices;
-        int[] itemsWithSeveralOutcomes = [.. Enumerable.Range(0, choiceCounts.Length).Where(item => choiceCounts[item] > 1)];
-        int singleItemCount = Math.Min(itemsWithSeveralOutcomes.Length, statesMax / 4);
-        for (int i = 0; i < singleItemCount; i++)
+        int[] allLostOutcomes = new int[outcomeCounts.Length];
+        int[] allKeptOutcomes = [.. outcomeCounts.Select(count => count - 1)];
+        yield return allLostOutcomes;
+        yield return allKeptOutcomes;
+        int[] itemsWithSeveralOutcomes = [.. Enumerable.Range(0, outcomeCounts.Length).Where(item => outcomeCounts[item] > 1)];
+        int itemsToVaryAloneCount = Math.Min(itemsWithSeveralOutcomes.Length, statesMax / 4);
+        for (int i = 0; i < itemsToVaryAloneCount; i++)
         {
-            int item = itemsWithSeveralOutcomes[itemsWithSeveralOutcomes.Length == singleItemCount
+            int item = itemsWithSeveralOutcomes[itemsWithSeveralOutcomes.Length == itemsToVaryAloneCount
                 ? i
                 : random.Next(itemsWithSeveralOutcomes.Length)];
-            int[] choicesKeepingOne = (int[])allLostChoices.Clone();
-            choicesKeepingOne[item] = allKeptChoices[item];
-            yield return choicesKeepingOne;
-            int[] oneLostChoices = (int[])allKeptChoices.Clone();
-            oneLostChoices[item] = 0;
-            yield return oneLostChoices;
+            int[] oneKeptOutcomes = (int[])allLostOutcomes.Clone();
+            oneKeptOutcomes[item] = allKeptOutcomes[item];
+            yield return oneKeptOutcomes;
+            int[] oneLostOutcomes = (int[])allKeptOutcomes.Clone();
+            oneLostOutcomes[item] = 0;
+            yield return oneLostOutcomes;
         }
 
-        for (int visitedCount = 2 + (2 * singleItemCount); visitedCount < statesMax; visitedCount++)
-            yield return [.. choiceCounts.Select(count => random.Next(count))];
+        for (int visitedCount = 2 + (2 * itemsToVaryAloneCount); visitedCount < statesMax; visitedCount++)
+            yield return [.. outcomeCounts.Select(count => random.Next(count))];
     }
 }

@@ -7,7 +7,7 @@ namespace RaftKv.Testing.Disk;
 internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryEntries entries) : IStorageDirectory
 {
     private readonly int _bootNumber = disk.BootNumber;
-    private bool _hasFailed;
+    private bool _hasFlushFailed;
 
     public string Path => "/" + entries.Path;
 
@@ -35,7 +35,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
     {
         lock (disk.Gate)
         {
-            CheckName(name);
+            ThrowIfBadNameOrUnusable(name);
             if (entries.Files.ContainsKey(name))
                 throw new StorageIoException($"{entries.PathOf(name)} exists.");
             ApplyChange(DiskOperationKind.Create, name, () => entries.Create(name));
@@ -47,7 +47,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
     {
         lock (disk.Gate)
         {
-            CheckName(name);
+            ThrowIfBadNameOrUnusable(name);
             if (!entries.Files.TryGetValue(name, out SimulatedInode? inode))
                 throw new StorageIoException($"{entries.PathOf(name)}: no such file.");
             return new SimulatedFile(disk, entries.PathOf(name), name, inode);
@@ -58,8 +58,8 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
     {
         lock (disk.Gate)
         {
-            CheckName(from);
-            CheckName(to);
+            ThrowIfBadNameOrUnusable(from);
+            ThrowIfBadNameOrUnusable(to);
             if (!entries.Files.ContainsKey(from))
                 throw new StorageIoException($"{entries.PathOf(from)}: no such file.");
             ThrowIfFileOpen(from);
@@ -71,7 +71,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
     {
         lock (disk.Gate)
         {
-            CheckName(name);
+            ThrowIfBadNameOrUnusable(name);
             ThrowIfFileOpen(name);
             ApplyChange(DiskOperationKind.Delete, name, () => entries.Delete(name));
         }
@@ -81,7 +81,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
     {
         lock (disk.Gate)
         {
-            CheckName(name);
+            ThrowIfBadNameOrUnusable(name);
             return new SimulatedDirectory(disk, SimulatedDisk.GetOrAddSubdirectory(entries, name));
         }
     }
@@ -96,7 +96,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
                 throw disk.PowerOff();
             if (fault == DiskFault.Fail)
             {
-                _hasFailed = true;
+                _hasFlushFailed = true;
                 ThrowIfUnusable();
             }
 
@@ -128,7 +128,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
             throw disk.PowerOff();
     }
 
-    private void CheckName(string name)
+    private void ThrowIfBadNameOrUnusable(string name)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         if (name.Contains('/', StringComparison.Ordinal) || name is "." or "..")
@@ -145,7 +145,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
     private void ThrowIfUnusable()
     {
         disk.ThrowIfCrashed(_bootNumber);
-        if (_hasFailed)
+        if (_hasFlushFailed)
             throw new StorageFailedException($"A flush of the directory {Path} failed, so the directory can no longer be used.");
     }
 

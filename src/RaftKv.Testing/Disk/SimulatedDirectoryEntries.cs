@@ -12,7 +12,7 @@ internal sealed class SimulatedDirectoryEntries(string path)
 
     public SortedDictionary<string, SimulatedInode> Files { get; private set; } = new(StringComparer.Ordinal);
 
-    public SortedDictionary<string, SimulatedDirectoryEntries> Directories { get; private init; } = new(StringComparer.Ordinal);
+    public SortedDictionary<string, SimulatedDirectoryEntries> Subdirectories { get; private init; } = new(StringComparer.Ordinal);
 
     public bool IsLocked { get; set; }
 
@@ -28,9 +28,9 @@ internal sealed class SimulatedDirectoryEntries(string path)
     public void ReleaseLocksAndHandles()
     {
         IsLocked = false;
-        foreach (SimulatedInode inode in Inodes().Concat(Files.Values))
+        foreach (SimulatedInode inode in DurableAndCreatedInodes().Concat(Files.Values))
             inode.OnProcessDied();
-        foreach (SimulatedDirectoryEntries directory in Directories.Values)
+        foreach (SimulatedDirectoryEntries directory in Subdirectories.Values)
             directory.ReleaseLocksAndHandles();
     }
 
@@ -48,28 +48,28 @@ internal sealed class SimulatedDirectoryEntries(string path)
     /// </summary>
     public IEnumerable<int> CrashOutcomeCounts() =>
         _unflushedChanges.Select(_ => 2)
-            .Concat(Inodes().SelectMany(inode => inode.CrashOutcomeCounts()))
-            .Concat(Directories.Values.SelectMany(directory => directory.CrashOutcomeCounts()));
+            .Concat(DurableAndCreatedInodes().SelectMany(inode => inode.CrashOutcomeCounts()))
+            .Concat(Subdirectories.Values.SelectMany(directory => directory.CrashOutcomeCounts()));
 
     /// <summary>Returns the directory after a crash, given one outcome for each of <see cref="CrashOutcomeCounts"/>.</summary>
-    public SimulatedDirectoryEntries CopyAfterCrash(IEnumerator<int> choices)
+    public SimulatedDirectoryEntries CopyAfterCrash(IEnumerator<int> crashOutcomes)
     {
         SortedDictionary<string, SimulatedInode> survivingFiles = new(_durableFiles, StringComparer.Ordinal);
         foreach (DirectoryEntryChange change in _unflushedChanges)
         {
-            choices.MoveNext();
-            if (choices.Current == 1)
+            crashOutcomes.MoveNext();
+            if (crashOutcomes.Current == 1)
                 change.ApplyTo(survivingFiles);
         }
 
-        Dictionary<SimulatedInode, SimulatedInode> crashedInodes = [];
-        foreach (SimulatedInode inode in Inodes())
-            crashedInodes.Add(inode, inode.CopyAfterCrash(choices));
+        Dictionary<SimulatedInode, SimulatedInode> inodesAfterCrash = [];
+        foreach (SimulatedInode inode in DurableAndCreatedInodes())
+            inodesAfterCrash.Add(inode, inode.CopyAfterCrash(crashOutcomes));
         SimulatedDirectoryEntries directory = new(path);
         foreach ((string name, SimulatedInode inode) in survivingFiles)
-            directory.Files.Add(name, crashedInodes[inode]);
-        foreach ((string name, SimulatedDirectoryEntries subdirectory) in Directories)
-            directory.Directories.Add(name, subdirectory.CopyAfterCrash(choices));
+            directory.Files.Add(name, inodesAfterCrash[inode]);
+        foreach ((string name, SimulatedDirectoryEntries subdirectory) in Subdirectories)
+            directory.Subdirectories.Add(name, subdirectory.CopyAfterCrash(crashOutcomes));
         directory.Flush();
         return directory;
     }
@@ -83,17 +83,17 @@ internal sealed class SimulatedDirectoryEntries(string path)
             CrashWriteLossMode.KeepPrefix => random.Next(_unflushedChanges.Count + 1),
             _ => _unflushedChanges.Count,
         };
-        List<int> choices = [];
+        List<int> crashOutcomes = [];
         for (int i = 0; i < _unflushedChanges.Count; i++)
-            choices.Add(i < cutoffIndex && (lossMode != CrashWriteLossMode.KeepRandomSectors || random.Chance(0.5)) ? 1 : 0);
-        foreach (SimulatedInode inode in Inodes())
-            choices.AddRange(inode.PickCrashOutcomes(lossMode, random));
-        foreach (SimulatedDirectoryEntries directory in Directories.Values)
-            choices.AddRange(directory.PickCrashOutcomes(lossMode, random));
-        return choices;
+            crashOutcomes.Add(i < cutoffIndex && (lossMode != CrashWriteLossMode.KeepRandomSectors || random.Chance(0.5)) ? 1 : 0);
+        foreach (SimulatedInode inode in DurableAndCreatedInodes())
+            crashOutcomes.AddRange(inode.PickCrashOutcomes(lossMode, random));
+        foreach (SimulatedDirectoryEntries directory in Subdirectories.Values)
+            crashOutcomes.AddRange(directory.PickCrashOutcomes(lossMode, random));
+        return crashOutcomes;
     }
 
-    private IEnumerable<SimulatedInode> Inodes() =>
+    private IEnumerable<SimulatedInode> DurableAndCreatedInodes() =>
         _durableFiles.Values.Concat(_unflushedChanges.Select(change => change.CreatedInode).OfType<SimulatedInode>()).Distinct();
 
     private void Apply(DirectoryEntryChange change)

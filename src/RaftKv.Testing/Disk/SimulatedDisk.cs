@@ -76,8 +76,8 @@ public sealed class SimulatedDisk(SplittableRandom random)
     {
         lock (Gate)
         {
-            using List<int>.Enumerator choices = _root.PickCrashOutcomes((CrashWriteLossMode)random.Next(4), random).GetEnumerator();
-            _root = _root.CopyAfterCrash(choices);
+            using List<int>.Enumerator crashOutcomes = _root.PickCrashOutcomes((CrashWriteLossMode)random.Next(4), random).GetEnumerator();
+            _root = _root.CopyAfterCrash(crashOutcomes);
             _bootNumber++;
             _isPoweredOff = false;
         }
@@ -183,19 +183,19 @@ public sealed class SimulatedDisk(SplittableRandom random)
     }
 
     /// <summary>Returns a copy of the disk after a crash with the given outcomes. This disk is unchanged.</summary>
-    internal SimulatedDisk CopyAfterCrash(IEnumerable<int> choices)
+    internal SimulatedDisk CopyAfterCrash(IEnumerable<int> crashOutcomes)
     {
         lock (Gate)
         {
-            using IEnumerator<int> choiceEnumerator = choices.GetEnumerator();
-            return new SimulatedDisk(random.Fork("after a crash")) { _root = _root.CopyAfterCrash(choiceEnumerator) };
+            using IEnumerator<int> outcomeEnumerator = crashOutcomes.GetEnumerator();
+            return new SimulatedDisk(random.Fork("after a crash")) { _root = _root.CopyAfterCrash(outcomeEnumerator) };
         }
     }
 
     internal static SimulatedDirectoryEntries GetOrAddSubdirectory(SimulatedDirectoryEntries parent, string name)
     {
-        if (!parent.Directories.TryGetValue(name, out SimulatedDirectoryEntries? directory))
-            parent.Directories.Add(name, directory = new SimulatedDirectoryEntries(parent.PathOf(name)));
+        if (!parent.Subdirectories.TryGetValue(name, out SimulatedDirectoryEntries? directory))
+            parent.Subdirectories.Add(name, directory = new SimulatedDirectoryEntries(parent.PathOf(name)));
         return directory;
     }
 
@@ -225,7 +225,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
     }
 
     /// <summary>Performs a write, subject to its fault.</summary>
-    internal void Write(SimulatedInode inode, DiskFault fault, long offset, ReadOnlySpan<byte> source)
+    internal void WriteWithFault(SimulatedInode inode, DiskFault fault, long offset, ReadOnlySpan<byte> source)
     {
         switch (fault)
         {
@@ -267,12 +267,12 @@ public sealed class SimulatedDisk(SplittableRandom random)
     private static StorageFailedException CrashedError() => new("The simulated machine has crashed.");
 
     private static long SumFileBytes(SimulatedDirectoryEntries directory) =>
-        directory.Files.Values.Sum(file => file.Length) + directory.Directories.Values.Sum(SumFileBytes);
+        directory.Files.Values.Sum(file => file.Length) + directory.Subdirectories.Values.Sum(SumFileBytes);
 
     private static void CollectFilePaths(SimulatedDirectoryEntries directory, List<string> paths)
     {
         paths.AddRange(directory.Files.Keys.Select(directory.PathOf));
-        foreach (SimulatedDirectoryEntries subdirectory in directory.Directories.Values)
+        foreach (SimulatedDirectoryEntries subdirectory in directory.Subdirectories.Values)
             CollectFilePaths(subdirectory, paths);
     }
 
@@ -300,7 +300,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
         string[] parts = path.Split('/');
         SimulatedDirectoryEntries? directory = _root;
         foreach (string part in parts[..^1])
-            directory = directory?.Directories.GetValueOrDefault(part);
+            directory = directory?.Subdirectories.GetValueOrDefault(part);
         return directory is not null && directory.Files.TryGetValue(parts[^1], out SimulatedInode? inode)
             ? inode
             : throw new StorageIoException($"{path}: no such file on the simulated disk.");

@@ -10,7 +10,7 @@ internal sealed class SimulatedFile : IStorageFile
     private readonly string _path;
     private readonly SimulatedInode _inode;
     private readonly int _bootNumber;
-    private bool _hasFailed;
+    private bool _hasFlushFailed;
     private bool _disposed;
 
     public SimulatedFile(SimulatedDisk disk, string path, string name, SimulatedInode inode)
@@ -58,7 +58,7 @@ internal sealed class SimulatedFile : IStorageFile
             ThrowIfUnusable();
             DiskFault fault = _disk.BeginOperationAndPickFault(DiskOperationKind.Write, _path, offset, source.Length);
             _disk.ThrowIfOverCapacity(_inode, offset + source.Length);
-            _disk.Write(_inode, fault, offset, source);
+            _disk.WriteWithFault(_inode, fault, offset, source);
             if (fault == DiskFault.Crash)
                 throw _disk.PowerOff();
             if (fault == DiskFault.FailAfter)
@@ -91,7 +91,7 @@ internal sealed class SimulatedFile : IStorageFile
             if (fault == DiskFault.Fail)
             {
                 _disk.FailFlush(_inode);
-                _hasFailed = true;
+                _hasFlushFailed = true;
                 ThrowIfUnusable();
             }
 
@@ -113,7 +113,7 @@ internal sealed class SimulatedFile : IStorageFile
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         _disk.ThrowIfCrashed(_bootNumber);
-        if (_hasFailed)
+        if (_hasFlushFailed)
             throw new StorageFailedException($"A flush of {_path} failed, so the file can no longer be read or written.");
     }
 }

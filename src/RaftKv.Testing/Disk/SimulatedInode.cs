@@ -155,11 +155,11 @@ internal sealed class SimulatedInode
         _unflushedSectors.Values.Select(versions => versions.Count + 1).Prepend(_unflushedLengthChanges.Count + 1);
 
     /// <summary>Returns the file after a crash, given one outcome for each of <see cref="CrashOutcomeCounts"/>.</summary>
-    public SimulatedInode CopyAfterCrash(IEnumerator<int> choices)
+    public SimulatedInode CopyAfterCrash(IEnumerator<int> crashOutcomes)
     {
         SparseByteArray content = _durableContent.Clone();
         long length = _durableLength;
-        foreach ((long _, long newLength) in _unflushedLengthChanges.Take(NextChoice(choices)))
+        foreach ((long _, long newLength) in _unflushedLengthChanges.Take(NextCrashOutcome(crashOutcomes)))
         {
             if (newLength < length)
                 content.Truncate(newLength);
@@ -168,7 +168,7 @@ internal sealed class SimulatedInode
 
         foreach ((long sector, List<SectorVersion> versions) in _unflushedSectors)
         {
-            int keptVersionCount = NextChoice(choices);
+            int keptVersionCount = NextCrashOutcome(crashOutcomes);
             if (keptVersionCount > 0)
                 content.Write(sector * SectorBytes, versions[keptVersionCount - 1].Content);
         }
@@ -193,15 +193,15 @@ internal sealed class SimulatedInode
             _ => random.Next(_changeSequence + 1),
         };
         long lengthCutoffSequence = lossMode == CrashWriteLossMode.KeepRandomSectors ? random.Next(_changeSequence + 1) : cutoffSequence;
-        List<int> choices = [_unflushedLengthChanges.Count(change => change.Sequence <= lengthCutoffSequence)];
+        List<int> crashOutcomes = [_unflushedLengthChanges.Count(change => change.Sequence <= lengthCutoffSequence)];
         foreach (List<SectorVersion> versions in _unflushedSectors.Values)
         {
-            choices.Add(lossMode == CrashWriteLossMode.KeepRandomSectors
+            crashOutcomes.Add(lossMode == CrashWriteLossMode.KeepRandomSectors
                 ? random.Next(versions.Count + 1)
                 : versions.Count(v => v.Sequence < cutoffSequence || (v.Sequence == cutoffSequence && random.Chance(0.5))));
         }
 
-        return choices;
+        return crashOutcomes;
     }
 
     /// <summary>Makes reads of a range fail.</summary>
@@ -229,10 +229,10 @@ internal sealed class SimulatedInode
         }
     }
 
-    private static int NextChoice(IEnumerator<int> choices)
+    private static int NextCrashOutcome(IEnumerator<int> crashOutcomes)
     {
-        choices.MoveNext();
-        return choices.Current;
+        crashOutcomes.MoveNext();
+        return crashOutcomes.Current;
     }
 
     private static void FlipBitsIn(SparseByteArray bytes, long offset, byte mask)

@@ -17,7 +17,7 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
     /// <summary>Whether the calling code is inside <see cref="Scheduler.MarkCurrentThread"/>, where production runs no application code.</summary>
     public static bool IsInSchedulerContext => SynchronizationContext.Current == _schedulerMarkerContext;
 
-    protected override SynchronizationContext Context => _schedulerMarkerContext;
+    protected override SynchronizationContext ThreadMarkerContext => _schedulerMarkerContext;
 
     protected SplittableRandom Random => random;
 
@@ -28,7 +28,7 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
         return timer;
     }
 
-    public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> onError) =>
+    public override Executor CreateExecutor(ExecutorKind kind, string ownerName, Action<Exception> onError) =>
         throw new NotSupportedException("This scheduler cannot create executors. Use the scheduler of a simulated member's process.");
 
     public override async Task RunAsync(Func<Task> job)

@@ -8,7 +8,7 @@ public sealed class History
     private readonly List<HistoryEvent> _events = [];
     private readonly List<HistoryCall> _calls = [];
     private readonly Dictionary<string, HistoryCall> _inFlightCallsByClient = [];
-    private RevisionLog? _revisions;
+    private RevisionLog? _revisionLog;
 
     /// <summary>The events in order.</summary>
     public IReadOnlyList<HistoryEvent> Events => _events;
@@ -17,7 +17,7 @@ public sealed class History
     public IReadOnlyList<HistoryCall> Calls => _calls;
 
     /// <summary>The changes of each revision, as the watches delivered them. It is built once and shared by all checkers.</summary>
-    internal RevisionLog Revisions => _revisions ??= new RevisionLog(this);
+    internal RevisionLog RevisionLog => _revisionLog ??= new RevisionLog(this);
 
     /// <summary>Adds the next event.</summary>
     /// <exception cref="FormatException">
@@ -26,7 +26,7 @@ public sealed class History
     public void Add(HistoryEvent happened)
     {
         ArgumentNullException.ThrowIfNull(happened);
-        _revisions = null;
+        _revisionLog = null;
         switch (happened)
         {
             case CallStarted started:
@@ -46,8 +46,8 @@ public sealed class History
             case CallFailed unknownOutcomeEvent:
                 EndCall(unknownOutcomeEvent.Actor);
                 break;
-            case CallMisled misled:
-                HistoryCall originalCall = EndCall(misled.Actor);
+            case CallMisled misledEvent:
+                HistoryCall originalCall = EndCall(misledEvent.Actor);
                 _calls.Insert(
                     _calls.IndexOf(originalCall) + 1, new HistoryCall($"{originalCall.Client} again", originalCall.Call, originalCall.Started));
                 break;

@@ -40,7 +40,7 @@ public static class HistoryFile
                 continue;
             try
             {
-                history.Add(Parse(lines[i].Trim()));
+                history.Add(ParseEvent(lines[i].Trim()));
             }
             catch (Exception e) when (e is FormatException or OverflowException)
             {
@@ -52,7 +52,7 @@ public static class HistoryFile
 
     private static bool IsBlankOrComment(string line) => line.AsSpan().Trim() is [] or ['#', ..];
 
-    private static HistoryEvent Parse(string line)
+    private static HistoryEvent ParseEvent(string line)
     {
         string[] parts = line.Split(' ', 4, StringSplitOptions.RemoveEmptyEntries);
         if (parts.Length < 3 || !long.TryParse(parts[0], CultureInfo.InvariantCulture, out long timestamp))

@@ -14,22 +14,22 @@ internal sealed class FileLogStoreHarness : LogStoreHarness
     private Dictionary<string, byte[]> _durableFiles = [];
     private int _bootNumber;
 
-    public FileLogStoreHarness(Func<string, ILogStore> open, string parent)
+    public FileLogStoreHarness(Func<string, ILogStore> openStore, string parentPath)
     {
-        (_openStore, _rootPath) = (open, Path.Combine(Path.GetFullPath(parent), $"raftkv-log-{Path.GetRandomFileName()}"));
+        (_openStore, _rootPath) = (openStore, Path.Combine(Path.GetFullPath(parentPath), $"raftkv-log-{Path.GetRandomFileName()}"));
         using IStorageDirectory root = OsDirectory.Open(_rootPath);
         CutsPower = CanDetectDirtyPages(root);
     }
 
     public override bool CutsPower { get; }
 
-    private string CurrentBootFolder => Path.Combine(_rootPath, $"{_bootNumber}");
+    private string CurrentDataDirectory => Path.Combine(_rootPath, $"{_bootNumber}");
 
     public override ILogStore Open()
     {
-        OsDirectory.Open(CurrentBootFolder).Dispose();
+        OsDirectory.Open(CurrentDataDirectory).Dispose();
         CaptureDurableState();
-        ILogStore store = _openStore(CurrentBootFolder);
+        ILogStore store = _openStore(CurrentDataDirectory);
         CaptureDurableState();
         return store;
     }
@@ -47,7 +47,7 @@ internal sealed class FileLogStoreHarness : LogStoreHarness
         _bootNumber++;
         foreach ((string name, byte[] content) in _durableFiles)
         {
-            using IStorageDirectory folder = OsDirectory.Open(Path.GetDirectoryName(Path.Combine(CurrentBootFolder, name))!);
+            using IStorageDirectory folder = OsDirectory.Open(Path.GetDirectoryName(Path.Combine(CurrentDataDirectory, name))!);
             using IStorageFile file = folder.Create(Path.GetFileName(name));
             file.Write(0, content);
             file.Flush();
@@ -77,9 +77,9 @@ internal sealed class FileLogStoreHarness : LogStoreHarness
         return false;
     }
 
-    private void CaptureDurableState() => _durableFiles = Directory.GetFiles(CurrentBootFolder, "*", SearchOption.AllDirectories)
-        .Select(path => Path.GetRelativePath(CurrentBootFolder, path))
-        .ToDictionary(name => name, name => ReadDurableContent(Path.Combine(CurrentBootFolder, name), _durableFiles.GetValueOrDefault(name, [])));
+    private void CaptureDurableState() => _durableFiles = Directory.GetFiles(CurrentDataDirectory, "*", SearchOption.AllDirectories)
+        .Select(path => Path.GetRelativePath(CurrentDataDirectory, path))
+        .ToDictionary(name => name, name => ReadDurableContent(Path.Combine(CurrentDataDirectory, name), _durableFiles.GetValueOrDefault(name, [])));
 
     private byte[] ReadDurableContent(string path, byte[] previousContent)
     {
@@ -89,19 +89,19 @@ internal sealed class FileLogStoreHarness : LogStoreHarness
             bytesRead = RandomAccess.Read(file, content.AsSpan(offset), offset);
         if (!CutsPower || !OsPageCacheInspector.HasDirtyPages(file, 0, content.Length))
             return content;
-        int length = Math.Min(previousContent.Length, content.Length);
+        int durableLength = Math.Min(previousContent.Length, content.Length);
         for (int offset = 0; offset < content.Length; offset += Environment.SystemPageSize)
         {
             Span<byte> page = content.AsSpan(offset, Math.Min(Environment.SystemPageSize, content.Length - offset));
             if (!OsPageCacheInspector.HasDirtyPages(file, offset, page.Length))
             {
-                length = Math.Max(length, offset + page.Length);
+                durableLength = Math.Max(durableLength, offset + page.Length);
                 continue;
             }
             page.Clear();
             if (offset < previousContent.Length)
                 previousContent.AsSpan(offset, Math.Min(page.Length, previousContent.Length - offset)).CopyTo(page);
         }
-        return content[..length];
+        return content[..durableLength];
     }
 }

@@ -16,19 +16,20 @@ public static class LogStoreConformance
     // Each case returns false if the harness could not simulate everything that the case needs.
     private static readonly SortedList<string, Func<LogStoreModelTester, LogStoreHarness, bool>> Cases = new(StringComparer.Ordinal)
     {
-        ["A_group_has_the_last_hard_state_or_none"] = WithoutPowerCuts(TestHardStates),
-        ["Entries_of_all_sizes_are_read_as_they_were_appended"] = WithoutPowerCuts(TestEntrySizes),
-        ["Any_range_is_read_and_a_reader_may_stop_early"] = WithoutPowerCuts(TestRangeReads),
-        ["Groups_are_kept_apart"] = WithoutPowerCuts(TestGroupIsolation),
-        ["Truncated_entries_are_replaced"] = WithoutPowerCuts(TestTruncation),
-        ["A_log_goes_on_after_what_was_released_also_beyond_its_end"] = WithoutPowerCuts(TestRelease),
-        ["Changes_of_one_flush_take_effect_in_their_order"] = WithoutPowerCuts(TestChangeOrder),
-        ["Calls_may_come_from_one_thread_after_another"] = WithoutPowerCuts(TestThreadHandoff),
-        ["Disposing_keeps_what_was_flushed_and_drops_the_rest"] = WithoutPowerCuts(tester => TestUnflushedChanges(tester, tester.ReopenAndCompare)),
-        ["What_was_flushed_survives_a_power_cut"] = WithPowerCuts(TestDurability),
-        ["What_was_not_flushed_is_gone_after_a_power_cut"] = WithPowerCuts(tester => TestUnflushedChanges(tester, tester.CrashAndCompare)),
+        ["A_group_has_the_last_hard_state_or_none"] = CaseWithoutPowerCuts(TestHardStates),
+        ["Entries_of_all_sizes_are_read_as_they_were_appended"] = CaseWithoutPowerCuts(TestEntrySizes),
+        ["Any_range_is_read_and_a_reader_may_stop_early"] = CaseWithoutPowerCuts(TestRangeReads),
+        ["Groups_are_kept_apart"] = CaseWithoutPowerCuts(TestGroupIsolation),
+        ["Truncated_entries_are_replaced"] = CaseWithoutPowerCuts(TestTruncation),
+        ["A_log_goes_on_after_what_was_released_also_beyond_its_end"] = CaseWithoutPowerCuts(TestRelease),
+        ["Changes_of_one_flush_take_effect_in_their_order"] = CaseWithoutPowerCuts(TestChangeOrder),
+        ["Calls_may_come_from_one_thread_after_another"] = CaseWithoutPowerCuts(TestThreadHandoff),
+        ["Disposing_keeps_what_was_flushed_and_drops_the_rest"] = CaseWithoutPowerCuts(
+            tester => TestUnflushedChanges(tester, tester.ReopenAndCompare)),
+        ["What_was_flushed_survives_a_power_cut"] = CaseRequiringPowerCuts(TestDurability),
+        ["What_was_not_flushed_is_gone_after_a_power_cut"] = CaseRequiringPowerCuts(tester => TestUnflushedChanges(tester, tester.CrashAndCompare)),
         ["A_power_cut_within_a_flush_leaves_all_of_it_or_nothing"] = (tester, _) => TestAtomicity(tester),
-        ["Random_changes_and_power_cuts_leave_what_was_flushed"] = WithPowerCuts(TestRandomChanges),
+        ["Random_changes_and_power_cuts_leave_what_was_flushed"] = CaseRequiringPowerCuts(TestRandomChanges),
     };
 
     /// <summary>The names of the test cases.</summary>
@@ -61,23 +62,23 @@ public static class LogStoreConformance
         }
     }
 
-    private static Func<LogStoreModelTester, LogStoreHarness, bool> WithoutPowerCuts(Action<LogStoreModelTester> testCase) => (tester, _) =>
+    private static Func<LogStoreModelTester, LogStoreHarness, bool> CaseWithoutPowerCuts(Action<LogStoreModelTester> testCase) => (tester, _) =>
     {
         testCase(tester);
         return true;
     };
 
-    private static Func<LogStoreModelTester, LogStoreHarness, bool> WithPowerCuts(Action<LogStoreModelTester> testCase) =>
-        (tester, harness) => WithoutPowerCuts(testCase)(tester, harness) && harness.CutsPower;
+    private static Func<LogStoreModelTester, LogStoreHarness, bool> CaseRequiringPowerCuts(Action<LogStoreModelTester> testCase) =>
+        (tester, harness) => CaseWithoutPowerCuts(testCase)(tester, harness) && harness.CutsPower;
 
     private static void TestHardStates(LogStoreModelTester tester)
     {
         if (GroupIds.Any(groupId => tester.Store.ReadHardState(groupId) is not null))
             throw new LogStoreFaultException("The log store returned a hard state although none was written; it must return null.", null);
         tester.Flush();
-        foreach (int bytes in (int[])[80, 1, 200_000, 79])
+        foreach (int sizeBytes in (int[])[80, 1, 200_000, 79])
         {
-            tester.WriteHardState(0, bytes);
+            tester.WriteHardState(0, sizeBytes);
             tester.FlushAndCompare();
         }
         tester.ReopenAndCompare();
@@ -85,8 +86,8 @@ public static class LogStoreConformance
 
     private static void TestEntrySizes(LogStoreModelTester tester)
     {
-        foreach (int bytes in (int[])[1, 13, 4096, 70_000, 3_000_000, 13])
-            tester.Append(0, 1, bytes);
+        foreach (int sizeBytes in (int[])[1, 13, 4096, 70_000, 3_000_000, 13])
+            tester.AppendRandomEntries(0, 1, sizeBytes);
         tester.FlushAndCompare();
         // Compare again. The first comparison overwrote the returned arrays, which detects a store that shares its buffers.
         tester.FlushAndCompare();
@@ -96,13 +97,13 @@ public static class LogStoreConformance
     private static void TestRangeReads(LogStoreModelTester tester)
     {
         // These ranges of indexes detect a store that sorts indexes as text or as little-endian bytes.
-        tester.Append(0, 1100, 20);
+        tester.AppendRandomEntries(0, 1100, 20);
         tester.Flush();
         foreach ((long firstIndex, long lastIndex) in ((long, long)[])[(1, 1), (1100, 1100), (8, 12), (250, 260), (2, 1099)])
         {
             tester.CompareRange(0, firstIndex, lastIndex);
             tester.CompareRange(0, firstIndex, lastIndex, readLimit: 1);
-            tester.Append(0, 1);
+            tester.AppendRandomEntries(0, 1);
             tester.Flush();
         }
     }
@@ -111,7 +112,7 @@ public static class LogStoreConformance
     {
         foreach (long groupId in GroupIds)
         {
-            tester.Append(groupId, 10);
+            tester.AppendRandomEntries(groupId, 10);
             tester.WriteHardState(groupId);
         }
         tester.FlushAndCompare();
@@ -126,48 +127,48 @@ public static class LogStoreConformance
 
     private static void TestTruncation(LogStoreModelTester tester)
     {
-        tester.Append(0, 20);
+        tester.AppendRandomEntries(0, 20);
         tester.Flush();
         foreach (long firstIndex in (long[])[20, 11, 1])
         {
             tester.Truncate(0, firstIndex);
-            tester.Append(0, 1);
+            tester.AppendRandomEntries(0, 1);
             tester.FlushAndCompare();
             tester.ReopenAndCompare();
-            tester.Append(0, 3);
+            tester.AppendRandomEntries(0, 3);
             tester.FlushAndCompare();
         }
     }
 
     private static void TestRelease(LogStoreModelTester tester)
     {
-        tester.Append(0, 20);
+        tester.AppendRandomEntries(0, 20);
         tester.Flush();
         foreach (long lastIndex in (long[])[1, 10, 26, 1000, 1L << 40])
         {
             tester.Release(0, lastIndex);
             tester.FlushAndCompare();
             tester.ReopenAndCompare();
-            tester.Append(0, 3);
+            tester.AppendRandomEntries(0, 3);
             tester.FlushAndCompare();
         }
-        tester.AppendAt(1, 500);
+        tester.AppendRandomEntryAt(1, 500);
         tester.Release(2, 70);
-        tester.Append(2, 1);
+        tester.AppendRandomEntries(2, 1);
         tester.Flush();
         tester.ReopenAndCompare();
     }
 
     private static void TestChangeOrder(LogStoreModelTester tester)
     {
-        tester.Append(0, 10);
+        tester.AppendRandomEntries(0, 10);
         tester.WriteHardState(0);
         tester.Truncate(0, 6);
-        tester.Append(0, 2);
+        tester.AppendRandomEntries(0, 2);
         tester.Release(0, 3);
         tester.WriteHardState(0);
         tester.Truncate(0, 7);
-        tester.Append(0, 5);
+        tester.AppendRandomEntries(0, 5);
         tester.FlushAndCompare();
         tester.ReopenAndCompare();
     }
@@ -198,12 +199,12 @@ public static class LogStoreConformance
     // Each kind is tested alone. For example, a vote is written without entries, and must be just as durable.
     private static Action[] EachKindOfChange(LogStoreModelTester tester) =>
     [
-        () => tester.Append(0, 4),
+        () => tester.AppendRandomEntries(0, 4),
         () => tester.WriteHardState(0),
         () => tester.Truncate(0, tester.LastIndex(0)),
         () => tester.Release(0, tester.FirstIndex(0)),
         () => ReplaceLastEntry(tester),
-        () => tester.Append(0, 3, 1_000_000),
+        () => tester.AppendRandomEntries(0, 3, 1_000_000),
     ];
 
     private static void TestDurability(LogStoreModelTester tester)
@@ -215,7 +216,7 @@ public static class LogStoreConformance
                 change();
                 tester.Flush();
                 // Flush again, because some stores are durable only on their first flush.
-                tester.Append(1, round);
+                tester.AppendRandomEntries(1, round);
                 tester.Flush();
                 tester.CrashAndCompare();
             }
@@ -255,7 +256,7 @@ public static class LogStoreConformance
         for (int round = 0; round < 120; round++)
         {
             for (int changesLeft = tester.Random.Range(1, 5); changesLeft > 0; changesLeft--)
-                ChangeAtRandom(tester, GroupIds[tester.Random.Next(3)]);
+                ApplyRandomChange(tester, GroupIds[tester.Random.Next(3)]);
             int choice = tester.Random.Next(12);
             if (choice > 1)
                 tester.FlushAndCompare();
@@ -271,12 +272,12 @@ public static class LogStoreConformance
     {
         if (tester.LastIndex(0) >= tester.FirstIndex(0))
             tester.Truncate(0, tester.LastIndex(0));
-        tester.Append(0, 5, 700);
+        tester.AppendRandomEntries(0, 5, 700);
         tester.WriteHardState(0);
         tester.WriteHardState(1);
     }
 
-    private static void ChangeAtRandom(LogStoreModelTester tester, long groupId)
+    private static void ApplyRandomChange(LogStoreModelTester tester, long groupId)
     {
         (long firstIndex, long count) = (tester.FirstIndex(groupId), tester.LastIndex(groupId) + 1 - tester.FirstIndex(groupId));
         switch (tester.Random.Next(8))
@@ -291,7 +292,7 @@ public static class LogStoreConformance
                 tester.WriteHardState(groupId, tester.Random.Range(1, 300));
                 break;
             default:
-                tester.Append(groupId, tester.Random.Range(1, 6), tester.Random.Range(1, 3000));
+                tester.AppendRandomEntries(groupId, tester.Random.Range(1, 6), tester.Random.Range(1, 3000));
                 break;
         }
     }

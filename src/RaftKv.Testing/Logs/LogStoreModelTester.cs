@@ -19,16 +19,16 @@ internal sealed class LogStoreModelTester(LogStoreHarness harness) : IDisposable
 
     public long LastIndex(long groupId) => GetGroup(groupId).LastIndex;
 
-    public void Append(long groupId, int count, int sizeBytes = 100)
+    public void AppendRandomEntries(long groupId, int count, int sizeBytes = 100)
     {
         for (int i = 0; i < count; i++)
-            AppendAt(groupId, LastIndex(groupId) + 1, sizeBytes);
+            AppendRandomEntryAt(groupId, LastIndex(groupId) + 1, sizeBytes);
     }
 
-    public void AppendAt(long groupId, long index, int sizeBytes = 100)
+    public void AppendRandomEntryAt(long groupId, long index, int sizeBytes = 100)
     {
         GroupModel groupBefore = GetGroup(groupId);
-        byte[] entry = WithReusedBuffer(sizeBytes, buffer => Store.Append(groupId, index, buffer));
+        byte[] entry = WriteRandomBytesAndKeepCopy(sizeBytes, buffer => Store.Append(groupId, index, buffer));
         SetGroup(groupId, groupBefore with
         {
             FirstIndex = groupBefore.Entries.IsEmpty ? index : groupBefore.FirstIndex,
@@ -50,7 +50,8 @@ internal sealed class LogStoreModelTester(LogStoreHarness harness) : IDisposable
     }
 
     public void WriteHardState(long groupId, int sizeBytes = 80) =>
-        SetGroup(groupId, GetGroup(groupId) with { HardState = WithReusedBuffer(sizeBytes, buffer => Store.WriteHardState(groupId, buffer)) });
+        SetGroup(
+            groupId, GetGroup(groupId) with { HardState = WriteRandomBytesAndKeepCopy(sizeBytes, buffer => Store.WriteHardState(groupId, buffer)) });
 
     public void Flush()
     {
@@ -110,12 +111,12 @@ internal sealed class LogStoreModelTester(LogStoreHarness harness) : IDisposable
     private void SetGroup(long groupId, GroupModel group) => _currentModel = _currentModel.SetItem(groupId, group);
 
     // Clears the buffer after the call, because a node reuses its buffers.
-    private byte[] WithReusedBuffer(int sizeBytes, Action<byte[]> use)
+    private byte[] WriteRandomBytesAndKeepCopy(int sizeBytes, Action<byte[]> writeToStore)
     {
         byte[] buffer = new byte[sizeBytes];
         Random.NextBytes(buffer);
         byte[] copy = [.. buffer];
-        use(buffer);
+        writeToStore(buffer);
         Array.Clear(buffer);
         return copy;
     }

@@ -6,12 +6,12 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Testing.Logs;
 
 /// <summary>A harness for a store on a simulated disk, where a crash randomly keeps or loses each unflushed sector.</summary>
-internal sealed class SimulatedLogStoreHarness(Func<IStorageDirectory, ILogStore> open) : LogStoreHarness
+internal sealed class SimulatedLogStoreHarness(Func<IStorageDirectory, ILogStore> openStore) : LogStoreHarness
 {
     private SimulatedDisk _disk = new(new SplittableRandom(1));
     private long _operationCountAtFlush = -1;
 
-    public override ILogStore Open() => open(_disk.Root);
+    public override ILogStore Open() => openStore(_disk.Root);
 
     // A crash directly after a flush drops all unflushed data. Keeping some at random could hide a missing flush.
     public override void Crash()

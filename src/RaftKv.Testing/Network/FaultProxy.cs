@@ -20,7 +20,7 @@ public sealed class FaultProxy : IAsyncDisposable
     private readonly Lock _lock = new();
     private readonly List<Socket> _openSockets = [];
     private readonly List<Task> _tasks = [];
-    private TaskCompletionSource _faultsChanged = NewSignal();
+    private TaskCompletionSource _faultsChangedSignal = NewSignal();
     private ProxyFaults _faults = ProxyFaults.None;
     private long _damagedChunkCount;
     private long _forwardedBytes;
@@ -57,7 +57,7 @@ public sealed class FaultProxy : IAsyncDisposable
             lock (_lock)
             {
                 _faults = value;
-                (faultsChangedSignal, _faultsChanged) = (_faultsChanged, NewSignal());
+                (faultsChangedSignal, _faultsChangedSignal) = (_faultsChangedSignal, NewSignal());
             }
             faultsChangedSignal.SetResult();
         }
@@ -119,11 +119,11 @@ public sealed class FaultProxy : IAsyncDisposable
         while (true)
         {
             Socket client = await _listener.AcceptAsync(_stopSource.Token).ConfigureAwait(false);
-            StartBackgroundTask(() => ConnectAsync(client));
+            StartBackgroundTask(() => ProxyConnectionAsync(client));
         }
     }
 
-    private async Task ConnectAsync(Socket client)
+    private async Task ProxyConnectionAsync(Socket client)
     {
         using Socket ownedClient = client;
         using Socket upstream = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
@@ -178,7 +178,7 @@ public sealed class FaultProxy : IAsyncDisposable
             ProxyFaults faults;
             Task faultsChangedTask;
             lock (_lock)
-                (faults, faultsChangedTask) = (_faults, _faultsChanged.Task);
+                (faults, faultsChangedTask) = (_faults, _faultsChangedSignal.Task);
             if (!isStalled(faults))
                 return faults;
             await faultsChangedTask.WaitAsync(_stopSource.Token).ConfigureAwait(false);

@@ -12,13 +12,13 @@ namespace RaftKv.Testing.Scenarios;
 /// healed, and they must converge within a bounded virtual time.
 /// </summary>
 internal sealed class LivenessChecker(
-    ScenarioRunner runner, Scenario scenario, Workload workload, FaultTracker faultTracker, FaultInjector faults, SplittableRandom random)
+    ScenarioRunner runner, Scenario scenario, Workload workload, FaultTracker faultTracker, FaultInjector faultInjector, SplittableRandom random)
 {
     private const long ProgressTimeoutMicros = 60_000_000;
     private const long WriteIntervalMicros = 2_000_000;
     private const int DamagedMemberRestartsMax = 3;
 
-    private readonly SortedDictionary<NodeId, int> _damagedMemberRestarts = [];
+    private readonly SortedDictionary<NodeId, int> _damagedMemberRestartCounts = [];
 
     /// <summary>Heals a quorum and then all members, and requires progress and convergence.</summary>
     public void HealAndVerifyConvergence()
@@ -34,7 +34,7 @@ internal sealed class LivenessChecker(
             foreach (SimulatedNode node in runner.Cluster.Nodes)
             {
                 if (quorum.Contains(node))
-                    faults.HealAndUpgrade(node);
+                    faultInjector.HealAndUpgrade(node);
                 else
                     node.Pause();
             }
@@ -43,7 +43,7 @@ internal sealed class LivenessChecker(
             faultTracker.ProtectedQuorum = [];
         }
         foreach (SimulatedNode node in runner.Cluster.Nodes)
-            faults.HealAndUpgrade(node);
+            faultInjector.HealAndUpgrade(node);
         runner.Cluster.TraceLine?.Invoke($"{runner.Cluster.NowMicros,10} healed all");
         _ = runner.FailRunOnErrorAsync(KeepWritingAsync());
         RequireProgress(
@@ -59,10 +59,10 @@ internal sealed class LivenessChecker(
         while (true)
         {
             await runner.DelayAsync(WriteIntervalMicros).ConfigureAwait(false);
-            if (faultTracker.IsAnyDiverged && runner.Cluster.Leader is { IsWorking: true } leader)
+            if (faultTracker.IsAnyMemberDiverged && runner.Cluster.Leader is { IsWorking: true } leader)
                 await workload.WriteAsync(leader).ConfigureAwait(false);
             if (scenario.HoldsFormat)
-                faults.ActivateNewestLogFormat();
+                faultInjector.ActivateNewestLogFormat();
         }
     }
 
@@ -125,20 +125,22 @@ internal sealed class LivenessChecker(
         return intactVoters;
     }
 
-    private void RequireProgress(IReadOnlyList<SimulatedNode> probedNodes, Func<List<SimulatedNode>> nodes, Func<bool> isDone, string subject)
+    private void RequireProgress(
+        IReadOnlyList<SimulatedNode> probedNodes, Func<List<SimulatedNode>> getRequiredNodes, Func<bool> isDone, string nodeSetDescription)
     {
-        long deadline = runner.Cluster.NowMicros + ProgressTimeoutMicros;
+        long deadlineMicros = runner.Cluster.NowMicros + ProgressTimeoutMicros;
         SortedSet<NodeId> respondingMembers = [];
         foreach (SimulatedNode node in probedNodes.Where(node => !node.IsWitness))
-            _ = runner.FailRunOnErrorAsync(ProbeAsync(node, respondingMembers, deadline));
-        while (!nodes().TrueForAll(node => respondingMembers.Contains(node.Id)) || !isDone())
+            _ = runner.FailRunOnErrorAsync(ProbeAsync(node, respondingMembers, deadlineMicros));
+        while (!getRequiredNodes().TrueForAll(node => respondingMembers.Contains(node.Id)) || !isDone())
         {
             if (workload.IsFinishingAfterFaults)
-                deadline = runner.Cluster.NowMicros + ProgressTimeoutMicros;
-            if (runner.Cluster.NowMicros > deadline)
+                deadlineMicros = runner.Cluster.NowMicros + ProgressTimeoutMicros;
+            if (runner.Cluster.NowMicros > deadlineMicros)
             {
                 string nodeDescriptions = string.Join(", ", runner.Cluster.Nodes.Select(node => $"{node.Id}: {DescribeNode(node)}"));
-                throw new SimulationException($"Seed {scenario.Seed}: {subject} makes no progress within {ProgressTimeoutMicros / 1_000_000} s of "
+                throw new SimulationException(
+                    $"Seed {scenario.Seed}: {nodeSetDescription} makes no progress within {ProgressTimeoutMicros / 1_000_000} s of "
                     + $"virtual time. Members that served a request: [{string.Join(' ', respondingMembers)}]. "
                     + $"{(faultTracker.IsMembershipChanging ? "A membership change is in progress. " : "")}"
                     + $"{(workload.AwaitedCondition is { } awaitedCondition ? $"The workload is waiting for {awaitedCondition}. " : "")}Leader's "
@@ -148,7 +150,7 @@ internal sealed class LivenessChecker(
             runner.AdvanceTime(ScenarioRunner.ClusterCheckIntervalMicros);
             foreach (SimulatedNode node in runner.Cluster.Nodes)
                 Supervise(node);
-            if (runner.Cluster.NowMicros > deadline - (ProgressTimeoutMicros / 2))
+            if (runner.Cluster.NowMicros > deadlineMicros - (ProgressTimeoutMicros / 2))
                 ClearHarmlessDivergence();
         }
     }
@@ -163,7 +165,7 @@ internal sealed class LivenessChecker(
         {
             if (node.IsWorking && faultTracker.IsDiverged(node.Id) && TryReadStateFingerprint(node) is { } fingerprint
                 && intactFingerprints.Contains(fingerprint))
-                faultTracker.MarkRepaired(node.Id);
+                faultTracker.MarkDivergenceRepaired(node.Id);
         }
     }
 
@@ -182,14 +184,15 @@ internal sealed class LivenessChecker(
         if (node.IsWorking)
         {
             if (runner.IsDamaged(node) && TryReadStateFingerprint(node) is null)
-                faults.TryReplaceDisk(node);
+                faultInjector.TryReplaceDisk(node);
             return;
         }
-        int restartCount = _damagedMemberRestarts[node.Id] = _damagedMemberRestarts.GetValueOrDefault(node.Id) + (runner.IsDamaged(node) ? 1 : 0);
+        int restartCount = _damagedMemberRestartCounts[node.Id] = _damagedMemberRestartCounts.GetValueOrDefault(node.Id)
+            + (runner.IsDamaged(node) ? 1 : 0);
         if (restartCount <= DamagedMemberRestartsMax)
-            faults.HealAndUpgrade(node);
-        else if (faults.TryReplaceDisk(node))
-            _damagedMemberRestarts.Remove(node.Id);
+            faultInjector.HealAndUpgrade(node);
+        else if (faultInjector.TryReplaceDisk(node))
+            _damagedMemberRestartCounts.Remove(node.Id);
     }
 
     private string DescribeNode(SimulatedNode node) => node.IsWorking
@@ -207,9 +210,9 @@ internal sealed class LivenessChecker(
         && (!(faultTracker.HasLostDisk(node.Id) || node.InstalledSnapshotAsNonMember) || node.Driver!.Status.Configuration.IsMember(node.Id))
         && node.Driver!.Status.Configuration.Members().Any(member => faultTracker.IsMember(member) && runner.Cluster.Node(member).IsWorking);
 
-    private async Task ProbeAsync(SimulatedNode node, SortedSet<NodeId> respondingMembers, long deadline)
+    private async Task ProbeAsync(SimulatedNode node, SortedSet<NodeId> respondingMembers, long deadlineMicros)
     {
-        while (runner.Cluster.NowMicros < deadline)
+        while (runner.Cluster.NowMicros < deadlineMicros)
         {
             if (node.IsWorking && await workload.ProbeAsync(node).ConfigureAwait(false))
             {

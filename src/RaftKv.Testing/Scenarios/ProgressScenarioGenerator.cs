@@ -17,7 +17,7 @@ internal sealed class ProgressScenarioGenerator
     private const long BulkWriteIntervalMicros = 200_000;
     private const int BulkWriteBytes = 8192;
 
-    private static readonly long[] FlushMicrosChoices = [300_000, 1_300_000, 1_300_000, 2_000_000, 5_000_000];
+    private static readonly long[] FlushDelayMicrosChoices = [300_000, 1_300_000, 1_300_000, 2_000_000, 5_000_000];
     private static readonly (string Fault, string End)[] RecurringFaults =
         [("crash", "start"), ("kill", "start"), ("stop", "start"), ("pause", "resume"), ("hang", "unhang")];
 
@@ -25,7 +25,7 @@ internal sealed class ProgressScenarioGenerator
     private readonly List<ScenarioStep> _steps = [];
     private readonly bool _hasWitness;
     private readonly int _memberCount;
-    private readonly long _flushMicros;
+    private readonly long _flushDelayMicros;
     private readonly long _runDurationMicros;
 
     private ProgressScenarioGenerator(SplittableRandom random, bool hasWitness)
@@ -33,8 +33,8 @@ internal sealed class ProgressScenarioGenerator
         _random = random;
         _hasWitness = hasWitness;
         _memberCount = (random.Chance(0.8) ? 3 : 5) - (hasWitness ? 1 : 0);
-        _flushMicros = random.Chance(0.55) ? FlushMicrosChoices[random.Next(FlushMicrosChoices.Length)] : 0;
-        _runDurationMicros = FaultStartMicros + 12_000_000 + (2 * _flushMicros);
+        _flushDelayMicros = random.Chance(0.55) ? FlushDelayMicrosChoices[random.Next(FlushDelayMicrosChoices.Length)] : 0;
+        _runDurationMicros = FaultStartMicros + 12_000_000 + (2 * _flushDelayMicros);
     }
 
     /// <summary>Returns the scenario for one seed in six. For the other seeds it returns null, and they run short faults of every kind.</summary>
@@ -109,12 +109,12 @@ internal sealed class ProgressScenarioGenerator
     {
         // Sometimes slow down only one member. That member is the leader often enough to test that a slow leader transfers leadership.
         int slowMember = _random.Chance(0.35) ? 1 + _random.Next(_memberCount) : 0;
-        double slowChance = _random.Chance(0.65) ? 1 : 0.6;
+        double slowDiskChance = _random.Chance(0.65) ? 1 : 0.6;
         bool limitsBandwidth = _random.Chance(0.2);
         for (int member = 1; member <= _memberCount; member++)
         {
-            if (_flushMicros > 0 && (slowMember == 0 ? _random.Chance(slowChance) : member == slowMember))
-                AddStep(FaultStartMicros, $"flush {member} {_flushMicros}");
+            if (_flushDelayMicros > 0 && (slowMember == 0 ? _random.Chance(slowDiskChance) : member == slowMember))
+                AddStep(FaultStartMicros, $"flush {member} {_flushDelayMicros}");
             if (limitsBandwidth)
                 AddStep(FaultStartMicros, $"bandwidth {member} {128 * 1024}");
         }
@@ -123,7 +123,7 @@ internal sealed class ProgressScenarioGenerator
     private void AddFault(int victim)
     {
         long atMicros = FaultStartMicros + _random.Next(3_000_000);
-        switch (_random.Next(_flushMicros == 0 ? 6 : 9))
+        switch (_random.Next(_flushDelayMicros == 0 ? 6 : 9))
         {
             case 0 or 5:
                 AddSlowSnapshotTransfer(atMicros, victim);
@@ -135,7 +135,8 @@ internal sealed class ProgressScenarioGenerator
                 AddRecurringFaults(atMicros, victim);
                 break;
             case 4 or 6:
-                AddStep(atMicros, $"{(_random.Chance(_flushMicros == 0 ? 0.7 : 0.3) ? "hang" : _random.Chance(0.5) ? "kill" : "crash")} {victim}");
+                AddStep(
+                    atMicros, $"{(_random.Chance(_flushDelayMicros == 0 ? 0.7 : 0.3) ? "hang" : _random.Chance(0.5) ? "kill" : "crash")} {victim}");
                 break;
             default:
                 break;
@@ -174,10 +175,10 @@ internal sealed class ProgressScenarioGenerator
     {
         for (; atMicros < _runDurationMicros; atMicros += 200_000 + _random.Next(2_500_000))
         {
-            (string fault, string recovery) = RecurringFaults[_random.Next(RecurringFaults.Length)];
-            AddStep(atMicros, $"{fault} {victim}");
+            (string faultVerb, string recoveryVerb) = RecurringFaults[_random.Next(RecurringFaults.Length)];
+            AddStep(atMicros, $"{faultVerb} {victim}");
             atMicros += 100_000 + _random.Next(2_000_000);
-            AddStep(atMicros, $"{recovery} {victim}");
+            AddStep(atMicros, $"{recoveryVerb} {victim}");
         }
     }
 

@@ -37,16 +37,16 @@ internal sealed class ProgressUnderFaultsChecker(ScenarioRunner runner, Scenario
     private readonly SimulatedCluster _cluster = runner.Cluster;
     private readonly SortedSet<NodeId> _faultyMembers = [];
     private readonly SortedSet<NodeId> _membersWithOpenView = [];
-    private readonly SortedDictionary<NodeId, Term> _terms = [];
+    private readonly SortedDictionary<NodeId, Term> _termByMember = [];
 
     // The start time of each client's pending request.
-    private readonly SortedDictionary<NodeId, long> _waitStartMicros = [];
+    private readonly SortedDictionary<NodeId, long> _requestStartMicrosByMember = [];
     private readonly SortedDictionary<NodeId, (long FoundAt, Func<bool> IsRepaired)> _unrepairedDamage = [];
     private (SimulatedNode Node, Term Term)? _stableLeader;
     private long _leaderSlowSinceMicros;
     private bool _hasSlowSnapshotTransfer;
     private int _activeClientCount;
-    private bool _isEnding;
+    private bool _shouldClientsFinish;
 
     private int VoterCount => scenario.Members + _cluster.Nodes.Count(node => node.IsWitness);
 
@@ -61,10 +61,10 @@ internal sealed class ProgressUnderFaultsChecker(ScenarioRunner runner, Scenario
     }
 
     /// <summary>Records which members a fault affects, and whether the fault slows a snapshot transfer.</summary>
-    public void RecordStep(string fault)
+    public void RecordStep(string faultStep)
     {
-        _hasSlowSnapshotTransfer |= fault.StartsWith("narrow ", StringComparison.Ordinal);
-        string[] words = fault.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        _hasSlowSnapshotTransfer |= faultStep.StartsWith("narrow ", StringComparison.Ordinal);
+        string[] words = faultStep.Split(' ', StringSplitOptions.RemoveEmptyEntries);
         if (words is ["part", var memberMask])
             _faultyMembers.UnionWith(MembersCutOffFromQuorum(long.Parse(memberMask, CultureInfo.InvariantCulture)));
         else if (words is [not ("flush" or "bandwidth" or "weather" or "installpower"), var member, ..])
@@ -89,16 +89,16 @@ internal sealed class ProgressUnderFaultsChecker(ScenarioRunner runner, Scenario
     /// <summary>Continues under the same conditions until every client has completed one more request, and all damage is repaired.</summary>
     public void RunFinalRequestsAndRepairs()
     {
-        _isEnding = _cluster.ShouldExtraGroupsFinish = true;
+        _shouldClientsFinish = _cluster.ShouldExtraGroupsFinish = true;
         while (_activeClientCount > 0 || _unrepairedDamage.Count > 0 || HealthyExtraGroups().Any(static extra => !extra.Group.HasFinishedWriting))
         {
             runner.AdvanceTime(ScenarioRunner.ClusterCheckIntervalMicros);
-            Check();
+            CheckProgress();
         }
     }
 
     /// <exception cref="SimulationException">The property is violated.</exception>
-    public void Check()
+    public void CheckProgress()
     {
         CheckRequestsCompleteInTime();
         CheckLeaderIsStable();
@@ -118,10 +118,10 @@ internal sealed class ProgressUnderFaultsChecker(ScenarioRunner runner, Scenario
         for (bool isLastRequest = false; !isLastRequest && !_faultyMembers.Contains(node.Id);)
         {
             await runner.DelayAsync(RequestIntervalMicros).ConfigureAwait(false);
-            (isLastRequest, _waitStartMicros[node.Id]) = (_isEnding, _cluster.NowMicros);
+            (isLastRequest, _requestStartMicrosByMember[node.Id]) = (_shouldClientsFinish, _cluster.NowMicros);
             while (!_faultyMembers.Contains(node.Id) && !await workload.ProbeAsync(node).ConfigureAwait(false))
                 await runner.DelayAsync(ScenarioRunner.ClusterCheckIntervalMicros).ConfigureAwait(false);
-            _waitStartMicros.Remove(node.Id);
+            _requestStartMicrosByMember.Remove(node.Id);
         }
         _activeClientCount--;
     }
@@ -138,9 +138,9 @@ internal sealed class ProgressUnderFaultsChecker(ScenarioRunner runner, Scenario
                 throw CreateViolation(
                     $"a write to group {group.Id} at member {member} has not completed within {RequestTimeoutMicros / 1_000_000} s");
         }
-        foreach ((NodeId member, long waitStartMicros) in _waitStartMicros)
+        foreach ((NodeId member, long requestStartMicros) in _requestStartMicrosByMember)
         {
-            if (_cluster.NowMicros - waitStartMicros <= RequestTimeoutMicros)
+            if (_cluster.NowMicros - requestStartMicros <= RequestTimeoutMicros)
                 continue;
             if (!_faultyMembers.Contains(member))
                 throw CreateViolation($"a request at member {member} has not completed within {RequestTimeoutMicros / 1_000_000} s");
@@ -155,7 +155,7 @@ internal sealed class ProgressUnderFaultsChecker(ScenarioRunner runner, Scenario
     private void CheckLeaderIsStable()
     {
         foreach (SimulatedNode node in _cluster.Nodes.Where(node => node.IsWorking))
-            _terms[node.Id] = node.Driver!.Term;
+            _termByMember[node.Id] = node.Driver!.Term;
         if (_stableLeader is var (leader, term))
         {
             if (_faultyMembers.Contains(leader.Id) || IsSlowerThanQuorum(leader)
@@ -166,7 +166,7 @@ internal sealed class ProgressUnderFaultsChecker(ScenarioRunner runner, Scenario
                     $"member {leader.Id} has lost its leadership of term {term}, although no other member was better suited to lead");
         }
         else if (_cluster.Leader is { IsWorking: true, Driver: { } driver } electedLeader
-            && _terms.Values.All(memberTerm => memberTerm <= driver.Term)
+            && _termByMember.Values.All(memberTerm => memberTerm <= driver.Term)
             && !_faultyMembers.Contains(electedLeader.Id) && !IsSlowerThanQuorum(electedLeader)
             && driver.Status.Peers.All(peer => peer.Match > LogIndex.Zero || _faultyMembers.Contains(peer.Peer)))
         {
@@ -176,7 +176,7 @@ internal sealed class ProgressUnderFaultsChecker(ScenarioRunner runner, Scenario
 
     // Whether a faulty member has deposed the leader. A member that only followed the others into a later term did not cause the change.
     private bool HasDeposedLeader(NodeId member, SimulatedNode leader, Term term) =>
-        _terms.GetValueOrDefault(member) > term && (leader.Driver!.Role == Role.Leader || leader.Driver.Term > term);
+        _termByMember.GetValueOrDefault(member) > term && (leader.Driver!.Role == Role.Leader || leader.Driver.Term > term);
 
     private void CheckSlowLeaderIsReplaced()
     {

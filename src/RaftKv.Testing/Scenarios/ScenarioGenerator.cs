@@ -22,7 +22,7 @@ internal static class ScenarioGenerator
         "refuse", "reject", "replace", "rollout", "rot", "slow", "stop", "storepower", "strays", "transfer", "weather", "wipe", "writefails",
     ];
 
-    private static readonly SortedSet<string> FaultsForAddedMembers = new(StringComparer.Ordinal)
+    private static readonly SortedSet<string> FaultsThatMayHitAddedMembers = new(StringComparer.Ordinal)
     {
         "copy", "crash", "demote", "distort", "downgrade", "isolate", "kill", "leave", "logloses", "logrot", "logstrays", "loses", "pause",
         "replace", "rot", "strays", "wipe",
@@ -41,12 +41,12 @@ internal static class ScenarioGenerator
         for (long atMicros = 1, actionNumber = 1; atMicros < swarm.RunMicros; atMicros +=
             RandomDelayMicros(actionRandom, meanIntervalMicros), actionNumber++)
             steps.Add(new ScenarioStep(atMicros, $"do {workload.Draw(actionRandom, swarm.Members, actionNumber)}"));
-        foreach ((string fault, double faultsPerSecond) in swarm.FaultsPerSecond)
+        foreach ((string faultName, double faultsPerSecond) in swarm.FaultsPerSecond)
         {
-            SplittableRandom faultRandom = random.Fork(fault);
+            SplittableRandom faultRandom = random.Fork(faultName);
             long atMicros = RandomDelayMicros(faultRandom, 1_000_000 / faultsPerSecond);
             for (; atMicros < swarm.RunMicros; atMicros += RandomDelayMicros(faultRandom, 1_000_000 / faultsPerSecond))
-                steps.AddRange(FaultSteps(fault, atMicros, swarm.Members, faultRandom));
+                steps.AddRange(GenerateFaultSteps(faultName, atMicros, swarm.Members, faultRandom));
         }
         return new Scenario
         {
@@ -64,34 +64,34 @@ internal static class ScenarioGenerator
     private static long RandomDelayMicros(SplittableRandom random, double meanIntervalMicros) =>
         1 + (long)(-Math.Log(1 - random.NextDouble()) * meanIntervalMicros);
 
-    private static IEnumerable<ScenarioStep> FaultSteps(string fault, long atMicros, int memberCount, SplittableRandom random)
+    private static IEnumerable<ScenarioStep> GenerateFaultSteps(string faultName, long atMicros, int memberCount, SplittableRandom random)
     {
-        if (fault == "rollout")
+        if (faultName == "rollout")
         {
             foreach (ScenarioStep step in RollingUpgradeSteps(atMicros, memberCount, random))
                 yield return step;
             yield break;
         }
-        // The faults in FaultsForAddedMembers can also hit the first member that was added later.
-        int member = 1 + random.Next(memberCount + (FaultsForAddedMembers.Contains(fault) ? 1 : 0));
+        // The faults in FaultsThatMayHitAddedMembers can also hit the first member that was added later.
+        int member = 1 + random.Next(memberCount + (FaultsThatMayHitAddedMembers.Contains(faultName) ? 1 : 0));
         int otherMember = 1 + random.Next(memberCount);
-        yield return new ScenarioStep(atMicros, fault switch
+        yield return new ScenarioStep(atMicros, faultName switch
         {
             "clock" => FormatInvariant($"clock {member} {50 + random.Next(150)}"),
-            "clog" or "cut" or "refuse" or "reject" => FormatInvariant($"{fault} {member} {otherMember}"),
-            "activate" or "come" => fault,
+            "clog" or "cut" or "refuse" or "reject" => FormatInvariant($"{faultName} {member} {otherMember}"),
+            "activate" or "come" => faultName,
             "jump" => FormatInvariant($"jump {member} {1 + random.Next(60)}"),
             "part" => FormatInvariant($"part {1 + random.Next((1 << memberCount) - 1)}"),
-            "power" or "storepower" => FormatInvariant($"{fault} {member} {1 + random.Next(40)}"),
-            "flushpower" => FormatInvariant($"{fault} {member} {1 + random.Next(6)}"),
-            "installpower" => FormatInvariant($"{fault} {1 + random.Next(12)}"),
-            "rot" or "logrot" or "distort" => FormatInvariant($"{fault} {member} {random.Next(1 << 20)}"),
+            "power" or "storepower" => FormatInvariant($"{faultName} {member} {1 + random.Next(40)}"),
+            "flushpower" => FormatInvariant($"{faultName} {member} {1 + random.Next(6)}"),
+            "installpower" => FormatInvariant($"{faultName} {1 + random.Next(12)}"),
+            "rot" or "logrot" or "distort" => FormatInvariant($"{faultName} {member} {random.Next(1 << 20)}"),
             "memory" => FormatInvariant($"memory {member} {(random.Chance(0.3) ? 0 : random.Next(2000))}"),
             "slow" => FormatInvariant($"slow {member} {10_000 << random.Next(5)}"),
-            "weather" => NetworkFaultStep(random),
-            _ => FormatInvariant($"{fault} {member}"),
+            "weather" => RandomNetworkFaultStep(random),
+            _ => FormatInvariant($"{faultName} {member}"),
         });
-        foreach (string recoveryStep in RecoverySteps(fault, member))
+        foreach (string recoveryStep in RecoverySteps(faultName, member))
         {
             atMicros += RandomDelayMicros(random, FaultDurationScaleSeconds * 500_000);
             yield return new ScenarioStep(atMicros, recoveryStep);
@@ -99,7 +99,7 @@ internal static class ScenarioGenerator
     }
 
     // Returns the steps that end a fault. Damage is followed by a restart, because it shows only then.
-    private static string[] RecoverySteps(string fault, int member) => fault switch
+    private static string[] RecoverySteps(string faultName, int member) => faultName switch
     {
         "crash" or "flushfails" or "flushpower" or "kill" or "power" or "rot" or "loses" or "stop" or "storepower"
             or "strays" or "wipe" or "writefails" => [FormatInvariant($"start {member}")],
@@ -126,12 +126,14 @@ internal static class ScenarioGenerator
             yield return new ScenarioStep(atMicros, FormatInvariant($"upgrade {1 + ((firstMemberIndex + i) % memberCount)}"));
     }
 
-    private static string NetworkFaultStep(SplittableRandom random) => random.Chance(0.3)
+    private static string RandomNetworkFaultStep(SplittableRandom random) => random.Chance(0.3)
         ? "weather 0 0 0 0 500"
-        : FormatInvariant(
-            $"weather {DrawRate(random, 250)} {DrawRate(random, 200)} {DrawRate(random, 100)} {DrawRate(random, 50)} {500 + random.Next(60_000)}");
+        : string.Create(
+            CultureInfo.InvariantCulture,
+            $"weather {RandomPerMilleOrZero(random, 250)} {RandomPerMilleOrZero(random, 200)} {RandomPerMilleOrZero(random, 100)} "
+            + $"{RandomPerMilleOrZero(random, 50)} {500 + random.Next(60_000)}");
 
-    private static int DrawRate(SplittableRandom random, int max) => random.Chance(0.5) ? random.Next(max) : 0;
+    private static int RandomPerMilleOrZero(SplittableRandom random, int max) => random.Chance(0.5) ? random.Next(max) : 0;
 
     private static string FormatInvariant(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 }

@@ -26,7 +26,7 @@ internal sealed class ScenarioRunner : IDisposable
     private readonly SortedSet<string> _busyClients = new(StringComparer.Ordinal);
     private readonly SortedDictionary<NodeId, IStateMachine> _machines = [];
     private ProgressUnderFaultsChecker? _progressChecker;
-    private Exception? _failure;
+    private Exception? _firstTaskFailure;
     private long _actionCount;
 
     public ScenarioRunner(Scenario scenario, Workload workload, Action<string>? traceLine)
@@ -34,7 +34,7 @@ internal sealed class ScenarioRunner : IDisposable
         _scenario = scenario;
         _workload = workload;
         _random = new SplittableRandom(scenario.Seed).Fork("run");
-        workload.Attach(this);
+        workload.AttachRunner(this);
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
         {
             Seed = scenario.Seed,
@@ -72,7 +72,7 @@ internal sealed class ScenarioRunner : IDisposable
     /// <summary>A request timeout that is long enough for the scenario's slow flushes.</summary>
     public long SlowDiskTimeoutMicros => 5 * _scenario.FlushMicrosMax;
 
-    public bool HasEverDiverged => Cluster.Nodes.Any(node => _faultTracker.DivergenceChangeCount(node.Id) > 0);
+    public bool HasAnyMemberEverDiverged => Cluster.Nodes.Any(node => _faultTracker.DivergenceChangeCount(node.Id) > 0);
 
     public void Dispose()
     {
@@ -101,7 +101,7 @@ internal sealed class ScenarioRunner : IDisposable
     public ScenarioResult Execute()
     {
         string? failure = null;
-        SynchronizationContext? context = SynchronizationContext.Current;
+        SynchronizationContext? previousContext = SynchronizationContext.Current;
         // Without a synchronization context, continuations run inline on this thread, which keeps the run deterministic.
         SynchronizationContext.SetSynchronizationContext(null);
         try
@@ -118,7 +118,7 @@ internal sealed class ScenarioRunner : IDisposable
         }
         finally
         {
-            SynchronizationContext.SetSynchronizationContext(context);
+            SynchronizationContext.SetSynchronizationContext(previousContext);
         }
         return new ScenarioResult
         {
@@ -153,7 +153,7 @@ internal sealed class ScenarioRunner : IDisposable
         for (long atMicros = 0; atMicros < _scenario.RunMicros; atMicros += ClusterCheckIntervalMicros)
         {
             AdvanceTime(Math.Min(ClusterCheckIntervalMicros, _scenario.RunMicros - atMicros));
-            _progressChecker?.Check();
+            _progressChecker?.CheckProgress();
         }
         _progressChecker?.RunFinalRequestsAndRepairs();
         if (_scenario.HoldsFormat && !_faultInjector.WasFormatActivationRequested
@@ -169,8 +169,8 @@ internal sealed class ScenarioRunner : IDisposable
     {
         Cluster.Run(micros);
         _workload.ObserveCluster(fault: null);
-        if (_failure is not null)
-            throw new SimulationException($"Seed {_scenario.Seed}: {_failure.Message}", _failure);
+        if (_firstTaskFailure is not null)
+            throw new SimulationException($"Seed {_scenario.Seed}: {_firstTaskFailure.Message}", _firstTaskFailure);
     }
 
     private void RunStep(ScenarioStep step)
@@ -179,10 +179,10 @@ internal sealed class ScenarioRunner : IDisposable
         {
             Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {step.Words}");
             // Resolve the leader only once, because the fault may depose it.
-            string fault = ReplaceLeaderPlaceholder(step.Words);
-            _faultInjector.RunStep(fault);
-            _progressChecker?.RecordStep(fault);
-            _workload.ObserveCluster(fault);
+            string faultStep = ReplaceLeaderPlaceholder(step.Words);
+            _faultInjector.RunStep(faultStep);
+            _progressChecker?.RecordStep(faultStep);
+            _workload.ObserveCluster(faultStep);
             return;
         }
         string[] words = step.Words.Split(' ', 4, StringSplitOptions.RemoveEmptyEntries);
@@ -192,8 +192,8 @@ internal sealed class ScenarioRunner : IDisposable
             _ = FailRunOnErrorAsync(RunClientActionAsync(words[1], node, words[3], new SplittableRandom(_scenario.Seed).Fork(step.Words)));
     }
 
-    private string ReplaceLeaderPlaceholder(string words) =>
-        words.Replace("leader", (Cluster.Leader ?? Cluster.Nodes[0]).Id.Value.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal);
+    private string ReplaceLeaderPlaceholder(string stepText) =>
+        stepText.Replace("leader", (Cluster.Leader ?? Cluster.Nodes[0]).Id.Value.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal);
 
     private async Task RunClientActionAsync(string client, SimulatedNode node, string actionText, SplittableRandom random)
     {
@@ -213,7 +213,7 @@ internal sealed class ScenarioRunner : IDisposable
         }
         catch (Exception e)
         {
-            _failure ??= e;
+            _firstTaskFailure ??= e;
         }
     }
 

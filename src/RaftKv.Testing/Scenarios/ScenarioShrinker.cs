@@ -4,9 +4,9 @@ namespace RaftKv.Testing.Scenarios;
 /// Minimizes a failing scenario. It removes steps, first in large groups and then singly, as long as the rest still fails (Zeller and Hildebrandt,
 /// Simplifying and Isolating Failure-Inducing Input, 2002).
 /// </summary>
-/// <param name="fails">Whether a scenario fails.</param>
+/// <param name="isFailing">Whether a scenario fails.</param>
 /// <param name="runsMax">How many scenarios are tried at most.</param>
-internal sealed class ScenarioShrinker(Func<Scenario, bool> fails, int runsMax)
+internal sealed class ScenarioShrinker(Func<Scenario, bool> isFailing, int runsMax)
 {
     /// <summary>The number of scenarios that were tried.</summary>
     public int TriedScenarioCount { get; private set; }
@@ -52,6 +52,6 @@ internal sealed class ScenarioShrinker(Func<Scenario, bool> fails, int runsMax)
     private bool StillFails(Scenario scenario)
     {
         TriedScenarioCount++;
-        return fails(scenario);
+        return isFailing(scenario);
     }
 }

@@ -54,7 +54,7 @@ public sealed class SimulatedClient<TMachine>(string name, SimulatedNode node, S
         }
         if (node.Machine is not TMachine machine || !ReferenceEquals(_raftNode, node.Requests))
             return false;
-        trustTracker?.OnResponse();
+        trustTracker?.CheckMemberMayRespond();
         if (trustTracker is { IsTrusted: false })
             return false;
         read(machine);

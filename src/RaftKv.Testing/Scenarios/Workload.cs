@@ -131,7 +131,7 @@ public abstract class Workload
     internal StoreFeatures StoreFeatures => Runner.StoreFeatures;
 
     /// <summary>Whether any member's state has been silently corrupted in this run.</summary>
-    internal bool HasEverDiverged => Runner.HasEverDiverged;
+    internal bool HasAnyMemberEverDiverged => Runner.HasAnyMemberEverDiverged;
 
     /// <summary>The length of a tick on an accurate clock.</summary>
     internal long TickMicros => Runner.Cluster.Options.TickMicros;
@@ -139,5 +139,5 @@ public abstract class Workload
     /// <summary>Returns the log formats that a build supports.</summary>
     internal LogFormatRange FormatsOfBuild(int build) => SimulatedBuildCatalog.SupportedFormatsOf(build, FormatMin, FormatMax);
 
-    internal void Attach(ScenarioRunner runner) => _runner = runner;
+    internal void AttachRunner(ScenarioRunner runner) => _runner = runner;
 }

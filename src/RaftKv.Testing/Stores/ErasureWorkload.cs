@@ -18,9 +18,9 @@ namespace RaftKv.Testing.Stores;
 internal sealed class ErasureWorkload(KeyValueWorkload workload)
 {
     // The secrets, each with the revision that deleted it.
-    private readonly List<(byte[] Marker, long Revision, bool WasRetried)> _secrets = [];
+    private readonly List<(byte[] Marker, long Revision, bool WasRetried)> _deletedSecrets = [];
     private long _erasedRevision;
-    private bool _isWriting;
+    private bool _isWriteInFlight;
 
     /// <summary>The revision of the newest erasure that any member has applied.</summary>
     public long ErasedRevision => _erasedRevision = workload.Cluster.Nodes
@@ -33,7 +33,7 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
         if (!random.Chance(scenario.Build == SimulatedBuildCatalog.LastBuild ? 0.5 : 0.1))
             return scenario;
         List<ScenarioStep> steps = [.. scenario.Steps];
-        void AddStep(long atMicros, FormattableString words) => steps.Add(new ScenarioStep(atMicros, FormattableString.Invariant(words)));
+        void AddStep(long atMicros, FormattableString stepText) => steps.Add(new ScenarioStep(atMicros, FormattableString.Invariant(stepText)));
         int RandomMember() => 1 + random.Next(scenario.Members);
         for (long atMicros = random.Next(300_000L); atMicros < scenario.RunMicros; atMicros += 1 + random.Next(600_000L))
             AddStep(atMicros, $"do x{steps.Count} {RandomMember()} secret {random.NextUInt64():x16} {random.Next(2) * random.Next(1500)}");
@@ -41,11 +41,11 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
         for (long atMicros = 1_000_000 + random.Next(3_000_000L); atMicros < scenario.RunMicros; atMicros += 1 + random.Next(5_000_000L))
         {
             AddStep(atMicros, $"do x{steps.Count} {RandomMember()} erase");
-            (int victim, long powerCutAt) = (RandomMember(), atMicros + random.Next(600_000L));
+            (int victim, long powerCutAtMicros) = (RandomMember(), atMicros + random.Next(600_000L));
             if (!cutsPower)
                 continue;
-            AddStep(powerCutAt, $"{(random.Chance(0.5) ? "power" : "storepower")} {victim} {1 + random.Next(40)}");
-            AddStep(powerCutAt + 1 + random.Next(1_500_000L), $"start {victim}");
+            AddStep(powerCutAtMicros, $"{(random.Chance(0.5) ? "power" : "storepower")} {victim} {1 + random.Next(40)}");
+            AddStep(powerCutAtMicros + 1 + random.Next(1_500_000L), $"start {victim}");
         }
         return scenario.With([.. steps.Where(step => step.AtMicros < scenario.RunMicros).OrderBy(static step => step.AtMicros)]);
     }
@@ -55,16 +55,16 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
     {
         (string key, string value) = ($"secret/{marker}", marker + new string('x', (int)paddingLength));
         // A page may store the beginning of a key apart from its rest.
-        byte[] pattern = Encoding.ASCII.GetBytes(marker[4..]);
+        byte[] searchPattern = Encoding.ASCII.GetBytes(marker[4..]);
         int proposalCount = 0;
-        void CountProposal(ReadOnlyMemory<byte> command) => proposalCount += command.Span.IndexOf(pattern) >= 0 ? 1 : 0;
+        void CountProposal(ReadOnlyMemory<byte> command) => proposalCount += command.Span.IndexOf(searchPattern) >= 0 ? 1 : 0;
         workload.Cluster.OnProposing += CountProposal;
         StoreAnswer? deleteResponse = await workload.CallAndRecordAsync(client, node, $"put {key} {value}").ConfigureAwait(false) is null
             ? null
             : await workload.CallAndRecordAsync(client, node, $"txn {key}={value} ? get {key} ; del {key} :").ConfigureAwait(false);
         workload.Cluster.OnProposing -= CountProposal;
         if (deleteResponse is { Succeeded: true })
-            _secrets.Add((pattern, deleteResponse.Revision, WasRetried: proposalCount > 2));
+            _deletedSecrets.Add((searchPattern, deleteResponse.Revision, WasRetried: proposalCount > 2));
     }
 
     public async Task EraseAsync(SimulatedNode node)
@@ -90,8 +90,8 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
         if (workload.TrustedMembers().FirstOrDefault() is not { } member)
             return true;
         // The watches learn of a revision without changes only with the next change.
-        if (MachineOf(member).AppliedErasureRecord.RequestedRevision == MachineOf(member).Store.Revision && !_isWriting)
-            workload.FailRunOnError(WriteAsync(member));
+        if (MachineOf(member).AppliedErasureRecord.RequestedRevision == MachineOf(member).Store.Revision && !_isWriteInFlight)
+            workload.FailRunOnError(WriteToAdvanceWatchesAsync(member));
         return MachineOf(member).AppliedErasureRecord.PendingRequestRevision == 0
             && (ErasedRevision == 0 || workload.TrustedMembers().All(HasFinishedErasure));
     }
@@ -111,22 +111,22 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
             && node.Disk.Files().Contains(FormattableString.Invariant($"erased-0-{revision}")));
     }
 
-    private async Task WriteAsync(SimulatedNode node)
+    private async Task WriteToAdvanceWatchesAsync(SimulatedNode node)
     {
-        _isWriting = true;
+        _isWriteInFlight = true;
         await workload.WriteAsync(node).ConfigureAwait(false);
-        _isWriting = false;
+        _isWriteInFlight = false;
     }
 
     // A distorted state may have kept a secret. The simulated log store cannot erase, and members report that.
     private IEnumerable<string> FindUnerasedSecrets(SimulatedNode node, long revision)
     {
         SimulatedDisk disk = node.Disk.CopyWithOnlyFlushedData();
-        return workload.HasEverDiverged ? [] :
+        return workload.HasAnyMemberEverDiverged ? [] :
             from path in disk.Files()
             where path != SimulatedLogStore.JournalFilePath
             let content = disk.ReadFile(path)
-            from secret in _secrets
+            from secret in _deletedSecrets
             // The abandoned attempt of a retried write can enter the log at any later time. It never reaches the store.
             where !secret.WasRetried || path.EndsWith(MvccStore.FileName, StringComparison.Ordinal)
             where secret.Revision <= revision && content.AsSpan().IndexOf(secret.Marker) >= 0

@@ -11,18 +11,18 @@ namespace RaftKv.Testing.Stores;
 /// client may assume that it holds the lock, no other client may hold it. Each holder's key must be newer than the previous holder's.
 /// </summary>
 /// <param name="workload">The workload that runs the client.</param>
-/// <param name="name">The lock's name.</param>
+/// <param name="lockName">The lock's name.</param>
 /// <param name="leaseId">The lease's ID, which is never reused.</param>
 /// <param name="ttlMillis">The lease's time to live.</param>
-internal sealed class EtcdStyleLockClient(KeyValueWorkload workload, string name, long leaseId, long ttlMillis) : ILockHolder
+internal sealed class EtcdStyleLockClient(KeyValueWorkload workload, string lockName, long leaseId, long ttlMillis) : ILockHolder
 {
     /// <summary>The prefix of the lock keys. It sorts after all keys that other clients read.</summary>
     public const string LockKeyPrefix = "~mutex/";
 
     private const long PollMicros = 100_000;
 
-    private readonly LeaseRenewingClient _lease = new(workload, leaseId, ttlMillis);
-    private readonly string _key = FormattableString.Invariant($"{LockKeyPrefix}{name}/{leaseId:x}");
+    private readonly LeaseRenewingClient _leaseClient = new(workload, leaseId, ttlMillis);
+    private readonly string _key = FormattableString.Invariant($"{LockKeyPrefix}{lockName}/{leaseId:x}");
     private bool _isReleased;
 
     /// <summary>
@@ -34,26 +34,26 @@ internal sealed class EtcdStyleLockClient(KeyValueWorkload workload, string name
     public long FencingToken { get; private set; }
 
     /// <inheritdoc/>
-    public bool HoldsLock => !_isReleased && FencingToken > 0 && workload.VirtualNowMicros < _lease.ValidUntilMicros;
+    public bool HoldsLock => !_isReleased && FencingToken > 0 && workload.VirtualNowMicros < _leaseClient.ValidUntilMicros;
 
     public async Task AcquireAndReleaseAsync(SimulatedNode node, SplittableRandom random)
     {
-        if (!await _lease.GrantAsync(node).ConfigureAwait(false))
+        if (!await _leaseClient.GrantAsync(node).ConfigureAwait(false))
             return;
-        Transaction createLockKey = Transaction.When(Compare.Version(_key).Equal(0)).Then(
+        Transaction createKeyTransaction = Transaction.When(Compare.Version(_key).Equal(0)).Then(
             Operation.Put(_key, "", new PutOptions { Lease = leaseId }));
-        if (await TryCallAsync(node, store => store.TransactAsync(createLockKey)).ConfigureAwait(false) is null)
+        if (await TryCallAsync(node, store => store.TransactAsync(createKeyTransaction)).ConfigureAwait(false) is null)
             return;
-        while (workload.VirtualNowMicros < _lease.ValidUntilMicros && !await TryAcquireAsync(node).ConfigureAwait(false))
+        while (workload.VirtualNowMicros < _leaseClient.ValidUntilMicros && !await TryAcquireAsync(node).ConfigureAwait(false))
         {
-            await _lease.CheckAliveUntilAsync(workload.VirtualNowMicros + PollMicros).ConfigureAwait(false);
+            await _leaseClient.CheckAliveUntilAsync(workload.VirtualNowMicros + PollMicros).ConfigureAwait(false);
             node = workload.NextMember(node);
-            await _lease.KeepAliveAsync(node).ConfigureAwait(false);
+            await _leaseClient.KeepAliveAsync(node).ConfigureAwait(false);
         }
         for (int renewalsLeft = random.Next(4); HoldsLock && renewalsLeft > 0; renewalsLeft--)
         {
-            await _lease.CheckAliveUntilAsync(workload.VirtualNowMicros + random.Next(ttlMillis * 600)).ConfigureAwait(false);
-            await _lease.KeepAliveAsync(node = workload.NextMember(node)).ConfigureAwait(false);
+            await _leaseClient.CheckAliveUntilAsync(workload.VirtualNowMicros + random.Next(ttlMillis * 600)).ConfigureAwait(false);
+            await _leaseClient.KeepAliveAsync(node = workload.NextMember(node)).ConfigureAwait(false);
             await TryCallAsync(node, store => store.PutAsync(_key, "held", new PutOptions { KeepsLease = true })).ConfigureAwait(false);
         }
         _isReleased = true;
@@ -64,13 +64,13 @@ internal sealed class EtcdStyleLockClient(KeyValueWorkload workload, string name
     private async Task<bool> TryAcquireAsync(SimulatedNode node)
     {
         RangeOptions oldestKeyOptions = new() { SortBy = SortBy.CreateRevision, Limit = 1 };
-        KeyRange waitQueue = KeyRange.Prefix(FormattableString.Invariant($"{LockKeyPrefix}{name}/"));
-        RangeResult? rangeResult = await TryCallAsync(node, store => store.RangeAsync(waitQueue, oldestKeyOptions)).ConfigureAwait(false);
+        KeyRange waitQueueRange = KeyRange.Prefix(FormattableString.Invariant($"{LockKeyPrefix}{lockName}/"));
+        RangeResult? rangeResult = await TryCallAsync(node, store => store.RangeAsync(waitQueueRange, oldestKeyOptions)).ConfigureAwait(false);
         if (rangeResult is not { Items: [var oldestWaiter] } || Encoding.UTF8.GetString(oldestWaiter.Key.Span) != _key
-            || workload.VirtualNowMicros >= _lease.ValidUntilMicros)
+            || workload.VirtualNowMicros >= _leaseClient.ValidUntilMicros)
             return false;
         FencingToken = oldestWaiter.CreateRevision;
-        workload.RecordLockAcquired(name, this);
+        workload.RecordLockAcquired(lockName, this);
         return true;
     }
 
@@ -80,12 +80,12 @@ internal sealed class EtcdStyleLockClient(KeyValueWorkload workload, string name
         if (!node.IsWorking)
             return null;
         ResponseTrustTracker trustTracker = workload.CreateTrustTracker(node);
-        Task<T> response = call(workload.StoreOf(node)).AsTask();
-        await ((Task)response).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (response.IsCompletedSuccessfully)
-            return trustTracker.IsTrusted ? await response.ConfigureAwait(false) : null;
-        Exception error = response.Exception!.GetBaseException();
+        Task<T> callTask = call(workload.StoreOf(node)).AsTask();
+        await ((Task)callTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (callTask.IsCompletedSuccessfully)
+            return trustTracker.IsTrusted ? await callTask.ConfigureAwait(false) : null;
+        Exception error = callTask.Exception!.GetBaseException();
         bool isExpected = !trustTracker.IsTrusted || error is RaftKvException or ObjectDisposedException;
-        return isExpected ? null : throw new SimulationException($"A request for lock {name} failed unexpectedly: {error}");
+        return isExpected ? null : throw new SimulationException($"A request for lock {lockName} failed unexpectedly: {error}");
     }
 }

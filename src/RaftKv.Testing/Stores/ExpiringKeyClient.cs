@@ -11,7 +11,7 @@ namespace RaftKv.Testing.Stores;
 /// A client that puts a key with a <see cref="PutOptions.TimeToLive"/>. No member may delete the key until that time has passed since the write,
 /// however long the call was delayed. At the end of the run, the key must be gone.
 /// </summary>
-internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, long ttlMillis)
+internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string keySuffix, long ttlMillis)
 {
     /// <summary>The prefix of these keys.</summary>
     public const string KeyPrefix = "~expiring/";
@@ -21,7 +21,7 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
     // Shorter than any request timeout. If a call returns more than this long after its write, it may have failed to renew the lease.
     private const long RenewalMicrosMax = 400_000;
 
-    private readonly byte[] _key = KeyRange.ToUtf8(KeyPrefix + name);
+    private readonly byte[] _key = KeyRange.ToUtf8(KeyPrefix + keySuffix);
 
     // The last time at which no member had the key, and the revision that wrote it.
     private long _keyLastAbsentAt = workload.VirtualNowMicros;
@@ -51,16 +51,16 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
         return scenario.With([.. steps.OrderBy(step => step.AtMicros)]);
     }
 
-    public async Task PutAsync(SimulatedNode node, SplittableRandom random)
+    public async Task PutAndCheckLifetimeAsync(SimulatedNode node, SplittableRandom random)
     {
         if (!node.IsWorking)
             return;
         (KeyValueStore store, long startMicros) = (workload.StoreOf(node), workload.VirtualNowMicros);
         PutOptions options = new() { TimeToLive = TimeSpan.FromMilliseconds(ttlMillis) };
-        Transaction innerTransaction = Transaction.When(Compare.Version(KeyPrefix + name).Greater(0)).Else(
-            Operation.Put(KeyPrefix + name, "", options));
+        Transaction innerTransaction = Transaction.When(Compare.Version(KeyPrefix + keySuffix).Greater(0)).Else(
+            Operation.Put(KeyPrefix + keySuffix, "", options));
         Task putTask = random.Chance(0.5)
-            ? store.PutAsync(KeyPrefix + name, "", options).AsTask()
+            ? store.PutAsync(KeyPrefix + keySuffix, "", options).AsTask()
             : store.TransactAsync(Transaction.Always(Operation.Nested(innerTransaction))).AsTask();
         for (Task putOrExitTask = KeyValueWorkload.WaitForTaskOrProcessExitAsync(putTask, node); !putOrExitTask.IsCompleted;)
         {
@@ -71,22 +71,24 @@ internal sealed class ExpiringKeyClient(KeyValueWorkload workload, string name, 
         if (putTask.Exception?.GetBaseException() is { } error && !_isExpiryCheckSuspended
             && error is not (ObjectDisposedException or RaftKvException { Error: not RaftKvError.LeaseNotFound }))
         {
-            throw new SimulationException($"The put of {KeyPrefix}{name} was refused: {error}");
+            throw new SimulationException($"The put of {KeyPrefix}{keySuffix} was refused: {error}");
         }
-        bool isRenewed = putTask.IsCompletedSuccessfully && node.IsWorking && node.Requests is not null && workload.StoreOf(node) == store
+        bool isLifetimeGuaranteed = putTask.IsCompletedSuccessfully && node.IsWorking && node.Requests is not null && workload.StoreOf(node) == store
             && store.Status.Fault is null && workload.VirtualNowMicros - _keyLastAbsentAt < RenewalMicrosMax
-            && workload.VirtualNowMicros < startMicros + LifetimeMicros;
+            && workload.VirtualNowMicros < startMicros + GuaranteedLifetimeMicros;
         // The write has happened, even if the only member that applied it crashes, and the others lag.
         long keyLastAbsentAt = _keyLastAbsentAt;
-        while (isRenewed && !_isExpiryCheckSuspended && workload.VirtualNowMicros < keyLastAbsentAt + LifetimeMicros)
+        while (isLifetimeGuaranteed && !_isExpiryCheckSuspended && workload.VirtualNowMicros < keyLastAbsentAt + GuaranteedLifetimeMicros)
         {
-            if (FindMemberThatDeletedKey() is { } member && !_isExpiryCheckSuspended && workload.VirtualNowMicros < keyLastAbsentAt + LifetimeMicros)
-                throw new SimulationException($"Member {member} deleted {KeyPrefix}{name} before its time to live of {ttlMillis} ms had passed.");
+            if (FindMemberThatDeletedKey() is { } member && !_isExpiryCheckSuspended
+                && workload.VirtualNowMicros < keyLastAbsentAt + GuaranteedLifetimeMicros)
+                throw new SimulationException(
+                    $"Member {member} deleted {KeyPrefix}{keySuffix} before its time to live of {ttlMillis} ms had passed.");
             await workload.PauseAsync(PollMicros).ConfigureAwait(false);
         }
     }
 
-    private long LifetimeMicros => (long)(ttlMillis * 1000 * _fastestClockScale);
+    private long GuaranteedLifetimeMicros => (long)(ttlMillis * 1000 * _fastestClockScale);
 
     // Returns a member that has applied the write and no longer has the key.
     private NodeId? FindMemberThatDeletedKey()

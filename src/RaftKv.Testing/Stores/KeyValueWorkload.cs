@@ -48,11 +48,11 @@ public sealed class KeyValueWorkload : Workload
     private readonly List<LongLivedReadChecker> _longLivedReads = [];
     private readonly Dictionary<string, ILockHolder> _lockHolders = [];
     private readonly SplittableRandom _random = new(0x7761746368);
-    private long _lastRevision = 1;
+    private long _highestSeenRevision = 1;
     private long _requestedCompactRevision;
     private long _revisionAtLowDiskSpace;
     private BackupWorkload? _backupWorkload;
-    private Task? _finishTask;
+    private Task? _applicationFinishTask;
 
     /// <inheritdoc/>
     public override bool IsUndecided { get; protected set; }
@@ -65,7 +65,7 @@ public sealed class KeyValueWorkload : Workload
 
     internal override bool UsesProgressScenarios => true;
 
-    internal override bool IsFinishingAfterFaults => _finishTask is { IsCompleted: false };
+    internal override bool IsFinishingAfterFaults => _applicationFinishTask is { IsCompleted: false };
 
     internal IApplicationWorkload? Application { get; set; }
 
@@ -79,7 +79,8 @@ public sealed class KeyValueWorkload : Workload
     private ErasureWorkload ErasureWorkload => field ??= new ErasureWorkload(this);
 
     // The newest revision that a client has asked to compact, that an erasure has compacted, or that a full disk has allowed to be dropped.
-    private long CompactRevisionMax => Math.Max(Math.Max(_requestedCompactRevision, ErasureWorkload.ErasedRevision), _revisionAtLowDiskSpace);
+    private long HighestExpectedCompactRevision =>
+        Math.Max(Math.Max(_requestedCompactRevision, ErasureWorkload.ErasedRevision), _revisionAtLowDiskSpace);
 
     /// <inheritdoc/>
     public override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
@@ -96,13 +97,13 @@ public sealed class KeyValueWorkload : Workload
         foreach (LongLivedReadChecker longLivedRead in _longLivedReads.Where(longLivedRead => longLivedRead.Member == member))
             longLivedRead.Dispose();
         _longLivedReads.RemoveAll(longLivedRead => longLivedRead.Member == member);
-        _backupWorkload?.CloseCounter(member);
+        _backupWorkload?.CloseReplicatedCounter(member);
         if (_stores.Remove(member, out (IRaftNode, KeyValueStore Store) openStore))
             _ = openStore.Store.DisposeAsync().AsTask();
 
         // End the watches and dispose of the state machine directly, because the store would wait for readers and timers of the dead process.
         KeyValueStateMachine storeMachine = (KeyValueStateMachine)machine;
-        storeMachine.Signal.Close(new ObjectDisposedException(nameof(KeyValueStore)));
+        storeMachine.RevisionSignal.Close(new ObjectDisposedException(nameof(KeyValueStore)));
         storeMachine.Dispose();
     }
 
@@ -124,9 +125,9 @@ public sealed class KeyValueWorkload : Workload
         return words.Split(' ') switch
         {
             ["watch", var pause] => AddWatcher(client, pause).WatchForeverAsync(node),
-            ["backup", .. var step] => BackupAsync(step, node, random),
+            ["backup", .. var step] => RunBackupStepAsync(step, node, random),
             ["app", .. var step] when Application is not null => Application.RunClientActionAsync(step, node, random),
-            ["open"] => OpenAccountsAsync(client, node),
+            ["open"] => CreateBankAccountsAsync(client, node),
             ["outcome", var kind, var number] => OutcomeWorkload.RunClientActionAsync(client, node, kind, ParseLong(number), random),
             ["put", var key, var value] => CallAndRecordAsync(client, node, $"put {key} {value}"),
             ["del", var key] => CallAndRecordAsync(client, node, $"del {key}"),
@@ -139,9 +140,9 @@ public sealed class KeyValueWorkload : Workload
             ["both", var key, var value] => CallAndRecordAsync(
                 client, node, $"txn {LastSeenValueCondition(key)} ? get {key} ; put {key} {value} ; put pair/{key} {value} : del pair/{key}"),
             ["transfer", var from, var to, var amount] => TransferFundsAsync(client, node, from, to, ParseLong(amount)),
-            ["count", var counter] => IncrementCounterAsync(client, node, counter),
+            ["count", var counterKey] => IncrementCounterAsync(client, node, counterKey),
             ["lease", var id, var millis] => new LeaseRenewingClient(this, ParseLong(id), ParseLong(millis)).GrantAndRenewAsync(node, random),
-            ["expire", var name, var millis] => new ExpiringKeyClient(this, name, ParseLong(millis)).PutAsync(node, random),
+            ["expire", var name, var millis] => new ExpiringKeyClient(this, name, ParseLong(millis)).PutAndCheckLifetimeAsync(node, random),
             ["mutex", var name, var id, var millis] =>
                 new EtcdStyleLockClient(this, name, ParseLong(id), ParseLong(millis)).AcquireAndReleaseAsync(node, random),
             ["handle", var name, var millis] => LockHandleClient.ContendAsync(
@@ -175,9 +176,9 @@ public sealed class KeyValueWorkload : Workload
     /// <inheritdoc/>
     public override bool IsSettled()
     {
-        if (_finishTask is null && Application is not null)
-            FailRunOnError(_finishTask = Application.FinishAfterFaultsAsync());
-        if (_finishTask is { IsCompletedSuccessfully: false })
+        if (_applicationFinishTask is null && Application is not null)
+            FailRunOnError(_applicationFinishTask = Application.FinishAfterFaultsAsync());
+        if (_applicationFinishTask is { IsCompletedSuccessfully: false })
             return false;
         long revision = Nodes.Where(node => node.IsWorking).Max(node => MachineOf(node).Store.Revision);
         AwaitedCondition = !ErasureWorkload.IsLastErasureFinished() ? "an erasure"
@@ -204,12 +205,12 @@ public sealed class KeyValueWorkload : Workload
         List<string> violations = [.. ErasureWorkload.FindViolations()];
         foreach (SimulatedNode node in Nodes.Where(node => node.IsWorking && !IsDamaged(node)))
         {
-            RecordEvent(CaptureState(node));
+            RecordEvent(CaptureMemberStateEvent(node));
             violations.AddRange(
                 [.. FindLeftoverLeasedKeys(node, EtcdStyleLockClient.LockKeyPrefix), .. FindLeftoverLeasedKeys(node, ExpiringKeyClient.KeyPrefix)]);
             violations.AddRange(OutcomeWorkload.FindViolations(MachineOf(node).Store));
-            if (!HasEverDiverged && !HasQuota)
-                violations.AddRange(StoreFeatureConfigurator.FindExcessiveCompaction(MachineOf(node).Store, CompactRevisionMax));
+            if (!HasAnyMemberEverDiverged && !HasQuota)
+                violations.AddRange(StoreFeatureConfigurator.FindExcessiveCompaction(MachineOf(node).Store, HighestExpectedCompactRevision));
             violations.AddRange(MachineOf(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
         }
         const long TotalBalance = StoreActionGenerator.AccountCount * StoreActionGenerator.OpeningBalance;
@@ -217,7 +218,7 @@ public sealed class KeyValueWorkload : Workload
             [new TransferSum(AccountPrefix, TotalBalance), new CounterTotal(CounterPrefix), new LockSafety(LockPrefix, FencedKeyPrefix)];
         IReadOnlyList<IHistoryChecker> standardCheckers = HistoryCheckers.All;
         IReadOnlyList<string> historyViolations = HistoryCheckers.Check(History, [.. standardCheckers, .. extraCheckers]);
-        IsUndecided = standardCheckers.OfType<LinearizableCalls>().Any(calls => calls.Undecided > 0);
+        IsUndecided = standardCheckers.OfType<LinearizableCalls>().Any(linearizabilityChecker => linearizabilityChecker.Undecided > 0);
         if (violations.Count + historyViolations.Count == 0)
             _backupWorkload?.VerifyRestoreProperty();
         return [.. violations, .. historyViolations];
@@ -304,31 +305,31 @@ public sealed class KeyValueWorkload : Workload
         if (_stores.TryGetValue(node.Id, out (IRaftNode Requests, KeyValueStore Store) cachedStore) && cachedStore.Requests == node.Requests)
             return cachedStore.Store;
         KeyValueStore store = KeyValueStore.Over(
-            node.Requests!, MachineOf(node), CreateStoreOptions(node, _backupWorkload?.Environment.Target.Keys.KeysForNextProcess()));
+            node.Requests!, MachineOf(node), CreateStoreOptions(node, _backupWorkload?.Environment.Target.EncryptionKeys.KeysForNextProcess()));
         StoreFeatureConfigurator.LimitResponseBytes(MachineOf(node), StoreFeatures);
         _stores[node.Id] = (node.Requests!, store);
         return store;
     }
 
     // The small watch cache holds only some of the events that a watch has missed.
-    private KeyValueStoreOptions CreateStoreOptions(SimulatedNode node, (string? Current, string? Previous)? keys) => new()
+    private KeyValueStoreOptions CreateStoreOptions(SimulatedNode node, (string? Current, string? Previous)? encryptionKeys) => new()
     {
         RequestTimeout = StoreFeatureConfigurator.RequestTimeout(StoreFeatures, SlowDiskTimeoutMicros),
         HistoryBytesMax = HasHistoryBound ? StoreFeatureConfigurator.HistoryBytesMax : null,
         WatchCacheBytes = 4096,
         StoreBytesMax = Application?.StoreQuotaBytes ?? 0,
-        Backup = _backupWorkload?.Environment.CreateOptions(node),
-        BackupEncryptionKey = keys?.Current,
-        PreviousBackupEncryptionKey = keys?.Previous,
+        Backup = _backupWorkload?.Environment.CreateBackupOptions(node),
+        BackupEncryptionKey = encryptionKeys?.Current,
+        PreviousBackupEncryptionKey = encryptionKeys?.Previous,
         TimeProvider = _backupWorkload?.Environment.CreateClock(node) ?? TimeProvider.System,
         LeaseTimeProvider = node.Requests!.Time,
     };
 
-    private Task BackupAsync(string[] step, SimulatedNode node, SplittableRandom random)
+    private Task RunBackupStepAsync(string[] step, SimulatedNode node, SplittableRandom random)
     {
-        if (step is ["on", var streamMode, .. var keys])
+        if (step is ["on", var streamMode, .. var encryptionModeWords])
             _backupWorkload = new BackupWorkload(
-                this, canSeek: streamMode == "seeks", keys.FirstOrDefault(), StoreFeatureConfigurator.SessionsMax(StoreFeatures));
+                this, canSeek: streamMode == "seeks", encryptionModeWords.FirstOrDefault(), StoreFeatureConfigurator.SessionsMax(StoreFeatures));
         else
             _backupWorkload?.RunAction(step, node, StoreOf(node), random);
         return Task.CompletedTask;
@@ -353,7 +354,7 @@ public sealed class KeyValueWorkload : Workload
 
     private static long ParseLong(string word) => long.Parse(word, CultureInfo.InvariantCulture);
 
-    private static Func<long, HistoryEvent> CaptureState(SimulatedNode node)
+    private static Func<long, HistoryEvent> CaptureMemberStateEvent(SimulatedNode node)
     {
         using MvccReadTransaction snapshot = MachineOf(node).Store.BeginRead();
         snapshot.TryHash(0, out uint hash);
@@ -364,15 +365,15 @@ public sealed class KeyValueWorkload : Workload
                 pair => !EtcdStyleLockClient.IsExcludedFromHistory(pair.Key)),
         ];
         long revision = snapshot.Revision;
-        return at => new MemberState(at, FormattableString.Invariant($"n{node.Id}"), revision, hash, pairs);
+        return atMicros => new MemberState(atMicros, FormattableString.Invariant($"n{node.Id}"), revision, hash, pairs);
     }
 
     // All leases have expired by now, so their keys must be gone.
     private static string[] FindLeftoverLeasedKeys(SimulatedNode node, string prefix)
     {
         using MvccReadTransaction snapshot = MachineOf(node).Store.BeginRead();
-        KeyRange keys = KeyRange.Prefix(prefix);
-        Storage.Mvcc.RangeResult leftoverKeys = snapshot.Range(new RangeQuery { Key = keys.Start, RangeEnd = keys.End!.Value });
+        KeyRange keyRange = KeyRange.Prefix(prefix);
+        Storage.Mvcc.RangeResult leftoverKeys = snapshot.Range(new RangeQuery { Key = keyRange.Start, RangeEnd = keyRange.End!.Value });
         return [.. leftoverKeys.Items.Select(pair => $"member {node.Id}: {DecodeUtf8(pair.Key)} outlived its lease")];
     }
 
@@ -385,51 +386,51 @@ public sealed class KeyValueWorkload : Workload
         return watcher;
     }
 
-    private long PastRevision(string revisions) => Math.Max(1, _lastRevision - ParseLong(revisions));
+    private long PastRevision(string revisionsBack) => Math.Max(1, _highestSeenRevision - ParseLong(revisionsBack));
 
     private string LastSeenValueCondition(string key) => $"{key}={_lastSeenValues.GetValueOrDefault(key) ?? "-"}";
 
     // Makes a call and records it in the history. Returns null if there was no trusted response.
-    internal async Task<StoreAnswer?> CallAndRecordAsync(string client, SimulatedNode node, string text)
+    internal async Task<StoreAnswer?> CallAndRecordAsync(string client, SimulatedNode node, string callText)
     {
-        StoreCall call = StoreCall.Parse(text);
+        StoreCall call = StoreCall.Parse(callText);
         if (!node.IsWorking)
             return null;
         ResponseTrustTracker trustTracker = CreateTrustTracker(node);
-        RecordEvent(at => new CallStarted(at, client, call));
-        Task<StoreAnswer> request = StoreCalls.AskAsync(StoreOf(node), call);
+        RecordEvent(atMicros => new CallStarted(atMicros, client, call));
+        Task<StoreAnswer> requestTask = StoreCalls.AskAsync(StoreOf(node), call);
         // Many calls fail while members restart, so inspect the exception instead of rethrowing it.
-        await WaitForTaskOrProcessExitAsync(request, node).ConfigureAwait(false);
-        if (!request.IsCompletedSuccessfully)
+        await WaitForTaskOrProcessExitAsync(requestTask, node).ConfigureAwait(false);
+        if (!requestTask.IsCompletedSuccessfully)
         {
-            if (request.Exception?.InnerException is RaftKvException { InnerException: StorageCorruptException } && node.IsWorking)
+            if (requestTask.Exception?.InnerException is RaftKvException { InnerException: StorageCorruptException } && node.IsWorking)
                 OnDamageFound(node);
-            bool mayHaveHappened = request.IsCompleted
-                ? MayHaveTakenEffect(request.Exception!.InnerException!, call, trustTracker)
+            bool mayHaveHappened = requestTask.IsCompleted
+                ? MayHaveTakenEffect(requestTask.Exception!.InnerException!, call, trustTracker)
                 : !call.IsReadOnly;
-            RecordEvent(at => FailureEvent(at, mayHaveHappened));
+            RecordEvent(atMicros => FailureEvent(atMicros, mayHaveHappened));
             return null;
         }
-        StoreAnswer response = await request.ConfigureAwait(false);
-        trustTracker.OnResponse();
-        RecordEvent(at => trustTracker.IsTrusted ? new CallAnswered(at, client, response) : FailureEvent(at, !call.IsReadOnly));
+        StoreAnswer response = await requestTask.ConfigureAwait(false);
+        trustTracker.CheckMemberMayRespond();
+        RecordEvent(atMicros => trustTracker.IsTrusted ? new CallAnswered(atMicros, client, response) : FailureEvent(atMicros, !call.IsReadOnly));
         if (!trustTracker.IsTrusted)
             return null;
-        RecordResponse(call, response);
+        UpdateLastSeenState(call, response);
         Cluster.FeatureExercised?.Invoke(ExercisedFeature.Keys);
         return response;
 
-        HistoryEvent FailureEvent(long at, bool mayHaveHappened) =>
-            mayHaveHappened && !trustTracker.IsTrusted ? new CallMisled(at, client) : new CallFailed(at, client, mayHaveHappened);
+        HistoryEvent FailureEvent(long atMicros, bool mayHaveHappened) =>
+            mayHaveHappened && !trustTracker.IsTrusted ? new CallMisled(atMicros, client) : new CallFailed(atMicros, client, mayHaveHappened);
     }
 
     // Waits for the task, or until the member's process is gone. In that case the task may never complete.
-    internal static async Task WaitForTaskOrProcessExitAsync(Task request, SimulatedNode node)
+    internal static async Task WaitForTaskOrProcessExitAsync(Task requestTask, SimulatedNode node)
     {
         TaskCompletionSource completion = new();
         void SignalCompletion() => completion.TrySetResult();
         node.ProcessExited += SignalCompletion;
-        _ = request.ContinueWith(
+        _ = requestTask.ContinueWith(
             _ => SignalCompletion(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         await completion.Task.ConfigureAwait(false);
         node.ProcessExited -= SignalCompletion;
@@ -447,7 +448,7 @@ public sealed class KeyValueWorkload : Workload
                 && (key.StartsWith(Backups.BackupWorkloadActions.CacheKeyPrefix, StringComparison.Ordinal)
                     || key.StartsWith(Objects.ObjectKeyLayout.RootPrefix, StringComparison.Ordinal)) => false,
             CompactedException compactedError when compactedError.RequestedRevision == call.AtRevision
-                && call.AtRevision < (HasHistoryBound || HasQuota ? compactedError.CompactedRevision : CompactRevisionMax) => false,
+                && call.AtRevision < (HasHistoryBound || HasQuota ? compactedError.CompactedRevision : HighestExpectedCompactRevision) => false,
             ObjectDisposedException => !call.IsReadOnly,
             _ => null,
         };
@@ -456,9 +457,9 @@ public sealed class KeyValueWorkload : Workload
         return mayHaveHappened.Value;
     }
 
-    private void RecordResponse(StoreCall call, StoreAnswer response)
+    private void UpdateLastSeenState(StoreCall call, StoreAnswer response)
     {
-        _lastRevision = Math.Max(_lastRevision, response.Revision);
+        _highestSeenRevision = Math.Max(_highestSeenRevision, response.Revision);
         if (call is { IsTransaction: false, IsLinearizable: true, Then: [{ Kind: StoreStepKind.Get } get] })
             _lastSeenValues[get.Key] = response.Results[0] == StoreAnswer.Value(null) ? null : response.Results[0];
         else if (call is { IsTransaction: false, Then: [{ Kind: StoreStepKind.Put } put] })
@@ -467,11 +468,11 @@ public sealed class KeyValueWorkload : Workload
             _lastSeenValues[elseGetStep.Key] = response.Results[0] == StoreAnswer.Value(null) ? null : response.Results[0];
     }
 
-    private async Task OpenAccountsAsync(string client, SimulatedNode node)
+    private async Task CreateBankAccountsAsync(string client, SimulatedNode node)
     {
-        string puts = string.Join(" ; ", Enumerable.Range(0, StoreActionGenerator.AccountCount)
+        string putStepsText = string.Join(" ; ", Enumerable.Range(0, StoreActionGenerator.AccountCount)
             .Select(i => FormattableString.Invariant($"put {AccountPrefix}{i} {StoreActionGenerator.OpeningBalance}")));
-        while (await CallAndRecordAsync(client, node, $"txn {AccountPrefix}0=- ? {puts} :").ConfigureAwait(false) is null)
+        while (await CallAndRecordAsync(client, node, $"txn {AccountPrefix}0=- ? {putStepsText} :").ConfigureAwait(false) is null)
         {
             await DelayAsync(RetryDelayMicros).ConfigureAwait(false);
             node = NextMember(node);
@@ -486,19 +487,19 @@ public sealed class KeyValueWorkload : Workload
         Dictionary<string, string> balances = new(StoreAnswer.Pairs(readResponse.Results[0]));
         if (balances.Count == 0 || ParseLong(balances[from]) < amount)
             return;
-        string change = FormattableString.Invariant(
+        string putStepsText = FormattableString.Invariant(
             $"put {from} {ParseLong(balances[from]) - amount} ; put {to} {ParseLong(balances[to]) + amount}");
-        await CallAndRecordAsync(client, node, $"txn {from}={balances[from]} {to}={balances[to]} ? {change} :").ConfigureAwait(false);
+        await CallAndRecordAsync(client, node, $"txn {from}={balances[from]} {to}={balances[to]} ? {putStepsText} :").ConfigureAwait(false);
     }
 
-    private async Task IncrementCounterAsync(string client, SimulatedNode node, string counter)
+    private async Task IncrementCounterAsync(string client, SimulatedNode node, string counterKey)
     {
-        StoreAnswer? readResponse = await CallAndRecordAsync(client, node, $"get {counter}").ConfigureAwait(false);
+        StoreAnswer? readResponse = await CallAndRecordAsync(client, node, $"get {counterKey}").ConfigureAwait(false);
         if (readResponse is null)
             return;
         string oldValue = readResponse.Results[0];
         long newValue = 1 + (oldValue == StoreAnswer.Value(null) ? 0 : ParseLong(oldValue));
-        string incrementCallText = FormattableString.Invariant($"txn {counter}={oldValue} ? put {counter} {newValue} :");
+        string incrementCallText = FormattableString.Invariant($"txn {counterKey}={oldValue} ? put {counterKey} {newValue} :");
         await CallAndRecordAsync(client, node, incrementCallText).ConfigureAwait(false);
     }
 

@@ -63,28 +63,28 @@ internal sealed class LeaseRenewingClient(KeyValueWorkload workload, long leaseI
     }
 
     public Task<bool> GrantAsync(SimulatedNode node) =>
-        TryCallAsync(node, leases => leases.GrantAsync(TimeSpan.FromMilliseconds(ttlMillis), leaseId));
+        TryGrantOrRenewAsync(node, leases => leases.GrantAsync(TimeSpan.FromMilliseconds(ttlMillis), leaseId));
 
     public async Task KeepAliveAsync(SimulatedNode node)
     {
         if (node.IsWorking && workload.CreateTrustTracker(node).IsTrusted)
-            await TryCallAsync(node, leases => leases.KeepAliveAsync(leaseId)).ConfigureAwait(false);
+            await TryGrantOrRenewAsync(node, leases => leases.KeepAliveAsync(leaseId)).ConfigureAwait(false);
     }
 
-    private async Task<bool> TryCallAsync(SimulatedNode node, Func<ILeases, ValueTask<LeaseGrant>> call)
+    private async Task<bool> TryGrantOrRenewAsync(SimulatedNode node, Func<ILeases, ValueTask<LeaseGrant>> call)
     {
         long requestedAt = workload.VirtualNowMicros;
         ResponseTrustTracker trustTracker = workload.CreateTrustTracker(node);
-        Task<LeaseGrant> response = call(workload.StoreOf(node).Leases).AsTask();
+        Task<LeaseGrant> grantTask = call(workload.StoreOf(node).Leases).AsTask();
         // The lifetime counts from the start of the request, so track the clocks while waiting.
-        while (!response.IsCompleted)
+        while (!grantTask.IsCompleted)
         {
             _fastestClockScale = Math.Min(_fastestClockScale, workload.FastestClockScale);
-            await Task.WhenAny(response, workload.PauseAsync(PollMicros)).ConfigureAwait(false);
+            await Task.WhenAny(grantTask, workload.PauseAsync(PollMicros)).ConfigureAwait(false);
         }
-        if (!response.IsCompletedSuccessfully)
+        if (!grantTask.IsCompletedSuccessfully)
         {
-            Exception error = response.Exception!.GetBaseException();
+            Exception error = grantTask.Exception!.GetBaseException();
             _isExpiryCheckSuspended |= !workload.AreAllMembersTrusted;
             bool expiredEarly = error is RaftKvException { Error: RaftKvError.LeaseNotFound } && workload.VirtualNowMicros < ValidUntilMicros
                 && !_isExpiryCheckSuspended;
@@ -94,7 +94,7 @@ internal sealed class LeaseRenewingClient(KeyValueWorkload workload, long leaseI
         if (!trustTracker.IsTrusted)
             return false;
         workload.Cluster.FeatureExercised?.Invoke(ExercisedFeature.Leases);
-        _grantedTtlMicros = (long)(await response.ConfigureAwait(false)).TimeToLive.TotalMicroseconds;
+        _grantedTtlMicros = (long)(await grantTask.ConfigureAwait(false)).TimeToLive.TotalMicroseconds;
         (_lastRenewalStartMicros, _fastestClockScale) = (requestedAt, Math.Min(_fastestClockScale, workload.FastestClockScale));
         return true;
     }

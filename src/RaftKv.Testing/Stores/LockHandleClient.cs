@@ -14,16 +14,16 @@ namespace RaftKv.Testing.Stores;
 /// lock as held, it writes its fencing token to a protected key. A former holder's write must never follow a later holder's.
 /// </summary>
 /// <param name="workload">The workload that runs the client.</param>
-/// <param name="name">The lock's name.</param>
+/// <param name="lockName">The lock's name.</param>
 /// <param name="node">The member in whose process the client runs.</param>
 /// <param name="timeToLive">The time to live of the lock's lease.</param>
-internal sealed class LockHandleClient(KeyValueWorkload workload, string name, SimulatedNode node, TimeSpan timeToLive) : ILockHolder
+internal sealed class LockHandleClient(KeyValueWorkload workload, string lockName, SimulatedNode node, TimeSpan timeToLive) : ILockHolder
 {
     private const string FencedKeyPrefix = "~fence/";
     private const long PollMicros = 20_000;
     private const int ContenderCount = 6;
     private const int RoundCount = 3;
-    private const long PauseMicros = 500_000;
+    private const long RoundPauseMicrosMax = 500_000;
     private const long CancelAfterMicrosMax = 4_000_000;
 
     // A handle gives up its lock 10% early, so the guarantee holds only if its clock is at most 10% slower than any other.
@@ -45,7 +45,7 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
     private bool IsProcessAlive => node.IsWorking && node.Requests == _initialRaftNode;
 
     /// <summary>Runs several tasks on the given members that repeatedly compete for one lock.</summary>
-    public static Task ContendAsync(KeyValueWorkload workload, string name, SimulatedNode[] nodes, long ttlMillis, SplittableRandom random)
+    public static Task ContendAsync(KeyValueWorkload workload, string lockName, SimulatedNode[] nodes, long ttlMillis, SplittableRandom random)
     {
         return Task.WhenAll(Enumerable.Range(0, ContenderCount).Select(i => RunContenderAsync(nodes[i % nodes.Length], random.Fork($"{i}"))));
 
@@ -53,9 +53,9 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
         {
             for (int round = 0; round < RoundCount; round++)
             {
-                await new LockHandleClient(workload, name, node, TimeSpan.FromMilliseconds(ttlMillis)).AcquireAndWriteAsync(taskRandom)
+                await new LockHandleClient(workload, lockName, node, TimeSpan.FromMilliseconds(ttlMillis)).AcquireAndWriteAsync(taskRandom)
                     .ConfigureAwait(false);
-                await workload.PauseAsync(taskRandom.Next(PauseMicros)).ConfigureAwait(false);
+                await workload.PauseAsync(taskRandom.Next(RoundPauseMicrosMax)).ConfigureAwait(false);
             }
         }
     }
@@ -65,7 +65,7 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
         using CancellationTokenSource cancellation = new();
         long cancelAt = random.Chance(0.3) ? workload.VirtualNowMicros + random.Next(CancelAfterMicrosMax) : long.MaxValue;
         LockOptions options = new() { TimeToLive = timeToLive, WaitTimeout = WaitTimeout };
-        _handle = await TryCallAsync(locks => locks.AcquireAsync(EtcdStyleLockClient.LockKeyPrefix + name, options, cancellation.Token), () =>
+        _handle = await TryCallAsync(locks => locks.AcquireAsync(EtcdStyleLockClient.LockKeyPrefix + lockName, options, cancellation.Token), () =>
         {
             if (workload.VirtualNowMicros >= cancelAt)
                 cancellation.Cancel();
@@ -73,10 +73,10 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
         if (_handle is null)
             return;
         if (HoldsLock)
-            workload.RecordLockAcquired(name, this);
+            workload.RecordLockAcquired(lockName, this);
         for (int writesLeft = 1 + random.Next(4); writesLeft > 0 && HoldsLock; writesLeft--)
         {
-            await WriteAsync().ConfigureAwait(false);
+            await WriteFencingTokenAsync().ConfigureAwait(false);
             for (long untilMicros = workload.VirtualNowMicros
                 + random.Next((long)timeToLive.TotalMicroseconds); workload.VirtualNowMicros < untilMicros
                 && IsProcessAlive; SuspendCheckIfAssumptionsFail())
@@ -85,9 +85,9 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
         await TryCallAsync(async _ => (object)await _handle.ReleaseAsync().ConfigureAwait(false)).ConfigureAwait(false);
     }
 
-    private async Task WriteAsync()
+    private async Task WriteFencingTokenAsync()
     {
-        string key = FencedKeyPrefix + name;
+        string key = FencedKeyPrefix + lockName;
         string token = FencingToken.ToString(CultureInfo.InvariantCulture);
         TransactionResult? writeResult = await TryCallAsync(
             _ => _handle!.TransactAsync(Transaction.Always(Operation.Get(key), Operation.Put(key, token)))).ConfigureAwait(false);
@@ -97,7 +97,7 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
             if (previousToken > FencingToken)
             {
                 throw new SimulationException(
-                    $"The holder of lock {name} with the outdated fencing token {token} wrote after the holder with token {previousToken}.");
+                    $"The holder of lock {lockName} with the outdated fencing token {token} wrote after the holder with token {previousToken}.");
             }
         }
     }
@@ -107,21 +107,21 @@ internal sealed class LockHandleClient(KeyValueWorkload workload, string name, S
     {
         if (!IsProcessAlive)
             return null;
-        Task<T> response = call(workload.StoreOf(node).Locks).AsTask();
-        while (!response.IsCompleted && IsProcessAlive)
+        Task<T> callTask = call(workload.StoreOf(node).Locks).AsTask();
+        while (!callTask.IsCompleted && IsProcessAlive)
         {
-            await Task.WhenAny(response, workload.PauseAsync(PollMicros)).ConfigureAwait(false);
+            await Task.WhenAny(callTask, workload.PauseAsync(PollMicros)).ConfigureAwait(false);
             SuspendCheckIfAssumptionsFail();
             onPoll?.Invoke();
         }
-        if (response.IsCompletedSuccessfully)
-            return await response.ConfigureAwait(false);
-        if (!response.IsCompleted || response.IsCanceled || !_trustTracker.IsTrusted)
+        if (callTask.IsCompletedSuccessfully)
+            return await callTask.ConfigureAwait(false);
+        if (!callTask.IsCompleted || callTask.IsCanceled || !_trustTracker.IsTrusted)
             return null;
-        Exception error = response.Exception!.GetBaseException();
+        Exception error = callTask.Exception!.GetBaseException();
         return error is RaftKvException or ObjectDisposedException
             ? null
-            : throw new SimulationException($"A request for lock {name} failed unexpectedly: {error}");
+            : throw new SimulationException($"A request for lock {lockName} failed unexpectedly: {error}");
     }
 
     // Suspends the checks if the lock's assumptions fail: the clocks differ too much, or a diverged leader may expire the lease.

@@ -118,8 +118,8 @@ public abstract class ObjectWorkload<TState> : Workload
     // Everything runs on one thread, so a replica that can respond does so synchronously.
     private static string? TryQuery(ReplicatedObject<TState> replica, Func<TState, string> query)
     {
-        Task<string> request = replica.QueryAsync(query, serializable: true).AsTask();
-        return !request.IsCompleted || request.Exception?.InnerException is RaftKvException ? null : request.GetAwaiter().GetResult();
+        Task<string> queryTask = replica.QueryAsync(query, serializable: true).AsTask();
+        return !queryTask.IsCompleted || queryTask.Exception?.InnerException is RaftKvException ? null : queryTask.GetAwaiter().GetResult();
     }
 
     private string CheckInvariantsAsQuery(TState state)
@@ -154,7 +154,7 @@ public abstract class ObjectWorkload<TState> : Workload
     }
 
     // Waits for the action, or until the member's process is gone. Unexpected errors fail the run, unless the member has diverged.
-    private async Task<bool> TryRunOnReplicaAsync(SimulatedNode node, Func<Replica, Task> act)
+    private async Task<bool> TryRunOnReplicaAsync(SimulatedNode node, Func<Replica, Task> action)
     {
         if (!node.IsWorking)
             return false;
@@ -163,15 +163,15 @@ public abstract class ObjectWorkload<TState> : Workload
         void SignalCompletion() => completion.TrySetResult();
         node.ProcessExited += SignalCompletion;
         Replica replica = ReplicaOf(node);
-        Task request = act(replica);
-        _ = request.ContinueWith(
+        Task actionTask = action(replica);
+        _ = actionTask.ContinueWith(
             _ => SignalCompletion(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         await completion.Task.ConfigureAwait(false);
         node.ProcessExited -= SignalCompletion;
-        replica.DetectedStoreDamage ??= request.Exception?.InnerException?.InnerException as StorageException;
-        if (request.Exception?.InnerException is not (null or RaftKvException or CompactedException) && trustTracker.IsTrusted)
-            await request.ConfigureAwait(false);
-        return request.IsCompletedSuccessfully;
+        replica.DetectedStoreDamage ??= actionTask.Exception?.InnerException?.InnerException as StorageException;
+        if (actionTask.Exception?.InnerException is not (null or RaftKvException or CompactedException) && trustTracker.IsTrusted)
+            await actionTask.ConfigureAwait(false);
+        return actionTask.IsCompletedSuccessfully;
     }
 
     private sealed record Replica(IRaftNode RaftNode, KeyValueStore Store, ReplicatedObject<TState> Object)

@@ -12,7 +12,7 @@ namespace RaftKv.Testing.Stores;
 
 /// <summary>Serves one client's requests from the members' stores, with the real server's translation of messages and errors.</summary>
 /// <remarks>It has only the calls for keys and sessions. Watches, leases and users are not simulated.</remarks>
-internal sealed class SimulatedEtcdServer(KeyValueWorkload workload, bool hasSessions)
+internal sealed class SimulatedEtcdServer(KeyValueWorkload workload, bool supportsSessions)
 {
     /// <summary>How many responses came from members with a diverged state.</summary>
     public long UntrustedResponseCount { get; private set; }
@@ -21,7 +21,7 @@ internal sealed class SimulatedEtcdServer(KeyValueWorkload workload, bool hasSes
     public async Task<(IMessage? Response, Status? Error)> ServeAsync(SimulatedNode node, IMessage request, Metadata? headers)
     {
         KeyValueStore store = workload.StoreOf(node);
-        if (!hasSessions && request is OpenSessionRequest)
+        if (!supportsSessions && request is OpenSessionRequest)
             return (null, new Status(StatusCode.Unimplemented, "unknown service raftkvpb.Writes"));
         if (headers?.GetValue("hasleader") == "true" && store.Leader is null)
             return (null, EtcdErrorStatus.NoLeader);
@@ -31,7 +31,7 @@ internal sealed class SimulatedEtcdServer(KeyValueWorkload workload, bool hasSes
         UntrustedResponseCount += trustTracker.IsTrusted ? 0 : 1;
         if (responseTask.IsCompletedSuccessfully)
             return (await responseTask.ConfigureAwait(false), null);
-        return (null, responseTask.Exception?.InnerException is { } failure ? StatusOf(failure, request) : null);
+        return (null, responseTask.Exception?.InnerException is { } failure ? ToGrpcStatus(failure, request) : null);
     }
 
     private static ResponseHeader CreateHeader(OperationResult result) => new() { Revision = result.Revision };
@@ -44,17 +44,18 @@ internal sealed class SimulatedEtcdServer(KeyValueWorkload workload, bool hasSes
                 return new OpenSessionResponse { Session = await store.OpenWriteSessionAsync().ConfigureAwait(false) };
             case SessionWrite write:
                 return await WriteInSessionAsync(store, write).ConfigureAwait(false);
-            case RangeRequest range:
+            case RangeRequest rangeRequest:
                 RangeResult rangeResult =
                     await store.RangeAsync(
-                        EtcdMessageConverter.Range(range.Key, range.RangeEnd), TxnRequestConverter.ToOptions(range)).ConfigureAwait(false);
+                        EtcdMessageConverter.Range(rangeRequest.Key, rangeRequest.RangeEnd),
+                        TxnRequestConverter.ToOptions(rangeRequest)).ConfigureAwait(false);
                 return EtcdMessageConverter.Range(rangeResult, CreateHeader(rangeResult));
             case PutRequest put:
                 PutResult putResult = await store.PutAsync(
                     put.Key.Memory, put.Value.Memory, TxnRequestConverter.ToOptions(put)).ConfigureAwait(false);
                 return EtcdMessageConverter.ToPutResponse(putResult, CreateHeader(putResult));
             case TxnRequest transaction:
-                TransactionResult txnResult = await store.TransactAsync(TxnRequestConverter.Read(transaction)).ConfigureAwait(false);
+                TransactionResult txnResult = await store.TransactAsync(TxnRequestConverter.FromWire(transaction)).ConfigureAwait(false);
                 return TxnResponseConverter.ToResponse(transaction, txnResult, CreateHeader(txnResult));
             default:
                 throw new SimulationException($"{request.Descriptor.Name} is not simulated.");
@@ -71,20 +72,20 @@ internal sealed class SimulatedEtcdServer(KeyValueWorkload workload, bool hasSes
             return new SessionResult { Id = write.Id, Put = EtcdMessageConverter.ToPutResponse(putResult, CreateHeader(putResult)) };
         }
         TxnRequest transaction = write.Txn ?? throw new SimulationException($"{write.RequestCase} is not simulated.");
-        Operation transactionOperation = Operation.Nested(TxnRequestConverter.Read(transaction));
+        Operation transactionOperation = Operation.Nested(TxnRequestConverter.FromWire(transaction));
         TransactionResult txnResult = await SessionWriteExecutor.WriteAsync<TransactionResult>(
             store, transactionOperation, id, default).ConfigureAwait(false);
         return new SessionResult { Id = write.Id, Txn = TxnResponseConverter.ToResponse(transaction, txnResult, CreateHeader(txnResult)) };
     }
 
-    private Status StatusOf(Exception failure, IMessage request)
+    private Status ToGrpcStatus(Exception failure, IMessage request)
     {
         Status? status = EtcdErrorMapper.Translate(failure, isRead: request is RangeRequest);
         // No run fills the default session table, so no session may have been evicted.
         if (status?.Detail == WriteStatusMessages.UnknownSession && !workload.StoreFeatures.HasFlag(StoreFeatures.FewSessions)
-            && !workload.HasEverDiverged)
+            && !workload.HasAnyMemberEverDiverged)
             FailRun("A write session was reported as unknown, although the session table is too large to have evicted it.");
-        if (status is null && (failure is SimulationException || !workload.HasEverDiverged))
+        if (status is null && (failure is SimulationException || !workload.HasAnyMemberEverDiverged))
             FailRun($"A remote call failed: {failure}");
         return status ?? new Status(StatusCode.Unknown, failure.Message);
     }

@@ -14,7 +14,7 @@ namespace RaftKv.Testing.Stores;
 /// attempts. Failures have the statuses and exceptions that gRPC for .NET reports.
 /// </summary>
 internal sealed class SimulatedGrpcChannel(
-    KeyValueWorkload workload, SimulatedEtcdServer api, SimulatedNode node, SplittableRandom random, Action onClosed)
+    KeyValueWorkload workload, SimulatedEtcdServer server, SimulatedNode node, SplittableRandom random, Action onClosed)
     : CallInvoker, IGrpcChannel
 {
     private const long LatencyMicrosMax = 500;
@@ -65,17 +65,17 @@ internal sealed class SimulatedGrpcChannel(
 
     private async Task<TResponse> CallAsync<TResponse>(IMessage request, CallOptions options)
     {
-        TaskCompletionSource<IMessage> responseSource = new();
+        TaskCompletionSource<IMessage> pendingResponse = new();
         using CancellationTokenRegistration registration =
             options.CancellationToken.Register(
-                () => responseSource.TrySetException(new RpcException(new Status(StatusCode.Cancelled, "Call canceled"))));
-        void Fail(RpcException error) => responseSource.TrySetException(error);
+                () => pendingResponse.TrySetException(new RpcException(new Status(StatusCode.Cancelled, "Call canceled"))));
+        void Fail(RpcException error) => pendingResponse.TrySetException(error);
         if (node.IsWorking)
-            Send([request], options.Headers, (_, response) => responseSource.TrySetResult(response), (_, error) =>
+            Send([request], options.Headers, (_, response) => pendingResponse.TrySetResult(response), (_, error) =>
                 Fail(new RpcException(error)), Fail);
         else
             ScheduleAfterRandomDelay(LatencyMicrosMax, () => Fail(UnavailableError(ConnectionRefusedError())));
-        return (TResponse)await responseSource.Task.ConfigureAwait(false);
+        return (TResponse)await pendingResponse.Task.ConfigureAwait(false);
     }
 
     // Sends requests in one message over an established connection.
@@ -101,13 +101,13 @@ internal sealed class SimulatedGrpcChannel(
 
         async Task ServeAsync(T request)
         {
-            (IMessage? response, Status? error) = node.IsWorking ? await api.ServeAsync(node, request, headers).ConfigureAwait(false) : default;
+            (IMessage? response, Status? error) = node.IsWorking ? await server.ServeAsync(node, request, headers).ConfigureAwait(false) : default;
             if (evictsSession)
             {
                 // Fill the session table from other clients before this client notices that its response is lost.
                 for (int openedSessionCount = 0; openedSessionCount < StoreFeatureConfigurator.SessionsMax(workload.StoreFeatures)
                     && node.IsWorking; openedSessionCount++)
-                    await api.ServeAsync(node, new OpenSessionRequest(), headers).ConfigureAwait(false);
+                    await server.ServeAsync(node, new OpenSessionRequest(), headers).ConfigureAwait(false);
                 Disconnect();
             }
             if (willDisconnect)

@@ -17,7 +17,7 @@ internal sealed class SimulatedRemoteClient
     public SimulatedRemoteClient(KeyValueWorkload workload, SplittableRandom random)
     {
         // Without sessions, as with etcd, the client must never repeat a write that may have arrived.
-        _server = new SimulatedEtcdServer(workload, hasSessions: random.Chance(0.65));
+        _server = new SimulatedEtcdServer(workload, supportsSessions: random.Chance(0.65));
         RaftKvClientOptions options = new()
         {
             EndPoints = string.Join(',', workload.Cluster.Nodes.Select((_, index) => FormattableString.Invariant($"member:{index + 1}"))),
@@ -26,7 +26,7 @@ internal sealed class SimulatedRemoteClient
         };
         Client = new RaftKvClient(
             options,
-            (address, closed) => new SimulatedGrpcChannel(workload, _server, workload.Cluster.Nodes[address.Port - 1], random, closed),
+            (address, onClosed) => new SimulatedGrpcChannel(workload, _server, workload.Cluster.Nodes[address.Port - 1], random, onClosed),
             new ExternalClientScheduler(workload, random),
             Metrics);
     }

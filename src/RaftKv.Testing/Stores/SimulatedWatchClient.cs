@@ -6,7 +6,7 @@ using RaftKv.Watch;
 namespace RaftKv.Testing.Stores;
 
 /// <summary>A client that watches all changes. Whenever its watch ends, it resumes at the next member.</summary>
-internal sealed class SimulatedWatchClient(string name, KeyValueWorkload workload, long pauseMicros)
+internal sealed class SimulatedWatchClient(string name, KeyValueWorkload workload, long pauseMicrosMax)
 {
     // The minimum batch size, so that catching up takes several batches.
     private const int BatchBytes = 1024;
@@ -34,8 +34,8 @@ internal sealed class SimulatedWatchClient(string name, KeyValueWorkload workloa
         WatchOptions options = new() { FromRevision = NextRevision, BatchBytesMax = BatchBytes };
 
         // A watch that started in time and never pauses may lose history only when its member installs a snapshot.
-        bool isKeepingUp = pauseMicros == 0 && NextRevision > store.Status.CompactedRevision;
-        long snapshotInstallsBefore = store.ObjectHostServices.Signal.StoreGeneration;
+        bool isKeepingUp = pauseMicrosMax == 0 && NextRevision > store.Status.CompactedRevision;
+        long snapshotInstallsBefore = store.ObjectHostServices.RevisionSignal.StoreGeneration;
         try
         {
             await foreach (WatchBatch batch in store.WatchAsync(KeyRange.All, options).ConfigureAwait(false))
@@ -48,23 +48,24 @@ internal sealed class SimulatedWatchClient(string name, KeyValueWorkload workloa
                 workload.RecordEvent(at => new WatchDelivered(at, name, batch.Revision, [.. changes]));
                 NextRevision = batch.Revision + 1;
                 workload.Cluster.FeatureExercised?.Invoke(ExercisedFeature.Watches);
-                if (pauseMicros > 0)
-                    await workload.PauseAsync(workload.Draw(pauseMicros)).ConfigureAwait(false);
+                if (pauseMicrosMax > 0)
+                    await workload.PauseAsync(workload.Draw(pauseMicrosMax)).ConfigureAwait(false);
             }
         }
         catch (Exception error) when (!trustTracker.IsTrusted && error is not SimulationException)
         {
             // The watch resumes at another member.
         }
-        catch (CompactedException compacted)
+        catch (CompactedException compactedError)
         {
-            if (isKeepingUp && snapshotInstallsBefore == store.ObjectHostServices.Signal.StoreGeneration)
+            if (isKeepingUp && snapshotInstallsBefore == store.ObjectHostServices.RevisionSignal.StoreGeneration)
             {
                 throw new SimulationException(
-                    $"Watch {name} was canceled by the compaction of revision {compacted.CompactedRevision}, although the watch was not lagging.");
+                    $"Watch {name} was canceled by the compaction of revision {compactedError.CompactedRevision}, "
+                        + "although the watch was not lagging.");
             }
-            workload.RecordEvent(at => new WatchRefused(at, name, compacted.CompactedRevision));
-            NextRevision = compacted.CompactedRevision + 1;
+            workload.RecordEvent(at => new WatchRefused(at, name, compactedError.CompactedRevision));
+            NextRevision = compactedError.CompactedRevision + 1;
         }
         catch (RaftKvException)
         {

@@ -27,14 +27,14 @@ internal static class StoreFeatureConfigurator
     public static void LimitResponseBytes(KeyValueStateMachine machine, StoreFeatures features)
     {
         if (features.HasFlag(StoreFeatures.TightMemoryBudget))
-            machine.Settings = machine.Settings with { ResponseBytesMax = 1 };
+            machine.ApplyOptions = machine.ApplyOptions with { ResponseBytesMax = 1 };
     }
 
     /// <summary>
     /// Whether the history is within twice its bound. The margin is needed because the leader measures it in steps, and before repairs.
     /// </summary>
     public static bool IsHistoryBounded(MvccStore store, StoreFeatures features) =>
-        !features.HasFlag(StoreFeatures.BoundedHistory) || HistoryBytes(store) <= 2 * HistoryBytesMax;
+        !features.HasFlag(StoreFeatures.BoundedHistory) || MeasureHistoryBytes(store) <= 2 * HistoryBytesMax;
 
     /// <summary>
     /// Checks that automatic compaction has not removed too much. It keeps seven eighths of the bound, less one measuring step and one revision.
@@ -43,21 +43,21 @@ internal static class StoreFeatureConfigurator
     /// <param name="requestedRevision">The newest revision that a client has asked to compact.</param>
     public static IEnumerable<string> FindExcessiveCompaction(MvccStore store, long requestedRevision)
     {
-        if (store.CompactedRevision > Math.Max(1, requestedRevision) && HistoryBytes(store) is var keptBytes
-            && keptBytes + UnpackedBytes(store) < HistoryBytesMax / 4)
+        if (store.CompactedRevision > Math.Max(1, requestedRevision) && MeasureHistoryBytes(store) is var keptBytes
+            && keptBytes + MeasureLargeValuePageBytes(store) < HistoryBytesMax / 4)
         {
             yield return $"automatic compaction to revision {store.CompactedRevision} has left {keptBytes} of {HistoryBytesMax} bytes of history";
         }
     }
 
-    private static long HistoryBytes(MvccStore store)
+    private static long MeasureHistoryBytes(MvccStore store)
     {
         using MvccReadTransaction view = store.BeginRead();
         return view.MeasureHistory(view.CompactedRevision + 1, long.MaxValue, out _);
     }
 
     // The leader may have measured a large value before it was packed, when it still took whole pages.
-    private static long UnpackedBytes(MvccStore store)
+    private static long MeasureLargeValuePageBytes(MvccStore store)
     {
         using MvccReadTransaction view = store.BeginRead();
         return view.ReadChanges(new ChangeQuery { FromRevision = view.CompactedRevision + 1, WithPrevious = true }).Changes.Sum(static change =>

@@ -20,7 +20,7 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
     private const int ConcurrentReadCount = Client.Calls.ReadBatcher.InFlightRequestsMax + 2;
     private const int OverloadMicrosMax = 2_500_000;
     private const string SharedKey = WriteOutcomeChecker.TrackedKeyPrefix + "shared";
-    private const string TotalKey = WriteOutcomeChecker.TrackedKeyPrefix + "tally";
+    private const string UpdateCounterKey = WriteOutcomeChecker.TrackedKeyPrefix + "tally";
 
     // A response with a value of this size is too large for a session to keep.
     private const int LargeValueBytes = 1100;
@@ -30,22 +30,22 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
     private readonly WriteOutcomeChecker _checker = new();
 
     // These clients live for the whole run, so that their sessions become old enough to be evicted.
-    private readonly SimulatedRemoteClient?[] _clients = new SimulatedRemoteClient?[CallerCount];
+    private readonly SimulatedRemoteClient?[] _remoteClients = new SimulatedRemoteClient?[CallerCount];
 
-    public Task RunClientActionAsync(string client, SimulatedNode node, string kind, long number, SplittableRandom random)
+    public Task RunClientActionAsync(string client, SimulatedNode node, string writeKind, long stepNumber, SplittableRandom random)
     {
-        if (kind == "overload")
+        if (writeKind == "overload")
         {
             node.OverloadedUntilMicros = workload.VirtualNowMicros + random.Next(OverloadMicrosMax);
             if (!workload.StoreFeatures.HasFlag(StoreFeatures.TightMemoryBudget))
                 return Task.CompletedTask;
             // Only the short timeout can expire during the overload. Overload the next member too, because remote clients retry there.
-            (workload.NextMember(node).OverloadedUntilMicros, kind) = (node.OverloadedUntilMicros, "put");
+            (workload.NextMember(node).OverloadedUntilMicros, writeKind) = (node.OverloadedUntilMicros, "put");
         }
-        if (kind == "compact")
-            return WriteThenCompactAsync(client, node, number);
-        return Task.WhenAll(Enumerable.Range(0, kind is "take" or "guarded" ? 1 : CallerCount).Select(callerIndex => CallAsync(
-            node, kind, FormattableString.Invariant($"{WriteOutcomeChecker.TrackedKeyPrefix}{kind}/{number}/"), callerIndex,
+        if (writeKind == "compact")
+            return WriteThenCompactAsync(client, node, stepNumber);
+        return Task.WhenAll(Enumerable.Range(0, writeKind is "take" or "guarded" ? 1 : CallerCount).Select(callerIndex => WriteAndTrackOutcomeAsync(
+            node, writeKind, FormattableString.Invariant($"{WriteOutcomeChecker.TrackedKeyPrefix}{writeKind}/{stepNumber}/"), callerIndex,
             random.Fork($"{callerIndex}"))));
     }
 
@@ -54,7 +54,7 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
         using MvccReadTransaction view = store.BeginRead();
         List<string> violations = [.. _checker.FindViolations(view)];
         long updateCount = WriteOutcomeChecker.CountPuts(view, WriteOutcomeChecker.TrackedKeyPrefix + "update/");
-        if (!workload.HasEverDiverged && WriteOutcomeChecker.ReadNumber(view, TotalKey) is var total && total != updateCount)
+        if (!workload.HasAnyMemberEverDiverged && WriteOutcomeChecker.ReadNumber(view, UpdateCounterKey) is var total && total != updateCount)
         {
             violations.Add(
                 $"optimistic transactions are not serializable: {updateCount} transactions have committed an increment, but the sum is {total}");
@@ -62,12 +62,12 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
         return violations;
     }
 
-    private static string LargeValue(long number) => number.ToString(CultureInfo.InvariantCulture).PadLeft(LargeValueBytes, '0');
+    private static string PadToLargeValue(long value) => value.ToString(CultureInfo.InvariantCulture).PadLeft(LargeValueBytes, '0');
 
     // Returns whether the store reported that the caller's writes were applied.
-    private static async Task<bool> WriteAsync(IKeyValueStore store, string kind, string keyPrefix, string markerKey, int callerIndex)
+    private static async Task<bool> WriteAsync(IKeyValueStore store, string writeKind, string keyPrefix, string markerKey, int callerIndex)
     {
-        switch (kind)
+        switch (writeKind)
         {
             case "put":
                 await store.PutAsync(markerKey, "").ConfigureAwait(false);
@@ -75,14 +75,15 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
             case "swap":
                 long modRevision = (await store.GetAsync(SharedKey).ConfigureAwait(false))?.ModRevision ?? 0;
                 Transaction compareAndSwap = Transaction.When(Compare.ModRevision(SharedKey).Equal(modRevision))
-                    .Then(Operation.Get(SharedKey), Operation.Put(SharedKey, LargeValue(modRevision)), Operation.Put(markerKey, ""))
+                    .Then(Operation.Get(SharedKey), Operation.Put(SharedKey, PadToLargeValue(modRevision)), Operation.Put(markerKey, ""))
                     .Else(Operation.Get(SharedKey));
                 return (await store.TransactAsync(compareAndSwap).ConfigureAwait(false)).Succeeded;
             case "update":
                 return await store.TransactAsync(async transaction =>
                 {
                     transaction.Put(
-                        TotalKey, LargeValue(WriteOutcomeChecker.ReadNumber(await transaction.GetAsync(TotalKey).ConfigureAwait(false)) + 1));
+                        UpdateCounterKey,
+                        PadToLargeValue(WriteOutcomeChecker.ReadNumber(await transaction.GetAsync(UpdateCounterKey).ConfigureAwait(false)) + 1));
                     transaction.Put(markerKey, "");
                     return true;
                 }).ConfigureAwait(false);
@@ -97,7 +98,7 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
             case "guarded":
                 return await WriteUnderLockAsync(store, keyPrefix + "lock", markerKey).ConfigureAwait(false);
             default:
-                throw new FormatException($"'{kind}' is not a valid kind of write.");
+                throw new FormatException($"'{writeKind}' is not a valid kind of write.");
         }
     }
 
@@ -107,7 +108,7 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
     private static async Task<bool> EnqueueAndTakeAsync(IKeyValueStore store, string queue, string markerKey)
     {
         // If the enqueue fails, the take below just times out.
-        Task enqueueTask = store.Queues.EnqueueAsync(queue, KeyRange.ToUtf8(LargeValue(0))).AsTask();
+        Task enqueueTask = store.Queues.EnqueueAsync(queue, KeyRange.ToUtf8(PadToLargeValue(0))).AsTask();
         await enqueueTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (await TryAcquireAsync(
             store.Queues.TakeAsync(queue, new WaitOptions { TimeToLive = WaitLimit, WaitTimeout = WaitLimit })).ConfigureAwait(false)
@@ -148,7 +149,7 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
     {
         try
         {
-            if (await remoteClient.Client.GetAsync(markerKey).ConfigureAwait(false) is null && !workload.HasEverDiverged)
+            if (await remoteClient.Client.GetAsync(markerKey).ConfigureAwait(false) is null && !workload.HasAnyMemberEverDiverged)
                 throw new SimulationException($"A remote read missed the acknowledged write {markerKey}.");
         }
         catch (RaftKvException error) when (error.Outcome == WriteOutcome.NotApplied)
@@ -158,51 +159,52 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
     }
 
     // Writes and then compacts at once, so that a lagging member applies both in one batch, before any watch has seen the writes.
-    private async Task WriteThenCompactAsync(string client, SimulatedNode node, long number)
+    private async Task WriteThenCompactAsync(string client, SimulatedNode node, long stepNumber)
     {
         for (int putNumber = 0; putNumber < 2; putNumber++)
-            await workload.CallAndRecordAsync(client, node, FormattableString.Invariant($"put burst {number}.{putNumber}")).ConfigureAwait(false);
+            await workload.CallAndRecordAsync(client, node, FormattableString.Invariant($"put burst {stepNumber}.{putNumber}")).ConfigureAwait(false);
         if (node.IsWorking && workload.CreateTrustTracker(node).IsTrusted)
             await workload.CompactAsync(node, workload.StoreOf(node).Status.Revision).ConfigureAwait(false);
     }
 
-    private async Task CallAsync(SimulatedNode node, string kind, string keyPrefix, int callerIndex, SplittableRandom random)
+    private async Task WriteAndTrackOutcomeAsync(SimulatedNode node, string writeKind, string keyPrefix, int callerIndex, SplittableRandom random)
     {
         // An earlier caller's write may have crashed the member.
         if (!node.IsWorking)
             return;
-        if (kind == "sessions")
+        if (writeKind == "sessions")
         {
             await KeyValueWorkload.WaitForTaskOrProcessExitAsync(workload.StoreOf(node).OpenWriteSessionAsync().AsTask(), node).ConfigureAwait(false);
             return;
         }
-        bool isRemote = kind is not ("take" or "guarded") && random.Chance(0.5);
-        SimulatedRemoteClient? client = isRemote ? _clients[callerIndex] ??= new SimulatedRemoteClient(workload, random) : null;
+        bool isRemote = writeKind is not ("take" or "guarded") && random.Chance(0.5);
+        SimulatedRemoteClient? remoteClient = isRemote ? _remoteClients[callerIndex] ??= new SimulatedRemoteClient(workload, random) : null;
         ResponseTrustTracker trustTracker = workload.CreateTrustTracker(node);
-        long untrustedCountBefore = client?.UntrustedResponseCount ?? 0;
+        long untrustedCountBefore = remoteClient?.UntrustedResponseCount ?? 0;
         string markerKey = FormattableString.Invariant($"{keyPrefix}{callerIndex}");
         WriteOutcomeChecker.TrackedWrite trackedWrite = _checker.TrackWrite(
             $"the {(isRemote ? "remote" : "embedded")} write {markerKey}",
-            view => kind == "count"
+            view => writeKind == "count"
                 ? WriteOutcomeChecker.ReadNumber(view, keyPrefix) / IncrementOfCaller(callerIndex) % 10
                 : WriteOutcomeChecker.CountPuts(view, markerKey));
-        Task<bool> writeTask = WriteAsync(client?.Client ?? (IKeyValueStore)workload.StoreOf(node), kind, keyPrefix, markerKey, callerIndex);
-        await (client is null ? KeyValueWorkload.WaitForTaskOrProcessExitAsync(writeTask, node) : writeTask).ConfigureAwait(
+        Task<bool> writeTask = WriteAsync(
+            remoteClient?.Client ?? (IKeyValueStore)workload.StoreOf(node), writeKind, keyPrefix, markerKey, callerIndex);
+        await (remoteClient is null ? KeyValueWorkload.WaitForTaskOrProcessExitAsync(writeTask, node) : writeTask).ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing);
-        bool isTrusted = client is null ? trustTracker.IsTrusted : client.UntrustedResponseCount == untrustedCountBefore;
-        trackedWrite.ShouldCheck = () => isTrusted && !(kind == "count" && workload.HasEverDiverged);
+        bool isTrusted = remoteClient is null ? trustTracker.IsTrusted : remoteClient.UntrustedResponseCount == untrustedCountBefore;
+        trackedWrite.ShouldCheck = () => isTrusted && !(writeKind == "count" && workload.HasAnyMemberEverDiverged);
         trackedWrite.Outcome = writeTask.Exception?.InnerException switch
         {
             null when writeTask.IsCompletedSuccessfully => await writeTask.ConfigureAwait(false) ? WriteOutcome.Applied : WriteOutcome.NotApplied,
             RaftKvException error => error.Outcome,
             null or ObjectDisposedException => WriteOutcome.Unknown,
-            not SimulationException when workload.HasEverDiverged => WriteOutcome.Unknown,
+            not SimulationException when workload.HasAnyMemberEverDiverged => WriteOutcome.Unknown,
             var unexpectedError => throw new SimulationException($"{trackedWrite.Description} failed: {unexpectedError}"),
         };
-        if (client is not null && trackedWrite.Outcome == WriteOutcome.Applied)
+        if (remoteClient is not null && trackedWrite.Outcome == WriteOutcome.Applied)
             workload.Cluster.FeatureExercised?.Invoke(ExercisedFeature.Client);
-        if (client is not null && isTrusted && trackedWrite.Outcome == WriteOutcome.Applied && kind is ("put" or "swap" or "update"))
+        if (remoteClient is not null && isTrusted && trackedWrite.Outcome == WriteOutcome.Applied && writeKind is ("put" or "swap" or "update"))
             await Task.WhenAll(
-                Enumerable.Range(0, ConcurrentReadCount).Select(_ => VerifyWriteIsVisibleAsync(client, markerKey))).ConfigureAwait(false);
+                Enumerable.Range(0, ConcurrentReadCount).Select(_ => VerifyWriteIsVisibleAsync(remoteClient, markerKey))).ConfigureAwait(false);
     }
 }

@@ -51,8 +51,8 @@ internal sealed class ClusterInvariantChecker
     /// <summary>
     /// State Machine Safety for an <see cref="ExtraRaftGroupWorkload"/>: whether the same number of commands has always given this hash.
     /// </summary>
-    public bool MatchesRecordedHash(GroupId group, long incarnation, long count, uint hash) =>
-        _extraGroupStateHashes.TryAdd((group, incarnation, count), hash) || _extraGroupStateHashes[(group, incarnation, count)] == hash;
+    public bool MatchesRecordedHash(GroupId group, long incarnation, long commandCount, uint hash) =>
+        _extraGroupStateHashes.TryAdd((group, incarnation, commandCount), hash) || _extraGroupStateHashes[(group, incarnation, commandCount)] == hash;
 
     /// <summary>The newest log format that any member has seen.</summary>
     public LogFormat NewestSeenFormat { get; private set; } = LogFormat.First;

@@ -20,19 +20,19 @@ internal sealed class DisruptiveElectionChecker
     /// <summary>Called before a member handles an input.</summary>
     public void OnInput(NodeId member, RaftCore core, NodeInput input)
     {
-        LastHeartbeatState? contact = _lastHeartbeatByMember.GetValueOrDefault(member);
+        LastHeartbeatState? lastHeartbeat = _lastHeartbeatByMember.GetValueOrDefault(member);
         switch (input)
         {
-            case TickInput when contact is not null:
-                contact.TicksSinceHeartbeat++;
+            case TickInput when lastHeartbeat is not null:
+                lastHeartbeat.TicksSinceHeartbeat++;
                 break;
-            case PeerGoneInput peerGone when peerGone.Peer == contact?.Heartbeat.From:
+            case PeerGoneInput peerGone when peerGone.Peer == lastHeartbeat?.Heartbeat.From:
                 _lastHeartbeatByMember.Remove(member);
                 break;
             case MessagesInput { Messages: [Heartbeat { Round: > 0 } heartbeat] } when heartbeat.Term >= core.Term:
                 _lastHeartbeatByMember[member] = new LastHeartbeatState(heartbeat);
                 break;
-            case MessagesInput { Messages: [PreVoteRequest request] } when !IsInContactWithLeader(core, contact):
+            case MessagesInput { Messages: [PreVoteRequest request] } when !IsInContactWithLeader(core, lastHeartbeat):
                 _grantablePreVotes.Add((member, request.From, request.Term));
                 break;
             default:
@@ -45,8 +45,8 @@ internal sealed class DisruptiveElectionChecker
     /// </summary>
     public void OnSend(Message message)
     {
-        if (message is HeartbeatResponse response && _lastHeartbeatByMember.GetValueOrDefault(response.From) is { } contact)
-            contact.IsAcknowledged |= (response.Term, response.Round) == (contact.Heartbeat.Term, contact.Heartbeat.Round);
+        if (message is HeartbeatResponse response && _lastHeartbeatByMember.GetValueOrDefault(response.From) is { } lastHeartbeat)
+            lastHeartbeat.IsAcknowledged |= (response.Term, response.Round) == (lastHeartbeat.Heartbeat.Term, lastHeartbeat.Heartbeat.Round);
     }
 
     public void OnCrashed(NodeId member) => _lastHeartbeatByMember.Remove(member);
@@ -62,9 +62,10 @@ internal sealed class DisruptiveElectionChecker
             2 * voters.Count(voter => voter == candidate || _grantablePreVotes.Contains((voter, candidate, term))) > voters.Length;
     }
 
-    private static bool IsInContactWithLeader(RaftCore core, LastHeartbeatState? contact) =>
+    private static bool IsInContactWithLeader(RaftCore core, LastHeartbeatState? lastHeartbeat) =>
         core.Role == Role.Leader
-            || (contact is { IsAcknowledged: true } && contact.TicksSinceHeartbeat < ElectionTicks && contact.Heartbeat.Term == core.Term);
+            || (lastHeartbeat is { IsAcknowledged: true } && lastHeartbeat.TicksSinceHeartbeat < ElectionTicks
+                && lastHeartbeat.Heartbeat.Term == core.Term);
 
     private sealed class LastHeartbeatState(Heartbeat heartbeat)
     {

@@ -19,7 +19,7 @@ internal sealed class DoubleBootstrapChecker
         {
             // Ignore a leader of an earlier term. It may learn of its election late, but it commits nothing.
             if (core.Role == Role.Leader && _membersWithData.Count > 0 && core.Term > _bootstrapTerm && core.Term > _lastCheckedTerm)
-                CheckLeader(member, core);
+                ThrowIfElectedWithEmptyLog(member, core);
             return;
         }
         if (_membersWithData.Add(member) && _membersWithData.Count == 1)
@@ -43,7 +43,7 @@ internal sealed class DoubleBootstrapChecker
     }
 
     // This runs right after the election, when the leader's log ends with its own first entry.
-    private void CheckLeader(NodeId member, RaftCore core)
+    private void ThrowIfElectedWithEmptyLog(NodeId member, RaftCore core)
     {
         _lastCheckedTerm = core.Term;
         if (core.Status.Last.Index.Value == 1)

@@ -16,14 +16,14 @@ internal static class DurableBeforeSendChecker
     {
         if (message is not (AppendResponse or VoteResponse { Granted: true }))
             return;
-        (long group, PersistedGroupState? state) = ReadStoredState(message.Group, log);
+        (long walGroupId, PersistedGroupState? state) = ReadStoredState(message.Group, log);
 
         // A later term in the log also passes, because one write may hold several terms. That term replaces the vote, and its leader may replace the
         // entries.
         HardState storedHardState = state?.HardState ?? default;
         bool isDurable = storedHardState.Term > message.Term || (storedHardState.Term == message.Term && message switch
         {
-            AppendResponse response => response.Match.Value <= Math.Max(log.LastIndex(group), state!.LogBasePosition.Index.Value),
+            AppendResponse response => response.Match.Value <= Math.Max(log.LastIndex(walGroupId), state!.LogBasePosition.Index.Value),
             _ => storedHardState.VotedFor == message.To,
         });
         if (!isDurable)

@@ -12,7 +12,7 @@ internal enum ExercisedFeature
     Expiry,
     Locks,
     Ranges,
-    Updates,
+    OptimisticUpdates,
     Barriers,
     Semaphores,
     Objects,

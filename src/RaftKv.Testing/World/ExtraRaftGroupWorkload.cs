@@ -14,12 +14,12 @@ internal sealed class ExtraRaftGroupWorkload
     // The busiest kind is local, so that it fills the log without filling a narrow link.
     private static readonly GroupLoadProfile[] LoadProfiles =
     [
-        new(IsLocal: true, CommandCount: Unlimited, CommandBytes: 8192, PauseMillis: 30, CheckpointBytes: 32_768),
-        new(IsLocal: false, CommandCount: Unlimited, CommandBytes: 300, PauseMillis: 200, CheckpointBytes: 1),
-        new(IsLocal: false, CommandCount: 1, CommandBytes: 8, PauseMillis: 300, CheckpointBytes: 1),
-        new(IsLocal: true, CommandCount: 3, CommandBytes: 2000, PauseMillis: 300, CheckpointBytes: Unlimited, StopsWhenDone: true),
-        new(IsLocal: false, CommandCount: 10, CommandBytes: 2000, PauseMillis: 200, CheckpointBytes: Unlimited),
-        new(IsLocal: false, CommandCount: Unlimited, CommandBytes: 8, PauseMillis: 900, CheckpointBytes: Unlimited),
+        new(IsSingleMember: true, CommandCount: Unlimited, CommandBytes: 8192, PauseMillis: 30, CheckpointBytes: 32_768),
+        new(IsSingleMember: false, CommandCount: Unlimited, CommandBytes: 300, PauseMillis: 200, CheckpointBytes: 1),
+        new(IsSingleMember: false, CommandCount: 1, CommandBytes: 8, PauseMillis: 300, CheckpointBytes: 1),
+        new(IsSingleMember: true, CommandCount: 3, CommandBytes: 2000, PauseMillis: 300, CheckpointBytes: Unlimited, StopsWhenDone: true),
+        new(IsSingleMember: false, CommandCount: 10, CommandBytes: 2000, PauseMillis: 200, CheckpointBytes: Unlimited),
+        new(IsSingleMember: false, CommandCount: Unlimited, CommandBytes: 8, PauseMillis: 900, CheckpointBytes: Unlimited),
     ];
 
     private readonly SimulatedCluster _cluster;
@@ -32,25 +32,25 @@ internal sealed class ExtraRaftGroupWorkload
 
     /// <summary>Opens the group with a number, counted from 0, on a host.</summary>
     public ExtraRaftGroupWorkload(
-        int number, SimulatedCluster cluster, SimulatedNode node, HostRuntime host, RaftNodeOptions options, SplittableRandom random)
+        int groupNumber, SimulatedCluster cluster, SimulatedNode node, HostRuntime host, RaftNodeOptions options, SplittableRandom random)
     {
         (_cluster, _node, _random) = (cluster, node, random);
-        _profile = LoadProfiles[number == 0 ? 0 : 1 + ((number - 1) % (LoadProfiles.Length - 1))];
-        GroupId id = new(1 + number);
+        _profile = LoadProfiles[groupNumber == 0 ? 0 : 1 + ((groupNumber - 1) % (LoadProfiles.Length - 1))];
+        GroupId id = new(1 + groupNumber);
         // A local group is a different group on each disk.
-        long incarnation = _profile.IsLocal ? host.Incarnation : 0;
+        long incarnation = _profile.IsSingleMember ? host.Incarnation : 0;
         _machine = new HashChainStateMachine((count, hash) =>
         {
             if (!node.Disk.IsOff && !cluster.InvariantChecker.MatchesRecordedHash(id, incarnation, count, hash))
-                Fail(id, $"has diverged: after {count} commands, its state differs from the state recorded earlier for the same commands");
+                ReportViolation(id, $"has diverged: after {count} commands, its state differs from the state recorded earlier for the same commands");
         })
         { CheckpointBytes = _profile.CheckpointBytes };
         int openCount = 0;
         _runtime = new GroupRuntime(
-            id, _profile.IsLocal ? [node.Id] : options.ConfiguredMembersOrSelf(), options, host, host.CreateStateMachineFactory(id, _ =>
+            id, _profile.IsSingleMember ? [node.Id] : options.ConfiguredMembersOrSelf(), options, host, host.CreateStateMachineFactory(id, _ =>
         {
             if (++openCount > 1)
-                Fail(id, "has a corrupt checkpoint, and the simulation did not cause the corruption");
+                ReportViolation(id, "has a corrupt checkpoint, and the simulation did not cause the corruption");
             return _machine;
         }), ownsHost: false);
     }
@@ -78,7 +78,7 @@ internal sealed class ExtraRaftGroupWorkload
         if (HasFinishedWriting || !_node.IsWorking)
             return;
         if (_runtime.Status.StopReason is { } reason)
-            Fail(Id, $"has stopped: {reason.Message}");
+            ReportViolation(Id, $"has stopped: {reason.Message}");
         if (_proposal is { Result: null, Failure: null })
             return;
         if (_proposal?.Result is not null)
@@ -101,10 +101,10 @@ internal sealed class ExtraRaftGroupWorkload
         _runtime.Post(_proposal = new SimulatedProposal(command, _runtime.EnvelopePool));
     }
 
-    private void Fail(GroupId id, string description) =>
+    private void ReportViolation(GroupId id, string description) =>
         _cluster.FirstViolation ??= new SimulationException($"Group {id} of member {_node.Id} {description}.");
 
     // A local group has only one member. A group is quiet once it has applied its commands.
     private sealed record GroupLoadProfile(
-        bool IsLocal, long CommandCount, int CommandBytes, int PauseMillis, long CheckpointBytes, bool StopsWhenDone = false);
+        bool IsSingleMember, long CommandCount, int CommandBytes, int PauseMillis, long CheckpointBytes, bool StopsWhenDone = false);
 }

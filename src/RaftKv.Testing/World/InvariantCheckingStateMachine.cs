@@ -8,7 +8,7 @@ namespace RaftKv.Testing.World;
 /// first.
 /// </summary>
 internal sealed class InvariantCheckingStateMachine(
-    IStateMachine machine, SimulatedNode node, ClusterInvariantChecker invariantChecker, SimulationNodeTestHooks probe)
+    IStateMachine machine, SimulatedNode node, ClusterInvariantChecker invariantChecker, SimulationNodeTestHooks testHooks)
     : IStateMachine
 {
     public LogPosition Applied => machine.Applied;
@@ -20,7 +20,7 @@ internal sealed class InvariantCheckingStateMachine(
     public void Apply(ReadOnlySpan<Command> commands, ICommandResults results)
     {
         foreach (Command command in commands)
-            probe.RunCheck(() => invariantChecker.CheckStateMachineSafety(node.Id, command));
+            testHooks.RunCheck(() => invariantChecker.CheckStateMachineSafety(node.Id, command));
         try
         {
             machine.Apply(node.CommandCorruptor is null ? commands : CorruptCommands(commands), results);

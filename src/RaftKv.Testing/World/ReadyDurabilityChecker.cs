@@ -28,10 +28,11 @@ internal sealed class ReadyDurabilityChecker(NodeId member)
             (_, HardState? newHardState, LogPosition? newLastPosition) = _pendingPersists.Dequeue();
             (hardState, lastPosition) = (newHardState ?? hardState, newLastPosition ?? lastPosition);
         }
-        (long group, PersistedGroupState? state) = DurableBeforeSendChecker.ReadStoredState(default, log);
+        (long walGroupId, PersistedGroupState? state) = DurableBeforeSendChecker.ReadStoredState(default, log);
         if (hardState is not null && hardState != state?.HardState)
             throw new SimulationException($"Member {member} reported its vote in term {hardState.Value.Term} as persisted before it was durable.");
-        if (lastPosition is { } entry && (log.LastIndex(group) != entry.Index.Value || log.Tag(group, entry.Index.Value) != entry.Term.Value))
-            throw new SimulationException($"Member {member} reported entry {entry} as persisted before it was durable.");
+        if (lastPosition is { } entryPosition
+            && (log.LastIndex(walGroupId) != entryPosition.Index.Value || log.Tag(walGroupId, entryPosition.Index.Value) != entryPosition.Term.Value))
+            throw new SimulationException($"Member {member} reported entry {entryPosition} as persisted before it was durable.");
     }
 }

@@ -25,7 +25,7 @@ public sealed class SimulatedCluster
         Random = new SplittableRandom(options.Seed);
         Network = new SimulatedNetwork(Events, Random.Fork("network"), Trace, Node);
         foreach (NodeId id in Enumerable.Range(1, options.Members).Select(i => new NodeId(i)))
-            _nodes.Add(new SimulatedNode(this, id, isInitial: true, ForkRandomFor(id)));
+            _nodes.Add(new SimulatedNode(this, id, isInitialMember: true, ForkRandomFor(id)));
         foreach (SimulatedNode node in _nodes)
             node.Start();
     }
@@ -61,10 +61,10 @@ public sealed class SimulatedCluster
     internal Action<SimulatedNode>? OnBatchApplied { get; set; }
 
     /// <summary>Called when a member fails to install another member's snapshot.</summary>
-    internal Action<SimulatedNode, NodeId, StorageException>? SnapshotRejected { get; set; }
+    internal Action<SimulatedNode, NodeId, StorageException>? OnSnapshotRejected { get; set; }
 
     /// <summary>Called when a member cannot open its state machine's files, and has moved them out of the way for a rebuild.</summary>
-    internal Action<SimulatedNode, StorageCorruptException>? StateQuarantined { get; set; }
+    internal Action<SimulatedNode, StorageCorruptException>? OnStateQuarantined { get; set; }
 
     /// <summary>Called when a member's state is opened, replaced, or found to be diverged, damaged or disputed.</summary>
     internal Action<SimulatedNode, StateMachineEventKind>? OnStateEvent { get; set; }
@@ -97,7 +97,7 @@ public sealed class SimulatedCluster
     public SimulatedNode AddNode(LogFormatRange? formats = null)
     {
         NodeId id = new(_nodes.Count + 1);
-        SimulatedNode node = new(this, id, isInitial: false, ForkRandomFor(id)) { Formats = formats ?? Options.Formats };
+        SimulatedNode node = new(this, id, isInitialMember: false, ForkRandomFor(id)) { Formats = formats ?? Options.Formats };
         _nodes.Add(node);
         node.Start();
         return node;
@@ -162,7 +162,7 @@ public sealed class SimulatedCluster
     private SplittableRandom ForkRandomFor(NodeId id) => Random.Fork($"node {id}");
 
     // Returns the same object until a member starts, stops or changes its formats.
-    internal IReadOnlyDictionary<NodeId, LogFormatRange> SupportedFormats()
+    internal IReadOnlyDictionary<NodeId, LogFormatRange> GetFormatsOfRunningMembers()
     {
         bool hasChanged = false;
         foreach (SimulatedNode node in _nodes)

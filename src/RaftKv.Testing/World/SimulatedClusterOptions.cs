@@ -86,7 +86,7 @@ public sealed class SimulatedClusterOptions
 
     /// <summary>The options of a member's process. Timeouts that this class does not set have their default number of ticks.</summary>
     internal RaftNodeOptions CreateNodeOptions(
-        SimulatedNode node, bool isInitial, TimeProvider scheduler, INodeTestHooks? probe, Func<TransportSetup, ITransport>? openTransport)
+        SimulatedNode node, bool isInitialMember, TimeProvider scheduler, INodeTestHooks? testHooks, Func<TransportSetup, ITransport>? openTransport)
     {
         TimeSpan tickInterval = TimeSpan.FromMicroseconds(TickMicros);
         TimeSpan ScaleToTickInterval(TimeSpan defaultValue) => tickInterval * (defaultValue / NodeDefaults.TickInterval);
@@ -94,9 +94,9 @@ public sealed class SimulatedClusterOptions
         {
             NodeId = node.Id,
             Storage = node.Disk.Root,
-            Members = Enumerable.Range(1, isInitial ? Members : 0).Select(static id => new NodeId(id))
+            Members = Enumerable.Range(1, isInitialMember ? Members : 0).Select(static id => new NodeId(id))
                 .ToDictionary(static id => id, SimulatedCluster.AddressOf),
-            JoinsExisting = !isInitial,
+            JoinsExisting = !isInitialMember,
             AutomaticVoterCount = Voters,
             Zone = ZoneOf?.Invoke(node.Id),
             PodOrdinal = PodOrdinalOf?.Invoke(node.Id),
@@ -115,7 +115,7 @@ public sealed class SimulatedClusterOptions
             ReleaseEntriesMin = ReleaseEntriesMin,
             TimeProvider = scheduler,
             OpenTransport = openTransport,
-            TestHooks = probe,
+            TestHooks = testHooks,
         };
     }
 

@@ -18,7 +18,7 @@ internal sealed class SimulatedLogStore : ILogStore
     private const int FrameHeaderBytes = sizeof(int) + SHA256.HashSizeInBytes;
 
     // After a power failure, the member's own record of its flushes can lag by this many frames.
-    private const int FlushRecordLagFramesMax = 17;
+    private const int FlushCountLagFramesMax = 17;
 
     private readonly IStorageFile _file;
     private readonly List<LogMutation> _unflushedChanges = [];
@@ -44,7 +44,7 @@ internal sealed class SimulatedLogStore : ILogStore
 
         int damagedFrameBytes = content.Length - lastFrame.End >= FrameHeaderBytes ? BitConverter.ToInt32(content, lastFrame.End) : -1;
         _hasLostFlushes = damagedFrameBytes >= 0 && damagedFrameBytes < content.Length
-            && FindFrameRanges(content, lastFrame.End + FrameHeaderBytes + damagedFrameBytes).Count() >= FlushRecordLagFramesMax;
+            && FindFrameRanges(content, lastFrame.End + FrameHeaderBytes + damagedFrameBytes).Count() >= FlushCountLagFramesMax;
 
         // Rewrite and flush the last frame, because after a failed flush it may be only in the cache.
         _file.SetLength(_endOffset = lastFrame.End);
@@ -78,7 +78,7 @@ internal sealed class SimulatedLogStore : ILogStore
     /// </summary>
     public static (long From, long To) DetectableDamageRange(SimulatedDisk flushedDisk) =>
         flushedDisk.Files().Contains(JournalFilePath)
-            && FindFrameRanges(flushedDisk.ReadFile(JournalFilePath)).SkipLast(FlushRecordLagFramesMax)
+            && FindFrameRanges(flushedDisk.ReadFile(JournalFilePath)).SkipLast(FlushCountLagFramesMax)
                 .ToArray() is [var firstFrame, .., var lastFrame]
             ? (firstFrame.End, lastFrame.End)
             : default;

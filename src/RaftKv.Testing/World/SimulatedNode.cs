@@ -21,11 +21,11 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
     private SimulatedProcess? _process;
     private (SimulatedDisk Disk, long Incarnation)? _unmountedDisk;
     private bool _joinsExistingCluster;
-    private long _diskCount;
+    private long _replacementDiskCount;
 
-    internal SimulatedNode(SimulatedCluster cluster, NodeId id, bool isInitial, SplittableRandom random)
+    internal SimulatedNode(SimulatedCluster cluster, NodeId id, bool isInitialMember, SplittableRandom random)
     {
-        _isInitialMember = isInitial;
+        _isInitialMember = isInitialMember;
         _cluster = cluster;
         Formats = cluster.Options.Formats;
         _random = random;
@@ -134,7 +134,7 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
             return;
         try
         {
-            RunDiskWork(StartNow);
+            RunDiskWork(StartProcess);
         }
         finally
         {
@@ -208,7 +208,7 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
     {
         _joinsExistingCluster = waits;
         Crash();
-        Disk = new SimulatedDisk(_random.Fork($"disk {++_diskCount}")) { Faults = Disk.Faults };
+        Disk = new SimulatedDisk(_random.Fork($"disk {++_replacementDiskCount}")) { Faults = Disk.Faults };
         DiskIncarnation = 0;
         _cluster.InvariantChecker.OnDiskWiped(Id);
     }
@@ -259,7 +259,7 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
             return;
         }
         _unmountedDisk = (Disk, DiskIncarnation);
-        (Disk, DiskIncarnation) = (new SimulatedDisk(_random.Fork($"disk {++_diskCount}")) { Faults = Disk.Faults }, 0);
+        (Disk, DiskIncarnation) = (new SimulatedDisk(_random.Fork($"disk {++_replacementDiskCount}")) { Faults = Disk.Faults }, 0);
     }
 
     /// <summary>Takes the member down, and replaces the content of its disk with the given files.</summary>
@@ -321,21 +321,21 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
         }
     }
 
-    private void StartNow()
+    private void StartProcess()
     {
         BootNumber++;
         ProcessSupportedFormats = Formats;
         StartFailure = null;
         SimulatedProcess process = new(_cluster, this, _isInitialMember && !_joinsExistingCluster, _random.Fork($"process {BootNumber}"));
         _process = process;
-        process.Begin();
+        process.Start();
     }
 
     private void EndProcess(string cause)
     {
         if (IsUp)
             _cluster.TraceEvent(Id, cause);
-        _process?.End();
+        _process?.Terminate();
         if (_process is not null && ProcessExited is { } onExited)
             _cluster.Events.ScheduleAfter(0, onExited);
         _process = null;

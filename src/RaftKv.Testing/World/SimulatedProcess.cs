@@ -22,9 +22,9 @@ internal sealed class SimulatedProcess
 {
     private readonly SimulatedCluster _cluster;
     private readonly SimulatedNode _node;
-    private readonly SimulationNodeTestHooks _probe;
+    private readonly SimulationNodeTestHooks _testHooks;
     private readonly HostRuntime _host;
-    private readonly GroupRuntime _group;
+    private readonly GroupRuntime _mainGroup;
     private readonly Queue<Action> _deferredWork = new();
     private TransportSetup _transportSetup = null!;
     private bool _hasEnded;
@@ -38,8 +38,8 @@ internal sealed class SimulatedProcess
     {
         (_cluster, _node) = (cluster, node);
         Scheduler = new SimulatedProcessScheduler(cluster, node, this, random.Fork("scheduler"));
-        _probe = new SimulationNodeTestHooks(cluster, node, this);
-        RaftNodeOptions options = cluster.Options.CreateNodeOptions(node, isInitialMember, Scheduler, _probe, setup =>
+        _testHooks = new SimulationNodeTestHooks(cluster, node, this);
+        RaftNodeOptions options = cluster.Options.CreateNodeOptions(node, isInitialMember, Scheduler, _testHooks, setup =>
         {
             _transportSetup = setup;
             return new SimulatedTransport(cluster, node, this);
@@ -50,14 +50,15 @@ internal sealed class SimulatedProcess
 
         // A meter stays registered until it is disposed of, and would keep every simulated process alive.
         _host.Metrics.Dispose();
-        _group = new GroupRuntime(
+        _mainGroup = new GroupRuntime(
             default, options.ConfiguredMembersOrSelf(), options, _host, store => Machine = OpenMachine(store, directory), ownsHost: true);
-        RaftNode = new SimulatedRaftNode(cluster, node, this, new RaftNode(options, _group), random.Fork("requests"));
+        RaftNode = new SimulatedRaftNode(cluster, node, this, new RaftNode(options, _mainGroup), random.Fork("requests"));
         for (int groupNumber = 0; isInitialMember && groupNumber < cluster.Options.ExtraGroupCount; groupNumber++)
         {
-            RaftNodeOptions optionsWithoutProbe = cluster.Options.CreateNodeOptions(
-                node, isInitialMember, Scheduler, probe: null, openTransport: null);
-            ExtraGroups.Add(new ExtraRaftGroupWorkload(groupNumber, cluster, node, _host, optionsWithoutProbe, random.Fork($"group {groupNumber}")));
+            RaftNodeOptions optionsWithoutTestHooks = cluster.Options.CreateNodeOptions(
+                node, isInitialMember, Scheduler, testHooks: null, openTransport: null);
+            ExtraGroups.Add(
+                new ExtraRaftGroupWorkload(groupNumber, cluster, node, _host, optionsWithoutTestHooks, random.Fork($"group {groupNumber}")));
         }
         if (ExtraGroups.Count > 0)
             _host.EnableSharedLogCompaction();
@@ -65,11 +66,11 @@ internal sealed class SimulatedProcess
 
     public List<ExtraRaftGroupWorkload> ExtraGroups { get; } = [];
 
-    public NodeDriver Driver => _group.Driver;
+    public NodeDriver Driver => _mainGroup.Driver;
 
     public IStateMachine Machine { get; private set; } = null!;
 
-    public RaftCore Core => _probe.Core;
+    public RaftCore Core => _testHooks.Core;
 
     public WriteAheadLog Log => _host.Log;
 
@@ -78,7 +79,7 @@ internal sealed class SimulatedProcess
     public SimulatedProcessScheduler Scheduler { get; }
 
     /// <summary>The memory pool for proposals. Returned memory is overwritten, to expose any use after release.</summary>
-    public EnvelopePool? EnvelopePool => _group.EnvelopePool;
+    public EnvelopePool? EnvelopePool => _mainGroup.EnvelopePool;
 
     public bool IsPaused { get; private set; }
 
@@ -87,17 +88,17 @@ internal sealed class SimulatedProcess
 
     public bool ServesSnapshots => Machine is ISnapshotSource || (Machine is ISnapshotMachine && Driver.StopReason is null);
 
-    public void Begin()
+    public void Start()
     {
         _cluster.TraceEvent(_node.Id, "start");
         _cluster.OnStateEvent?.Invoke(_node, StateMachineEventKind.Opened);
         _host.Start();
-        _group.Start();
+        _mainGroup.Start();
         ExtraGroups.ForEach(static group => group.Start());
         Scheduler.RunQueuedJobsNow(ExecutorKind.Loop);
     }
 
-    public void End()
+    public void Terminate()
     {
         _hasEnded = true;
         RaftNode.OnProcessEnded();
@@ -111,7 +112,7 @@ internal sealed class SimulatedProcess
         _host.Log.Dispose();
     }
 
-    public void CheckDurableBeforeSend(Message message) => _probe.RunCheck(() => DurableBeforeSendChecker.Verify(message, _host.Log));
+    public void CheckDurableBeforeSend(Message message) => _testHooks.RunCheck(() => DurableBeforeSendChecker.Verify(message, _host.Log));
 
     public void Pause()
     {
@@ -127,18 +128,18 @@ internal sealed class SimulatedProcess
         _cluster.TraceEvent(_node.Id, "resume");
         IsPaused = false;
         while (!IsPaused && _deferredWork.TryDequeue(out Action? work))
-            Run(work);
+            RunUnlessEnded(work);
     }
 
     /// <summary>Makes the driver handle an input before this method returns, even during a pause.</summary>
-    public void HandleInputNow(NodeInput input) => Run(() =>
+    public void HandleInputNow(NodeInput input) => RunUnlessEnded(() =>
     {
-        _group.Post(input);
+        _mainGroup.Post(input);
         Scheduler.RunQueuedJobsNow(ExecutorKind.Loop);
     });
 
     /// <summary>Posts an input to the loop. A paused process gets it when it resumes.</summary>
-    public void PostInput(NodeInput input) => RunOrDefer(() => _group.Post(input));
+    public void PostInput(NodeInput input) => RunOrDefer(() => _mainGroup.Post(input));
 
     /// <inheritdoc cref="PostInput(NodeInput)"/>
     public void PostInput(GroupId group, NodeInput input) => RunOrDefer(() => _host.Loop.Post(group, input));
@@ -165,10 +166,10 @@ internal sealed class SimulatedProcess
         if (IsPaused)
             _deferredWork.Enqueue(work);
         else
-            Run(work);
+            RunUnlessEnded(work);
     }
 
-    private void Run(Action work)
+    private void RunUnlessEnded(Action work)
     {
         if (!HasEnded)
             work();
@@ -193,6 +194,6 @@ internal sealed class SimulatedProcess
         damage =>
         {
             _cluster.TraceEvent(_node.Id, $"sets its machine's files aside: {damage.Message}");
-            _cluster.StateQuarantined?.Invoke(_node, damage);
+            _cluster.OnStateQuarantined?.Invoke(_node, damage);
         });
 }

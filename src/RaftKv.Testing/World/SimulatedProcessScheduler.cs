@@ -34,7 +34,7 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
 
     public override DateTimeOffset GetUtcNow() => _epoch.AddMicroseconds(cluster.NowMicros + node.Conditions.WallClockAheadMicros);
 
-    public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> onError) =>
+    public override Executor CreateExecutor(ExecutorKind kind, string ownerName, Action<Exception> onError) =>
         _executors[kind] = new SimulatedExecutor(this, kind, onError);
 
     /// <summary>Runs all of an executor's queued jobs immediately.</summary>
@@ -81,7 +81,7 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
             // No simulated job blocks.
         }
 
-        public override ValueTask WaitForFlushAsync() => scheduler.FlushDelayMicros == 0
+        public override ValueTask WaitForSimulatedFlushAsync() => scheduler.FlushDelayMicros == 0
             ? ValueTask.CompletedTask
             : PauseAsync(TimeSpan.FromMicroseconds(scheduler.FlushDelayMicros), scheduler, CancellationToken.None);
 

@@ -9,63 +9,63 @@ namespace RaftKv.Testing.World;
 /// </summary>
 /// <remarks>When the process ends, the requests in flight fail. Writes fail with <see cref="WriteOutcome.Unknown"/>.</remarks>
 internal sealed class SimulatedRaftNode(
-    SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process, RaftNode runtime, SplittableRandom random) : IRaftNode
+    SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process, RaftNode innerNode, SplittableRandom random) : IRaftNode
 {
     private const double BusyRejectionChance = 0.6;
 
     private readonly LinkedList<Action<RaftKvException>> _inFlightFailureCallbacks = new();
     private RaftNodeStatus? _finalStatus;
 
-    public TimeProvider Time => runtime.Time;
+    public TimeProvider Time => innerNode.Time;
 
-    public RaftNodeStatus Status => _finalStatus ?? runtime.Status;
+    public RaftNodeStatus Status => _finalStatus ?? innerNode.Status;
 
-    public NodeId? Leader => _finalStatus is null ? runtime.Leader : null;
+    public NodeId? Leader => _finalStatus is null ? innerNode.Leader : null;
 
     public Task<RaftKvException?> Stopped => field ??= WaitForStopAsync();
 
-    public ClusterMembers Members => runtime.Members;
+    public ClusterMembers Members => innerNode.Members;
 
-    bool IRaftNode.IsShortOfSpace => ((IRaftNode)runtime).IsShortOfSpace;
+    bool IRaftNode.IsShortOfSpace => ((IRaftNode)innerNode).IsShortOfSpace;
 
     public ValueTask<CommandResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
-        new(WriteAsync(payload, command => runtime.ProposeAsync(command, cancellationToken)));
+        new(WriteAsync(payload, command => innerNode.ProposeAsync(command, cancellationToken)));
 
     public ValueTask CommitAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
-        new(WriteAsync(payload, command => AwaitCompletion(runtime.CommitAsync(command, cancellationToken))));
+        new(WriteAsync(payload, command => AwaitCompletion(innerNode.CommitAsync(command, cancellationToken))));
 
     public ValueTask ReadBarrierAsync(CancellationToken cancellationToken = default) =>
-        new(CallAsync(() => AwaitCompletion(runtime.ReadBarrierAsync(cancellationToken))));
+        new(CallAsync(() => AwaitCompletion(innerNode.ReadBarrierAsync(cancellationToken))));
 
     public Task<NodeId> TransferLeadershipAsync(NodeId? target = null, CancellationToken cancellationToken = default) =>
-        CallAsync(() => new ValueTask<NodeId>(runtime.TransferLeadershipAsync(target, cancellationToken)));
+        CallAsync(() => new ValueTask<NodeId>(innerNode.TransferLeadershipAsync(target, cancellationToken)));
 
     public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
-        CallAsync(() => new ValueTask<NodeId>(runtime.WaitForLeaderAsync(cancellationToken)));
+        CallAsync(() => new ValueTask<NodeId>(innerNode.WaitForLeaderAsync(cancellationToken)));
 
     public Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
-        CallAsync(() => new ValueTask<LeaderChange>(runtime.WaitForLeaderChangeAsync(known, cancellationToken)));
+        CallAsync(() => new ValueTask<LeaderChange>(innerNode.WaitForLeaderChangeAsync(known, cancellationToken)));
 
     async Task IRaftNode.WaitForStatusAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken) =>
-        await CallAsync(() => AwaitCompletion(new ValueTask(((IRaftNode)runtime).WaitForStatusAsync(condition, cancellationToken)))).InPlace();
+        await CallAsync(() => AwaitCompletion(new ValueTask(((IRaftNode)innerNode).WaitForStatusAsync(condition, cancellationToken)))).InPlace();
 
     // The simulation decides when the process ends.
     public Task StopAsync(Func<ValueTask> closeMachine) => closeMachine().AsTask();
 
-    public void SendDatagram(NodeId to, ReadOnlyMemory<byte> datagram) => runtime.SendDatagram(to, datagram);
+    public void SendDatagram(NodeId to, ReadOnlyMemory<byte> datagram) => innerNode.SendDatagram(to, datagram);
 
-    public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => runtime.ReceiveDatagrams(receiver);
+    public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => innerNode.ReceiveDatagrams(receiver);
 
     /// <summary>Makes a call inside the process, as soon as it is not paused. Exactly one of the callbacks runs, as a later event.</summary>
-    public void CallInProcess<T>(Func<ValueTask<T>> call, WriteOutcome outcomeOfCrash, Action<T> onSuccess, Action<Exception> onFailure)
+    public void CallInProcess<T>(Func<ValueTask<T>> call, WriteOutcome outcomeIfProcessEnds, Action<T> onSuccess, Action<Exception> onFailure)
     {
         if (_finalStatus?.StopReason is { } stopReason)
         {
             ScheduleResponse(() => onFailure(CreateFailure(stopReason, WriteOutcome.NotApplied)));
             return;
         }
-        LinkedListNode<Action<RaftKvException>> request = _inFlightFailureCallbacks.AddLast(
-            reason => onFailure(CreateFailure(reason, outcomeOfCrash)));
+        LinkedListNode<Action<RaftKvException>> failureCallbackNode = _inFlightFailureCallbacks.AddLast(
+            reason => onFailure(CreateFailure(reason, outcomeIfProcessEnds)));
         process.RunOrDefer(() => _ = RunCallAsync());
 
         async Task RunCallAsync()
@@ -82,7 +82,7 @@ internal sealed class SimulatedRaftNode(
             }
             if (process.HasEnded)
                 return;
-            _inFlightFailureCallbacks.Remove(request);
+            _inFlightFailureCallbacks.Remove(failureCallbackNode);
             ScheduleResponse(respond);
         }
     }
@@ -90,7 +90,7 @@ internal sealed class SimulatedRaftNode(
     /// <summary>Fails the requests in flight when the process has ended.</summary>
     public void OnProcessEnded()
     {
-        RaftNodeStatus lastStatus = runtime.Status;
+        RaftNodeStatus lastStatus = innerNode.Status;
         RaftKvException exitError = new("The member's simulated process is no longer running.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Stopped,
@@ -121,10 +121,10 @@ internal sealed class SimulatedRaftNode(
 
     private Task<RaftKvException?> WaitForStopAsync()
     {
-        TaskCompletionSource<RaftKvException?> stopReasonSource = new();
-        CallInProcess(() => new ValueTask<RaftKvException?>(runtime.Stopped), WriteOutcome.NotApplied, stopReasonSource.SetResult, _ =>
-            stopReasonSource.SetResult(_finalStatus!.StopReason));
-        return stopReasonSource.Task;
+        TaskCompletionSource<RaftKvException?> pendingStopReason = new();
+        CallInProcess(() => new ValueTask<RaftKvException?>(innerNode.Stopped), WriteOutcome.NotApplied, pendingStopReason.SetResult, _ =>
+            pendingStopReason.SetResult(_finalStatus!.StopReason));
+        return pendingStopReason.Task;
     }
 
     private Task<T> WriteAsync<T>(ReadOnlyMemory<byte> payload, Func<ReadOnlyMemory<byte>, ValueTask<T>> write)
@@ -146,11 +146,11 @@ internal sealed class SimulatedRaftNode(
         return CallAsync(() => ValueTask.FromException<T>(overloadError), WriteOutcome.Unknown);
     }
 
-    private Task<T> CallAsync<T>(Func<ValueTask<T>> call, WriteOutcome outcomeOfCrash = WriteOutcome.NotApplied)
+    private Task<T> CallAsync<T>(Func<ValueTask<T>> call, WriteOutcome outcomeIfProcessEnds = WriteOutcome.NotApplied)
     {
-        TaskCompletionSource<T> response = new();
-        CallInProcess(call, outcomeOfCrash, response.SetResult, response.SetException);
-        return response.Task;
+        TaskCompletionSource<T> pendingResponse = new();
+        CallInProcess(call, outcomeIfProcessEnds, pendingResponse.SetResult, pendingResponse.SetException);
+        return pendingResponse.Task;
     }
 
     private void ScheduleResponse(Action respond) => cluster.Events.ScheduleAfter(0, respond);

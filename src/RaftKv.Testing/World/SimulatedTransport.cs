@@ -16,7 +16,7 @@ internal sealed class SimulatedTransport(SimulatedCluster cluster, SimulatedNode
     public bool KeepsMessages => false;
 
     // Simulated connections exist whenever the peer is up, so report the formats of all running members.
-    public IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => cluster.SupportedFormats();
+    public IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => cluster.GetFormatsOfRunningMembers();
 
     private SimulatedNetwork? Network => process.HasEnded ? null : cluster.Network;
 
@@ -40,7 +40,7 @@ internal sealed class SimulatedTransport(SimulatedCluster cluster, SimulatedNode
 
     public void SendRepair(NodeId to, RepairNotice notice) => Network?.SendRepair(node.Id, to, notice);
 
-    public void SendAttestation(NodeId to, AttestationNotice notice) => Network?.SendAttestation(node.Id, to, notice);
+    public void SendAttestation(NodeId to, AttestationNotice notice) => Network?.SendConsistencyCheck(node.Id, to, notice);
 
     public void SendDatagram(NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
@@ -71,7 +71,7 @@ internal sealed class SimulatedTransport(SimulatedCluster cluster, SimulatedNode
         }
         catch (StorageException e) when (!node.Disk.IsOff)
         {
-            cluster.SnapshotRejected?.Invoke(node, from, e);
+            cluster.OnSnapshotRejected?.Invoke(node, from, e);
             cluster.Network.RemoveFetch(node.Id, group);
             sink.Abort(e.Message);
         }

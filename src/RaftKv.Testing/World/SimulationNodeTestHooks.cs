@@ -28,8 +28,8 @@ internal sealed class SimulationNodeTestHooks(SimulatedCluster cluster, Simulate
     public EntryLimits Intercept(in EntryLimits limits)
     {
         long windowBytes = Math.Min(limits.WindowBytes, cluster.Options.EntryWindowBytes);
-        return node.Conditions.EntryBytesMax is { } bytes
-            ? new EntryLimits(Math.Min(windowBytes, bytes), Math.Clamp(bytes, 1, limits.ApplyBytes), bytes)
+        return node.Conditions.EntryBytesMax is { } entryBytesMax
+            ? new EntryLimits(Math.Min(windowBytes, entryBytesMax), Math.Clamp(entryBytesMax, 1, limits.ApplyBytes), entryBytesMax)
             : limits with { WindowBytes = windowBytes };
     }
 

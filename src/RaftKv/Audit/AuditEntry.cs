@@ -7,7 +7,7 @@ namespace RaftKv.Audit;
 internal sealed class AuditEntry(string sourceInterface, string action, string remoteAddress)
 {
     /// <summary>The header with which <c>raftkv</c> marks its calls of the etcd API. Its value is <see cref="OsAccount"/>, URI-escaped.</summary>
-    public const string CliOperatorHeaderName = "raftkv-operator";
+    public const string CliOsAccountHeaderName = "raftkv-operator";
 
     /// <summary>The header with the operation on a job or queue that a call of <c>raftkv</c> is part of. Servers see only its keys.</summary>
     public const string CliCommandHeaderName = "raftkv-command";

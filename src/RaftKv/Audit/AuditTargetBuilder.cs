@@ -31,57 +31,58 @@ internal sealed class AuditTargetBuilder
     public static string Escape(string text) => Escape(Encoding.UTF8.GetBytes(text));
 
     /// <summary>Adds a number, a Boolean or the name of a constant.</summary>
-    public void AddLiteral(string path, string literal)
+    public void AddLiteral(string fieldPath, string literal)
     {
         _isTruncated |= _fieldsText.Length > TotalLengthMax;
         if (!_isTruncated)
         {
-            _fieldsText.Append(_fieldsText.Length == 0 ? "" : " ").Append(ReservedFieldNames.Contains(path) ? "target." : "").Append(path).Append('=')
+            _fieldsText.Append(_fieldsText.Length == 0 ? "" : " ").Append(ReservedFieldNames.Contains(fieldPath) ? "target." : "").Append(fieldPath)
+                .Append('=')
                 .Append(literal);
         }
     }
 
     /// <summary>Adds text or bytes from a user, if the last part of the path is a field that holds a name.</summary>
-    public void AddTextIfLoggable(string path, ReadOnlySpan<byte> text)
+    public void AddTextIfLoggable(string fieldPath, ReadOnlySpan<byte> text)
     {
-        if (!text.IsEmpty && LoggableTextFields.Contains(LastPathSegment(path)))
-            AddLiteral(path, $"\"{Escape(text)}\"");
+        if (!text.IsEmpty && LoggableTextFields.Contains(LastPathSegment(fieldPath)))
+            AddLiteral(fieldPath, $"\"{Escape(text)}\"");
     }
 
     /// <summary>Adds the fields of a request in JSON, whose keys are in base64 or base64url. Fields with a default value are omitted.</summary>
-    public void AddJson(JsonElement json, string path = "")
+    public void AddJson(JsonElement json, string fieldPath = "")
     {
         switch (json.ValueKind)
         {
             case JsonValueKind.Object:
                 foreach (JsonProperty field in json.EnumerateObject().Where(static field => field.Name.All(char.IsAsciiLetterOrDigit)))
-                    AddJson(field.Value, path.Length == 0 ? field.Name : $"{path}.{field.Name}");
+                    AddJson(field.Value, fieldPath.Length == 0 ? field.Name : $"{fieldPath}.{field.Name}");
                 break;
             case JsonValueKind.Array:
                 foreach (JsonElement item in json.EnumerateArray())
-                    AddJson(item, path);
+                    AddJson(item, fieldPath);
                 break;
-            case JsonValueKind.String when LoggableTextFields.Contains(LastPathSegment(path)):
-                AddTextOrBase64Key(path, json.GetString()!);
+            case JsonValueKind.String when LoggableTextFields.Contains(LastPathSegment(fieldPath)):
+                AddTextOrBase64Key(fieldPath, json.GetString()!);
                 break;
-            case JsonValueKind.Number or JsonValueKind.True when path.Length > 0 && json.GetRawText() is not "0" and var literal:
-                AddLiteral(path, literal);
+            case JsonValueKind.Number or JsonValueKind.True when fieldPath.Length > 0 && json.GetRawText() is not "0" and var literal:
+                AddLiteral(fieldPath, literal);
                 break;
         }
     }
 
     /// <summary>As <see cref="AddTextIfLoggable"/>, but decodes a key from base64 or base64url.</summary>
-    public void AddTextOrBase64Key(string path, string text)
+    public void AddTextOrBase64Key(string fieldPath, string text)
     {
         string base64Url = text.Replace('+', '-').Replace('/', '_');
-        AddTextIfLoggable(path, StoreKeyFieldNames.Contains(LastPathSegment(path)) && Base64Url.IsValid(base64Url)
+        AddTextIfLoggable(fieldPath, StoreKeyFieldNames.Contains(LastPathSegment(fieldPath)) && Base64Url.IsValid(base64Url)
             ? Base64Url.DecodeFromChars(base64Url)
             : Encoding.UTF8.GetBytes(text));
     }
 
     public override string ToString() => _isTruncated ? $"{_fieldsText} truncated=true" : _fieldsText.ToString();
 
-    private static string LastPathSegment(string path) => path[(path.LastIndexOf('.') + 1)..];
+    private static string LastPathSegment(string fieldPath) => fieldPath[(fieldPath.LastIndexOf('.') + 1)..];
 
     private static string Escape(ReadOnlySpan<byte> text)
     {

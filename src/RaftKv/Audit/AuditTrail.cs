@@ -4,16 +4,16 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace RaftKv.Audit;
 
 /// <summary>Logs operators' actions in a category of their own. The console, the tool and the etcd API each call it from a single place.</summary>
-/// <param name="loggers">The application's loggers.</param>
+/// <param name="loggerFactory">The application's loggers.</param>
 /// <param name="member">Returns the cluster's name and this member's name, as <c>cluster/member</c>.</param>
-internal sealed partial class AuditTrail(ILoggerFactory? loggers, Func<string> member)
+internal sealed partial class AuditTrail(ILoggerFactory? loggerFactory, Func<string> member)
 {
     public const string LoggerCategory = "RaftKv.Audit";
 
     private const string MessageTemplate = "{Action} {Result}: user=\"{User}\" account=\"{Account}\" remote={Remote} via={Via} member={Member} "
         + "reason=\"{Reason}\" {Target}";
 
-    private readonly ILogger _logger = loggers?.CreateLogger(LoggerCategory) ?? NullLogger.Instance;
+    private readonly ILogger _logger = loggerFactory?.CreateLogger(LoggerCategory) ?? NullLogger.Instance;
 
     /// <summary>Whether entries with <see cref="AuditEntry.IsKeyWrite"/> are logged.</summary>
     public bool LogsKeyWrites => _logger.IsEnabled(LogLevel.Debug);
@@ -41,8 +41,8 @@ internal sealed partial class AuditTrail(ILoggerFactory? loggers, Func<string> m
         failure is RaftKvException storeError ? storeError.Error.ToString() : failure.GetType().Name);
 
     private void Write(
-        Action<ILogger, string, string, string, string, string, string, string, string, string> log, AuditEntry entry, AuditResult result,
-        string reason) => log(
+        Action<ILogger, string, string, string, string, string, string, string, string, string> logMethod, AuditEntry entry, AuditResult result,
+        string reason) => logMethod(
             _logger, AuditTargetBuilder.Escape(entry.Action), result.ToString(), AuditTargetBuilder.Escape(entry.User ?? ""),
             AuditTargetBuilder.Escape(entry.OsAccount ?? ""), entry.RemoteAddress, entry.SourceInterface, member(), AuditTargetBuilder.Escape(reason),
             entry.Target.ToString());

@@ -63,13 +63,13 @@ internal sealed record BackupFileName(ulong HistoryId, DateTimeOffset CapturedAt
     public static long CreateFullBackupId(long generation, long randomBits) =>
         (generation << GenerationShift) | (randomBits & ((1L << GenerationShift) - 4)) | 2;
 
-    public static string Describe(ulong historyId) => historyId.ToString("x16", Culture);
+    public static string ToDisplayString(ulong historyId) => historyId.ToString("x16", Culture);
 
-    public static string Describe(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", Culture);
+    public static string ToDisplayString(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", Culture);
 
     public override string ToString()
     {
-        string prefix = $"{Describe(HistoryId)}-{CapturedAt.UtcDateTime.ToString(TimeFormat, Culture)}";
+        string prefix = $"{ToDisplayString(HistoryId)}-{CapturedAt.UtcDateTime.ToString(TimeFormat, Culture)}";
         return IsFullBackup
             ? string.Create(Culture, $"{prefix}-{Revision}-{Id:x12}.full")
             : string.Create(Culture, $"{prefix}-{FromRevision}-{Revision}-{Id:x12}-{ParentId:x12}.changes");

@@ -16,15 +16,15 @@ public sealed class RangeReader : IDisposable
     private readonly StoreReader _reader;
     private readonly MvccStore _store;
     private readonly MvccReadTransaction _view;
-    private readonly KeyRange _keys;
+    private readonly KeyRange _keyRange;
     private readonly RangeOptions _options;
     private KeyRange? _remainingRange;
     private long _returnedCount;
     private long? _totalKeyCount;
 
-    internal RangeReader(StoreReader reader, MvccStore store, KeyRange keys, RangeOptions options)
+    internal RangeReader(StoreReader reader, MvccStore store, KeyRange keyRange, RangeOptions options)
     {
-        (_reader, _store, _keys, _options, _view) = (reader, store, keys, options, store.BeginRead());
+        (_reader, _store, _keyRange, _options, _view) = (reader, store, keyRange, options, store.BeginRead());
         Revision = _view.Revision;
         Rewind();
         if (options.Revision <= 0 || (options.Revision <= Revision && options.Revision >= _view.CompactedRevision))
@@ -43,7 +43,7 @@ public sealed class RangeReader : IDisposable
     public bool More { get; private set; }
 
     /// <summary>Counts the keys in the range, ignoring the limit and the revision filters.</summary>
-    public long Count() => _totalKeyCount ??= RunQuery(MvccQueryAdapter.CreateCountQuery(_keys, _options.Revision)).Count;
+    public long Count() => _totalKeyCount ??= RunQuery(MvccQueryAdapter.CreateCountQuery(_keyRange, _options.Revision)).Count;
 
     /// <summary>Reads the next pairs. It returns at least one pair, unless none are left.</summary>
     /// <param name="bytesMax">The maximum size of the result, counting keys, values and 64 bytes per pair.</param>
@@ -76,7 +76,7 @@ public sealed class RangeReader : IDisposable
     }
 
     /// <summary>Goes back to the first pair.</summary>
-    public void Rewind() => (_remainingRange, _returnedCount) = (_options.CountOnly ? null : _keys, 0);
+    public void Rewind() => (_remainingRange, _returnedCount) = (_options.CountOnly ? null : _keyRange, 0);
 
     /// <summary>Releases the snapshot.</summary>
     public void Dispose() => _view.Dispose();

@@ -12,12 +12,12 @@ internal sealed class ReservedSpaceAccessScope : IDisposable
     private static readonly AsyncLocal<ReservedSpaceAccessScope?> _current = new();
 
     private readonly ReservedSpaceAccessScope? _outerScope = _current.Value;
-    private volatile ReservedSpaceAccessReason _use;
+    private volatile ReservedSpaceAccessReason _reason;
 
-    public ReservedSpaceAccessScope(ReservedSpaceAccessReason use) => (_use, _current.Value) = (use, this);
+    public ReservedSpaceAccessScope(ReservedSpaceAccessReason reason) => (_reason, _current.Value) = (reason, this);
 
-    public static ReservedSpaceAccessReason CurrentUse => _current.Value?._use ?? ReservedSpaceAccessReason.None;
+    public static ReservedSpaceAccessReason CurrentReason => _current.Value?._reason ?? ReservedSpaceAccessReason.None;
 
     /// <summary>Ends the scope, also for timers and background tasks that have captured it.</summary>
-    public void Dispose() => (_use, _current.Value) = (ReservedSpaceAccessReason.None, _outerScope);
+    public void Dispose() => (_reason, _current.Value) = (ReservedSpaceAccessReason.None, _outerScope);
 }

@@ -24,9 +24,9 @@ internal readonly struct StoreCallDeadline(CallTimeout? timeout, long startTimes
 
     /// <summary>Waits for a step, at most until the deadline.</summary>
     /// <param name="stepTask">The step.</param>
-    /// <param name="outcome">The call's outcome if the deadline passes first.</param>
-    public ValueTask<T> WithDeadline<T>(ValueTask<T> stepTask, WriteOutcome outcome) =>
-        stepTask.IsCompleted || IsElapsedTimeNegligible ? stepTask : WaitForResultAsync(stepTask.AsTask(), outcome);
+    /// <param name="outcomeOnTimeout">The call's outcome if the deadline passes first.</param>
+    public ValueTask<T> WithDeadline<T>(ValueTask<T> stepTask, WriteOutcome outcomeOnTimeout) =>
+        stepTask.IsCompleted || IsElapsedTimeNegligible ? stepTask : WaitForResultAsync(stepTask.AsTask(), outcomeOnTimeout);
 
     /// <summary>Proposes a command, and waits for its result at most until the deadline. The payload must stay valid until then.</summary>
     public ValueTask<CommandResult> ProposeAsync(IRaftNode node, ReadOnlyMemory<byte> payload, CancellationToken cancellationToken) =>
@@ -42,13 +42,13 @@ internal readonly struct StoreCallDeadline(CallTimeout? timeout, long startTimes
         return await WithDeadline(node.ProposeAsync(payload, cancellationToken), WriteOutcome.Unknown).InPlace();
     }
 
-    private async ValueTask<T> WaitForResultAsync<T>(Task<T> stepTask, WriteOutcome outcome)
+    private async ValueTask<T> WaitForResultAsync<T>(Task<T> stepTask, WriteOutcome outcomeOnTimeout)
     {
-        await WaitAsync(stepTask, outcome).InPlace();
+        await WaitAsync(stepTask, outcomeOnTimeout).InPlace();
         return await stepTask.InPlace();
     }
 
-    private async ValueTask WaitAsync(Task stepTask, WriteOutcome outcome)
+    private async ValueTask WaitAsync(Task stepTask, WriteOutcome outcomeOnTimeout)
     {
         try
         {
@@ -58,7 +58,7 @@ internal readonly struct StoreCallDeadline(CallTimeout? timeout, long startTimes
         {
             // Observe the abandoned step's failure, so that it raises no UnobservedTaskException.
             _ = stepTask.ContinueWith(static task => task.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
-            throw timeout!.CreateTimeoutError(outcome);
+            throw timeout!.CreateTimeoutError(outcomeOnTimeout);
         }
     }
 }

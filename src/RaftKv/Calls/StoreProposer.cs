@@ -101,12 +101,12 @@ internal sealed class StoreProposer(
     // Kept as one method, because each nested async call would allocate an object per write. A remote caller supplies its own stamp in `callerStamp`.
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<T> ProposeAsync<T>(
-        StoreCommand command, Operation? toValidate, Func<StoreResult, T> convert, CancellationToken cancellationToken,
+        StoreCommand command, Operation? operationToValidate, Func<StoreResult, T> convertResult, CancellationToken cancellationToken,
         WriteDeduplicationStamp callerStamp = default)
     {
         bool hasCallerStamp = callerStamp.SessionId != 0;
-        if (toValidate is not null)
-            validator.Check(toValidate);
+        if (operationToValidate is not null)
+            validator.CheckTopLevelOperation(operationToValidate);
         bool isAdmitted = admission.TryAdmit(command);
         StoreCallDeadline deadline = timeout.StartDeadline();
         for (int attempt = 0; ; attempt++)
@@ -121,9 +121,9 @@ internal sealed class StoreProposer(
             int reservedBytes = 0;
             try
             {
-                ReadOnlyMemory<byte> payload = Encode(command, writer, hasCallerStamp, ref stamp, ref reservedBytes);
+                ReadOnlyMemory<byte> payload = EncodeAndReserveMemory(command, writer, hasCallerStamp, ref stamp, ref reservedBytes);
                 if (hasCallerStamp && stamp.SessionId == 0)
-                    return convert(new StoreResult { Status = StoreCommandStatus.SessionEvicted, Revision = 0, CompactedRevision = 0 });
+                    return convertResult(new StoreResult { Status = StoreCommandStatus.SessionEvicted, Revision = 0, CompactedRevision = 0 });
                 if (!isAdmitted)
                     await admission.WaitForSpaceAsync(command, deadline.RemainingTime, cancellationToken).InPlace();
                 if (payload.Span[0] > node.Status.ActiveFormat.Machine)
@@ -146,11 +146,11 @@ internal sealed class StoreProposer(
                 if (IsFinalResult(result, payload, hasCallerStamp, mayHaveRun, deadline))
                 {
                     command.OnCompleted();
-                    return convert(result);
+                    return convertResult(result);
                 }
 
                 // Retry from a copy of the payload, because the caller may already have reused the command's buffers.
-                command = Decode(payload.ToArray());
+                command = DecodeCommand(payload.ToArray());
             }
             finally
             {
@@ -175,7 +175,7 @@ internal sealed class StoreProposer(
                 "The write cannot be retried safely, because the cluster no longer has its session; it may have happened.", null);
         }
         if (result is { Status: StoreCommandStatus.AppliedWithoutResponse, Effect: WriteEffect.Unknown }
-            && Decode(payload) is OperationCommand operationCommand && !TransactionWriteAnalyzer.AlwaysWrites(operationCommand.Operation))
+            && DecodeCommand(payload) is OperationCommand operationCommand && !TransactionWriteAnalyzer.AlwaysWrites(operationCommand.Operation))
         {
             throw ResponseTooLargeError(
                 "The transaction has run, but its response was too large to keep; the transaction may have taken either branch.",
@@ -190,13 +190,13 @@ internal sealed class StoreProposer(
 
     /// <summary>Proposes an idempotent command once, without a session. The caller retries on failure.</summary>
     public async ValueTask<StoreResult> ProposeWithoutSessionAsync(StoreCommand command) =>
-        DecodeResult(await node.ProposeAsync(CommandCodec.Write(command)).InPlace());
+        DecodeResult(await node.ProposeAsync(CommandCodec.Encode(command)).InPlace());
 
     /// <summary>
     /// Proposes an idempotent command whose result is not needed. Returns once the command is ordered before all later commands and linearizable
     /// reads. The caller retries on failure.
     /// </summary>
-    public ValueTask ProposeIgnoringResultAsync(StoreCommand command) => node.CommitAsync(CommandCodec.Write(command));
+    public ValueTask ProposeIgnoringResultAsync(StoreCommand command) => node.CommitAsync(CommandCodec.Encode(command));
 
     /// <summary>Waits briefly until a state machine format is active. A format is inactive only just after bootstrap and during upgrades.</summary>
     /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotActive"/>: the format did not become active.</exception>
@@ -234,8 +234,8 @@ internal sealed class StoreProposer(
     public static StoreResult EnsureApplied(StoreResult result) => result.Status switch
     {
         StoreCommandStatus.Applied => result,
-        StoreCommandStatus.Compacted => throw new CompactedException(result.RequestedRevision, result.CompactedRevision),
-        StoreCommandStatus.FutureRevision => throw new FutureRevisionException(result.RequestedRevision, result.Revision),
+        StoreCommandStatus.Compacted => throw new CompactedException(result.RejectionDetail, result.CompactedRevision),
+        StoreCommandStatus.FutureRevision => throw new FutureRevisionException(result.RejectionDetail, result.Revision),
         StoreCommandStatus.AnswerTooLarge => throw ResponseTooLargeError(
             $"The response would be larger than {ResponseSizeCalculator.BytesMax} bytes; nothing was changed."),
         StoreCommandStatus.AppliedWithoutResponse when result.Effect == WriteEffect.Unchanged => throw ResponseTooLargeError(
@@ -245,10 +245,10 @@ internal sealed class StoreProposer(
             "The write has happened, but its response was too large to keep.", WriteOutcome.Applied),
         StoreCommandStatus.AbandonedBySender => throw new RaftKvException(
             "A later write has reused this write's session slot, so the result of this write is no longer available.", WriteOutcome.Unknown),
-        StoreCommandStatus.LeaseNotFound => throw LeaseNotFoundError(result.RequestedRevision),
+        StoreCommandStatus.LeaseNotFound => throw LeaseNotFoundError(result.RejectionDetail),
         StoreCommandStatus.LeaseTaken => throw NotAppliedError(
-            RaftKvError.LeaseTaken, $"A lease with the ID {result.RequestedRevision} already exists."),
-        StoreCommandStatus.RejectedByAlarm => throw WriteAdmissionController.CreateAlarmError((AlarmKind)result.RequestedRevision),
+            RaftKvError.LeaseTaken, $"A lease with the ID {result.RejectionDetail} already exists."),
+        StoreCommandStatus.RejectedByAlarm => throw WriteAdmissionController.CreateAlarmError((AlarmKind)result.RejectionDetail),
         StoreCommandStatus.KeyNotFound => throw NotAppliedError(
             RaftKvError.KeyNotFound, "The put has KeepsValue or KeepsLease set, but the key does not exist."),
         _ => throw NotAppliedError(RaftKvError.Unspecified, "This version of the store does not support the command."),
@@ -258,7 +258,7 @@ internal sealed class StoreProposer(
         NotAppliedError(RaftKvError.LeaseNotFound, $"There is no lease {id}: it has expired, was revoked or was never granted.");
 
     // A request close to the size limit has no room for its session stamp, so it is sent without one.
-    private ReadOnlyMemory<byte> Encode(
+    private ReadOnlyMemory<byte> EncodeAndReserveMemory(
         StoreCommand command, FieldWriter writer, bool hasCallerStamp, ref WriteDeduplicationStamp stamp, ref int reservedBytes)
     {
         CommandCodec.MeasureEncodedSize(command, writer, stamp);
@@ -270,7 +270,7 @@ internal sealed class StoreProposer(
             writer.Reset();
             CommandCodec.MeasureEncodedSize(command, writer, stamp);
         }
-        validator.CheckSize(writer.Length);
+        validator.CheckRequestSize(writer.Length);
         // Reject rather than wait for memory. The command must be encoded now, because the caller may reuse its buffers after the call returns.
         reservedBytes = writer.Length < LargeCommandBytesMin ? 0 : (int)writer.Length;
         if (reservedBytes > 0 && Interlocked.Add(ref _largeCommandBytesInFlight, reservedBytes) > inFlightBytesMax)
@@ -278,7 +278,7 @@ internal sealed class StoreProposer(
             throw NotAppliedError(
                 RaftKvError.Busy, "Large writes in flight are using all the memory that MemoryBudgetBytes allows for them. Try again.");
         }
-        return CommandCodec.Write(command, writer, stamp);
+        return CommandCodec.Encode(command, writer, stamp);
     }
 
     private async Task<(StoreResult Result, bool MayHaveRun)> RetryAsync(
@@ -299,7 +299,7 @@ internal sealed class StoreProposer(
             // Clear CreatesSession. An earlier attempt may have created the session. If it was evicted since, recreating it would apply the write
             // twice.
             if (mayHaveRun && stamp.CreatesSession)
-                payload = CommandCodec.Write(Decode(payload), stamp = stamp with { CreatesSession = false });
+                payload = CommandCodec.Encode(DecodeCommand(payload), stamp = stamp with { CreatesSession = false });
             try
             {
                 return (DecodeResult(await deadline.ProposeAsync(node, payload, cancellationToken).InPlace()), mayHaveRun);
@@ -321,15 +321,15 @@ internal sealed class StoreProposer(
         failure.Error is RaftKvError.Busy or RaftKvError.NoLeader or RaftKvError.Timeout
         && (hasSession || failure.Outcome == WriteOutcome.NotApplied);
 
-    public static StoreCommand Decode(ReadOnlyMemory<byte> payload)
+    public static StoreCommand DecodeCommand(ReadOnlyMemory<byte> payload)
     {
-        Invariant.Check(CommandCodec.TryRead(payload, MachineFormat.Newest, out StoreCommand? command) == OperationStatus.Done);
+        Invariant.Check(CommandCodec.TryDecode(payload, MachineFormat.Newest, out StoreCommand? command) == OperationStatus.Done);
         return command!;
     }
 
     private static StoreResult DecodeResult(CommandResult commandResult)
     {
-        Invariant.Check(ResultCodec.TryRead(commandResult.Payload, out StoreResult result) == OperationStatus.Done);
+        Invariant.Check(ResultCodec.TryDecode(commandResult.Payload, out StoreResult result) == OperationStatus.Done);
         return result;
     }
 

@@ -22,12 +22,12 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     private static readonly TimeSpan SweepPollInterval = TimeSpan.FromMilliseconds(10);
 
     // One index per store instance, so that the index is discarded when a state transfer replaces the store.
-    private readonly ConditionalWeakTable<MvccStore, KeyCreationOrderIndex> _creationIndexes = [];
+    private readonly ConditionalWeakTable<MvccStore, KeyCreationOrderIndex> _creationOrderIndexes = [];
 
     /// <summary>The index of the current store. Use it only inside <see cref="Read"/>.</summary>
-    public KeyCreationOrderIndex CreationIndex => _creationIndexes.GetOrCreateValue(machine.Store);
+    public KeyCreationOrderIndex CreationOrderIndex => _creationOrderIndexes.GetOrCreateValue(machine.Store);
 
-    public long RecordGeneration => machine.RecordChangeGeneration;
+    public long RecordChangeGeneration => machine.RecordChangeGeneration;
 
     public long CompactedRevision => machine.Store.CompactedRevision;
 
@@ -46,17 +46,17 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     });
 
     /// <summary>Runs a function while the store is protected from being replaced or closed.</summary>
-    public T WithPinnedStore<T>(Func<MvccStore, T> use)
+    public T WithPinnedStore<T>(Func<MvccStore, T> useStore)
     {
         EnterRead();
         try
         {
             EnsureReadable(node.Status);
-            return use(machine.Store);
+            return useStore(machine.Store);
         }
-        catch (StorageException damage)
+        catch (StorageException storageError)
         {
-            throw ReadError(damage);
+            throw CreateReadError(storageError);
         }
         finally
         {
@@ -102,9 +102,9 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
             EnsureReadable(node.Status);
             return machine.Store.TryGet(key, out KeyValueEntry entry) ? MvccQueryAdapter.ToPair(entry) : null;
         }
-        catch (StorageException damage)
+        catch (StorageException storageError)
         {
-            throw ReadError(damage);
+            throw CreateReadError(storageError);
         }
         finally
         {
@@ -112,15 +112,15 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
     }
 
-    public RangeResult Range(KeyRange keys, RangeOptions options) => Range(MvccQueryAdapter.CreateRangeQuery(keys, options));
+    public RangeResult Range(KeyRange keyRange, RangeOptions options) => Range(MvccQueryAdapter.CreateRangeQuery(keyRange, options));
 
     /// <summary>
     /// Reads the first page of a range. The remaining keys are not counted, because each page would then scan the whole rest of the range.
     /// </summary>
-    public RangeResult ReadPage(KeyRange keys, long revision, int limit, bool keysOnly) =>
-        Range(MvccQueryAdapter.CreatePageQuery(keys, revision, limit, keysOnly, RangePageBytesMax));
+    public RangeResult ReadPage(KeyRange keyRange, long revision, int limit, bool keysOnly) =>
+        Range(MvccQueryAdapter.CreatePageQuery(keyRange, revision, limit, keysOnly, RangePageBytesMax));
 
-    public long Count(KeyRange keys, long revision) => Range(MvccQueryAdapter.CreateCountQuery(keys, revision)).Count;
+    public long Count(KeyRange keyRange, long revision) => Range(MvccQueryAdapter.CreateCountQuery(keyRange, revision)).Count;
 
     /// <summary>Waits for a write, and checks that its response contains no dropped value.</summary>
     /// <remarks>The state machine cannot reject such a write, because members of earlier releases would apply it.</remarks>
@@ -148,7 +148,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 
     public uint Hash(long revision, long memoryBytesMax) => Read(snapshot =>
     {
-        RevisionStatus status = snapshot.TryHash(revision, TransientValueRuleRecords.Read(snapshot), memoryBytesMax, out uint hash);
+        RevisionStatus status = snapshot.TryHash(revision, TransientValueRuleRecords.ReadAll(snapshot), memoryBytesMax, out uint hash);
         EnsureReadable(status, revision, snapshot);
         return hash;
     });
@@ -156,7 +156,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     private RangeResult Range(RangeQuery query) => Read(snapshot =>
     {
         Storage.Mvcc.RangeResult rangeResult = new SnapshotView(
-            snapshot, query.Target == RangeTarget.CreateRevision ? CreationIndex : null).Range(query);
+            snapshot, query.Target == RangeTarget.CreateRevision ? CreationOrderIndex : null).Range(query);
         EnsureReadable(rangeResult.Status, query.Revision, snapshot);
         return MvccQueryAdapter.ToResult(rangeResult, snapshot.Revision);
     });
@@ -167,15 +167,18 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         {
             machine.ReaderGate.Enter();
         }
-        catch (ObjectDisposedException closed)
+        catch (ObjectDisposedException disposedError)
         {
             // Throw the same error that a linearizable request gets after the store is closed.
-            throw new RaftKvException("The store was closed.", WriteOutcome.NotApplied, null, closed) { Error = RaftKvError.Stopped };
+            throw new RaftKvException("The store was closed.", WriteOutcome.NotApplied, null, disposedError) { Error = RaftKvError.Stopped };
         }
     }
 
-    private RaftKvException ReadError(StorageException damage) =>
-        new($"The store could not be read: {damage.Message}", WriteOutcome.NotApplied, node.Leader, damage) { Error = RaftKvError.Storage };
+    private RaftKvException CreateReadError(StorageException storageError) =>
+        new($"The store could not be read: {storageError.Message}", WriteOutcome.NotApplied, node.Leader, storageError)
+        {
+            Error = RaftKvError.Storage,
+        };
 
     // Throws unless the member can serve reads. During a rebuild, its local data may be wrong.
     private void EnsureReadable(RaftNodeStatus status)

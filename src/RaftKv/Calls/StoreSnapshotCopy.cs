@@ -12,28 +12,28 @@ internal sealed class StoreSnapshotCopy : IDisposable
     private readonly StoreReader _reader;
     private readonly MvccStore _store;
     private readonly StoreExporter _exporter;
-    private readonly BackupKey? _key;
+    private readonly BackupKey? _encryptionKey;
 
-    private StoreSnapshotCopy(StoreReader reader, MvccStore store, bool isDump, BackupKey? key) =>
-        (_reader, _store, _exporter, _key) = (reader, store, new StoreExporter(store.BeginBackup(), isDump), key);
+    private StoreSnapshotCopy(StoreReader reader, MvccStore store, bool usesDumpFormat, BackupKey? encryptionKey) =>
+        (_reader, _store, _exporter, _encryptionKey) = (reader, store, new StoreExporter(store.BeginBackup(), usesDumpFormat), encryptionKey);
 
     public long Revision => _exporter.Backup.Revision;
 
     /// <summary>The size of the copy if it is the store's file. For a compressed copy, it is only an estimate.</summary>
-    public long FileBytes => _key is null ? _exporter.Backup.Length : EncryptedBackupFormat.FileBytesForContent(_exporter.Backup.Length);
+    public long FileBytes => _encryptionKey is null ? _exporter.Backup.Length : EncryptedBackupFormat.FileBytesForContent(_exporter.Backup.Length);
 
     /// <summary>Takes a checkpoint, and opens it for copying.</summary>
-    public static StoreSnapshotCopy CheckpointAndOpen(KeyValueStateMachine machine, StoreReader reader, int activeFormat, BackupKey? key) =>
+    public static StoreSnapshotCopy CheckpointAndOpen(KeyValueStateMachine machine, StoreReader reader, int activeFormat, BackupKey? encryptionKey) =>
         reader.WithPinnedStore(
         store =>
     {
         machine.Checkpoint();
-        return new StoreSnapshotCopy(reader, store, MachineFormat.CompressesSnapshots(activeFormat), key);
+        return new StoreSnapshotCopy(reader, store, MachineFormat.CompressesSnapshots(activeFormat), encryptionKey);
     });
 
     /// <summary>Returns the file in chunks of at most the given size, or of one encrypted part. Each is valid until the next is requested.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> ReadPieces(int pieceBytes) =>
-        FileEncryptor.Encrypt(_key, EncryptedBackupFormat.StandaloneBackupName, ReadUnencryptedPieces(pieceBytes));
+        FileEncryptor.Encrypt(_encryptionKey, EncryptedBackupFormat.StandaloneBackupName, ReadUnencryptedPieces(pieceBytes));
 
     /// <summary>Writes the copy, and returns its length.</summary>
     public async Task<long> WriteAsync(Stream destination, CancellationToken cancellationToken)

@@ -41,13 +41,13 @@ internal sealed class WriteAdmissionController(
     {
         if (!machine.IsOpen)
             return true;
-        if (ReservedSpaceAccessScope.CurrentUse is not ReservedSpaceAccessReason.None and var reserveUse
+        if (ReservedSpaceAccessScope.CurrentReason is not ReservedSpaceAccessReason.None and var reservedSpaceReason
             && (command is OperationCommand || command.CanGrowStore)
             && node.Status.ActiveFormat.Machine >= MachineFormat.Eighth)
         {
-            command.ReserveUse = reserveUse;
+            command.ReservedSpaceReason = reservedSpaceReason;
         }
-        if (command.CanGrowStore && ShouldWaitForSpace(command, machine.Signal.Revision, waitedTime: TimeSpan.Zero))
+        if (command.CanGrowStore && ShouldWaitForSpace(command, machine.RevisionSignal.Revision, waitedTime: TimeSpan.Zero))
             return false;
         ThrowIfRejected(command);
         return true;
@@ -57,7 +57,7 @@ internal sealed class WriteAdmissionController(
     /// <exception cref="RaftKvException">There is still no room. The command was not proposed.</exception>
     public async ValueTask WaitForSpaceAsync(StoreCommand command, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        (long startTimestamp, long revision) = (node.Time.GetTimestamp(), machine.Signal.Revision);
+        (long startTimestamp, long revision) = (node.Time.GetTimestamp(), machine.RevisionSignal.Revision);
         while (node.Time.GetElapsedTime(startTimestamp) is var waitedTime && waitedTime + PollInterval < timeout
             && ShouldWaitForSpace(command, revision, waitedTime))
             await Task.WhenAny(Task.Delay(PollInterval, node.Time, CancellationToken.None), node.Stopped).WaitAsync(cancellationToken).InPlace();
@@ -75,7 +75,7 @@ internal sealed class WriteAdmissionController(
     {
         if (FindBlockingAlarm(command) is not { } kind || !IsStoreInService)
             return;
-        throw kind != AlarmKind.NoSpace || command.ReserveUse == ReservedSpaceAccessReason.None
+        throw kind != AlarmKind.NoSpace || command.ReservedSpaceReason == ReservedSpaceAccessReason.None
             ? CreateAlarmError(kind)
             : new("The store has reached its quota, and has used up the reserve for work that frees space. Compact, or raise StoreBytesMax.",
                 WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
@@ -83,18 +83,18 @@ internal sealed class WriteAdmissionController(
 
     private AlarmKind? FindBlockingAlarm(StoreCommand command)
     {
-        bool isFull = command.ReserveUse == ReservedSpaceAccessReason.None
+        bool isFull = command.ReservedSpaceReason == ReservedSpaceAccessReason.None
             ? spaceMonitor.IsFull
-            : command.ReserveUse == ReservedSpaceAccessReason.CleanupStep && !spaceMonitor.HasReserveLeft();
+            : command.ReservedSpaceReason == ReservedSpaceAccessReason.CleanupStep && !spaceMonitor.HasReserveLeft();
         return StoredAlarmTable.FindBlockingAlarm(command, machine.Alarms) ?? (isFull && command.CanGrowStore ? AlarmKind.NoSpace : null);
     }
 
     // Whether the command lacks room now, but may get it from a checkpoint, or because the leader drops the history up to a revision.
     private bool ShouldWaitForSpace(StoreCommand command, long revision, TimeSpan waitedTime)
     {
-        if (waitedTime < DiskReclaimDelay && spaceMonitor.NeedsCheckpointForSpace(command.ReserveUse))
+        if (waitedTime < DiskReclaimDelay && spaceMonitor.NeedsCheckpointForSpace(command.ReservedSpaceReason))
             return IsStoreInService;
-        bool isLowOnDiskSpace = command.ReserveUse == ReservedSpaceAccessReason.None && spaceMonitor.IsLeaderDiskLow;
+        bool isLowOnDiskSpace = command.ReservedSpaceReason == ReservedSpaceAccessReason.None && spaceMonitor.IsLeaderDiskLow;
         if ((!isLowOnDiskSpace && FindBlockingAlarm(command) is null) || !IsStoreInService
             || machine.Alarms.Any(static alarm => alarm is not { Kind: AlarmKind.NoSpace, EndsByItself: true }) || !mayDropHistory())
         {

@@ -3,20 +3,20 @@ using RaftKv.Commands;
 namespace RaftKv.Calls;
 
 /// <summary>The write session of this store instance. It assigns a separate slot to each write in flight.</summary>
-/// <param name="newRandomId">Generates a random session ID.</param>
+/// <param name="generateRandomId">Generates a random session ID.</param>
 /// <remarks>
 /// Only one write of a session may create it (<see cref="WriteDeduplicationStamp.CreatesSession"/>). If a second one could, it would create the
 /// session again after an eviction, without its record of earlier writes, and a retry of one of those would be applied twice.
 /// </remarks>
-internal sealed class WriteSession(Func<long> newRandomId)
+internal sealed class WriteSession(Func<long> generateRandomId)
 {
     private readonly Lock _lock = new();
 
     // The last sequence number of each slot. The most recently freed slot is reused first, so that few writers need few slots.
     private readonly List<long> _sequenceBySlot = [];
     private readonly Stack<int> _freeSlots = new();
-    private long _id = newRandomId() | 1;
-    private SessionCreationState _state;
+    private long _id = generateRandomId() | 1;
+    private SessionCreationState _creationState;
 
     private enum SessionCreationState : byte
     {
@@ -37,9 +37,9 @@ internal sealed class WriteSession(Func<long> newRandomId)
                 slot = _sequenceBySlot.Count;
                 _sequenceBySlot.Add(0);
             }
-            bool createsSession = _state == SessionCreationState.Unused;
+            bool createsSession = _creationState == SessionCreationState.Unused;
             if (createsSession)
-                _state = SessionCreationState.Creating;
+                _creationState = SessionCreationState.Creating;
             return new WriteDeduplicationStamp(_id, slot, ++_sequenceBySlot[slot], createsSession);
         }
     }
@@ -53,7 +53,7 @@ internal sealed class WriteSession(Func<long> newRandomId)
         {
             _freeSlots.Push(stamp.Slot);
             if (stamp.CreatesSession && stamp.SessionId == _id)
-                (_id, _state) = hasResult ? (_id, SessionCreationState.Created) : (newRandomId() | 1, SessionCreationState.Unused);
+                (_id, _creationState) = hasResult ? (_id, SessionCreationState.Created) : (generateRandomId() | 1, SessionCreationState.Unused);
         }
     }
 
@@ -65,9 +65,9 @@ internal sealed class WriteSession(Func<long> newRandomId)
         {
             if (_id != unknownSessionId)
                 return true;
-            if (_state == SessionCreationState.Creating)
+            if (_creationState == SessionCreationState.Creating)
                 return false;
-            (_id, _state) = (newRandomId() | 1, SessionCreationState.Unused);
+            (_id, _creationState) = (generateRandomId() | 1, SessionCreationState.Unused);
             return true;
         }
     }

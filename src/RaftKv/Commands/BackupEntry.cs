@@ -67,7 +67,7 @@ internal readonly struct BackupEntry
 
     private bool IsValid => Kind switch
     {
-        BackupEntryKind.Version => Key.Length is > 0 and <= MvccStore.KeyBytesMax && CreateRevision <= Revision,
+        BackupEntryKind.KeyVersion => Key.Length is > 0 and <= MvccStore.KeyBytesMax && CreateRevision <= Revision,
         BackupEntryKind.Lease => LeaseId != 0 && LeaseRemainingMillis > 0,
         BackupEntryKind.Record => Key.Length is > 0 and <= RecordNameBytesMax,
         _ => Kind is BackupEntryKind.LeaseTableStart or BackupEntryKind.RecordTableStart or BackupEntryKind.End,
@@ -75,9 +75,9 @@ internal readonly struct BackupEntry
 
     private static BackupEntry Read(ref FieldReader reader) => (BackupEntryKind)reader.ReadByte() switch
     {
-        BackupEntryKind.Version => new()
+        BackupEntryKind.KeyVersion => new()
         {
-            Kind = BackupEntryKind.Version,
+            Kind = BackupEntryKind.KeyVersion,
             Revision = reader.ReadVarint(long.MaxValue - 1),
             SubRevision = (int)reader.ReadVarint(int.MaxValue - 1),
             CreateRevision = reader.ReadVarint(long.MaxValue),

@@ -4,7 +4,7 @@ namespace RaftKv.Commands;
 internal enum BackupEntryKind : byte
 {
     /// <summary>A version of a key, or its deletion.</summary>
-    Version = 1,
+    KeyVersion = 1,
 
     /// <summary>Starts a complete list of leases, which replaces the previous one.</summary>
     LeaseTableStart = 2,

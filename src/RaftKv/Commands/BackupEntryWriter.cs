@@ -27,25 +27,25 @@ internal sealed class BackupEntryWriter
     public void WriteMarker(BackupEntryKind kind) => AppendEntry(kind, static _ => { });
 
     /// <summary>Writes a lease. Only builds with machine format 6 can read a remaining time that is less than the time to live.</summary>
-    public void WriteLease(long id, long timeToLiveMillis, long? remainingMillis = null) => AppendEntry(BackupEntryKind.Lease, fields =>
+    public void WriteLease(long id, long timeToLiveMillis, long? remainingMillis = null) => AppendEntry(BackupEntryKind.Lease, fieldWriter =>
     {
-        fields.WriteInt64(id);
-        fields.WriteVarint(timeToLiveMillis);
+        fieldWriter.WriteInt64(id);
+        fieldWriter.WriteVarint(timeToLiveMillis);
         if (remainingMillis < timeToLiveMillis)
-            fields.WriteVarint(remainingMillis.Value);
+            fieldWriter.WriteVarint(remainingMillis.Value);
     });
 
-    public void WriteRecord(ReadOnlyMemory<byte> name, ReadOnlyMemory<byte> value) => AppendEntry(BackupEntryKind.Record, fields =>
+    public void WriteRecord(ReadOnlyMemory<byte> name, ReadOnlyMemory<byte> value) => AppendEntry(BackupEntryKind.Record, fieldWriter =>
     {
-        fields.WriteBytes(name.Span);
-        fields.WriteBytes(value.Span);
+        fieldWriter.WriteBytes(name.Span);
+        fieldWriter.WriteBytes(value.Span);
     });
 
-    public void WriteEnd(long revision) => AppendEntry(BackupEntryKind.End, fields => fields.WriteVarint(revision));
+    public void WriteEnd(long revision) => AppendEntry(BackupEntryKind.End, fieldWriter => fieldWriter.WriteVarint(revision));
 
     private void WriteFields(in StoredVersion version)
     {
-        _fieldWriter.WriteByte((byte)BackupEntryKind.Version);
+        _fieldWriter.WriteByte((byte)BackupEntryKind.KeyVersion);
         _fieldWriter.WriteVarint(version.Revision);
         _fieldWriter.WriteVarint(version.Order);
         _fieldWriter.WriteVarint(version.CreateRevision);
@@ -67,7 +67,7 @@ internal sealed class BackupEntryWriter
 
     private void AppendEntry()
     {
-        ReadOnlySpan<byte> entry = _fieldWriter.DetachWrittenBytes().Span;
+        ReadOnlySpan<byte> entry = _fieldWriter.GetWrittenBytes().Span;
         BinaryPrimitives.WriteInt32LittleEndian(_bytes.GetSpan(BackupEntry.LengthPrefixBytes), entry.Length);
         _bytes.Advance(BackupEntry.LengthPrefixBytes);
         _bytes.Write(entry);

@@ -39,7 +39,7 @@ internal static class CommandCodec
     private const byte RevokeLeaseTag = 8;
     private const byte LeaseTimesTag = 9;
     private const byte ExtendedRangeTag = 10;
-    private const byte ChangeRecordsTag = 11;
+    private const byte UpdateRecordsTag = 11;
     private const byte SessionTag = 12;
     private const byte ChangeAlarmTag = 13;
     private const byte WriteBlobsTag = 14;
@@ -65,7 +65,7 @@ internal static class CommandCodec
         _ => MachineFormat.Eighth,
     };
 
-    /// <summary>Measures a command before it is written with <see cref="Write(StoreCommand, FieldWriter, in WriteDeduplicationStamp)"/>.</summary>
+    /// <summary>Measures a command before it is written with <see cref="Encode(StoreCommand, FieldWriter, in WriteDeduplicationStamp)"/>.</summary>
     public static void MeasureEncodedSize(StoreCommand command, FieldWriter writer, in WriteDeduplicationStamp stamp = default) =>
         WriteCommand(writer, command, stamp);
 
@@ -73,35 +73,36 @@ internal static class CommandCodec
     /// <param name="command">The command.</param>
     /// <param name="measuredWriter">The writer that was passed to <see cref="MeasureEncodedSize"/>.</param>
     /// <param name="stamp">The session stamp that was passed to <see cref="MeasureEncodedSize"/>.</param>
-    public static ReadOnlyMemory<byte> Write(StoreCommand command, FieldWriter measuredWriter, in WriteDeduplicationStamp stamp = default)
+    public static ReadOnlyMemory<byte> Encode(StoreCommand command, FieldWriter measuredWriter, in WriteDeduplicationStamp stamp = default)
     {
         measuredWriter.BeginWritePass();
         WriteCommand(measuredWriter, command, stamp);
-        return measuredWriter.DetachWrittenBytes();
+        return measuredWriter.GetWrittenBytes();
     }
 
-    public static ReadOnlyMemory<byte> Write(StoreCommand command, in WriteDeduplicationStamp stamp = default)
+    public static ReadOnlyMemory<byte> Encode(StoreCommand command, in WriteDeduplicationStamp stamp = default)
     {
         FieldWriter writer = new();
         MeasureEncodedSize(command, writer, stamp);
-        return Write(command, writer, stamp);
+        return Encode(command, writer, stamp);
     }
 
     /// <summary>Reads a command and ignores its session stamp.</summary>
-    /// <inheritdoc cref="TryRead(ReadOnlyMemory{byte}, int, out StoreCommand?, out WriteDeduplicationStamp)"/>
-    public static OperationStatus TryRead(ReadOnlyMemory<byte> source, int format, out StoreCommand? command) =>
-        TryRead(source, format, out command, out _);
+    /// <inheritdoc cref="TryDecode(ReadOnlyMemory{byte}, int, out StoreCommand?, out WriteDeduplicationStamp)"/>
+    public static OperationStatus TryDecode(ReadOnlyMemory<byte> source, int activeFormat, out StoreCommand? command) =>
+        TryDecode(source, activeFormat, out command, out _);
 
     /// <summary>Reads a command.</summary>
     /// <param name="source">The encoded command. The decoded command refers to this memory.</param>
-    /// <param name="format">The machine format that is active at the command's log entry.</param>
+    /// <param name="activeFormat">The machine format that is active at the command's log entry.</param>
     /// <param name="command">The command, or null if any part of it is invalid in that format.</param>
     /// <param name="stamp">The session stamp. Its session is 0 if the command has none.</param>
-    public static OperationStatus TryRead(ReadOnlyMemory<byte> source, int format, out StoreCommand? command, out WriteDeduplicationStamp stamp)
+    public static OperationStatus TryDecode(
+        ReadOnlyMemory<byte> source, int activeFormat, out StoreCommand? command, out WriteDeduplicationStamp stamp)
     {
         FieldReader reader = new(source);
         command = null;
-        byte tag = ReadHeader(ref reader, format, out stamp);
+        byte tag = ReadHeader(ref reader, activeFormat, out stamp);
         StoreCommand? decodedCommand = tag == SpaceReserveTag ? ReadSpaceReserveCommand(ref reader) : ReadCommand(ref reader, tag);
         if (decodedCommand is null || !reader.IsFullyRead)
             return OperationStatus.InvalidData;
@@ -112,32 +113,33 @@ internal static class CommandCodec
     /// <summary>
     /// Reads a plain put, the most common command, without allocating. A plain put has no lease, keeps nothing of the old pair and returns only its
     /// revision. Returns false for other commands, which need
-    /// <see cref="TryRead(ReadOnlyMemory{byte}, int, out StoreCommand?, out WriteDeduplicationStamp)"/>.
+    /// <see cref="TryDecode(ReadOnlyMemory{byte}, int, out StoreCommand?, out WriteDeduplicationStamp)"/>.
     /// </summary>
-    public static bool TryReadPut(
-        ReadOnlyMemory<byte> source, int format, out WriteDeduplicationStamp stamp, out ReadOnlyMemory<byte> key, out ReadOnlyMemory<byte> value)
+    public static bool TryDecodePlainPut(
+        ReadOnlyMemory<byte> source, int activeFormat, out WriteDeduplicationStamp stamp, out ReadOnlyMemory<byte> key,
+        out ReadOnlyMemory<byte> value)
     {
         FieldReader reader = new(source);
         (key, value) = (default, default);
-        if (ReadHeader(ref reader, format, out stamp) != PutTag || reader.ReadFlag())
+        if (ReadHeader(ref reader, activeFormat, out stamp) != PutTag || reader.ReadFlag())
             return false;
         (key, value) = (ReadKey(ref reader), reader.ReadBytes());
         return reader.IsFullyRead;
     }
 
     /// <summary>Whether the bytes begin with the tag of a command that may compact the history.</summary>
-    public static bool MayCompactHistory(ReadOnlyMemory<byte> source, int format)
+    public static bool MayCompactHistory(ReadOnlyMemory<byte> source, int activeFormat)
     {
         FieldReader reader = new(source);
-        return ReadHeader(ref reader, format, out _) is CompactTag or EraseTag;
+        return ReadHeader(ref reader, activeFormat, out _) is CompactTag or EraseTag;
     }
 
     // Returns the command's tag, or the invalid tag 0 if the command's format is not active.
-    private static byte ReadHeader(ref FieldReader reader, int format, out WriteDeduplicationStamp stamp)
+    private static byte ReadHeader(ref FieldReader reader, int activeFormat, out WriteDeduplicationStamp stamp)
     {
         stamp = default;
         reader.FormatVersion = reader.ReadByte();
-        if (reader.FormatVersion < MachineFormat.First || reader.FormatVersion > Math.Min(format, MachineFormat.Newest))
+        if (reader.FormatVersion < MachineFormat.First || reader.FormatVersion > Math.Min(activeFormat, MachineFormat.Newest))
             return 0;
         byte tag = ReadTag(ref reader);
         if (tag != SessionTag)
@@ -148,12 +150,12 @@ internal static class CommandCodec
 
     private static StoreCommand? ReadSpaceReserveCommand(ref FieldReader reader)
     {
-        ReservedSpaceAccessReason use = (ReservedSpaceAccessReason)reader.ReadByte();
+        ReservedSpaceAccessReason reservedSpaceReason = (ReservedSpaceAccessReason)reader.ReadByte();
         StoreCommand? command = ReadCommand(ref reader, ReadTag(ref reader));
-        if (use is not (ReservedSpaceAccessReason.CleanupStep or ReservedSpaceAccessReason.FreesSpace)
+        if (reservedSpaceReason is not (ReservedSpaceAccessReason.CleanupStep or ReservedSpaceAccessReason.FreesSpace)
             || command is not (OperationCommand or GrantLeaseCommand))
             return null;
-        command.ReserveUse = use;
+        command.ReservedSpaceReason = reservedSpaceReason;
         return command;
     }
 
@@ -162,7 +164,7 @@ internal static class CommandCodec
         CompactTag => new CompactCommand(reader.ReadInt64()),
         GrantLeaseTag => new GrantLeaseCommand(reader.ReadInt64(), reader.ReadVarint(long.MaxValue)),
         RevokeLeaseTag => new RevokeLeaseCommand(reader.ReadInt64()),
-        ChangeRecordsTag => new UpdateRecordsCommand(ReadRecordChanges(ref reader)),
+        UpdateRecordsTag => new UpdateRecordsCommand(ReadRecordChanges(ref reader)),
         LeaseTimesTag => new RecordLeaseTimesCommand(reader.ReadVarint(long.MaxValue), ReadLeaseTimes(ref reader)),
         LeaseTimesWithClockTag => new RecordLeaseTimesCommand(
             reader.ReadVarint(long.MaxValue), ReadLeaseTimes(ref reader), ClusterClockReading.Read(ref reader)),
@@ -198,10 +200,10 @@ internal static class CommandCodec
             writer.WriteVarint((stamp.Slot * 2) + (stamp.CreatesSession ? 1 : 0));
             writer.WriteVarint(stamp.Sequence);
         }
-        if (command.ReserveUse != ReservedSpaceAccessReason.None)
+        if (command.ReservedSpaceReason != ReservedSpaceAccessReason.None)
         {
             WriteTag(writer, SpaceReserveTag);
-            writer.WriteByte((byte)command.ReserveUse);
+            writer.WriteByte((byte)command.ReservedSpaceReason);
         }
     }
 
@@ -229,15 +231,15 @@ internal static class CommandCodec
                 WriteTag(writer, RevokeLeaseTag);
                 writer.WriteInt64(revoke.LeaseId);
                 break;
-            case UpdateRecordsCommand change:
-                WriteTag(writer, ChangeRecordsTag);
-                WriteRecordChanges(writer, change.Changes);
+            case UpdateRecordsCommand updateRecords:
+                WriteTag(writer, UpdateRecordsTag);
+                WriteRecordChanges(writer, updateRecords.Changes);
                 break;
             case RecordLeaseTimesCommand leaseTimes:
-                WriteTag(writer, leaseTimes.Clock is null ? LeaseTimesTag : LeaseTimesWithClockTag);
+                WriteTag(writer, leaseTimes.ClockReading is null ? LeaseTimesTag : LeaseTimesWithClockTag);
                 writer.WriteVarint(leaseTimes.Term);
                 WriteLeaseTimes(writer, leaseTimes.LeaseTimes);
-                leaseTimes.Clock?.Write(writer);
+                leaseTimes.ClockReading?.Write(writer);
                 break;
             case ChangeAlarmCommand alarm:
                 WriteAlarm(writer, alarm);
@@ -292,7 +294,7 @@ internal static class CommandCodec
         writer.WriteByte((byte)erase.Step);
         writer.WriteVarint(erase.Revision);
         writer.WriteVarint(erase.MemberId);
-        writer.WriteBytes(erase.Text.Span);
+        writer.WriteBytes(erase.DetailText.Span);
     }
 
     private static EraseCommand ReadErasure(ref FieldReader reader)
@@ -303,13 +305,13 @@ internal static class CommandCodec
         return new EraseCommand(step, reader.ReadVarint(long.MaxValue), reader.ReadVarint(long.MaxValue), reader.ReadBytes());
     }
 
-    private static void WriteAlarm(FieldWriter writer, ChangeAlarmCommand alarm)
+    private static void WriteAlarm(FieldWriter writer, ChangeAlarmCommand command)
     {
         WriteTag(writer, ChangeAlarmTag);
-        writer.WriteByte((byte)alarm.Alarm.Kind);
-        writer.WriteVarint(alarm.Alarm.Member.Value);
-        writer.WriteFlag(alarm.Alarm.EndsByItself);
-        writer.WriteFlag(alarm.ClearsAlarm);
+        writer.WriteByte((byte)command.Alarm.Kind);
+        writer.WriteVarint(command.Alarm.Member.Value);
+        writer.WriteFlag(command.Alarm.EndsByItself);
+        writer.WriteFlag(command.ClearsAlarm);
     }
 
     private static ChangeAlarmCommand ReadAlarm(ref FieldReader reader)
@@ -331,7 +333,7 @@ internal static class CommandCodec
             case DeleteOperation delete:
                 WriteTag(writer, DeleteTag);
                 writer.WriteFlag(delete.ReturnPrevious);
-                WriteRange(writer, delete.Keys);
+                WriteKeyRange(writer, delete.Keys);
                 break;
             case RangeOperation range:
                 WriteRangeOperation(writer, range);
@@ -358,10 +360,10 @@ internal static class CommandCodec
                 return ReadExtendedPut(ref reader);
             case DeleteTag:
                 bool deleteReturnsPrevious = reader.ReadFlag();
-                return new DeleteOperation(ReadRange(ref reader), deleteReturnsPrevious);
+                return new DeleteOperation(ReadKeyRange(ref reader), deleteReturnsPrevious);
             case RangeTag:
                 bool keysOnly = reader.ReadFlag();
-                KeyRange range = ReadRange(ref reader);
+                KeyRange range = ReadKeyRange(ref reader);
                 int limit = (int)reader.ReadVarint(int.MaxValue);
                 return new RangeOperation(range, new RangeOptions { Limit = limit, Revision = reader.ReadInt64(), KeysOnly = keysOnly });
             case ExtendedRangeTag:
@@ -422,7 +424,7 @@ internal static class CommandCodec
         WriteTag(writer, options.FitsFirstMachineFormat ? RangeTag : ExtendedRangeTag);
         int flags = (options.KeysOnly ? 1 : 0) | (options.CountOnly ? CountOnlyFlag : 0) | (options.Descending ? DescendingFlag : 0);
         writer.WriteByte((byte)flags);
-        WriteRange(writer, range.Keys);
+        WriteKeyRange(writer, range.Keys);
         writer.WriteVarint(options.Limit);
         writer.WriteInt64(options.Revision);
         if (options.FitsFirstMachineFormat)
@@ -437,7 +439,7 @@ internal static class CommandCodec
     private static RangeOperation ReadExtendedRange(ref FieldReader reader)
     {
         byte flags = reader.ReadByte();
-        KeyRange range = ReadRange(ref reader);
+        KeyRange range = ReadKeyRange(ref reader);
         RangeOptions options = new()
         {
             KeysOnly = (flags & 1) != 0,
@@ -478,11 +480,11 @@ internal static class CommandCodec
             ReadOnlyMemory<byte> name = ReadKey(ref reader);
             if (name.Length > StoreRecords.NameBytesMax || !Utf8.IsValid(name.Span))
                 reader.MarkFailed();
-            long version = reader.ReadVarint(long.MaxValue);
+            long versionPlusOne = reader.ReadVarint(long.MaxValue);
             changes.Add(new RecordChange
             {
                 Name = Encoding.UTF8.GetString(name.Span),
-                Version = version == 0 ? null : version - 1,
+                Version = versionPlusOne == 0 ? null : versionPlusOne - 1,
                 IsDeletion = reader.ReadFlag(),
                 Value = reader.ReadBytes(),
             });
@@ -533,8 +535,8 @@ internal static class CommandCodec
         for (int i = 0; i < count && !reader.HasFailed; i++)
             compares.Add(ReadCompare(ref reader));
         IReadOnlyList<Operation> successBranch = ReadBranch(ref reader, depth);
-        IReadOnlyList<Operation> failure = ReadBranch(ref reader, depth);
-        return reader.HasFailed ? Transaction.When() : new Transaction(compares, successBranch, failure);
+        IReadOnlyList<Operation> failureBranch = ReadBranch(ref reader, depth);
+        return reader.HasFailed ? Transaction.When() : new Transaction(compares, successBranch, failureBranch);
     }
 
     private static IReadOnlyList<Operation> ReadBranch(ref FieldReader reader, int depth)
@@ -557,7 +559,7 @@ internal static class CommandCodec
             writer.EnsureFirstByteAtLeast(MachineFormat.Second);
         writer.WriteByte((byte)compare.Target);
         writer.WriteByte((byte)compare.Relation);
-        WriteRange(writer, compare.Keys);
+        WriteKeyRange(writer, compare.Keys);
         if (compare.Target == CompareTarget.Value)
             writer.WriteBytes(compare.Bytes.Span);
         else
@@ -571,13 +573,13 @@ internal static class CommandCodec
         CompareTarget targetMax = reader.FormatVersion < MachineFormat.Second ? CompareTarget.Value : CompareTarget.Lease;
         if (target < CompareTarget.Version || target > targetMax || relation is < CompareRelation.Equal or > CompareRelation.Less)
             reader.MarkFailed();
-        KeyRange range = ReadRange(ref reader);
+        KeyRange range = ReadKeyRange(ref reader);
         return target == CompareTarget.Value
             ? new Compare(range, target, relation, 0, reader.ReadBytes())
             : new Compare(range, target, relation, reader.ReadInt64(), default);
     }
 
-    private static void WriteRange(FieldWriter writer, KeyRange range)
+    private static void WriteKeyRange(FieldWriter writer, KeyRange range)
     {
         writer.WriteByte(range.IsSingle ? (byte)0 : range.End is null ? (byte)1 : (byte)2);
         writer.WriteBytes(range.Start.Span);
@@ -585,7 +587,7 @@ internal static class CommandCodec
             writer.WriteBytes(end.Span);
     }
 
-    private static KeyRange ReadRange(ref FieldReader reader)
+    private static KeyRange ReadKeyRange(ref FieldReader reader)
     {
         byte rangeKind = reader.ReadByte();
         ReadOnlyMemory<byte> start = ReadKey(ref reader);

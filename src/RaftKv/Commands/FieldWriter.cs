@@ -26,7 +26,7 @@ internal sealed class FieldWriter
         writeFields(writer);
         writer.BeginWritePass();
         writeFields(writer);
-        return writer.DetachWrittenBytes();
+        return writer.GetWrittenBytes();
     }
 
     /// <summary>The number of bytes measured or written so far.</summary>
@@ -103,7 +103,7 @@ internal sealed class FieldWriter
     }
 
     /// <summary>Returns the written bytes. Call <see cref="Reset"/> before using the writer again.</summary>
-    public ReadOnlyMemory<byte> DetachWrittenBytes()
+    public ReadOnlyMemory<byte> GetWrittenBytes()
     {
         Invariant.Check(_buffer is not null && Length == _measuredLength);
         return _buffer.AsMemory(_startOffset, (int)Length);

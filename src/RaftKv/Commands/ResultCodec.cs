@@ -16,23 +16,23 @@ internal static class ResultCodec
     private const byte RangeTag = 3;
     private const byte TransactionTag = 4;
 
-    public static ReadOnlyMemory<byte> Write(in StoreResult result)
+    public static ReadOnlyMemory<byte> Encode(in StoreResult result)
     {
         FieldWriter writer = new();
         WriteResult(writer, result);
         writer.BeginWritePass();
         WriteResult(writer, result);
-        return writer.DetachWrittenBytes();
+        return writer.GetWrittenBytes();
     }
 
-    /// <summary>Like <see cref="Write(in StoreResult)"/>, but small results share an array.</summary>
-    public static ReadOnlyMemory<byte> Write(in StoreResult result, SmallResponseBufferAllocator allocator)
+    /// <summary>Like <see cref="Encode(in StoreResult)"/>, but small results share an array.</summary>
+    public static ReadOnlyMemory<byte> Encode(in StoreResult result, SmallResponseBufferAllocator allocator)
     {
         FieldWriter writer = allocator.Writer;
         writer.Reset();
         WriteResult(writer, result);
         if (writer.Length > SmallResponseBufferAllocator.SmallResponseBytesMax)
-            return Write(result);
+            return Encode(result);
         allocator.BeginResponse(writer);
         WriteResult(writer, result);
         return allocator.EndResponse(writer);
@@ -44,17 +44,17 @@ internal static class ResultCodec
         writer.WriteByte((byte)result.Status);
         writer.WriteVarint(result.Revision);
         writer.WriteVarint(result.CompactedRevision);
-        writer.WriteInt64(result.RequestedRevision);
+        writer.WriteInt64(result.RejectionDetail);
         writer.WriteVarint(result.NumericResult);
         if (result.IsPlainPut)
-            WritePut(writer, result.Revision, null);
+            WritePutResult(writer, result.Revision, null);
         else if (result.Operation is null)
             writer.WriteByte(NoOperationTag);
         else
-            WriteOperation(writer, result.Operation);
+            WriteOperationResult(writer, result.Operation);
     }
 
-    public static OperationStatus TryRead(ReadOnlyMemory<byte> source, out StoreResult result)
+    public static OperationStatus TryDecode(ReadOnlyMemory<byte> source, out StoreResult result)
     {
         FieldReader reader = new(source);
         result = default;
@@ -68,7 +68,7 @@ internal static class ResultCodec
             Status = status,
             Revision = reader.ReadVarint(long.MaxValue),
             CompactedRevision = reader.ReadVarint(long.MaxValue),
-            RequestedRevision = reader.ReadInt64(),
+            RejectionDetail = reader.ReadInt64(),
             NumericResult = reader.ReadVarint(long.MaxValue),
             Operation = ReadOptionalResult(ref reader),
         };
@@ -81,15 +81,15 @@ internal static class ResultCodec
     private static OperationResult? ReadOptionalResult(ref FieldReader reader)
     {
         byte tag = reader.ReadByte();
-        return tag == NoOperationTag ? null : ReadOperation(ref reader, tag, 0);
+        return tag == NoOperationTag ? null : ReadOperationResult(ref reader, tag, 0);
     }
 
-    private static void WriteOperation(FieldWriter writer, OperationResult result)
+    private static void WriteOperationResult(FieldWriter writer, OperationResult result)
     {
         switch (result)
         {
             case PutResult put:
-                WritePut(writer, put.Revision, put.Previous);
+                WritePutResult(writer, put.Revision, put.Previous);
                 break;
             case DeleteResult delete:
                 writer.WriteByte(DeleteTag);
@@ -110,14 +110,14 @@ internal static class ResultCodec
                 writer.WriteFlag(transaction.Succeeded);
                 writer.WriteVarint(transaction.Results.Count);
                 foreach (OperationResult nestedResult in transaction.Results)
-                    WriteOperation(writer, nestedResult);
+                    WriteOperationResult(writer, nestedResult);
                 break;
             default:
                 throw new UnreachableException();
         }
     }
 
-    private static void WritePut(FieldWriter writer, long revision, KeyValue? previousPair)
+    private static void WritePutResult(FieldWriter writer, long revision, KeyValue? previousPair)
     {
         writer.WriteByte(PutTag);
         writer.WriteVarint(revision);
@@ -126,7 +126,7 @@ internal static class ResultCodec
             WritePair(writer, previousPair);
     }
 
-    private static OperationResult? ReadOperation(ref FieldReader reader, byte tag, int depth)
+    private static OperationResult? ReadOperationResult(ref FieldReader reader, byte tag, int depth)
     {
         long revision = reader.ReadVarint(long.MaxValue);
         switch (tag)
@@ -155,7 +155,7 @@ internal static class ResultCodec
         List<OperationResult> results = new(Math.Min(count, CommandCodec.ListInitialCapacityMax));
         for (int i = 0; i < count && !reader.HasFailed; i++)
         {
-            if (ReadOperation(ref reader, reader.ReadByte(), depth) is { } result)
+            if (ReadOperationResult(ref reader, reader.ReadByte(), depth) is { } result)
                 results.Add(result);
         }
         return results;

@@ -26,7 +26,7 @@ internal sealed class SmallResponseBufferAllocator
     /// <summary>Returns the response that was written.</summary>
     public ReadOnlyMemory<byte> EndResponse(FieldWriter writer)
     {
-        ReadOnlyMemory<byte> response = writer.DetachWrittenBytes();
+        ReadOnlyMemory<byte> response = writer.GetWrittenBytes();
         _usedBytes += response.Length;
         return response;
     }

@@ -16,7 +16,7 @@ internal abstract class StoreCommand
     public virtual bool CanGrowStore => false;
 
     /// <summary>Whether the command may use the reserve, and so passes the alarm <see cref="AlarmKind.NoSpace"/>.</summary>
-    public ReservedSpaceAccessReason ReserveUse { get; set; }
+    public ReservedSpaceAccessReason ReservedSpaceReason { get; set; }
 
     /// <summary>Called when the command has its response and the sender no longer uses it.</summary>
     public virtual void OnCompleted()
@@ -42,7 +42,7 @@ internal sealed class PutCommand : StoreCommand
     public override void OnCompleted()
     {
         Operation.ResetForReuse(default, default, PutOptions.Default);
-        ReserveUse = ReservedSpaceAccessReason.None;
+        ReservedSpaceReason = ReservedSpaceAccessReason.None;
         SharedObjectPool<PutCommand>.Return(this);
     }
 }
@@ -65,8 +65,8 @@ internal sealed class CompactCommand(long revision) : StoreCommand
 /// <param name="step">The step.</param>
 /// <param name="revision">The revision that <see cref="ErasureStep.Request"/> returned. Unused in that step.</param>
 /// <param name="memberId">The member that reports, or that repeats a request after the objects' snapshots. Otherwise 0.</param>
-/// <param name="text">The step's text in UTF-8.</param>
-internal sealed class EraseCommand(ErasureStep step, long revision = 0, long memberId = 0, ReadOnlyMemory<byte> text = default) : StoreCommand
+/// <param name="detailText">The step's text in UTF-8.</param>
+internal sealed class EraseCommand(ErasureStep step, long revision = 0, long memberId = 0, ReadOnlyMemory<byte> detailText = default) : StoreCommand
 {
     public ErasureStep Step => step;
 
@@ -74,7 +74,7 @@ internal sealed class EraseCommand(ErasureStep step, long revision = 0, long mem
 
     public long MemberId => memberId;
 
-    public ReadOnlyMemory<byte> Text => text;
+    public ReadOnlyMemory<byte> DetailText => detailText;
 }
 
 /// <summary>Grants a lease.</summary>
@@ -99,10 +99,10 @@ internal sealed class RevokeLeaseCommand(long leaseId) : StoreCommand
 /// Replicates the remaining times of some leases and, from format 6 on, the cluster's clock. It takes effect only in the term in which the leader
 /// measured them, because another leader may have renewed the leases since.
 /// </summary>
-internal sealed class RecordLeaseTimesCommand(long term, IReadOnlyList<LeaseRemainingTime> leaseTimes, ClusterClockReading? clock = null)
+internal sealed class RecordLeaseTimesCommand(long term, IReadOnlyList<LeaseRemainingTime> leaseTimes, ClusterClockReading? clockReading = null)
     : StoreCommand
 {
-    public ClusterClockReading? Clock => clock;
+    public ClusterClockReading? ClockReading => clockReading;
 
     public long Term => term;
 

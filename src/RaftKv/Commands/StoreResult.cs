@@ -74,7 +74,7 @@ internal readonly struct StoreResult
     public required long CompactedRevision { get; init; }
 
     /// <summary>For a rejected command, the revision or lease ID that was unavailable, or the kind of the active alarm.</summary>
-    public long RequestedRevision { get; init; }
+    public long RejectionDetail { get; init; }
 
     /// <summary>A numeric result: the new version of the changed records.</summary>
     public long NumericResult { get; init; }

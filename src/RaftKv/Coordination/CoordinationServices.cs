@@ -55,14 +55,14 @@ internal sealed class CoordinationServices
     {
         ArgumentNullException.ThrowIfNull(store);
         CoordinationServices services = Instances.GetValue(
-            store, static added => new CoordinationServices(added, UnderlyingStoreAccessor.TimeProviderOf(added)));
-        if (services._embeddedStore is { GetHeldLeaseIds: null } member)
-            member.GetHeldLeaseIds = CreateHeldLeaseLister(member);
+            store, static newStore => new CoordinationServices(newStore, UnderlyingStoreAccessor.TimeProviderOf(newStore)));
+        if (services._embeddedStore is { GetHeldLeaseIds: null } embeddedStore)
+            embeddedStore.GetHeldLeaseIds = CreateHeldLeaseLister(embeddedStore);
         return services;
     }
 
     // Lists the leases of all of a member's coordinators. There is one for the member itself, and one for each of its decorators.
-    private static Func<int, long[]> CreateHeldLeaseLister(KeyValueStore member) => countMax =>
-        [.. Instances.Where(pair => pair.Value._embeddedStore == member).SelectMany(
+    private static Func<int, long[]> CreateHeldLeaseLister(KeyValueStore embeddedStore) => countMax =>
+        [.. Instances.Where(pair => pair.Value._embeddedStore == embeddedStore).SelectMany(
             pair => pair.Value._leasePool.ListHeldLeaseIds(countMax)).Take(countMax)];
 }

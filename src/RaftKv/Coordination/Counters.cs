@@ -33,16 +33,16 @@ public sealed class Counters
         cancellationToken.ThrowIfCancellationRequested();
         AdditionBatch batch;
         int index;
-        bool isFirstInBatch;
+        bool shouldStartWriteLoop;
         lock (_lock)
         {
-            isFirstInBatch = !_pendingBatches.TryGetValue(name, out AdditionBatch? pendingBatch);
+            shouldStartWriteLoop = !_pendingBatches.TryGetValue(name, out AdditionBatch? pendingBatch);
             _pendingBatches[name] = batch = pendingBatch ?? new AdditionBatch();
             index = batch.Amounts.Count;
             batch.Amounts.Add(amount);
         }
-        if (isFirstInBatch)
-            _ = WriteBatchAsync(name);
+        if (shouldStartWriteLoop)
+            _ = WritePendingBatchesAsync(name);
         return (await batch.Completion.Task.WaitAsync(cancellationToken).InPlace())[index]
             ?? throw new OverflowException($"Adding {amount} to the counter '{name}' would overflow it. Nothing was added.");
     }
@@ -61,7 +61,7 @@ public sealed class Counters
         : throw new FormatException($"The value of the key '{pair.KeyText}' is not a number, so it cannot be a counter.");
 
     // One loop runs per counter, until no additions are pending.
-    private async Task WriteBatchAsync(string name)
+    private async Task WritePendingBatchesAsync(string name)
     {
         while (true)
         {
@@ -78,8 +78,8 @@ public sealed class Counters
             }
             try
             {
-                long?[] values = await CommitAdditionsAsync(name, batch.Amounts).InPlace();
-                InlineCompletionRunner.RunAsLibraryThread(_store, () => batch.Completion.SetResult(values));
+                long?[] valuesAfterEachAddition = await CommitAdditionsAsync(name, batch.Amounts).InPlace();
+                InlineCompletionRunner.RunAsLibraryThread(_store, () => batch.Completion.SetResult(valuesAfterEachAddition));
             }
             catch (Exception error)
             {
@@ -98,14 +98,14 @@ public sealed class Counters
         while (true)
         {
             long value = ParseValue(currentPair);
-            long?[] values = new long?[amounts.Count];
-            for (int i = 0; i < values.Length; i++)
+            long?[] valuesAfterEachAddition = new long?[amounts.Count];
+            for (int i = 0; i < valuesAfterEachAddition.Length; i++)
             {
                 if ((Int128)value + amounts[i] is var sum && sum >= long.MinValue && sum <= long.MaxValue)
-                    values[i] = value = (long)sum;
+                    valuesAfterEachAddition[i] = value = (long)sum;
             }
             byte[] encodedValue = Encoding.UTF8.GetBytes(value.ToString(CultureInfo.InvariantCulture));
-            Operation[] putOperations = values.All(static result => result is null)
+            Operation[] putOperations = valuesAfterEachAddition.All(static result => result is null)
                 ? []
                 : [Operation.Put(key.Start, encodedValue, PutOptions.KeepingLease(currentPair?.Lease))];
             TransactionResult? commitResult = await _store.TryCommitAsync(
@@ -113,7 +113,7 @@ public sealed class Counters
                     .InPlace();
             _backoff.RecordAttempt(name, currentPair, startTimestamp, writeCount: commitResult is { Succeeded: false } ? 0 : 1);
             if (commitResult is null or { Succeeded: true })
-                return values;
+                return valuesAfterEachAddition;
             startTimestamp = _timeProvider.GetTimestamp();
             currentPair = ((RangeResult)commitResult.Results[0]).Items is [var pair] ? pair : null;
         }

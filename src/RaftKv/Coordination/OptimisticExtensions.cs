@@ -70,7 +70,7 @@ public static class OptimisticExtensions
 
             byte[]? ComputeNewValue(KeyValue? pair)
             {
-                value = update(pair is null ? default : JsonValueDeserializer.Read(pair, type));
+                value = update(pair is null ? default : JsonValueDeserializer.Deserialize(pair, type));
                 return value is null ? null : JsonSerializer.SerializeToUtf8Bytes(value, type);
             }
         }

@@ -21,7 +21,7 @@ public static class ViewExtensions
             store,
             KeyRange.Prefix(prefix),
             (previous, changes, revision) =>
-                PrefixSnapshot<T>.Apply(previous, changes.Select(change => (change.Key[prefix.Length..], change.Pair)), revision, type),
+                PrefixSnapshot<T>.ApplyChanges(previous, changes.Select(change => (change.Key[prefix.Length..], change.Pair)), revision, type),
             UnderlyingStoreAccessor.TimeProviderOf(store),
             nameof(PrefixView<>));
         await rangeCache.StartAsync(cancellationToken).InPlace();

@@ -10,20 +10,21 @@ namespace RaftKv;
 /// </summary>
 /// <param name="store">The store.</param>
 /// <param name="range">The keys.</param>
-/// <param name="apply">
+/// <param name="applyChanges">
 /// Builds the next copy from the previous one (null after a full read), the changes (a null pair is a deletion) and the revision.
 /// </param>
-/// <param name="time">The clock for retry delays.</param>
+/// <param name="timeProvider">The clock for retry delays.</param>
 /// <param name="ownerName">The object name for <see cref="ObjectDisposedException"/>.</param>
 [SuppressMessage("Design", "CA1001", Justification = "Without a timer its source holds nothing.")]
 internal sealed class WatchedRangeCache<TCopy>(
-    IKeyValueStore store, KeyRange range, Func<TCopy?, IEnumerable<(string Key, KeyValue? Pair)>, long, TCopy> apply, TimeProvider time,
+    IKeyValueStore store, KeyRange range, Func<TCopy?, IEnumerable<(string Key, KeyValue? Pair)>, long, TCopy> applyChanges,
+    TimeProvider timeProvider,
     string ownerName)
     where TCopy : class
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
 
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly CancellationTokenSource _stopSource = new();
     private TaskCompletionSource _changedSignal = NewSignal();
     private TCopy? _current;
     private long _revision;
@@ -45,7 +46,7 @@ internal sealed class WatchedRangeCache<TCopy>(
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         await ReloadAsync(cancellationToken).ConfigureAwait(false);
-        Completion = RunAsync();
+        Completion = RunWatchLoopAsync();
     }
 
     /// <summary>Yields the current copy, and then each newer one. Changes in quick succession may be combined.</summary>
@@ -66,7 +67,7 @@ internal sealed class WatchedRangeCache<TCopy>(
 
     public async ValueTask StopAsync()
     {
-        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _stopSource.CancelAsync().ConfigureAwait(false);
         await Completion.ConfigureAwait(false);
     }
 
@@ -83,7 +84,7 @@ internal sealed class WatchedRangeCache<TCopy>(
                 RangeOptions rangeOptions = new() { Revision = revision };
                 await foreach (KeyValue pair in store.EnumerateAsync(range, rangeOptions, cancellationToken).ConfigureAwait(false))
                     pairs.Add((pair.KeyText, pair));
-                Publish(null, pairs, revision);
+                ApplyAndPublish(null, pairs, revision);
                 return;
             }
             catch (CompactedException)
@@ -93,31 +94,31 @@ internal sealed class WatchedRangeCache<TCopy>(
         }
     }
 
-    private async Task RunAsync()
+    private async Task RunWatchLoopAsync()
     {
         for (bool needsReload = false; ;)
         {
             try
             {
                 if (needsReload)
-                    await ReloadAsync(_stopping.Token).ConfigureAwait(false);
+                    await ReloadAsync(_stopSource.Token).ConfigureAwait(false);
                 needsReload = false;
                 WatchOptions watchOptions = new() { FromRevision = _revision + 1, ReportsProgress = true };
-                await foreach (WatchBatch batch in store.WatchAsync(range, watchOptions, _stopping.Token).ConfigureAwait(false))
-                    Publish(Current, batch.Events.Select(ToChange), batch.Revision);
+                await foreach (WatchBatch batch in store.WatchAsync(range, watchOptions, _stopSource.Token).ConfigureAwait(false))
+                    ApplyAndPublish(Current, batch.Events.Select(ToChange), batch.Revision);
             }
             catch (CompactedException)
             {
                 // The watch was interrupted for so long that its revision was compacted.
                 needsReload = true;
             }
-            catch (RaftKvException failure) when (TransientErrors.Contains(failure.Error) && !_stopping.IsCancellationRequested)
+            catch (RaftKvException failure) when (TransientErrors.Contains(failure.Error) && !_stopSource.IsCancellationRequested)
             {
-                await Task.Delay(RetryDelay, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(RetryDelay, timeProvider, _stopSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
             catch (Exception reason)
             {
-                Volatile.Write(ref _failure, _stopping.IsCancellationRequested ? null : reason);
+                Volatile.Write(ref _failure, _stopSource.IsCancellationRequested ? null : reason);
                 Volatile.Write(ref _watchEndReason, _failure ?? new ObjectDisposedException(ownerName));
                 SignalChanged();
                 return;
@@ -127,9 +128,9 @@ internal sealed class WatchedRangeCache<TCopy>(
 
     private static (string, KeyValue?) ToChange(WatchEvent change) => (System.Text.Encoding.UTF8.GetString(change.Key.Span), change.Current);
 
-    private void Publish(TCopy? previous, IEnumerable<(string, KeyValue?)> changes, long revision)
+    private void ApplyAndPublish(TCopy? previous, IEnumerable<(string, KeyValue?)> changes, long revision)
     {
-        Volatile.Write(ref _current, apply(previous, changes, revision));
+        Volatile.Write(ref _current, applyChanges(previous, changes, revision));
         _revision = revision;
         SignalChanged();
     }

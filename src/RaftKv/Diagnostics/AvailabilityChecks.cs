@@ -55,20 +55,20 @@ internal static class AvailabilityChecks
         string[] missingVoterNames =
             [.. voters.Where(voter => runningMembers.All(report => report.Id != voter.Id)).Select(static voter => voter.Name)];
         int reachableVoterCount = voters.Length - missingVoterNames.Length;
-        if (!QuorumLossDiagnosis.IsLost(voters.Length, reachableVoterCount))
+        if (!QuorumLossDiagnosis.IsQuorumLost(voters.Length, reachableVoterCount))
         {
             return new Finding(
                 CheckNames.Quorum, IsCritical: true, [], "There is no leader although a quorum of voters is reachable, so writes fail.",
                 "Read the members' logs. Elections fail if a disk or the network takes longer than the election timeout: raise `TickInterval` "
                 + "(server: `--election-timeout`).");
         }
-        string mostUpToDateName = facts.NameOf(runningMembers.MaxBy(static report => (report.LastTerm, report.LastIndex))!.Id);
+        string mostUpToDateMemberName = facts.NameOf(runningMembers.MaxBy(static report => (report.LastTerm, report.LastIndex))!.Id);
         return new Finding(
             CheckNames.Quorum, IsCritical: true, missingVoterNames,
             $"The quorum is lost, so writes fail: {reachableVoterCount} of {voters.Length} voters are reachable. Missing: "
                 + $"{FormatMembers(missingVoterNames)}.",
-            $"Start the missing members, or repair the network. Only if they are permanently lost, stop member {mostUpToDateName}, which has the "
-            + "newest log of the reachable members, and run `raftkv force-new-cluster` on its directory.");
+            $"Start the missing members, or repair the network. Only if they are permanently lost, stop member {mostUpToDateMemberName}, "
+            + "which has the newest log of the reachable members, and run `raftkv force-new-cluster` on its directory.");
     }
 
     private static IEnumerable<Finding> CheckUnreachable(ClusterFacts facts)
@@ -114,7 +114,7 @@ internal static class AvailabilityChecks
 
     private static IEnumerable<Finding> CheckLag(ClusterFacts facts, ClusterFacts earlierFacts)
     {
-        foreach (ListedMember member in facts.Members.Where(member => earlierFacts.Members.Any(known => known.Id == member.Id)))
+        foreach (ListedMember member in facts.Members.Where(member => earlierFacts.Members.Any(earlierMember => earlierMember.Id == member.Id)))
         {
             if (EntriesBehind(facts, earlierFacts, member.Id) is not (> 0 and var entriesBehind)
                 || facts.FactsOf(member.Id) is { IsRebuilding: true } or { IsRepairing: true } or { Fault: not null })

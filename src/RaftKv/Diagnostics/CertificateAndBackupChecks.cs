@@ -49,7 +49,7 @@ internal static class CertificateAndBackupChecks
 
     private static IEnumerable<Finding> CheckBackups(ClusterFacts facts)
     {
-        if (facts.FindBackup() is not { } backup || backup is { IsOverdue: false, Failure: null })
+        if (facts.FindLatestBackupStatus() is not { } backup || backup is { IsOverdue: false, Failure: null })
             yield break;
         string lastBackupText = backup.AgeSeconds is { } ageSeconds
             ? $"The last good backup is {FormatDuration(TimeSpan.FromSeconds(ageSeconds))} old."

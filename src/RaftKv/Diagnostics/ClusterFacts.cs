@@ -34,7 +34,7 @@ internal sealed class ClusterFacts
         (FindLeader() ?? Answers.Where(static report => report.Leader is not null).MaxBy(static report => report.Term))?.Health;
 
     /// <summary>Returns the most recent backup status that any member reports, or null if no member has backups configured.</summary>
-    public BackupFacts? FindBackup() => Answers.Select(static report => report.Backup).OfType<BackupFacts>()
+    public BackupFacts? FindLatestBackupStatus() => Answers.Select(static report => report.Backup).OfType<BackupFacts>()
         // Prefer a status with a failure, because only some members can detect that the leader's backups do not match their encryption keys.
         .MinBy(static backup => (backup.IsOverdue, backup.Failure is null, backup.AgeSeconds ?? double.MaxValue));
 }

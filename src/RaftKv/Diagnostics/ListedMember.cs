@@ -33,7 +33,7 @@ internal sealed record ListedMember(long Id, string Name, bool Votes, string? Ad
         _ => "witness",
     };
 
-    public static ListedMember Of(MemberEntry entry, string name, string serverName = "") =>
+    public static ListedMember FromEntry(MemberEntry entry, string name, string serverName = "") =>
         new(entry.Member, name, entry.Kind is MemberKind.Voter or MemberKind.Witness, entry.Address) { Kind = entry.Kind, ServerName = serverName };
 
     /// <summary>Leader, follower or candidate for a voter, and the kind for any other member, in lowercase.</summary>

@@ -20,7 +20,7 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
 
     private readonly ConcurrentDictionary<long, PendingQuery> _pendingQueries = new();
     private readonly Lock _lock = new();
-    private readonly HashSet<(NodeId Requester, long Number)> _requestsInFlight = [];
+    private readonly HashSet<(NodeId Requester, long Number)> _requestsBeingServed = [];
     private bool _isHashing;
 
     /// <summary>Repeats a request until all expected members have responded, or the timeout expires.</summary>
@@ -64,7 +64,7 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
         if (DiagnosticsDatagram.Decode(datagram.Span) is not { } message)
             return;
         if (message.Facts is null)
-            BeginResponse(from, message);
+            ScheduleResponse(from, message);
         else
             HandleResponse(from, message);
     }
@@ -74,7 +74,7 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
         foreach (NodeId member in members.Where(member => !pendingQuery.Responses.ContainsKey(member)))
         {
             if (member == node.Status.NodeId)
-                BeginResponse(member, request);
+                ScheduleResponse(member, request);
             else
                 node.SendDatagram(member, request.Encode());
         }
@@ -90,13 +90,13 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
     }
 
     // Collects the facts on a read thread, because connection and timer threads must not block on the disk.
-    private void BeginResponse(NodeId requester, DiagnosticsDatagram request)
+    private void ScheduleResponse(NodeId requester, DiagnosticsDatagram request)
     {
         bool needsHash = request.HashRevision > 0;
         lock (_lock)
         {
-            if (node.Status.StopReason is not null || _requestsInFlight.Count == ConcurrentRequestsMax || (needsHash && _isHashing)
-                || !_requestsInFlight.Add((requester, request.RequestId)))
+            if (node.Status.StopReason is not null || _requestsBeingServed.Count == ConcurrentRequestsMax || (needsHash && _isHashing)
+                || !_requestsBeingServed.Add((requester, request.RequestId)))
                 return;
             _isHashing |= needsHash;
         }
@@ -108,7 +108,7 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
         DiagnosticsDatagram response = request with { Facts = collectFacts(request.HashRevision) };
         lock (_lock)
         {
-            _requestsInFlight.Remove((requester, request.RequestId));
+            _requestsBeingServed.Remove((requester, request.RequestId));
             _isHashing &= request.HashRevision <= 0;
         }
         if (requester == node.Status.NodeId)

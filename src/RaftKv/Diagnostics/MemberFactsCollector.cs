@@ -13,12 +13,12 @@ namespace RaftKv.Diagnostics;
 /// <param name="machine">The member's state machine.</param>
 /// <param name="reader">Reads the store.</param>
 /// <param name="options">The store's options.</param>
-/// <param name="snapshot">Returns the member's status.</param>
-/// <param name="addFacts">Adds the facts of higher-level components. It must not read files.</param>
+/// <param name="getStoreStatus">Returns the member's status.</param>
+/// <param name="addComponentFacts">Adds the facts of higher-level components. It must not read files.</param>
 /// <param name="getBackupStatus">Returns the backup status.</param>
 internal sealed class MemberFactsCollector(
-    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, KeyValueStoreOptions options, Func<KeyValueStoreStatus> snapshot,
-    Action<MemberFacts> addFacts, Func<BackupStatus?> getBackupStatus)
+    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, KeyValueStoreOptions options, Func<KeyValueStoreStatus> getStoreStatus,
+    Action<MemberFacts> addComponentFacts, Func<BackupStatus?> getBackupStatus)
 {
     /// <summary>The maximum length of each list, so that the facts fit in a datagram.</summary>
     public const int ListedItemsMax = 256;
@@ -31,7 +31,7 @@ internal sealed class MemberFactsCollector(
     /// <summary>Returns the facts that are available without reading any file.</summary>
     public MemberFacts CollectWithoutDiskAccess()
     {
-        KeyValueStoreStatus storeStatus = snapshot();
+        KeyValueStoreStatus storeStatus = getStoreStatus();
         RaftNodeStatus status = storeStatus.NodeStatus!;
         MemberFacts facts = new()
         {
@@ -68,7 +68,7 @@ internal sealed class MemberFactsCollector(
             ],
             Alarms = [.. machine.Alarms.Select(static alarm => new AlarmFacts(alarm.Kind.ToString(), alarm.EndsByItself)).Distinct()],
         };
-        addFacts(facts);
+        addComponentFacts(facts);
         return facts;
     }
 
@@ -90,11 +90,12 @@ internal sealed class MemberFactsCollector(
     {
         try
         {
-            long memoryBytes = options.DivideMemoryBudget().AnswerBytes;
-            facts.Hash = reader.Read(snapshot =>
-                snapshot.TryHash(
-                    revision, Machine.TransientValueRuleRecords.Read(snapshot), memoryBytes, out uint hash) == Storage.Mvcc.RevisionStatus.Ok
-                    ? new HashFacts(snapshot.CompactedRevision, revision, hash)
+            long hashMemoryBytesMax = options.DivideMemoryBudget().AnswerBytes;
+            facts.Hash = reader.Read(readView =>
+                readView.TryHash(
+                    revision, Machine.TransientValueRuleRecords.ReadAll(readView), hashMemoryBytesMax,
+                    out uint hash) == Storage.Mvcc.RevisionStatus.Ok
+                    ? new HashFacts(readView.CompactedRevision, revision, hash)
                     : null);
         }
         catch (RaftKvException e)
@@ -114,10 +115,10 @@ internal sealed class MemberFactsCollector(
             {
                 certificateFacts.AddRange(
                     ChainOf(certificateSource.Current()).Concat(ChainOf(certificateSource.CurrentForDialing())).Select(
-                        certificate => Describe("members", certificate)));
+                        certificate => ToCertificateFacts("members", certificate)));
             }
             foreach ((string purpose, Func<X509Certificate2Collection> getCertificates) in CertificateSourcesByPurpose)
-                certificateFacts.AddRange(getCertificates().Select(certificate => Describe(purpose, certificate)));
+                certificateFacts.AddRange(getCertificates().Select(certificate => ToCertificateFacts(purpose, certificate)));
         }
         catch (Exception e)
         {
@@ -134,6 +135,6 @@ internal sealed class MemberFactsCollector(
             certificates.TrustedRoots.Where(root => root.Subject == chain[^1].Issuer).OrderBy(static root => root.NotAfter).TakeLast(1));
     }
 
-    private static CertificateFacts Describe(string purpose, X509Certificate2 certificate) =>
+    private static CertificateFacts ToCertificateFacts(string purpose, X509Certificate2 certificate) =>
         new(purpose, certificate.Subject, certificate.NotBefore.ToUniversalTime(), certificate.NotAfter.ToUniversalTime());
 }

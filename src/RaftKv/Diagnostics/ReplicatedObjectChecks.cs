@@ -31,5 +31,5 @@ internal static class ReplicatedObjectChecks
         .OrderBy(static replica => replica.Facts.Name, StringComparer.Ordinal);
 
     /// <summary>Returns the number of replicas that did not fit in the members' responses. Healthy replicas are omitted first.</summary>
-    public static int CountUnlistedObjects(ClusterFacts facts) => facts.Answers.Sum(static report => report.ObjectCount - report.Objects.Count);
+    public static int CountUnlistedReplicas(ClusterFacts facts) => facts.Answers.Sum(static report => report.ObjectCount - report.Objects.Count);
 }

@@ -17,26 +17,26 @@ internal static class StorageChecks
 
     public static IEnumerable<Finding> Run(ClusterFacts facts) =>
         facts.Answers.SelectMany(report => CheckDisk(report, facts.NameOf(report.Id)))
-            .Concat(CheckAlarms(facts)).Concat(CheckGrowth(facts)).Concat(CheckHashes(facts));
+            .Concat(CheckAlarms(facts)).Concat(CheckQuotaAndHistorySize(facts)).Concat(CheckHashes(facts));
 
-    private static IEnumerable<Finding> CheckDisk(MemberFacts report, string name)
+    private static IEnumerable<Finding> CheckDisk(MemberFacts report, string memberName)
     {
         if (report is { Flushes: >= FlushSamplesMin, FlushMilliseconds: >= FlushMillisecondsMax })
         {
             string leaderAdvice = report.Leader == report.Id ? " Meanwhile, transfer leadership with `raftkv move-leader`." : "";
             yield return new Finding(
-                CheckNames.Flush, IsCritical: false, [name],
-                $"The disk of member {name} is slow: half of its last {report.Flushes} flushes took {FormatNumber(report.FlushMilliseconds)} ms or "
-                + "more.",
+                CheckNames.Flush, IsCritical: false, [memberName],
+                $"The disk of member {memberName} is slow: half of its last {report.Flushes} flushes took "
+                + $"{FormatNumber(report.FlushMilliseconds)} ms or more.",
                 $"Move the log to a separate, fast disk with `LogDirectory` (server: `--wal-dir`).{leaderAdvice}");
         }
         if (report.IsShortOfSpace || report.FreeBytes < FreeBytesMin + report.StoreBytesUsed)
         {
             yield return new Finding(
-                CheckNames.Space, report.IsShortOfSpace, [name],
+                CheckNames.Space, report.IsShortOfSpace, [memberName],
                 report.IsShortOfSpace
-                    ? $"The disk of member {name} is full, so the member rejects puts."
-                    : $"The disk of member {name} has only {FormatSize(report.FreeBytes!.Value)} free.",
+                    ? $"The disk of member {memberName} is full, so the member rejects puts."
+                    : $"The disk of member {memberName} has only {FormatSize(report.FreeBytes!.Value)} free.",
                 $"Free space on the disk or enlarge it; or {FreeSpaceAdvice}.");
         }
     }
@@ -46,7 +46,7 @@ internal static class StorageChecks
     {
         foreach (IGrouping<string, AlarmFacts> alarms in FindMostUpToDateMember(facts)?.Alarms.GroupBy(static alarm => alarm.Kind) ?? [])
         {
-            string clearAdvice = alarms.All(static alarm => alarm.EndsByItself)
+            string alarmClearingAdvice = alarms.All(static alarm => alarm.EndsByItself)
                 ? "The alarm then clears automatically."
                 : "Then run `raftkv disarm`.";
             (string reason, string nextStep) = alarms.Key switch
@@ -58,11 +58,11 @@ internal static class StorageChecks
             };
             yield return new Finding(
                 CheckNames.Alarm, IsCritical: true, [], $"The alarm {alarms.Key} is active, so puts are rejected: {reason}.",
-                $"{nextStep} {clearAdvice}");
+                $"{nextStep} {alarmClearingAdvice}");
         }
     }
 
-    private static IEnumerable<Finding> CheckGrowth(ClusterFacts facts)
+    private static IEnumerable<Finding> CheckQuotaAndHistorySize(ClusterFacts facts)
     {
         MemberFacts? fullestMember = facts.Answers.Where(static report => report.QuotaBytes > 0 && report.StoreBytesUsed >= report.QuotaBytes / 5 * 4)
             .MaxBy(static report => (double)report.StoreBytesUsed / report.QuotaBytes);
@@ -87,14 +87,15 @@ internal static class StorageChecks
     {
         foreach (MemberFacts report in facts.Answers.Where(static report => report.IsRebuilding || report.Damage is not null))
         {
-            string name = facts.NameOf(report.Id);
+            string memberName = facts.NameOf(report.Id);
             yield return report.Damage is { } damage
                 ? new Finding(
-                    CheckNames.Hash, IsCritical: true, [name], $"The store of member {name} cannot be read: {damage}",
+                    CheckNames.Hash, IsCritical: true, [memberName], $"The store of member {memberName} cannot be read: {damage}",
                     "Check its disk. If there is another voter, the member rebuilds damaged data automatically. If reads keep failing, restart it "
                     + "with an empty directory on another disk, or restore a backup if it is the only member.")
                 : new Finding(
-                    CheckNames.Hash, IsCritical: false, [name], $"The state of member {name} was damaged or had diverged, and is being rebuilt.",
+                    CheckNames.Hash, IsCritical: false, [memberName],
+                    $"The state of member {memberName} was damaged or had diverged, and is being rebuilt.",
                     "Wait for the rebuild. If it happens again, check the memory and the disk of its machine.");
         }
         // Compare only hashes over the same revisions. A compaction legitimately changes the hash.

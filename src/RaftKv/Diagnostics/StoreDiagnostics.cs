@@ -13,12 +13,12 @@ public sealed class StoreDiagnostics
     private static readonly TimeSpan HashTimeout = TimeSpan.FromSeconds(30);
 
     private readonly IRaftNode _node;
-    private readonly MemberFactsCollector _inspector;
+    private readonly MemberFactsCollector _factsCollector;
 
-    internal StoreDiagnostics(IRaftNode node, string cluster, MemberFactsCollector inspector)
+    internal StoreDiagnostics(IRaftNode node, string clusterId, MemberFactsCollector factsCollector)
     {
-        (_node, ClusterId, _inspector) = (node, cluster, inspector);
-        Exchange = new MemberDiagnosticsExchange(node, inspector.CollectAll);
+        (_node, ClusterId, _factsCollector) = (node, clusterId, factsCollector);
+        DiagnosticsExchange = new MemberDiagnosticsExchange(node, factsCollector.CollectAll);
     }
 
     /// <inheritdoc cref="KeyValueStoreOptions.ClusterId"/>
@@ -28,7 +28,7 @@ public sealed class StoreDiagnostics
     /// <value>By default, the member's ID in decimal. A server uses hexadecimal, as etcd does.</value>
     public Func<NodeId, string> NameOf { get; set; } = static member => member.ToString();
 
-    internal MemberDiagnosticsExchange Exchange { get; }
+    internal MemberDiagnosticsExchange DiagnosticsExchange { get; }
 
     /// <summary>Returns a server's <c>--name</c>, or an empty string if the member has none.</summary>
     internal Func<NodeId, string> ServerNameOf { get; set; } = static _ => "";
@@ -43,22 +43,22 @@ public sealed class StoreDiagnostics
     public async Task<string> CollectAsync(bool withHashes, CancellationToken cancellationToken = default)
     {
         RaftNodeStatus status = _node.Status;
-        ListedMember[] members = [.. _node.Members.List().Select(member => ListedMember.Of(MemberEntry.Of(member), NameOf(member.NodeId)))];
+        ListedMember[] members = [.. _node.Members.List().Select(member => ListedMember.FromEntry(MemberEntry.Of(member), NameOf(member.NodeId)))];
         List<MemberFacts> reports = [];
         if (status.StopReason is null)
         {
-            NodeId[] targets =
+            NodeId[] membersToQuery =
             [
                 .. members.OrderBy(static member => !member.Votes).Select(static member => new NodeId(member.Id)).Prepend(status.NodeId).Distinct()
                     .Take(MemberFactsCollector.ListedItemsMax),
             ];
-            NodeId[] expectedMembers = [.. targets.Where(member => member == status.NodeId || status.Health?.Absent.Contains(member) != true)];
-            reports = await Exchange.QueryAsync(targets, expectedMembers, 0, QueryTimeout, cancellationToken).InPlace();
+            NodeId[] expectedMembers = [.. membersToQuery.Where(member => member == status.NodeId || status.Health?.Absent.Contains(member) != true)];
+            reports = await DiagnosticsExchange.QueryAsync(membersToQuery, expectedMembers, 0, QueryTimeout, cancellationToken).InPlace();
             if (withHashes)
                 await AddHashesAsync(reports, cancellationToken).InPlace();
         }
         if (reports.All(report => report.Id != status.NodeId.Value))
-            reports.Add(_inspector.CollectWithoutDiskAccess());
+            reports.Add(_factsCollector.CollectWithoutDiskAccess());
         ClusterFacts facts = new()
         {
             Cluster = ClusterId,
@@ -76,7 +76,7 @@ public sealed class StoreDiagnostics
     {
         ArgumentException.ThrowIfNullOrEmpty(purpose);
         ArgumentNullException.ThrowIfNull(current);
-        _inspector.CertificateSourcesByPurpose[purpose] = current;
+        _factsCollector.CertificateSourcesByPurpose[purpose] = current;
     }
 
     /// <summary>Returns the member's name, if it has one, and its ID, as <c>raftkv status</c> lists them.</summary>
@@ -89,9 +89,10 @@ public sealed class StoreDiagnostics
         MemberFacts[] eligibleReports = [.. reports.Where(report => report.Revision >= Math.Max(1, compactedRevision) && !report.IsRebuilding)];
         if (eligibleReports.Length == 0)
             return;
-        NodeId[] targets = [.. eligibleReports.Select(static report => new NodeId(report.Id))];
+        NodeId[] membersToQuery = [.. eligibleReports.Select(static report => new NodeId(report.Id))];
         long revision = eligibleReports.Min(static report => report.Revision);
-        foreach (MemberFacts hashReport in await Exchange.QueryAsync(targets, targets, revision, HashTimeout, cancellationToken).InPlace())
+        foreach (MemberFacts hashReport in await DiagnosticsExchange.QueryAsync(
+            membersToQuery, membersToQuery, revision, HashTimeout, cancellationToken).InPlace())
         {
             if (reports.Find(report => report.Id == hashReport.Id) is { } originalReport)
                 (originalReport.Hash, originalReport.Damage) = (hashReport.Hash, hashReport.Damage);

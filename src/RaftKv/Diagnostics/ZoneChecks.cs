@@ -18,15 +18,15 @@ internal static class ZoneChecks
         // If the zones differ by only one voter, the change would just move the imbalance to the other zone.
         if (learner is null || quorumZone.Count() - votersByZone[ZoneOf(facts, learner)!].Count() < 2)
             yield break;
-        string[] names = [.. quorumZone.Select(static member => member.Name)];
+        string[] quorumZoneVoterNames = [.. quorumZone.Select(static member => member.Name)];
         yield return new Finding(
-            CheckNames.Zone, IsCritical: false, names,
-            $"Zone {quorumZone.Key} holds a quorum ({FormatMembers(names)}), so its failure stops all writes. Member {learner.Name} in zone "
-            + $"{ZoneOf(facts, learner)} does not vote.",
+            CheckNames.Zone, IsCritical: false, quorumZoneVoterNames,
+            $"Zone {quorumZone.Key} holds a quorum ({FormatMembers(quorumZoneVoterNames)}), so its failure stops all writes. "
+            + $"Member {learner.Name} in zone {ZoneOf(facts, learner)} does not vote.",
             facts.Answers.Any(static report => report.VotersWanted > 0)
                 ? $"The cluster moves a vote automatically once member {learner.Name} has been healthy for some minutes. If not, check its disk and "
                     + "network."
-                : $"Run `raftkv member promote {learner.Name}`, and then `raftkv member demote {names[^1]}`.");
+                : $"Run `raftkv member promote {learner.Name}`, and then `raftkv member demote {quorumZoneVoterNames[^1]}`.");
     }
 
     /// <summary>Describes the voters' zones for the report, even if no better placement is possible. Empty if no voter has a zone.</summary>
@@ -37,10 +37,10 @@ internal static class ZoneChecks
             yield break;
         IEnumerable<string> zoneDescriptions =
             votersByZone.OrderBy(static zone => zone.Key, StringComparer.Ordinal).Select(static zone => $"{zone.Count()} in {zone.Key}");
-        IEnumerable<string> votersWithoutZone = facts.Members.Where(member => member.Votes && ZoneOf(facts, member) is null)
+        IEnumerable<string> unzonedVoterDescriptions = facts.Members.Where(member => member.Votes && ZoneOf(facts, member) is null)
             .CountBy(member => facts.FactsOf(member.Id) is null ? "not examined" : "without a zone")
             .Select(static group => $"{group.Value} {group.Key}");
-        yield return $"Voters by zone: {string.Join(", ", zoneDescriptions.Concat(votersWithoutZone))}."
+        yield return $"Voters by zone: {string.Join(", ", zoneDescriptions.Concat(unzonedVoterDescriptions))}."
             + (ZoneWithQuorum(facts, votersByZone) is { } quorumZone ? $" The cluster does not tolerate the failure of zone {quorumZone.Key}." : "");
     }
 

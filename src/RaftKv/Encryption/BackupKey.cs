@@ -13,9 +13,9 @@ internal sealed class BackupKey
 
     private readonly byte[] _stretchedKey;
 
-    public BackupKey(string text)
+    public BackupKey(string keyText)
     {
-        _stretchedKey = new SharedSecretKeys(text).DerivedKey;
+        _stretchedKey = new SharedSecretKeys(keyText).DerivedKey;
         Span<byte> id = stackalloc byte[sizeof(long)];
         HKDF.Expand(HashAlgorithmName.SHA256, _stretchedKey, id, "raftkv backup key id"u8);
         Id = BinaryPrimitives.ReadInt64LittleEndian(id) | 1;
@@ -29,10 +29,10 @@ internal sealed class BackupKey
     /// <summary>
     /// Creates the cipher of one file. Its key depends on the name and the salt, so renamed files and parts of other files are rejected.
     /// </summary>
-    public AesGcm CreateFileCipher(string name, ReadOnlySpan<byte> salt)
+    public AesGcm CreateFileCipher(string fileName, ReadOnlySpan<byte> salt)
     {
-        Span<byte> key = stackalloc byte[KeyBytes];
-        HKDF.DeriveKey(HashAlgorithmName.SHA256, _stretchedKey, key, salt, Encoding.UTF8.GetBytes($"raftkv backup file {name}"));
-        return new AesGcm(key, EncryptedBackupFormat.TagBytes);
+        Span<byte> fileKey = stackalloc byte[KeyBytes];
+        HKDF.DeriveKey(HashAlgorithmName.SHA256, _stretchedKey, fileKey, salt, Encoding.UTF8.GetBytes($"raftkv backup file {fileName}"));
+        return new AesGcm(fileKey, EncryptedBackupFormat.TagBytes);
     }
 }

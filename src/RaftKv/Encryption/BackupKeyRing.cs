@@ -29,16 +29,16 @@ internal sealed class BackupKeyRing
     public bool IsEmpty => _keys.Length == 0;
 
     /// <summary>Validates a configured key. The message never includes the key.</summary>
-    public static string? Validate(string setting, string? key) => key switch
+    public static string? GetValidationError(string settingName, string? key) => key switch
     {
         null => null,
         _ when SecretRedactor.IsPath(key) =>
-            $"{setting} looks like the path of a file, but must be the key itself. An application reads the file with "
+            $"{settingName} looks like the path of a file, but must be the key itself. An application reads the file with "
             + "File.ReadAllText(path) or AddKeyPerFile, and raftkv takes the path as --backup-encryption-key-file.",
         _ when key.Trim().Length < KeyLengthMin =>
-            $"{setting} must have {KeyLengthMin} characters or more. Generate a key with 'openssl rand -hex 32'.",
+            $"{settingName} must have {KeyLengthMin} characters or more. Generate a key with 'openssl rand -hex 32'.",
         _ when PlaceholderSecretDetector.IsPlaceholder(key) =>
-            $"{setting} looks like a placeholder. Check that the variable was expanded, or generate a key with 'openssl rand -hex 32'.",
+            $"{settingName} looks like a placeholder. Check that the variable was expanded, or generate a key with 'openssl rand -hex 32'.",
         _ => null,
     };
 

@@ -14,17 +14,17 @@ internal sealed class DecryptingStream : SequentialStream
     private readonly AesGcm? _cipher;
     private readonly byte[] _buffer = new byte[HeaderBytes];
     private ReadOnlyMemory<byte> _unreadPlaintext;
-    private long _offset;
+    private long _fileOffset;
     private long _partNumber;
-    private bool _hasEnded;
+    private bool _hasDecryptedLastPart;
 
     /// <param name="file">The file, at its beginning.</param>
     /// <param name="name">The name that the file was encrypted under.</param>
-    /// <param name="keys">The keys to choose from.</param>
+    /// <param name="keyRing">The keys to choose from.</param>
     /// <param name="displayName">What messages call the file. The default is its name.</param>
     /// <exception cref="InvalidDataException">The header is truncated or damaged. Reads throw it for the rest of the file.</exception>
     /// <exception cref="RaftKvException">The file needs another key. That is not damage, so no caller may skip or replace the file.</exception>
-    public DecryptingStream(Stream file, string name, BackupKeyRing keys, string? displayName = null)
+    public DecryptingStream(Stream file, string name, BackupKeyRing keyRing, string? displayName = null)
     {
         _file = file;
         int bytesRead = file.ReadAtLeast(_buffer.AsSpan(0, KeyIdOffset), KeyIdOffset, throwOnEndOfStream: false);
@@ -33,13 +33,13 @@ internal sealed class DecryptingStream : SequentialStream
             _unreadPlaintext = _buffer.AsMemory(0, bytesRead);
             return;
         }
-        _offset = bytesRead;
+        _fileOffset = bytesRead;
         FillFromFile(_buffer.AsSpan(KeyIdOffset));
         // Without the checksum, a damaged key ID would be reported as a wrong key.
         if (Crc32C.Compute(_buffer.AsSpan(..ChecksumOffset)) != BinaryPrimitives.ReadUInt32LittleEndian(_buffer.AsSpan(ChecksumOffset)))
             throw new InvalidDataException("its encryption header is damaged");
         KeyId = BinaryPrimitives.ReadInt64LittleEndian(_buffer.AsSpan(KeyIdOffset));
-        BackupKey key = keys.Find(KeyId) ?? throw MissingKeyError(displayName ?? name, keys);
+        BackupKey key = keyRing.Find(KeyId) ?? throw MissingKeyError(displayName ?? name, keyRing);
         _cipher = key.CreateFileCipher(name, _buffer.AsSpan(SaltOffset..ChecksumOffset));
         _buffer = new byte[PartContentBytes + TagBytes];
     }
@@ -51,7 +51,7 @@ internal sealed class DecryptingStream : SequentialStream
     {
         if (_unreadPlaintext.IsEmpty && _cipher is null)
             return _file.Read(buffer);
-        if (_unreadPlaintext.IsEmpty && !_hasEnded)
+        if (_unreadPlaintext.IsEmpty && !_hasDecryptedLastPart)
             DecryptPart(_cipher!);
         int count = Math.Min(buffer.Length, _unreadPlaintext.Length);
         _unreadPlaintext.Span[..count].CopyTo(buffer);
@@ -73,15 +73,15 @@ internal sealed class DecryptingStream : SequentialStream
         base.Dispose(disposing);
     }
 
-    private RaftKvException MissingKeyError(string displayName, BackupKeyRing keys) => new(
-        $"{displayName} is encrypted with {keys.DescribeMissingKey(KeyId)}. Set the key that encrypted the file as BackupEncryptionKey or "
+    private RaftKvException MissingKeyError(string displayName, BackupKeyRing keyRing) => new(
+        $"{displayName} is encrypted with {keyRing.DescribeMissingKey(KeyId)}. Set the key that encrypted the file as BackupEncryptionKey or "
         + "PreviousBackupEncryptionKey (--backup-encryption-key-file, --previous-backup-encryption-key-file).",
         WriteOutcome.NotApplied)
     { Error = RaftKvError.Storage };
 
     private void DecryptPart(AesGcm cipher)
     {
-        long partOffset = _offset;
+        long partOffset = _fileOffset;
         Span<byte> scratch = stackalloc byte[NonceBytes];
         FillFromFile(scratch[..LengthPrefixBytes]);
         int length = BinaryPrimitives.ReadInt32LittleEndian(scratch);
@@ -106,16 +106,16 @@ internal sealed class DecryptingStream : SequentialStream
         {
             FillFromFile(scratch[..EndMarker.Length]);
             if (!scratch.StartsWith(EndMarker) || _file.Read(scratch) > 0)
-                throw new InvalidDataException($"it is damaged at byte {_offset - EndMarker.Length}, where it should end");
+                throw new InvalidDataException($"it is damaged at byte {_fileOffset - EndMarker.Length}, where it should end");
         }
-        (_unreadPlaintext, _hasEnded) = (_buffer.AsMemory(0, length), isLastPart);
+        (_unreadPlaintext, _hasDecryptedLastPart) = (_buffer.AsMemory(0, length), isLastPart);
     }
 
     private void FillFromFile(Span<byte> bytes)
     {
         int bytesRead = _file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-        _offset += bytesRead;
+        _fileOffset += bytesRead;
         if (bytesRead < bytes.Length)
-            throw new InvalidDataException($"it is cut off after {_offset} bytes");
+            throw new InvalidDataException($"it is cut off after {_fileOffset} bytes");
     }
 }

@@ -12,27 +12,27 @@ internal sealed class FileEncryptor : IDisposable
     private int _bufferedBytes;
     private long _partNumber;
 
-    public FileEncryptor(BackupKey key, string name)
+    public FileEncryptor(BackupKey key, string fileName)
     {
         byte[] header = new byte[HeaderBytes];
         Magic.CopyTo(header);
         BinaryPrimitives.WriteInt64LittleEndian(header.AsSpan(KeyIdOffset), key.Id);
         RandomNumberGenerator.Fill(header.AsSpan(SaltOffset..ChecksumOffset));
         BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(ChecksumOffset), Crc32C.Compute(header.AsSpan(..ChecksumOffset)));
-        (Header, _cipher) = (header, key.CreateFileCipher(name, header.AsSpan(SaltOffset..ChecksumOffset)));
+        (Header, _cipher) = (header, key.CreateFileCipher(fileName, header.AsSpan(SaltOffset..ChecksumOffset)));
     }
 
     /// <summary>The first bytes of the file.</summary>
     public ReadOnlyMemory<byte> Header { get; }
 
     /// <summary>Returns the encrypted file in chunks, or the content itself if there is no key.</summary>
-    public static IEnumerable<ReadOnlyMemory<byte>> Encrypt(BackupKey? key, string name, IEnumerable<ReadOnlyMemory<byte>> content)
+    public static IEnumerable<ReadOnlyMemory<byte>> Encrypt(BackupKey? key, string fileName, IEnumerable<ReadOnlyMemory<byte>> content)
     {
-        return key is null ? content : Chunks();
+        return key is null ? content : EncryptChunks();
 
-        IEnumerable<ReadOnlyMemory<byte>> Chunks()
+        IEnumerable<ReadOnlyMemory<byte>> EncryptChunks()
         {
-            using FileEncryptor encryptor = new(key, name);
+            using FileEncryptor encryptor = new(key, fileName);
             foreach (ReadOnlyMemory<byte> chunk in content.SelectMany(encryptor.AppendContent).Prepend(encryptor.Header).Concat(encryptor.Finish()))
                 yield return chunk;
         }

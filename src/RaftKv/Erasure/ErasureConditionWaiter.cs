@@ -6,20 +6,20 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Erasure;
 
 /// <summary>Waits for a condition on the store and the node's status. The state machine and the node notify it of changes.</summary>
-internal sealed class ErasureConditionWaiter(IRaftNode node, ProgressSignal progress)
+internal sealed class ErasureConditionWaiter(IRaftNode node, ProgressSignal progressSignal)
 {
     // Timers accept no longer delay, so a longer timeout counts as infinite.
     private static readonly TimeSpan TimeoutMax = TimeSpan.FromDays(49);
 
     // The member's clock may be a fake that an application's test never advances.
-    private readonly TimeProvider _time = Scheduler.FromTimeProvider(node.Time);
+    private readonly TimeProvider _timeProvider = Scheduler.FromTimeProvider(node.Time);
 
     /// <summary>Checks a condition on a read thread after each change, until it holds. Returns false if the timeout expires first.</summary>
     /// <exception cref="RaftKvException">The member has stopped.</exception>
     public async Task<bool> WaitAsync(Func<bool> condition, TimeSpan timeout, CancellationToken cancellationToken = default)
     {
         using CancellationTokenSource waitCancellation = new();
-        Task timeoutTask = Task.Delay(timeout > TimeoutMax ? Timeout.InfiniteTimeSpan : timeout, _time, waitCancellation.Token);
+        Task timeoutTask = Task.Delay(timeout > TimeoutMax ? Timeout.InfiniteTimeSpan : timeout, _timeProvider, waitCancellation.Token);
         Task statusChangedTask = Task.CompletedTask;
         try
         {
@@ -29,7 +29,7 @@ internal sealed class ErasureConditionWaiter(IRaftNode node, ProgressSignal prog
                 if (knownStatus.StopReason is { } reason)
                     throw new RaftKvException(reason.Message, WriteOutcome.Unknown, null, reason) { Error = reason.Error };
                 await new ReadThreadAwaitable(node, cancellationToken);
-                Task progressTask = progress.NextNotification;
+                Task progressTask = progressSignal.NextNotification;
                 if (condition())
                     return true;
                 if (timeoutTask.IsCompleted)

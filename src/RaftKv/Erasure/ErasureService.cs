@@ -13,7 +13,8 @@ namespace RaftKv.Erasure;
 /// <see cref="LocalFileEraser"/> each member's.
 /// </summary>
 internal sealed class ErasureService(
-    IRaftNode node, StoreReader reader, ErasureStarter starter, ErasureConditionWaiter waiter, BackupScheduler? backups, Func<NodeId, string> nameOf)
+    IRaftNode node, StoreReader reader, ErasureStarter starter, ErasureConditionWaiter waiter, BackupScheduler? backupScheduler,
+    Func<NodeId, string> nameOf)
 {
     /// <summary>How long a caller waits for the members by default.</summary>
     public static readonly TimeSpan DefaultTimeout = TimeSpan.FromMinutes(10);
@@ -56,7 +57,7 @@ internal sealed class ErasureService(
         {
             return ReadStatus();
         }
-        catch (RaftKvException unreadable) when (unreadable.Error is RaftKvError.Repairing or RaftKvError.Storage)
+        catch (RaftKvException readFailure) when (readFailure.Error is RaftKvError.Repairing or RaftKvError.Storage)
         {
             return null;
         }
@@ -90,28 +91,28 @@ internal sealed class ErasureService(
                    Remainders = report is { Step: ErasureStep.Done } ? ErasureTextCodec.Split(report.Text) : [],
                },
         ];
-        BackupErasure? backup = backups?.DescribeErasure(BackupState.Read(view), revision);
+        BackupErasure? backup = backupScheduler?.DescribeErasure(BackupState.Read(view), revision);
         bool awaitsBackup = isPending && starter.MustWaitForBackup(view, revision);
         bool areMembersChanging = status.Applied < status.Raft.ConfigurationIndex;
-        bool hasLeaderFailed = members.Any(member => member.NodeId == node.Leader && member.Failure is not null);
+        bool hasLeaderErasureFailed = members.Any(member => member.NodeId == node.Leader && member.Failure is not null);
         return new ErasureStatus
         {
             Revision = revision,
-            PendingReason = isPending ? DescribeWait(awaitsBackup, backup?.Failure) : null,
+            PendingReason = isPending ? DescribePendingReason(awaitsBackup, backup?.Failure) : null,
             IsBlockedByBackup = awaitsBackup && backup!.Failure is not null,
             Members = members,
-            FormerMembers = [.. FormerMemberRecords.Read(view).Where(former => currentMembers.All(member => member.NodeId != former.NodeId)
+            FormerMembers = [.. FormerMemberRecords.ReadAll(view).Where(former => currentMembers.All(member => member.NodeId != former.NodeId)
                 && ReportOf(former.NodeId) is not { Step: ErasureStep.Done, Text: "" })],
             AreMembersChanging = areMembersChanging,
             Objects = isPending ? [] : ErasureTextCodec.Split(erasure.UnerasedObjectNames),
             Backup = backup,
-            IsRunning = revision > 0 && (isPending || areMembersChanging || (backup is { IsSaved: false, Failure: null } && !hasLeaderFailed)
+            IsRunning = revision > 0 && (isPending || areMembersChanging || (backup is { IsSaved: false, Failure: null } && !hasLeaderErasureFailed)
                 || members.Any(static member => member is { IsDone: false, IsAbsent: false, Failure: null })),
         };
     }
 
-    private static string DescribeWait(bool awaitsBackup, string? failure) => !awaitsBackup
+    private static string DescribePendingReason(bool awaitsBackup, string? backupFailure) => !awaitsBackup
         ? "The leader starts the erasure when all replicated objects have stored a snapshot."
         : "The erasure waits until the latest changes are backed up, because they could never be restored otherwise. To give up those restore "
-            + $"points, run raftkv erase --force, or call ForceErasureAsync.{(failure is null ? "" : $" Saving fails: {failure}")}";
+            + $"points, run raftkv erase --force, or call ForceErasureAsync.{(backupFailure is null ? "" : $" Saving fails: {backupFailure}")}";
 }

@@ -19,7 +19,8 @@ namespace RaftKv.Erasure;
 /// continues if this one fails.
 /// </summary>
 internal sealed class ErasureStarter(
-    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, ErasureConditionWaiter waiter, BackupScheduler? backups,
+    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, ErasureConditionWaiter waiter,
+    BackupScheduler? backupScheduler,
     ILogger logger)
 {
     /// <summary>How long an erasure waits for the snapshots of objects.</summary>
@@ -32,14 +33,14 @@ internal sealed class ErasureStarter(
     private static readonly TimeSpan BackupRetryDelay = TimeSpan.FromSeconds(5);
 
     // The member's clock may be a fake that an application's test never advances.
-    private readonly TimeProvider _time = Scheduler.FromTimeProvider(node.Time);
+    private readonly TimeProvider _timeProvider = Scheduler.FromTimeProvider(node.Time);
     private readonly Lock _lock = new();
     private bool _isRunning;
     private volatile bool _isStopped;
     private long _localRequestRevision;
 
     /// <summary>How long an erasure can take to start while the backups work.</summary>
-    public TimeSpan StartTimeout => ObjectSnapshotTimeout + (backups?.Timeout ?? TimeSpan.Zero);
+    public TimeSpan StartTimeout => ObjectSnapshotTimeout + (backupScheduler?.Timeout ?? TimeSpan.Zero);
 
     private bool IsErasurePending => !_isStopped && node.Status.StopReason is null && machine.AppliedErasureRecord.PendingRequestRevision > 0;
 
@@ -55,7 +56,7 @@ internal sealed class ErasureStarter(
         lock (_lock)
             _localRequestRevision = Math.Max(_localRequestRevision, revision);
         // This member may have become responsible only now, after the request was applied.
-        machine.ErasureProgress.Notify();
+        machine.ErasureProgressSignal.Notify();
         if (isForced)
         {
             RecordChange forcedErasureChange = new()
@@ -71,7 +72,7 @@ internal sealed class ErasureStarter(
     /// <summary>Whether an erasure at a revision must wait, because it would compact revisions that the backups can still save.</summary>
     public bool MustWaitForBackup(MvccReadTransaction view, long revision)
     {
-        if (backups is null || IsForced(view))
+        if (backupScheduler is null || IsForced(view))
             return false;
         BackupState state = BackupState.Read(view);
         // After a gap, the backups resume with a new full backup, so waiting for a failing target would save none of these revisions.
@@ -94,7 +95,7 @@ internal sealed class ErasureStarter(
     public void Stop() => _isStopped = true;
 
     // The erasure compacts the forced request's revision, and so does a restore. The record then no longer applies.
-    private static bool IsForced(MvccReadTransaction view) => view.GetBlob(BlobNames.Record(KeyRange.ToUtf8(ForcedErasureRecordName))) is { } blob
+    private static bool IsForced(MvccReadTransaction view) => view.GetBlob(BlobNames.ForRecord(KeyRange.ToUtf8(ForcedErasureRecordName))) is { } blob
         && long.TryParse(StoredRecordTable.Decode(ForcedErasureRecordName, blob).Value.Span, CultureInfo.InvariantCulture, out long revision)
         && revision > view.CompactedRevision;
 
@@ -107,14 +108,14 @@ internal sealed class ErasureStarter(
             {
                 await waiter.WaitAsync(() => ShouldStartErasure || !IsErasurePending, Timeout.InfiniteTimeSpan).InPlace();
                 if (ShouldStartErasure)
-                    await StartAsync().InPlace();
+                    await StartErasureWhenReadyAsync().InPlace();
             }
             catch (Exception failure)
             {
                 // Requests already report a missing leader, or a member that is being repaired.
                 if (failure is not RaftKvException && !_isStopped)
                     ErasureLog.Failed(logger, node.Status.NodeId, failure.Message, failure);
-                await Task.Delay(failure is RaftKvException ? RetryPause : BackupRetryDelay, _time).InPlace();
+                await Task.Delay(failure is RaftKvException ? RetryPause : BackupRetryDelay, _timeProvider).InPlace();
             }
         }
     }
@@ -125,7 +126,7 @@ internal sealed class ErasureStarter(
             return _isRunning = IsErasurePending;
     }
 
-    private async Task StartAsync()
+    private async Task StartErasureWhenReadyAsync()
     {
         // A new leader may not have applied its predecessor's last step yet.
         await node.ReadBarrierAsync().InPlace();
@@ -134,17 +135,19 @@ internal sealed class ErasureStarter(
         await waiter.WaitAsync(
             () =>
                 !ShouldStartErasure
-                    || (unerasedObjects = UnerasedObjectFinder.FindObjects(reader, requestRevision = machine.UserErasureRequestRevision)).Count == 0,
+                    || (unerasedObjects = UnerasedObjectFinder.FindUnerasedObjectNames(reader, requestRevision = machine.UserErasureRequestRevision))
+                        .Count == 0,
             ObjectSnapshotTimeout).InPlace();
         // An object's commands are live keys until a snapshot replaces them. Only a later revision covers their deletion.
-        if (ShouldStartErasure && UnerasedObjectFinder.HasObjects(reader))
+        if (ShouldStartErasure && UnerasedObjectFinder.StoreHasAnyObject(reader))
             await ProposeAsync(new EraseCommand(ErasureStep.Request, memberId: node.Status.NodeId.Value)).InPlace();
         long revision = machine.AppliedErasureRecord.RequestedRevision;
         // The erasure would also count for a call that has arrived meanwhile, so the objects must be checked for that call first.
         if (machine.UserErasureRequestRevision != requestRevision || !await WaitForBackupAsync(revision).InPlace())
             return;
         await ProposeAsync(
-            new EraseCommand(ErasureStep.Erase, revision, text: Encoding.UTF8.GetBytes(ErasureTextCodec.JoinAndTruncate(unerasedObjects)))).InPlace();
+            new EraseCommand(
+                ErasureStep.Erase, revision, detailText: Encoding.UTF8.GetBytes(ErasureTextCodec.JoinAndTruncate(unerasedObjects)))).InPlace();
     }
 
     // Returns false if another member has taken over.
@@ -156,7 +159,7 @@ internal sealed class ErasureStarter(
         {
             if (!hasWarned)
                 ErasureLog.AwaitsBackup(logger, node.Status.NodeId, revision);
-            backups!.RequestImmediateBackup();
+            backupScheduler!.RequestImmediateBackup();
         }
         return isBackupReady;
     }

@@ -18,7 +18,7 @@ internal sealed class FormerMemberRecordCleaner(IRaftNode node, StoreRecords rec
     private long _trimmedConfigurationIndex = -1;
 
     public Task DismissAsync(IEnumerable<NodeId> members, CancellationToken cancellationToken) =>
-        DeleteAsync([.. members.Distinct().Select(FormerMemberRecords.NameOf)], cancellationToken);
+        DeleteAsync([.. members.Distinct().Select(FormerMemberRecords.RecordNameOf)], cancellationToken);
 
     /// <summary>On the leader, replaces the oldest records with one that represents them all, if the members have changed. Does not block.</summary>
     public void MergeOldestRecordsIfNeeded(RaftNodeStatus status)
@@ -34,7 +34,7 @@ internal sealed class FormerMemberRecordCleaner(IRaftNode node, StoreRecords rec
         TraceSuppressor.Suppress();
         try
         {
-            RecordChange summaryRecord = FormerMemberRecords.CreateAddChange(NodeId.None, address: null);
+            RecordChange summaryRecord = FormerMemberRecords.CreateRecordChange(NodeId.None, address: null);
             IReadOnlyList<StoreRecord> allRecords = await records.ListAsync(FormerMemberRecords.NamePrefix, serializable: true).InPlace();
             string[] surplusRecordNames = [.. allRecords.Where(record => record.Name != summaryRecord.Name)
                 .OrderByDescending(static record => record.Version).Skip(RecordCountMax).Select(static record => record.Name)];

@@ -21,7 +21,7 @@ namespace RaftKv.Erasure;
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The job may use the cancellation source after the store has closed.")]
 internal sealed class LocalFileEraser(
-    IRaftNode node, KeyValueStateMachine machine, ILogEraser? logEraser, StoreReader reader, StoreProposer proposer, BackupScheduler? backups,
+    IRaftNode node, KeyValueStateMachine machine, ILogEraser? logEraser, StoreReader reader, StoreProposer proposer, BackupScheduler? backupScheduler,
     KeyValueStoreOptions options)
 {
     // If the copy cannot keep up with the writers, the switch makes them wait for it.
@@ -37,13 +37,13 @@ internal sealed class LocalFileEraser(
 
     private readonly BlockingJobRunner _jobRunner = new(node.Time);
     private readonly ILogger _logger = StoreLogMessages.CreateLogger(options);
-    private readonly CancellationTokenSource _closing = new();
+    private readonly CancellationTokenSource _stopSource = new();
     private readonly Lock _lock = new();
     private bool _isRunning;
     private bool _hasWork;
     private TimeSpan _rewriteDuration;
 
-    private NodeId Self => node.Status.NodeId;
+    private NodeId LocalNodeId => node.Status.NodeId;
 
     private TimeProvider TimeProvider => _jobRunner.Scheduler;
 
@@ -61,7 +61,7 @@ internal sealed class LocalFileEraser(
     }
 
     /// <summary>Ends the work. Closing the state machine then waits for the step that is using its files.</summary>
-    public void Stop() => _closing.Cancel();
+    public void Stop() => _stopSource.Cancel();
 
     private async Task RunAsync()
     {
@@ -72,7 +72,7 @@ internal sealed class LocalFileEraser(
             {
                 if (await AttemptErasureAsync(machine.AppliedErasureRecord.Revision).InPlace() is not { } retryDelay)
                     continue;
-                await _jobRunner.Pause(retryDelay, _closing.Token);
+                await _jobRunner.Pause(retryDelay, _stopSource.Token);
                 lock (_lock)
                     _hasWork = true;
             }
@@ -106,7 +106,7 @@ internal sealed class LocalFileEraser(
         }
         catch (Exception failure) when (failure is not OperationCanceledException)
         {
-            _closing.Token.ThrowIfCancellationRequested();
+            _stopSource.Token.ThrowIfCancellationRequested();
             await ReportFailureAsync(revision, failure).InPlace();
             // A rewrite that keeps failing then takes at most a fifth of the time.
             return DelayAfterFailure + (4 * _rewriteDuration);
@@ -120,15 +120,15 @@ internal sealed class LocalFileEraser(
         if (revision == 0)
             return true;
         ILogEraser eraser = logEraser ?? throw new IOException("The node does not run the store's state machine directly.");
-        ErasureReport? report = reader.Read(view => ErasureReport.Read(view, Self));
-        bool isLogErased = await _jobRunner.Wait(eraser.HasErasedAsync(revision), _closing.Token);
+        ErasureReport? report = reader.Read(view => ErasureReport.Read(view, LocalNodeId));
+        bool isLogErased = await _jobRunner.Wait(eraser.HasErasedAsync(revision), _stopSource.Token);
         if (!isLogErased || machine.Store.ErasedRevision < revision || report is not { Step: ErasureStep.Done })
         {
             // A transfer that stays idle while this member applies its own report was abandoned.
             machine.SnapshotReceiver?.MarkIdle();
             if (!isLogErased)
-                await _jobRunner.Wait(eraser.BeginAsync(revision), _closing.Token);
-            await ReportAsync(revision, report = report is { Step: ErasureStep.Working } ? report : new(ErasureStep.Working, "")).InPlace();
+                await _jobRunner.Wait(eraser.BeginErasureAsync(revision), _stopSource.Token);
+            await ProposeReportAsync(revision, report = report is { Step: ErasureStep.Working } ? report : new(ErasureStep.Working, "")).InPlace();
             if (!isLogErased)
                 await EraseLogAsync(eraser, revision).InPlace();
             if (machine.Store.ErasedRevision < revision)
@@ -139,30 +139,30 @@ internal sealed class LocalFileEraser(
         ErasureReport doneReport = new(ErasureStep.Done, ErasureTextCodec.JoinAndTruncate(remainingCopies));
         if (doneReport != report)
         {
-            await ReportAsync(revision, doneReport).InPlace();
-            ErasureLog.Done(_logger, Self, revision);
+            await ProposeReportAsync(revision, doneReport).InPlace();
+            ErasureLog.Done(_logger, LocalNodeId, revision);
             foreach (string remainingCopy in remainingCopies)
-                ErasureLog.Remains(_logger, Self, remainingCopy);
+                ErasureLog.Remains(_logger, LocalNodeId, remainingCopy);
         }
         return remainingCopies.Length == 0;
     }
 
     private async Task EraseLogAsync(ILogEraser eraser, long revision)
     {
-        LogIndex lastIndex = machine.Applied.Index;
-        bool HaveFollowersCaughtUp() => !node.Members.List().Any(member => member.IsActive != false && member.Match < lastIndex);
+        LogIndex lastAppliedIndex = machine.Applied.Index;
+        bool HaveFollowersCaughtUp() => !node.Members.List().Any(member => member.IsActive != false && member.Match < lastAppliedIndex);
         await WaitAtMostAsync(FollowerCatchUpTimeout, token => node.WaitForStatusAsync(_ => HaveFollowersCaughtUp(), token)).InPlace();
-        await _jobRunner.Wait(eraser.ReleaseEntriesAsync(lastIndex), _closing.Token);
+        await _jobRunner.Wait(eraser.ReleaseEntriesAsync(lastAppliedIndex), _stopSource.Token);
         for (long startedAt = TimeProvider.GetTimestamp(); TimeProvider.GetElapsedTime(startedAt) < StepTimeout;)
         {
             await WaitAtMostAsync(
-                DelayAfterFailure, token => node.WaitForStatusAsync(status => status.Raft.Base.Index >= lastIndex, token)).InPlace();
-            if (await _jobRunner.Wait(eraser.TryFinishAsync(revision), _closing.Token) is { } damagedFiles)
+                DelayAfterFailure, token => node.WaitForStatusAsync(status => status.Raft.Base.Index >= lastAppliedIndex, token)).InPlace();
+            if (await _jobRunner.Wait(eraser.TryFinishErasureAsync(revision), _stopSource.Token) is { } damagedFiles)
             {
                 LogDeletedFiles(damagedFiles);
                 return;
             }
-            await _jobRunner.Pause(RetryDelay, _closing.Token);
+            await _jobRunner.Pause(RetryDelay, _stopSource.Token);
         }
         throw new IOException("The log's old entries are still needed, probably by another group of the host.");
     }
@@ -170,7 +170,7 @@ internal sealed class LocalFileEraser(
     private async Task RewriteStoreAsync(long revision)
     {
         StoreFileRewriter rewriter = machine.Rewriter!;
-        WorkThrottle throttle = new(TimeProvider, duration => _jobRunner.Sleep(duration, _closing.Token), _jobRunner.Scheduler.ProcessorCount);
+        WorkThrottle throttle = new(TimeProvider, duration => _jobRunner.Sleep(duration, _stopSource.Token), _jobRunner.Scheduler.ProcessorCount);
         long startedAt = TimeProvider.GetTimestamp();
         try
         {
@@ -190,39 +190,39 @@ internal sealed class LocalFileEraser(
             _rewriteDuration = TimeProvider.GetElapsedTime(startedAt);
             rewriter.EndRewrite();
         }
-        backups?.RequestImmediateBackup();
+        backupScheduler?.RequestImmediateBackup();
     }
 
     // In a simulation, which has one thread, writes and crashes can happen between two steps only if the job pauses there.
-    private InPlaceAwait.Awaitable YieldAsync() => _jobRunner.Pause(YieldPause, _closing.Token);
+    private InPlaceAwait.Awaitable YieldAsync() => _jobRunner.Pause(YieldPause, _stopSource.Token);
 
     private async Task WaitAtMostAsync(TimeSpan timeout, Func<CancellationToken, Task> wait)
     {
-        using CancellationTokenSource deadline = new(timeout, TimeProvider);
+        using CancellationTokenSource timeoutSource = new(timeout, TimeProvider);
         try
         {
-            await _jobRunner.Wait(wait(deadline.Token), _closing.Token);
+            await _jobRunner.Wait(wait(timeoutSource.Token), _stopSource.Token);
         }
-        catch (OperationCanceledException) when (!_closing.IsCancellationRequested)
+        catch (OperationCanceledException) when (!_stopSource.IsCancellationRequested)
         {
             // A slow follower or reader must not block the erasure.
         }
     }
 
-    private async Task ReportAsync(long revision, ErasureReport report)
+    private async Task ProposeReportAsync(long revision, ErasureReport report)
     {
-        EraseCommand command = new(report.Step, revision, Self.Value, Encoding.UTF8.GetBytes(report.Text));
+        EraseCommand command = new(report.Step, revision, LocalNodeId.Value, Encoding.UTF8.GetBytes(report.Text));
         StoreProposer.EnsureApplied(await _jobRunner.Wait(proposer.ProposeWithoutSessionAsync(command)));
     }
 
     private async Task ReportFailureAsync(long revision, Exception failure)
     {
-        ErasureLog.Failed(_logger, Self, failure.Message, failure is IOException or StorageException ? null : failure);
+        ErasureLog.Failed(_logger, LocalNodeId, failure.Message, failure is IOException or StorageException ? null : failure);
         try
         {
-            await ReportAsync(revision, new(ErasureStep.Working, ErasureTextCodec.JoinAndTruncate(failure.Message))).InPlace();
+            await ProposeReportAsync(revision, new(ErasureStep.Working, ErasureTextCodec.JoinAndTruncate(failure.Message))).InPlace();
         }
-        catch (Exception unreported) when (unreported is RaftKvException or FutureRevisionException)
+        catch (Exception reportFailure) when (reportFailure is RaftKvException or FutureRevisionException)
         {
             // The failure is logged, and the next attempt reports it if it persists.
         }
@@ -231,6 +231,6 @@ internal sealed class LocalFileEraser(
     private void LogDeletedFiles(IReadOnlyList<string> damagedFiles)
     {
         foreach (string file in damagedFiles)
-            ErasureLog.DamagedDeleted(_logger, Self, file);
+            ErasureLog.DamagedDeleted(_logger, LocalNodeId, file);
     }
 }

@@ -27,7 +27,7 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
     private const string PredatesPeersRecordName = "raftkv/older-than-peers";
 
     // Marks a store that was small when it got a replicated object or an integration. Their writes accumulate history that the user did not ask for.
-    private const string ObjectsLimitRecordName = "raftkv/bound-for-objects";
+    private const string DefaultHistoryLimitRecordName = "raftkv/bound-for-objects";
 
     private readonly bool _usesPeers = options is { Peers: not null } or { PeerSource: not null };
     private bool? _isRestoredWithoutHistory;
@@ -45,7 +45,7 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
     public bool IsDecisionRecorded { get; set; }
 
     /// <summary>The change that the leader should propose, so that the decision outlasts the current members. Null if none is due.</summary>
-    public UpdateRecordsCommand? PendingRecordCommand => !IsDecisionRecorded && PendingChange() is { } change ? new([change]) : null;
+    public UpdateRecordsCommand? PendingRecordCommand => !IsDecisionRecorded && FindPendingRecordChange() is { } change ? new([change]) : null;
 
     private bool UsesDefaultLimitForPeers => _usesPeers && options.HistoryBytesMax is null;
 
@@ -57,16 +57,16 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
     private bool HasManuallyAssignedId =>
         node.Status.Raft.Configuration.Members().Any(static member => member.Value is < 100_000_000_000 or > 999_999_999_999);
 
-    private bool HasConfiguredMember => HasManuallyAssignedId || isConfiguredInitialMember();
+    private bool HasManuallyConfiguredMember => HasManuallyAssignedId || isConfiguredInitialMember();
 
     /// <summary>Returns the limit, or 0 for none.</summary>
     /// <exception cref="RaftKvException">The store cannot be read.</exception>
     public long ReadLimitBytes()
     {
         bool predatesPeers = UsesDefaultLimitForPeers
-            && ((HasConfiguredMember && !HasRecord(RestoredRecordName)) || HasRecord(PredatesPeersRecordName));
+            && ((HasManuallyConfiguredMember && !HasRecord(RestoredRecordName)) || HasRecord(PredatesPeersRecordName));
         long limitBytes = predatesPeers ? 0 : ConfiguredLimitBytes;
-        return limitBytes == 0 && IsRetentionUnconfigured && HasRecord(ObjectsLimitRecordName) ? DefaultLimitBytes : limitBytes;
+        return limitBytes == 0 && IsRetentionUnconfigured && HasRecord(DefaultHistoryLimitRecordName) ? DefaultLimitBytes : limitBytes;
     }
 
     /// <summary>Whether the default limit applies. Nobody has asked for that history, so it is dropped before a write is rejected.</summary>
@@ -84,14 +84,14 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
     }
 
     /// <summary>Returns the record that enables the default limit, or null if a retention is configured or the store is large.</summary>
-    public RecordChange? CreateObjectsLimitRecord(long usedBytes) =>
-        IsRetentionUnconfigured && usedBytes < LargeStoreBytes ? new RecordChange { Name = ObjectsLimitRecordName } : null;
+    public RecordChange? CreateDefaultHistoryLimitRecord(long usedBytes) =>
+        IsRetentionUnconfigured && usedBytes < LargeStoreBytes ? new RecordChange { Name = DefaultHistoryLimitRecordName } : null;
 
-    private RecordChange? PendingChange()
+    private RecordChange? FindPendingRecordChange()
     {
         if (_usesPeers)
         {
-            return UsesDefaultLimitForPeers && HasConfiguredMember && IsRestoredWithoutHistory() == false
+            return UsesDefaultLimitForPeers && HasManuallyConfiguredMember && IsRestoredWithoutHistory() == false
                 ? new RecordChange { Name = PredatesPeersRecordName }
                 : null;
         }
@@ -114,5 +114,5 @@ internal sealed class HistoryLimitPolicy(IRaftNode node, StoreReader reader, Key
         }
     }
 
-    private bool HasRecord(string recordName) => reader.Read(view => view.GetBlob(BlobNames.Record(KeyRange.ToUtf8(recordName)))) is not null;
+    private bool HasRecord(string recordName) => reader.Read(view => view.GetBlob(BlobNames.ForRecord(KeyRange.ToUtf8(recordName)))) is not null;
 }

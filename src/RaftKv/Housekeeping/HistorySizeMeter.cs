@@ -53,10 +53,12 @@ internal sealed class HistorySizeMeter(long stepBytes)
         return nextRevision <= view.Revision;
     }
 
-    /// <summary>Returns the oldest revision whose compaction leaves at most <paramref name="bytes"/> of history, or 0 if none is known.</summary>
-    public long FindCompactionRevision(long bytes)
+    /// <summary>
+    /// Returns the oldest revision whose compaction leaves at most <paramref name="retainedBytesMax"/> of history, or 0 if none is known.
+    /// </summary>
+    public long FindCompactionRevision(long retainedBytesMax)
     {
         lock (_lock)
-            return _sizeSamples.FirstOrDefault(sample => _totalBytes - sample.Total <= bytes).Revision;
+            return _sizeSamples.FirstOrDefault(sample => _totalBytes - sample.Total <= retainedBytesMax).Revision;
     }
 }

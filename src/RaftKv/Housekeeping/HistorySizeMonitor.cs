@@ -42,7 +42,7 @@ internal sealed class HistorySizeMonitor
     /// <summary>
     /// The revision to compact to, or 0 while the history is within its limit. It frees an extra eighth, so that compactions are infrequent.
     /// </summary>
-    public long RevisionToCompact =>
+    public long CompactionTargetRevision =>
         BytesMax is > 0 and var limit && _meter.MeasuredBytes > limit ? _meter.FindCompactionRevision(limit - (limit / 8)) : 0;
 
     private bool IsUnlimited => BytesMax == 0 && !Policy.HasAgeOrRevisionLimit;

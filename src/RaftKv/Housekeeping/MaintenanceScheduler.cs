@@ -23,14 +23,14 @@ internal sealed class MaintenanceScheduler : IDisposable
     private readonly KeyValueStateMachine _machine;
     private readonly StoreSpaceMonitor _spaceMonitor;
     private readonly StoreProposer _proposer;
-    private readonly TimeSpan _attestationInterval;
+    private readonly TimeSpan _consistencyCheckInterval;
     private readonly long _historyRevisionsMax;
     private readonly TimeSpan _compactionInterval;
     private readonly bool _requiresManualAlarmClear;
     private readonly RevisionAgeTracker? _revisionAges;
     private readonly HistorySizeMonitor _historySizeMonitor;
     private readonly ILogger _logger;
-    private readonly TimeProvider _time;
+    private readonly TimeProvider _timeProvider;
     private readonly long _startedAt;
     private readonly ITimer _timer;
     private readonly Lock _lock = new();
@@ -43,16 +43,16 @@ internal sealed class MaintenanceScheduler : IDisposable
     private TimeSpan _consistentSince;
 
     public MaintenanceScheduler(
-        IRaftNode node, KeyValueStateMachine machine, StoreSpaceMonitor space, StoreProposer proposer, HistorySizeMonitor historySizeMonitor,
+        IRaftNode node, KeyValueStateMachine machine, StoreSpaceMonitor spaceMonitor, StoreProposer proposer, HistorySizeMonitor historySizeMonitor,
         KeyValueStoreOptions options)
     {
-        (_node, _machine, _spaceMonitor, _proposer, _historySizeMonitor) = (node, machine, space, proposer, historySizeMonitor);
-        (_attestationInterval, _compactionInterval) = (options.AttestationInterval, options.CompactionInterval);
+        (_node, _machine, _spaceMonitor, _proposer, _historySizeMonitor) = (node, machine, spaceMonitor, proposer, historySizeMonitor);
+        (_consistencyCheckInterval, _compactionInterval) = (options.AttestationInterval, options.CompactionInterval);
         (_historyRevisionsMax, _requiresManualAlarmClear) = (options.HistoryRevisionsMax, options.AlarmsStay);
         _revisionAges = options.HistoryTimeMax > TimeSpan.Zero ? new RevisionAgeTracker(options.HistoryTimeMax) : null;
         _logger = StoreLogMessages.CreateLogger(options);
-        _time = options.TimeProvider == options.NodeTimeProvider ? node.Time : options.TimeProvider;
-        _startedAt = _time.GetTimestamp();
+        _timeProvider = options.TimeProvider == options.NodeTimeProvider ? node.Time : options.TimeProvider;
+        _startedAt = _timeProvider.GetTimestamp();
         _timer = node.Time.CreateTimer(static self => ((MaintenanceScheduler)self!).Tick(), this, _interval, _interval);
     }
 
@@ -80,22 +80,22 @@ internal sealed class MaintenanceScheduler : IDisposable
             OnLeaderTick(_node.Status);
         // Writes continue during the pass. Read this first, so that no alarm is raised before the history was considered.
         bool isFull = isLeader && _spaceMonitor.IsFull;
-        bool dropsHistory = isLeader && (isFull || _spaceMonitor.IsNearlyFull || _spaceMonitor.MustShrink)
+        bool shouldDropHistory = isLeader && (isFull || _spaceMonitor.IsNearlyFull || _spaceMonitor.MustShrink)
             && _historySizeMonitor.Policy.CanDropHistoryForWrites();
         lock (_lock)
         {
-            TimeSpan now = _time.GetElapsedTime(_startedAt);
-            _revisionAges?.Record(now, _machine.Signal.Revision);
+            TimeSpan now = _timeProvider.GetElapsedTime(_startedAt);
+            _revisionAges?.Record(now, _machine.RevisionSignal.Revision);
             RaftNodeStatus status = _node.Status;
             if (status.TermIfLeader is not { } term)
                 return;
             if (status.IsStateDisputed || term != _term)
                 (_term, _consistentSince) = (term, now);
             command = _isProposing ? null
-                : NextAlarmCommand(status, now, isFull, dropsHistory)
-                    ?? (StoreCommand?)NextCompaction(now, dropsHistory) ?? NextRecordCommand(status);
+                : NextAlarmCommand(status, now, isFull, shouldDropHistory)
+                    ?? (StoreCommand?)NextCompactionCommand(now, shouldDropHistory) ?? NextHistoryLimitRecordCommand(status);
             _isProposing |= command is not null;
-            if (dropsHistory || (_spaceMonitor.HasQuota && _historySizeMonitor.BytesMax > 0))
+            if (shouldDropHistory || (_spaceMonitor.HasQuota && _historySizeMonitor.BytesMax > 0))
                 ShortenIntervalAfterWrites();
         }
         if (command is not null)
@@ -104,31 +104,32 @@ internal sealed class MaintenanceScheduler : IDisposable
 
     private void ShortenIntervalAfterWrites()
     {
-        if (_lastWrite.Revision != _machine.Signal.Revision)
-            _lastWrite = (_machine.Signal.Revision, _node.Time.GetTimestamp());
+        if (_lastWrite.Revision != _machine.RevisionSignal.Revision)
+            _lastWrite = (_machine.RevisionSignal.Revision, _node.Time.GetTimestamp());
         if (_node.Time.GetElapsedTime(_lastWrite.SeenAt) < _interval)
             _timer.Change(_intervalAfterWrites, _interval);
     }
 
-    private ChangeAlarmCommand? NextAlarmCommand(RaftNodeStatus status, TimeSpan now, bool isFull, bool dropsHistory)
+    private ChangeAlarmCommand? NextAlarmCommand(RaftNodeStatus status, TimeSpan now, bool isFull, bool shouldDropHistory)
     {
         if (status.ActiveFormat.Machine < MachineFormat.Second)
             return null;
         IReadOnlyList<StoreAlarm> alarms = _machine.Alarms;
-        bool mayShrink = dropsHistory && (_machine.Store.CompactedRevision < _machine.Signal.Revision || _machine.Store.CompactionPending);
+        bool mayShrink = shouldDropHistory
+            && (_machine.Store.CompactedRevision < _machine.RevisionSignal.Revision || _machine.Store.CompactionPending);
         if (isFull && !mayShrink && _spaceMonitor.IsFull && !alarms.Any(alarm => alarm.Kind == AlarmKind.NoSpace))
-            return RaiseAlarmCommand(AlarmKind.NoSpace);
+            return CreateRaiseAlarmCommand(AlarmKind.NoSpace);
         // Propose the alarm even if it is already active, because members compare their states only while new entries are applied.
         if (status.IsStateDisputed)
-            return RaiseAlarmCommand(AlarmKind.Corrupt);
+            return CreateRaiseAlarmCommand(AlarmKind.Corrupt);
         StoreAlarm? resolvedAlarm = alarms.FirstOrDefault(alarm => alarm.EndsByItself && IsAlarmCauseGone(alarm.Kind, now));
         return resolvedAlarm is null ? null : new ChangeAlarmCommand(resolvedAlarm, clearsAlarm: true);
     }
 
-    private UpdateRecordsCommand? NextRecordCommand(RaftNodeStatus status) =>
+    private UpdateRecordsCommand? NextHistoryLimitRecordCommand(RaftNodeStatus status) =>
         status.ActiveFormat.Machine >= MachineFormat.Second && _machine.Alarms.Count == 0 ? _historySizeMonitor.Policy.PendingRecordCommand : null;
 
-    private ChangeAlarmCommand RaiseAlarmCommand(AlarmKind kind) =>
+    private ChangeAlarmCommand CreateRaiseAlarmCommand(AlarmKind kind) =>
         new(new StoreAlarm { Kind = kind, Member = _node.Status.NodeId, EndsByItself = !_requiresManualAlarmClear }, clearsAlarm: false);
 
     // Corrupt is cleared only after the leader has compared the whole store and found no difference. It waits twice as long as one comparison takes.
@@ -137,10 +138,10 @@ internal sealed class MaintenanceScheduler : IDisposable
         if (kind == AlarmKind.NoSpace)
             return _spaceMonitor.IsWellBelowQuota;
         long sliceCount = 2 + (_machine.Store.UsedBytes / StoreSliceHasher.SliceBytes);
-        return _attestationInterval > TimeSpan.Zero && now - _consistentSince > 2 * sliceCount * _attestationInterval;
+        return _consistencyCheckInterval > TimeSpan.Zero && now - _consistentSince > 2 * sliceCount * _consistencyCheckInterval;
     }
 
-    private CompactCommand? NextCompaction(TimeSpan now, bool dropsHistory)
+    private CompactCommand? NextCompactionCommand(TimeSpan now, bool shouldDropHistory)
     {
         long compactedRevision = Math.Max(1, _machine.Store.CompactedRevision);
         long targetRevision = 0;
@@ -151,14 +152,16 @@ internal sealed class MaintenanceScheduler : IDisposable
             targetRevision = _revisionAges?.NewestExpiredRevision ?? 0;
             // Compact in steps of an eighth of the limit, rather than spending a log entry on every revision.
             if (_historyRevisionsMax > 0
-                && _machine.Signal.Revision - _historyRevisionsMax - compactedRevision >= Math.Max(1, _historyRevisionsMax / 8))
-                targetRevision = Math.Max(targetRevision, _machine.Signal.Revision - _historyRevisionsMax);
+                && _machine.RevisionSignal.Revision - _historyRevisionsMax - compactedRevision >= Math.Max(1, _historyRevisionsMax / 8))
+                targetRevision = Math.Max(targetRevision, _machine.RevisionSignal.Revision - _historyRevisionsMax);
         }
-        targetRevision = Math.Max(targetRevision, _historySizeMonitor.RevisionToCompact);
+        targetRevision = Math.Max(targetRevision, _historySizeMonitor.CompactionTargetRevision);
         // Until writers have to wait, drop only the older half, so that watches that are slightly behind continue.
-        if (dropsHistory && !_machine.Store.CompactionPending)
+        if (shouldDropHistory && !_machine.Store.CompactionPending)
             targetRevision = Math.Max(
-                targetRevision, _spaceMonitor.MustShrink ? _machine.Signal.Revision : (compactedRevision + _machine.Signal.Revision + 1) / 2);
+                targetRevision, _spaceMonitor.MustShrink
+                    ? _machine.RevisionSignal.Revision
+                    : (compactedRevision + _machine.RevisionSignal.Revision + 1) / 2);
         if (targetRevision > compactedRevision && LimitCompactionRevision is not null)
             targetRevision = LimitCompactionRevision(targetRevision);
         return targetRevision > compactedRevision ? new CompactCommand(targetRevision) : null;
@@ -187,14 +190,14 @@ internal sealed class MaintenanceScheduler : IDisposable
 
     private void OnCommandApplied(StoreCommand command)
     {
-        NodeId node = _node.Status.NodeId;
+        NodeId nodeId = _node.Status.NodeId;
         if (command is UpdateRecordsCommand)
             _historySizeMonitor.Policy.IsDecisionRecorded = true;
         else if (command is CompactCommand compaction)
-            StoreLogMessages.Compacted(_logger, node, compaction.Revision);
+            StoreLogMessages.Compacted(_logger, nodeId, compaction.Revision);
         else if (command is ChangeAlarmCommand { ClearsAlarm: true } clearCommand)
-            StoreLogMessages.AlarmEnded(_logger, node, clearCommand.Alarm.Kind);
+            StoreLogMessages.AlarmEnded(_logger, nodeId, clearCommand.Alarm.Kind);
         else if (command is ChangeAlarmCommand raiseCommand)
-            StoreLogMessages.AlarmRaised(_logger, node, raiseCommand.Alarm.Kind);
+            StoreLogMessages.AlarmRaised(_logger, nodeId, raiseCommand.Alarm.Kind);
     }
 }

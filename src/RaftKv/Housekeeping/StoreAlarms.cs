@@ -34,20 +34,20 @@ public sealed class StoreAlarms
     /// <param name="member">The member to raise it for. Default null, for this member.</param>
     /// <param name="cancellationToken">Cancels the wait. The alarm may still be raised.</param>
     public ValueTask RaiseAsync(AlarmKind kind, NodeId? member = null, CancellationToken cancellationToken = default) =>
-        ChangeAsync(kind, member, isCleared: false, cancellationToken);
+        ChangeAsync(kind, member, clearsAlarm: false, cancellationToken);
 
     /// <summary>Clears an alarm, if it is active. The leader raises it again if its cause persists.</summary>
     /// <param name="kind">The kind of alarm.</param>
     /// <param name="member">The member that it was raised for. Default null, for this member.</param>
     /// <param name="cancellationToken">Cancels the wait. The alarm may still be cleared.</param>
     public ValueTask EndAsync(AlarmKind kind, NodeId? member = null, CancellationToken cancellationToken = default) =>
-        ChangeAsync(kind, member, isCleared: true, cancellationToken);
+        ChangeAsync(kind, member, clearsAlarm: true, cancellationToken);
 
-    private async ValueTask ChangeAsync(AlarmKind kind, NodeId? member, bool isCleared, CancellationToken cancellationToken)
+    private async ValueTask ChangeAsync(AlarmKind kind, NodeId? member, bool clearsAlarm, CancellationToken cancellationToken)
     {
         if (!Enum.IsDefined(kind))
             throw new ArgumentOutOfRangeException(nameof(kind), kind, "There is no such alarm.");
         StoreAlarm alarm = new() { Kind = kind, Member = member ?? _node.Status.NodeId, EndsByItself = false };
-        await _proposer.RunAsync(new ChangeAlarmCommand(alarm, isCleared), cancellationToken).InPlace();
+        await _proposer.RunAsync(new ChangeAlarmCommand(alarm, clearsAlarm), cancellationToken).InPlace();
     }
 }

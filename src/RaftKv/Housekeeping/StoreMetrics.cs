@@ -13,21 +13,21 @@ internal sealed class StoreMetrics : IDisposable
     private readonly Meter _meter;
 
     public StoreMetrics(
-        KeyValueStateMachine machine, WatchHub watches, Func<long> leasesExpired, Func<BackupStatus?> getBackupStatus,
-        KeyValueStoreOptions options, NodeId self)
+        KeyValueStateMachine machine, WatchHub watchHub, Func<long> getExpiredLeaseCount, Func<BackupStatus?> getBackupStatus,
+        KeyValueStoreOptions options, NodeId localNodeId)
     {
         _meter = new Meter(new MeterOptions(MeterName)
         {
-            Tags = [new("raftkv.cluster", options.ClusterId), new("raftkv.node", self.Value)],
+            Tags = [new("raftkv.cluster", options.ClusterId), new("raftkv.node", localNodeId.Value)],
         });
         _meter.CreateObservableGauge("raftkv.store.size", () => machine.Store.FileBytes, "By");
         _meter.CreateObservableGauge("raftkv.store.used", () => machine.Store.UsedBytes, "By");
         _meter.CreateObservableGauge("raftkv.store.revision", () => machine.Store.Revision, "{revision}");
         _meter.CreateObservableGauge("raftkv.store.history", () => machine.Store.Revision - machine.Store.CompactedRevision, "{revision}");
-        _meter.CreateObservableGauge("raftkv.watches", () => watches.WatchCount, "{watch}");
-        _meter.CreateObservableCounter("raftkv.watch.reads", () => watches.HistoryReadCount, "{read}");
+        _meter.CreateObservableGauge("raftkv.watches", () => watchHub.WatchCount, "{watch}");
+        _meter.CreateObservableCounter("raftkv.watch.reads", () => watchHub.HistoryReadCount, "{read}");
         _meter.CreateObservableGauge("raftkv.store.alarms", () => machine.Alarms.Count, "{alarm}");
-        _meter.CreateObservableCounter("raftkv.lease.expired", leasesExpired, "{lease}");
+        _meter.CreateObservableCounter("raftkv.lease.expired", getExpiredLeaseCount, "{lease}");
         if (options.Backup is not null)
         {
             _meter.CreateObservableGauge("raftkv.backup.age", () => getBackupStatus()?.Age.TotalSeconds ?? 0, "s");

@@ -16,7 +16,7 @@ public sealed class StoreImage : IDisposable
     private readonly MvccReadTransaction _view;
     private int _isClosed;
 
-    internal StoreImage(ReaderGate readers, MvccReadTransaction view) => (_readerGate, _view) = (readers, view);
+    internal StoreImage(ReaderGate readerGate, MvccReadTransaction view) => (_readerGate, _view) = (readerGate, view);
 
     /// <summary>The latest revision.</summary>
     public long Revision => _view.Revision;
@@ -51,7 +51,7 @@ public sealed class StoreImage : IDisposable
     /// <summary>Reads a record. Returns null if the record does not exist.</summary>
     /// <param name="name">The record's name.</param>
     public StoreRecord? GetRecord(string name) =>
-        _view.GetBlob(BlobNames.Record(KeyRange.ToUtf8(name))) is { } blob ? StoredRecordTable.Decode(name, blob) : null;
+        _view.GetBlob(BlobNames.ForRecord(KeyRange.ToUtf8(name))) is { } blob ? StoredRecordTable.Decode(name, blob) : null;
 
     /// <summary>Releases the snapshot.</summary>
     public void Dispose()

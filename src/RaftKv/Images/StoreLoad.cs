@@ -30,7 +30,7 @@ public sealed class StoreLoad : IDisposable
     private const long LeaseAndRecordVersion = 1;
 
     private readonly MvccStore _store;
-    private readonly int _format;
+    private readonly int _machineFormat;
     private readonly List<Command> _uncommittedCommands = [];
     private MvccWriteTransaction _batch;
     private CommandRunner _runner;
@@ -38,15 +38,15 @@ public sealed class StoreLoad : IDisposable
     private int _batchVersionCount;
     private bool _isPastCommitIndex;
 
-    internal StoreLoad(IStorageDirectory directory, int format)
+    internal StoreLoad(IStorageDirectory directory, int machineFormat)
     {
-        _format = format;
+        _machineFormat = machineFormat;
         long cacheBytes = Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4, CacheBytesMin, CacheBytesMax);
         // No version may wait outside its leaf, because nothing merges them during the load.
         _store = MvccStore.Open(
             directory, new MvccOptions { CacheBytes = cacheBytes, CheckpointBytes = long.MaxValue / 4, SettledBytesMax = long.MaxValue });
         (_batch, _runner) = BeginBatch();
-        _batch.RaiseFormat(MachineFormat.StoreFileFormatFor(format));
+        _batch.RaiseFormat(MachineFormat.StoreFileFormatFor(machineFormat));
     }
 
     /// <summary>The latest revision that was loaded.</summary>
@@ -66,7 +66,7 @@ public sealed class StoreLoad : IDisposable
     {
         // Commit only between revisions. A committed batch becomes visible, and must not expose part of a revision.
         if ((_batchBytes > BatchBytesMax || _batchVersionCount > BatchVersionsMax) && version.Revision > _batch.Revision)
-            Commit(default);
+            CommitBatch(default);
         _batch.Load(version);
         _batchBytes += version.Key.Length + version.Value.Length;
         _batchVersionCount++;
@@ -87,17 +87,17 @@ public sealed class StoreLoad : IDisposable
     public IReadOnlyList<StoreAlarm> ListAlarms() => StoredAlarmTable.ReadAll(_batch);
 
     /// <summary>Returns the time to live of an existing lease.</summary>
-    public TimeSpan TimeToLive(long id) => TimeSpan.FromMilliseconds(LeaseRecord.Decode(_batch.GetBlob(BlobNames.Lease(id))).TimeToLiveMillis);
+    public TimeSpan TimeToLive(long id) => TimeSpan.FromMilliseconds(LeaseRecord.Decode(_batch.GetBlob(BlobNames.ForLease(id))).TimeToLiveMillis);
 
     /// <summary>Whether a lease exists.</summary>
-    public bool HasLease(long id) => _batch.GetBlob(BlobNames.Lease(id)) is not null;
+    public bool HasLease(long id) => _batch.GetBlob(BlobNames.ForLease(id)) is not null;
 
     /// <summary>Lists the keys that are attached to a lease.</summary>
     public IReadOnlyList<ReadOnlyMemory<byte>> KeysOfLease(long id) => _batch.KeysOfLease(id);
 
     /// <summary>Returns a record's value, or an empty value if the record does not exist.</summary>
     public ReadOnlyMemory<byte> GetRecord(string name) =>
-        _batch.GetBlob(BlobNames.Record(KeyRange.ToUtf8(name))) is { } blob ? StoredRecordTable.Decode(name, blob).Value : default;
+        _batch.GetBlob(BlobNames.ForRecord(KeyRange.ToUtf8(name))) is { } blob ? StoredRecordTable.Decode(name, blob).Value : default;
 
     /// <summary>Replays an entry that changes nothing.</summary>
     /// <param name="at">The entry's position in the log.</param>
@@ -125,7 +125,7 @@ public sealed class StoreLoad : IDisposable
         ArgumentNullException.ThrowIfNull(leases);
         Run(at, new WriteBlobsCommand(
         [
-            .. leases.Select(lease => new BlobChange(BlobNames.Lease(lease.Id), new LeaseRecord(
+            .. leases.Select(lease => new BlobChange(BlobNames.ForLease(lease.Id), new LeaseRecord(
                 (long)lease.TimeToLive.TotalMilliseconds, LeaseAndRecordVersion, (long)lease.Remaining.TotalMilliseconds).Encode())),
         ]));
     }
@@ -135,19 +135,19 @@ public sealed class StoreLoad : IDisposable
     {
         ArgumentNullException.ThrowIfNull(alarm);
         Run(at, new WriteBlobsCommand(
-            [new BlobChange(BlobNames.Alarm((byte)alarm.Kind, alarm.Member.Value), StoredAlarmTable.Encode(alarm), !isOn)]));
+            [new BlobChange(BlobNames.ForAlarm((byte)alarm.Kind, alarm.Member.Value), StoredAlarmTable.Encode(alarm), !isOn)]));
     }
 
     /// <summary>Replays an entry that changes a record. Before the first entry, it loads an existing record.</summary>
     public void SetRecord(LogPosition at, string name, ReadOnlySpan<byte> value) =>
         Run(at, new WriteBlobsCommand(
-            [new BlobChange(BlobNames.Record(KeyRange.ToUtf8(name)), StoredRecordTable.Encode(value, LeaseAndRecordVersion))]));
+            [new BlobChange(BlobNames.ForRecord(KeyRange.ToUtf8(name)), StoredRecordTable.Encode(value, LeaseAndRecordVersion))]));
 
     /// <summary>Marks the point after which entries might not be committed.</summary>
     /// <param name="at">The position of the last committed entry.</param>
     public void BeginUndecided(LogPosition at)
     {
-        Commit(at);
+        CommitBatch(at);
         _isPastCommitIndex = true;
     }
 
@@ -168,15 +168,15 @@ public sealed class StoreLoad : IDisposable
 
     private bool Run(LogPosition at, StoreCommand command)
     {
-        Command entry = new(at, CommandCodec.Write(command), _format);
+        Command entry = new(at, CommandCodec.Encode(command), _machineFormat);
         if (_isPastCommitIndex)
             _uncommittedCommands.Add(entry);
         else if ((_batchBytes += entry.Payload.Length) > BatchBytesMax)
-            Commit(default);
+            CommitBatch(default);
         return _runner.Run(entry, isAwaited: false).Status is StoreCommandStatus.Applied or StoreCommandStatus.AppliedWithoutResponse;
     }
 
-    private void Commit(LogPosition position)
+    private void CommitBatch(LogPosition position)
     {
         _batch.Commit(new StorePosition(position.Term.Value, position.Index.Value));
         if (_store.CheckpointDue)

@@ -12,7 +12,7 @@ public sealed class MemoryDirectory : IStorageDirectory
 {
     private readonly Lock _lock = new();
     private readonly SortedDictionary<string, MemoryFile> _files = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, MemoryDirectory> _directories = [];
+    private readonly Dictionary<string, MemoryDirectory> _subdirectories = [];
     private DirectoryLock? _directoryLock;
 
     /// <inheritdoc/>
@@ -44,7 +44,7 @@ public sealed class MemoryDirectory : IStorageDirectory
     public IStorageFile Open(string name)
     {
         lock (_lock)
-            return Find(name);
+            return GetFileOrThrow(name);
     }
 
     /// <inheritdoc/>
@@ -52,7 +52,7 @@ public sealed class MemoryDirectory : IStorageDirectory
     {
         lock (_lock)
         {
-            MemoryFile file = Find(from);
+            MemoryFile file = GetFileOrThrow(from);
             _files.Remove(from);
             _files[file.Name = to] = file;
         }
@@ -62,7 +62,7 @@ public sealed class MemoryDirectory : IStorageDirectory
     public void Delete(string name)
     {
         lock (_lock)
-            _files.Remove(Find(name).Name);
+            _files.Remove(GetFileOrThrow(name).Name);
     }
 
     /// <inheritdoc/>
@@ -70,8 +70,8 @@ public sealed class MemoryDirectory : IStorageDirectory
     {
         lock (_lock)
         {
-            if (!_directories.TryGetValue(name, out MemoryDirectory? directory))
-                _directories.Add(name, directory = new MemoryDirectory { Path = $"{Path}/{name}" });
+            if (!_subdirectories.TryGetValue(name, out MemoryDirectory? directory))
+                _subdirectories.Add(name, directory = new MemoryDirectory { Path = $"{Path}/{name}" });
             return directory;
         }
     }
@@ -94,7 +94,8 @@ public sealed class MemoryDirectory : IStorageDirectory
     {
     }
 
-    private MemoryFile Find(string name) => _files.GetValueOrDefault(name) ?? throw new StorageIoException($"There is no file {name} in {Path}.");
+    private MemoryFile GetFileOrThrow(string name) =>
+        _files.GetValueOrDefault(name) ?? throw new StorageIoException($"There is no file {name} in {Path}.");
 
     private sealed class DirectoryLock(MemoryDirectory directory) : IDisposable
     {

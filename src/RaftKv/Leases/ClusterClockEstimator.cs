@@ -14,17 +14,18 @@ internal sealed class ClusterClockEstimator
     public ClusterTime OffsetFromLocalClock { get; private set; }
 
     /// <summary>Records a time that the cluster's clock has reached.</summary>
-    /// <param name="index">The log entry of the reading that the time was counted from.</param>
+    /// <param name="readingLogIndex">The log entry of the reading that the time was counted from.</param>
     /// <param name="clusterTime">The time.</param>
-    /// <param name="now">The local time.</param>
-    public void Observe(long index, ClusterTime clusterTime, ClusterTime now)
+    /// <param name="localTime">The local time.</param>
+    public void ObserveClusterTime(long readingLogIndex, ClusterTime clusterTime, ClusterTime localTime)
     {
-        ClusterTime offset = clusterTime - now;
+        ClusterTime offset = clusterTime - localTime;
         // A newer reading replaces the estimate even if it is behind, because the leader has based deadlines on that reading.
-        if (index > _readingLogIndex)
-            (_readingLogIndex, OffsetFromLocalClock) = (index, offset);
-        else if (index == _readingLogIndex)
+        if (readingLogIndex > _readingLogIndex)
+            (_readingLogIndex, OffsetFromLocalClock) = (readingLogIndex, offset);
+        else if (readingLogIndex == _readingLogIndex)
             OffsetFromLocalClock = new ClusterTime(
-                Math.Max(OffsetFromLocalClock.UptimeMillis, offset.UptimeMillis), Math.Max(OffsetFromLocalClock.TotalMillis, offset.TotalMillis));
+                Math.Max(OffsetFromLocalClock.UptimeMillis, offset.UptimeMillis),
+                Math.Max(OffsetFromLocalClock.MillisIncludingDowntime, offset.MillisIncludingDowntime));
     }
 }

@@ -40,7 +40,7 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
 
     /// <summary>Makes a command wait if its result or effect can depend on an expired key.</summary>
     public ValueTask WaitIfReadsKeysAsync(StoreCommand command, CancellationToken cancellationToken) =>
-        ReadsKeys(command) && !IsOpen ? WaitAsync(node.CallTimeout.StartDeadline(), cancellationToken) : ValueTask.CompletedTask;
+        ReadsKeys(command) && !IsOpen ? WaitForSweepAsync(node.CallTimeout.StartDeadline(), cancellationToken) : ValueTask.CompletedTask;
 
     /// <summary>Prepares a linearizable read while the gate is closed.</summary>
     public async ValueTask ReadBarrierAsync(CancellationToken cancellationToken)
@@ -48,7 +48,7 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
         StoreCallDeadline deadline = node.CallTimeout.StartDeadline();
         // The read needs a barrier of its own, because the shared attempt may have begun before the call.
         await node.ReadBarrierAsync(cancellationToken).InPlace();
-        await WaitAsync(deadline, cancellationToken).InPlace();
+        await WaitForSweepAsync(deadline, cancellationToken).InPlace();
     }
 
     /// <summary>Prepares a serializable read. It must work without a quorum, so it waits only on a sole voter, and only for one attempt.</summary>
@@ -61,9 +61,9 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
     }
 
     /// <summary>Whether a serializable read must call <see cref="WaitIfSoleVoterAsync"/>.</summary>
-    public bool DelaysLocalRead() => !node.IsOpen || (_sweepConfirmedPeriod is null && !_hasLocalReadWaited && IsSoleVoter());
+    public bool MustDelayLocalRead() => !node.IsOpen || (_sweepConfirmedPeriod is null && !_hasLocalReadWaited && IsSoleVoter());
 
-    private async ValueTask WaitAsync(StoreCallDeadline deadline, CancellationToken cancellationToken)
+    private async ValueTask WaitForSweepAsync(StoreCallDeadline deadline, CancellationToken cancellationToken)
     {
         if (IsOpen)
             return;

@@ -18,7 +18,7 @@ internal sealed class ForwardedLeaseCallBatch
     public IReadOnlyList<LeaseCall> Calls { get; }
 
     /// <summary>Whether the sender has repeated the requests or given up.</summary>
-    public bool IsFinished { get; set; }
+    public bool IsAbandonedBySender { get; set; }
 
     private void Complete(int index, in LeaderLeaseResponse response)
     {
@@ -27,9 +27,10 @@ internal sealed class ForwardedLeaseCallBatch
             _sendResponses(_responses);
     }
 
-    private sealed class ForwardedLeaseCall(ForwardedLeaseCallBatch batch, int index, long id, bool isKeepAlive) : LeaseCall(id, isKeepAlive)
+    private sealed class ForwardedLeaseCall(ForwardedLeaseCallBatch batch, int index, long leaseId, bool isKeepAlive)
+        : LeaseCall(leaseId, isKeepAlive)
     {
-        public override bool HasCallerStoppedWaiting => batch.IsFinished;
+        public override bool HasCallerStoppedWaiting => batch.IsAbandonedBySender;
 
         public override void Complete(in LeaderLeaseResponse response) => batch.Complete(index, response);
     }

@@ -31,12 +31,12 @@ internal sealed class LeaderLeaseEntry
     /// <param name="id">The lease.</param>
     /// <param name="record">Its stored state.</param>
     /// <param name="now">The local time.</param>
-    /// <param name="clusterTime">The time on the cluster's clock.</param>
-    public LeaderLeaseEntry(long id, in LeaseRecord record, long now, long clusterTime)
+    /// <param name="clusterTimeMillis">The time on the cluster's clock.</param>
+    public LeaderLeaseEntry(long id, in LeaseRecord record, long now, long clusterTimeMillis)
     {
         (Id, GrantLogIndex, TimeToLiveMillis) = (id, record.GrantLogIndex, record.TimeToLiveMillis);
         HasInheritedDeadline = record.DeadlineClusterMillis is not null;
-        _loggedRemainingMillis = record.RemainingMillisAt(clusterTime);
+        _loggedRemainingMillis = record.RemainingMillisAt(clusterTimeMillis);
         DeadlineLocalMillis = now + _loggedRemainingMillis;
         // Force the first renewal through the log if the deadline is inherited, because this leader's clock may be behind the next leader's estimate.
         LoggedDeadlineLocalMillis = HasInheritedDeadline || record.RemainingMillis < TimeToLiveMillis ? long.MinValue : NoDeadline;

@@ -7,7 +7,7 @@ namespace RaftKv.Leases;
 /// <remarks>It is not thread-safe. The lease manager's lock guards it.</remarks>
 internal sealed class LeaderLeaseTable
 {
-    private const int StaleQueueItemsMin = 1024;
+    private const int StaleQueueItemsTolerated = 1024;
 
     // A renewal leaves the lease's item in its priority queue. The lease is rescheduled when that item is due.
     private readonly Dictionary<long, LeaderLeaseEntry> _leases = [];
@@ -38,7 +38,7 @@ internal sealed class LeaderLeaseTable
     }
 
     /// <summary>Applies a change from the state machine. A change that the table already has is ignored.</summary>
-    public void Apply(in LeaseChange change, ClusterTime now, ClusterTime clock, bool isInherited)
+    public void Apply(in LeaseChange change, ClusterTime localTime, ClusterTime clusterTime, bool isInherited)
     {
         LeaderLeaseEntry? existingEntry = Find(change.Id);
         if (change.Record is { } record && existingEntry?.GrantLogIndex == record.GrantLogIndex)
@@ -51,7 +51,8 @@ internal sealed class LeaderLeaseTable
         }
         if (change.Record is { } grantedRecord)
         {
-            LeaderLeaseEntry entry = new(change.Id, grantedRecord, now.MillisOnClockOfLease(change.Id), clock.MillisOnClockOfLease(change.Id))
+            LeaderLeaseEntry entry = new(
+                change.Id, grantedRecord, localTime.MillisOnClockOfLease(change.Id), clusterTime.MillisOnClockOfLease(change.Id))
             {
                 IsUnrenewedFromEarlierTerm = isInherited,
             };
@@ -77,19 +78,19 @@ internal sealed class LeaderLeaseTable
         entry.QueuedDueTime = dueAt;
         PriorityQueue<LeaderLeaseEntry, long> queue = entry.ExpiresDuringDowntime ? _dueQueueByTotalTime : _dueQueueByUptime;
         queue.Enqueue(entry, dueAt);
-        if (queue.Count > (2 * Count) + StaleQueueItemsMin)
+        if (queue.Count > (2 * Count) + StaleQueueItemsTolerated)
             DropStaleQueueItems(queue);
     }
 
-    public bool HasDueLease(ClusterTime now) => HasDueLease(_dueQueueByUptime, now.UptimeMillis) || HasExpiringKeysDue(now.TotalMillis);
+    public bool HasDueLease(ClusterTime now) => HasDueLease(_dueQueueByUptime, now.UptimeMillis) || HasExpiringKeysDue(now.MillisIncludingDowntime);
 
-    public bool HasExpiringKeysDue(long totalTime) => HasDueLease(_dueQueueByTotalTime, totalTime);
+    public bool HasExpiringKeysDue(long nowTotalMillis) => HasDueLease(_dueQueueByTotalTime, nowTotalMillis);
 
     /// <summary>Removes the next lease that is due from its queue. Returns null if none is due.</summary>
     public LeaderLeaseEntry? TakeDueLease(ClusterTime now)
     {
         LeaderLeaseEntry? entry = HasDueLease(_dueQueueByUptime, now.UptimeMillis) ? _dueQueueByUptime.Dequeue()
-            : HasExpiringKeysDue(now.TotalMillis) ? _dueQueueByTotalTime.Dequeue()
+            : HasExpiringKeysDue(now.MillisIncludingDowntime) ? _dueQueueByTotalTime.Dequeue()
             : null;
         entry?.QueuedDueTime = null;
         return entry;

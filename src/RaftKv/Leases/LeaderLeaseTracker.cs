@@ -35,28 +35,30 @@ internal sealed class LeaderLeaseTracker
 
     private long _downtimeMillis;
     private int _wallClockWaitTicksLeft;
-    private bool _awaitsQuorum;
+    private bool _isAwaitingQuorumWallClocks;
     private long? _sweepCutoffTime;
     private LeaseLogBatch? _batchInFlight;
-    private bool _hasLoggingFailed;
+    private bool _hasLastProposalFailed;
     private bool _isStopping;
 
     /// <param name="localClock">The local time.</param>
     /// <param name="leases">The stored leases.</param>
     /// <param name="lastReading">The last replicated reading of the clock.</param>
-    /// <param name="offset">The cluster's clock minus the local time.</param>
+    /// <param name="clusterClockOffset">The cluster's clock minus the local time.</param>
     /// <param name="hasClusterClock">Whether the format with the cluster's clock is active.</param>
     public LeaderLeaseTracker(
-        LocalLeaseClock localClock, List<LeaseChange> leases, ClusterClockReading lastReading, ClusterTime offset, bool hasClusterClock)
+        LocalLeaseClock localClock, List<LeaseChange> leases, ClusterClockReading lastReading, ClusterTime clusterClockOffset, bool hasClusterClock)
     {
-        (_localClock, _clusterClockOffset, _clockLoggedAt) = (localClock, offset, lastReading.Time.TotalMillis - offset.TotalMillis);
-        _wallClocks = new VoterWallClockTracker(lastReading, offset.TotalMillis);
+        (_localClock, _clusterClockOffset, _clockLoggedAt) =
+            (localClock, clusterClockOffset, lastReading.Time.MillisIncludingDowntime - clusterClockOffset.MillisIncludingDowntime);
+        _wallClocks = new VoterWallClockTracker(lastReading, clusterClockOffset.MillisIncludingDowntime);
         if (hasClusterClock)
             _table.EnableClusterClock();
         _unusedLeases = new UnusedLeaseTracker(_table);
-        Apply(leases, isInherited: true);
-        _awaitsQuorum = leases.Exists(static lease => TtlLeaseIdRange.Contains(lease.Id) && lease.Record?.DeadlineClusterMillis is not null);
-        (_wallClockWaitTicksLeft, IsExpiredKeySweepComplete) = _awaitsQuorum ? (WallClockWaitTicksMax, false) : (0, true);
+        ApplyLeaseChanges(leases, isInherited: true);
+        _isAwaitingQuorumWallClocks = leases.Exists(
+            static lease => TtlLeaseIdRange.Contains(lease.Id) && lease.Record?.DeadlineClusterMillis is not null);
+        (_wallClockWaitTicksLeft, IsExpiredKeySweepComplete) = _isAwaitingQuorumWallClocks ? (WallClockWaitTicksMax, false) : (0, true);
     }
 
     /// <summary>Whether the keys that expired before this term or the last sweep are deleted, or deleting them has failed.</summary>
@@ -75,9 +77,10 @@ internal sealed class LeaderLeaseTracker
     /// stored readings from which downtime is computed.
     /// </summary>
     public bool HasChangesToLog =>
-        !_awaitsQuorum && _localClock.Now() is var now && (_unloggedRenewals.Count > 0 || _table.HasDueLease(now) || IsClockLogDue(now));
+        !_isAwaitingQuorumWallClocks && _localClock.Now() is var now
+            && (_unloggedRenewals.Count > 0 || _table.HasDueLease(now) || IsClockLogDue(now));
 
-    public void Apply(IReadOnlyList<LeaseChange> changes, bool isInherited = false)
+    public void ApplyLeaseChanges(IReadOnlyList<LeaseChange> changes, bool isInherited = false)
     {
         ClusterTime now = _localClock.Now();
         foreach (LeaseChange change in changes)
@@ -104,16 +107,16 @@ internal sealed class LeaderLeaseTracker
     public void Tick()
     {
         if (!NeedsWallClockPolling)
-            _wallClocks.Clear();
+            _wallClocks.ClearSamples();
         _wallClockWaitTicksLeft = Math.Max(0, _wallClockWaitTicksLeft - 1);
-        _awaitsQuorum &= _wallClockWaitTicksLeft > 0;
+        _isAwaitingQuorumWallClocks &= _wallClockWaitTicksLeft > 0;
     }
 
     /// <summary>Records a member's wall clock, and counts the downtime that a quorum now agrees on.</summary>
     public void AddWallClockSample(NodeId member, long wallMillis, long requestedAt, NodeId[] voters)
     {
-        _wallClocks.AddSample(member, wallMillis, requestedAt, _localClock.Now().TotalMillis, voters);
-        _awaitsQuorum &= !_wallClocks.HasQuorumResponded;
+        _wallClocks.AddSample(member, wallMillis, requestedAt, _localClock.Now().MillisIncludingDowntime, voters);
+        _isAwaitingQuorumWallClocks &= !_wallClocks.HasQuorumResponded;
         _wallClockWaitTicksLeft = _wallClocks.IsDowntimeFinal ? 0 : _wallClockWaitTicksLeft;
         long extraDowntimeMillis = _wallClocks.DowntimeMillis - _downtimeMillis;
         if (extraDowntimeMillis < DowntimeMillisMin)
@@ -135,8 +138,8 @@ internal sealed class LeaderLeaseTracker
     /// <summary>Starts another sweep if keys are overdue, as after a pause of this process. A store that cannot write starts none.</summary>
     public void BeginExpiredKeySweep()
     {
-        long now = _localClock.Now().TotalMillis;
-        if (IsExpiredKeySweepComplete && !_hasLoggingFailed && (_batchInFlight?.ExpiringLeases.Count > 0 || _table.HasExpiringKeysDue(now)))
+        long now = _localClock.Now().MillisIncludingDowntime;
+        if (IsExpiredKeySweepComplete && !_hasLastProposalFailed && (_batchInFlight?.ExpiringLeases.Count > 0 || _table.HasExpiringKeysDue(now)))
             (IsExpiredKeySweepComplete, _sweepCutoffTime) = (false, now);
     }
 
@@ -145,7 +148,7 @@ internal sealed class LeaderLeaseTracker
     {
         if (IsExpiredKeySweepComplete || _wallClockWaitTicksLeft > 0 || _batchInFlight is not null)
             return false;
-        _sweepCutoffTime ??= _localClock.Now().TotalMillis;
+        _sweepCutoffTime ??= _localClock.Now().MillisIncludingDowntime;
         return IsExpiredKeySweepComplete = !_table.HasExpiringKeysDue(_sweepCutoffTime.Value);
     }
 
@@ -156,7 +159,7 @@ internal sealed class LeaderLeaseTracker
             && (entry.IsExpiryProposed || (!IsExpiredKeySweepComplete && entry is { ExpiresDuringDowntime: true, HasInheritedDeadline: true }));
 
     /// <summary>Renews a lease. Returns false if the renewal needs a log entry; the call is then part of a later batch.</summary>
-    public bool TryRenew(LeaseCall call)
+    public bool TryRenewWithoutLogEntry(LeaseCall call)
     {
         if (_table.Find(call.LeaseId) is not { } entry)
             return true;
@@ -181,7 +184,7 @@ internal sealed class LeaderLeaseTracker
     {
         if (_isStopping)
             return;
-        (_isStopping, _clockLoggedAt) = (true, _localClock.Now().TotalMillis - ClockLogIntervalMillis);
+        (_isStopping, _clockLoggedAt) = (true, _localClock.Now().MillisIncludingDowntime - ClockLogIntervalMillis);
         foreach (LeaderLeaseEntry entry in _table.Entries.Where(static entry => entry.LoggedDeadlineLocalMillis == LeaderLeaseEntry.NoDeadline))
         {
             entry.MustLogDeadline = true;
@@ -230,11 +233,11 @@ internal sealed class LeaderLeaseTracker
         }
         if (_table.HasClusterClock && (batch.RemainingTimes.Count > 0 || IsClockLogDue(now)))
         {
-            batch.ClockReading = new ClusterClockReading(now + _clusterClockOffset, _wallClocks.TakeReadings(now.TotalMillis));
-            (_hasLoggedClock, _clockLoggedAt) = (true, now.TotalMillis);
+            batch.ClockReading = new ClusterClockReading(now + _clusterClockOffset, _wallClocks.TakeReadings(now.MillisIncludingDowntime));
+            (_hasLoggedClock, _clockLoggedAt) = (true, now.MillisIncludingDowntime);
             // Remove unused leases along with a clock reading. The clock is logged regularly as long as any lease of expiring keys exists.
             while (batch.RemainingTimes.Count + batch.UnusedLeaseRemovals.Count < leasesMax
-                && _unusedLeases.TakeIdleLease(now.TotalMillis) is { } idleLease)
+                && _unusedLeases.TakeIdleLease(now.MillisIncludingDowntime) is { } idleLease)
                 batch.UnusedLeaseRemovals.Add(new LeaseRemainingTime(idleLease.Id, idleLease.GrantLogIndex, LeaseRemainingTime.UnusedLeaseMarker));
         }
         _batchInFlight = batch;
@@ -247,11 +250,11 @@ internal sealed class LeaderLeaseTracker
     public void CompleteLogBatch(LeaseLogBatch batch, bool isApplied)
     {
         ClusterTime now = _localClock.Now();
-        (_batchInFlight, _hasLoggingFailed) = (null, !isApplied);
+        (_batchInFlight, _hasLastProposalFailed) = (null, !isApplied);
         // If the log write failed, stop delaying requests: a store that cannot write must still serve reads.
         IsExpiredKeySweepComplete |= !isApplied;
         if (!isApplied)
-            batch.UnusedLeaseRemovals.ForEach(reading => _unusedLeases.AddCandidate(reading.LeaseId));
+            batch.UnusedLeaseRemovals.ForEach(removal => _unusedLeases.AddCandidate(removal.LeaseId));
         foreach (LeaderLeaseEntry entry in batch.ExpiringLeases.Where(entry => _table.Find(entry.Id) == entry))
             _table.Schedule(entry, notBefore: now.MillisOnClockOfLease(entry.Id) + LocalLeaseClock.TickMillis);
         foreach ((LeaderLeaseEntry entry, long loggedDeadline) in batch.LoggedDeadlines)
@@ -270,7 +273,7 @@ internal sealed class LeaderLeaseTracker
 
     private bool IsClockLogDue(ClusterTime now) =>
         _table is { HasClusterClock: true, LoggedDeadlineCount: > 0 }
-            && (now.TotalMillis - _clockLoggedAt >= ClockLogIntervalMillis || _wallClocks.HasUnloggedChange);
+            && (now.MillisIncludingDowntime - _clockLoggedAt >= ClockLogIntervalMillis || _wallClocks.HasUnloggedChange);
 
     private void AddDueLeaseToBatch(LeaseLogBatch batch, LeaderLeaseEntry entry, long now)
     {

@@ -17,7 +17,7 @@ internal abstract record LeaseClockMessage(long Term)
     private const byte HandoverKind = 5;
 
     /// <summary>Returns null if the datagram is of another kind, or malformed.</summary>
-    public static LeaseClockMessage? Read(ReadOnlyMemory<byte> datagram)
+    public static LeaseClockMessage? TryDecode(ReadOnlyMemory<byte> datagram)
     {
         if (datagram.Span is not [Version, >= WallClockRequestKind and <= HandoverKind and var kind, ..])
             return null;
@@ -44,13 +44,13 @@ internal abstract record LeaseClockMessage(long Term)
     protected abstract void WriteFields(FieldWriter writer);
 
     /// <summary>The leader reports the cluster's clock to a voter, and requests its wall clock.</summary>
-    public sealed record WallClockRequest(long Term, long RequestedAt, long Index, ClusterTime Clock) : LeaseClockMessage(Term)
+    public sealed record WallClockRequest(long Term, long RequestedAt, long ReadingLogIndex, ClusterTime LeaderClusterTime) : LeaseClockMessage(Term)
     {
         protected override void WriteFields(FieldWriter writer)
         {
             writer.WriteVarint(RequestedAt);
-            writer.WriteVarint(Index);
-            Clock.Write(writer);
+            writer.WriteVarint(ReadingLogIndex);
+            LeaderClusterTime.Write(writer);
         }
     }
 

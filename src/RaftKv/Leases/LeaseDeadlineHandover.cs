@@ -23,14 +23,14 @@ internal sealed class LeaseDeadlineHandover(Term term, LeaderLeaseEntry[] leases
     /// <summary>The only term whose leader may use the deadlines. A leader in between could have renewed the leases.</summary>
     public long NextTerm => term.Value + 1;
 
-    public bool HasBegun => _nextLeaseIndex + _completedRounds > 0;
+    public bool HasStartedSending => _nextLeaseIndex + _completedRounds > 0;
 
     public bool IsFirstRoundSent => _completedRounds > 0;
 
-    public bool IsDone => _completedRounds == SendRoundCount;
+    public bool AreAllRoundsSent => _completedRounds == SendRoundCount;
 
     /// <summary>Returns the datagrams for one pass.</summary>
-    public List<LeaseClockMessage> NextDatagrams(ClusterTime now)
+    public List<LeaseClockMessage> TakeNextMessages(ClusterTime now)
     {
         List<LeaseClockMessage> messages = [];
         while (messages.Count < DatagramsPerTick && _nextLeaseIndex < leases.Length)

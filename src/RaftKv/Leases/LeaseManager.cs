@@ -31,25 +31,25 @@ internal sealed class LeaseManager
     private readonly ClusterClockEstimator _clockEstimator = new();
 
     // The term in which this member leads, or null. The leases are null until they are loaded; updates that arrive earlier are buffered.
-    private Term? _term;
+    private Term? _leadingTerm;
     private LeaderLeaseTracker? _tracker;
     private List<Action<LeaderLeaseTracker>> _bufferedUpdates = [];
     private LeaseDeadlineHandover? _handover;
     private TaskCompletionSource? _stoppedSignal;
 
     // Requests that wait for the leases to be loaded, or for the result of an expiry.
-    private List<LeaseCall> _waitingCalls = [];
+    private List<LeaseCall> _deferredCalls = [];
     private List<LeaseCall> _callsAwaitingQuorum = [];
     private bool _isConfirmingLeadership;
     private bool _isProposalInFlight;
 
-    public LeaseManager(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? customLeaseTime)
+    public LeaseManager(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? customLeaseClock)
     {
         (_node, _machine, _reader, _proposer) = (node, machine, reader, proposer);
         // At most 200 KB, so that other commands do not wait long.
         _leasesPerBatchMax = Math.Clamp((proposer.RequestBytesMax - CommandOverheadBytes) / LeaseRemainingTime.EncodedBytesMax, 1, 8000);
         _localClock = new LocalLeaseClock(
-            customLeaseTime ?? node.Time, customLeaseTime is null ? null : ContinuousClock.Instance, () => node.Leader is not null);
+            customLeaseClock ?? node.Time, customLeaseClock is null ? null : ContinuousClock.Instance, () => node.Leader is not null);
     }
 
     /// <summary>How many leases this member has expired.</summary>
@@ -69,18 +69,18 @@ internal sealed class LeaseManager
     public bool TryAccept(LeaseCall call)
     {
         // Start a new term before accepting the call, because starting a term ends all waiting calls.
-        if (IsTermNew())
+        if (HasLeadingTermChanged())
             StartDueWork();
         lock (_lock)
         {
-            if (LeadingTerm() is not { } term)
+            if (GetTermIfLeader() is not { } term)
                 return false;
             if (call.LeaseId == TtlLeaseIdRange.FirstId)
                 _tracker?.BeginExpiredKeySweep();
-            if (_tracker is null || _term != term)
-                _waitingCalls.Add(call);
+            if (_tracker is null || _leadingTerm != term)
+                _deferredCalls.Add(call);
             else
-                Handle(call, _tracker);
+                HandleCall(call, _tracker);
         }
         StartDueWork();
         return true;
@@ -105,9 +105,9 @@ internal sealed class LeaseManager
         {
             ObserveClusterClock();
             if (_tracker is not null)
-                _tracker.Apply(changes);
-            else if (_term is not null)
-                _bufferedUpdates.Add(tracker => tracker.Apply(changes));
+                _tracker.ApplyLeaseChanges(changes);
+            else if (_leadingTerm is not null)
+                _bufferedUpdates.Add(tracker => tracker.ApplyLeaseChanges(changes));
         }
     }
 
@@ -124,18 +124,18 @@ internal sealed class LeaseManager
         if (message is LeaseClockMessage.WallClockRequest wallClockRequest)
         {
             lock (_lock)
-                _clockEstimator.Observe(wallClockRequest.Index, wallClockRequest.Clock, _localClock.Now());
+                _clockEstimator.ObserveClusterTime(wallClockRequest.ReadingLogIndex, wallClockRequest.LeaderClusterTime, _localClock.Now());
             _node.SendDatagram(
                 from, new LeaseClockMessage.WallClockResponse(
                     wallClockRequest.Term, wallClockRequest.RequestedAt, _localClock.WallClockUnixMillis).Encode());
             return;
         }
-        if (IsTermNew())
+        if (HasLeadingTermChanged())
             StartDueWork();
         lock (_lock)
         {
             ClusterTime now = _localClock.Now();
-            if (message.Term != _term?.Value)
+            if (message.Term != _leadingTerm?.Value)
                 return;
             if (message is LeaseClockMessage.WallClockResponse wallClockResponse)
                 _tracker?.AddWallClockSample(from, wallClockResponse.WallClockMillis, wallClockResponse.RequestedAt, Voters);
@@ -175,19 +175,19 @@ internal sealed class LeaseManager
         }
     }
 
-    private Term? LeadingTerm() => _node.Status.TermIfLeader;
+    private Term? GetTermIfLeader() => _node.Status.TermIfLeader;
 
-    private bool IsTermNew()
+    private bool HasLeadingTermChanged()
     {
         lock (_lock)
-            return LeadingTerm() != _term;
+            return GetTermIfLeader() != _leadingTerm;
     }
 
     private ClusterClockRecord ObserveClusterClock()
     {
         ClusterClockRecord record = _machine.ClockRecord;
         if (_machine.IsOpen)
-            _clockEstimator.Observe(record.Index, record.Reading.Time, _localClock.Now());
+            _clockEstimator.ObserveClusterTime(record.ReadingLogIndex, record.Reading.Time, _localClock.Now());
         return record;
     }
 
@@ -197,17 +197,17 @@ internal sealed class LeaseManager
         List<LeaseCall>? abortedCalls = null;
         List<(NodeId To, LeaseClockMessage Message)>? messages = null;
         Term? newTerm = null;
-        (bool shouldConfirm, bool shouldPropose) = (false, false);
+        (bool shouldConfirmLeadership, bool shouldPropose) = (false, false);
         TaskCompletionSource? stoppedSignal;
         lock (_lock)
         {
-            Term? leadingTerm = LeadingTerm();
-            if (leadingTerm != _term)
+            Term? leadingTerm = GetTermIfLeader();
+            if (leadingTerm != _leadingTerm)
             {
                 abortedCalls = EndTerm();
-                _term = newTerm = leadingTerm;
+                _leadingTerm = newTerm = leadingTerm;
             }
-            if (_handover is { } handover && (isTick || !handover.HasBegun))
+            if (_handover is { } handover && (isTick || !handover.HasStartedSending))
                 messages = ContinueHandover(handover);
             if (_tracker is { } tracker)
             {
@@ -216,10 +216,10 @@ internal sealed class LeaseManager
                 if (tracker.NeedsWallClockPolling && (isTick || tracker.HasNoWallClockSamples))
                     messages = CreateWallClockRequests(tracker);
                 if (tracker.TryCompleteExpiredKeySweep())
-                    HandleWaitingCalls(tracker);
-                shouldConfirm = !_isConfirmingLeadership && _callsAwaitingQuorum.Count > 0;
+                    HandleDeferredCalls(tracker);
+                shouldConfirmLeadership = !_isConfirmingLeadership && _callsAwaitingQuorum.Count > 0;
                 shouldPropose = !_isProposalInFlight && tracker.HasChangesToLog;
-                _isConfirmingLeadership |= shouldConfirm;
+                _isConfirmingLeadership |= shouldConfirmLeadership;
                 _isProposalInFlight |= shouldPropose;
             }
             stoppedSignal = !_isProposalInFlight && _handover is null or { IsFirstRoundSent: true } ? _stoppedSignal : null;
@@ -228,8 +228,8 @@ internal sealed class LeaseManager
         messages?.ForEach(outgoing => _node.SendDatagram(outgoing.To, outgoing.Message.Encode()));
         if (newTerm is { } term)
             ObserveFault(LoadLeasesAsync(term));
-        if (shouldConfirm)
-            ObserveFault(ConfirmCallsAsync());
+        if (shouldConfirmLeadership)
+            ObserveFault(ConfirmLeaderAndRespondAsync());
         if (shouldPropose)
             ObserveFault(ProposeBatchesAsync());
         stoppedSignal?.TrySetResult();
@@ -245,28 +245,28 @@ internal sealed class LeaseManager
     private List<LeaseCall> EndTerm()
     {
         (List<LeaseCall> unloggedRenewals, LeaderLeaseEntry[] leasesToHandOver) = _tracker?.EndTerm() ?? ([], []);
-        List<LeaseCall> abortedCalls = [.. _waitingCalls, .. _callsAwaitingQuorum, .. unloggedRenewals];
-        _handover = leasesToHandOver.Length > 0 ? new LeaseDeadlineHandover(_term!.Value, leasesToHandOver) : null;
-        (_tracker, _bufferedUpdates, _waitingCalls, _callsAwaitingQuorum) = (null, [], [], []);
+        List<LeaseCall> abortedCalls = [.. _deferredCalls, .. _callsAwaitingQuorum, .. unloggedRenewals];
+        _handover = leasesToHandOver.Length > 0 ? new LeaseDeadlineHandover(_leadingTerm!.Value, leasesToHandOver) : null;
+        (_tracker, _bufferedUpdates, _deferredCalls, _callsAwaitingQuorum) = (null, [], [], []);
         return abortedCalls;
     }
 
     private List<(NodeId, LeaseClockMessage)>? ContinueHandover(LeaseDeadlineHandover handover)
     {
         RaftNodeStatus status = _node.Status;
-        if (handover.IsDone || status.StopReason is not null || status.Raft.Term.Value > handover.NextTerm)
+        if (handover.AreAllRoundsSent || status.StopReason is not null || status.Raft.Term.Value > handover.NextTerm)
             _handover = null;
         else if (status.Raft.Term.Value == handover.NextTerm && status.Raft.Leader is var leader && leader != NodeId.None)
-            return handover.NextDatagrams(_localClock.Now()).ConvertAll(message => (leader, message));
+            return handover.TakeNextMessages(_localClock.Now()).ConvertAll(message => (leader, message));
         return null;
     }
 
     private List<(NodeId, LeaseClockMessage)> CreateWallClockRequests(LeaderLeaseTracker tracker)
     {
-        (NodeId self, NodeId[] voters, long now) = (_node.Status.NodeId, Voters, _localClock.Now().TotalMillis);
+        (NodeId self, NodeId[] voters, long now) = (_node.Status.NodeId, Voters, _localClock.Now().MillisIncludingDowntime);
         tracker.AddWallClockSample(self, _localClock.WallClockUnixMillis, now, voters);
         LeaseClockMessage wallClockRequest = new LeaseClockMessage.WallClockRequest(
-            _term!.Value.Value, now, _machine.ClockRecord.Index, tracker.ClusterTime);
+            _leadingTerm!.Value.Value, now, _machine.ClockRecord.ReadingLogIndex, tracker.ClusterTime);
         return [.. voters.Where(voter => voter != self).Select(voter => (voter, wallClockRequest))];
     }
 
@@ -280,47 +280,47 @@ internal sealed class LeaseManager
             List<LeaseChange> storedLeases = _reader.Read(LeaseRecord.ReadAll);
             lock (_lock)
             {
-                if (_term != term || _tracker is not null)
+                if (_leadingTerm != term || _tracker is not null)
                     return;
                 ClusterClockRecord lastClockRecord = ObserveClusterClock();
                 LeaderLeaseTracker tracker = new(
                     _localClock, storedLeases, lastClockRecord.Reading, _clockEstimator.OffsetFromLocalClock, HasClusterClock);
                 _bufferedUpdates.ForEach(apply => apply(tracker));
                 (_tracker, _bufferedUpdates) = (tracker, []);
-                HandleWaitingCalls(tracker);
+                HandleDeferredCalls(tracker);
             }
         }
         catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
         {
             // The next pass tries again, if this member still leads.
             lock (_lock)
-                _term = _term == term && _tracker is null ? null : _term;
+                _leadingTerm = _leadingTerm == term && _tracker is null ? null : _leadingTerm;
             return;
         }
         StartDueWork();
     }
 
-    private void HandleWaitingCalls(LeaderLeaseTracker tracker)
+    private void HandleDeferredCalls(LeaderLeaseTracker tracker)
     {
-        List<LeaseCall> waitingCalls = _waitingCalls;
-        _waitingCalls = [];
-        foreach (LeaseCall call in waitingCalls)
+        List<LeaseCall> deferredCalls = _deferredCalls;
+        _deferredCalls = [];
+        foreach (LeaseCall call in deferredCalls)
         {
             if (!call.HasCallerStoppedWaiting)
-                Handle(call, tracker);
+                HandleCall(call, tracker);
         }
     }
 
     // A renewal restarts the time to live now, although it is acknowledged only after a quorum has confirmed the leadership.
-    private void Handle(LeaseCall call, LeaderLeaseTracker tracker)
+    private void HandleCall(LeaseCall call, LeaderLeaseTracker tracker)
     {
         if (tracker.MustDeferRequest(call.LeaseId))
-            _waitingCalls.Add(call);
-        else if (!call.IsKeepAlive || tracker.TryRenew(call))
+            _deferredCalls.Add(call);
+        else if (!call.IsKeepAlive || tracker.TryRenewWithoutLogEntry(call))
             _callsAwaitingQuorum.Add(call);
     }
 
-    private async Task ConfirmCallsAsync()
+    private async Task ConfirmLeaderAndRespondAsync()
     {
         TraceSuppressor.Suppress();
         while (true)
@@ -329,7 +329,7 @@ internal sealed class LeaseManager
             Term? term;
             lock (_lock)
             {
-                (calls, _callsAwaitingQuorum, term) = (_callsAwaitingQuorum, [], _term);
+                (calls, _callsAwaitingQuorum, term) = (_callsAwaitingQuorum, [], _leadingTerm);
                 if (calls.Count == 0)
                 {
                     _isConfirmingLeadership = false;
@@ -342,12 +342,14 @@ internal sealed class LeaseManager
     }
 
     // A read barrier also succeeds under another leader, so it confirms the calls only if this member still leads in the same term.
-    private void Respond(List<LeaseCall> calls, Term? term)
+    private void Respond(List<LeaseCall> calls, Term? confirmedTerm)
     {
         LeaderLeaseResponse[] responses = new LeaderLeaseResponse[calls.Count];
         lock (_lock)
         {
-            LeaderLeaseTracker? tracker = term is not null && term == _term && term == LeadingTerm() ? _tracker : null;
+            LeaderLeaseTracker? tracker = confirmedTerm is not null && confirmedTerm == _leadingTerm && confirmedTerm == GetTermIfLeader()
+                ? _tracker
+                : null;
             for (int i = 0; i < responses.Length && tracker is not null; i++)
                 responses[i] = tracker.CreateResponse(calls[i].LeaseId);
         }
@@ -357,7 +359,7 @@ internal sealed class LeaseManager
 
     private async Task ProposeBatchesAsync()
     {
-        while (NextBatch() is (var term, var tracker, var batch))
+        while (TryCollectNextBatch() is (var term, var tracker, var batch))
         {
             bool isApplied = await TryProposeBatchAsync(term, batch).InPlace();
             lock (_lock)
@@ -366,7 +368,7 @@ internal sealed class LeaseManager
                 if (tracker == _tracker)
                 {
                     tracker.CompleteLogBatch(batch, isApplied);
-                    HandleWaitingCalls(tracker);
+                    HandleDeferredCalls(tracker);
                 }
             }
             Respond(batch.WaitingRenewals, isApplied ? term : null);
@@ -375,12 +377,12 @@ internal sealed class LeaseManager
         StartDueWork();
     }
 
-    private (Term, LeaderLeaseTracker, LeaseLogBatch)? NextBatch()
+    private (Term, LeaderLeaseTracker, LeaseLogBatch)? TryCollectNextBatch()
     {
         lock (_lock)
         {
             _isProposalInFlight = _tracker is { HasChangesToLog: true };
-            return _isProposalInFlight ? (_term!.Value, _tracker!, _tracker!.CollectLogBatch(_leasesPerBatchMax)) : null;
+            return _isProposalInFlight ? (_leadingTerm!.Value, _tracker!, _tracker!.CollectLogBatch(_leasesPerBatchMax)) : null;
         }
     }
 
@@ -392,7 +394,7 @@ internal sealed class LeaseManager
         try
         {
             if (batch.UnusedLeaseRemovals.Count > 0)
-                _reader.Read(view => batch.UnusedLeaseRemovals.RemoveAll(reading => view.HasKeysOfLease(reading.LeaseId)));
+                _reader.Read(view => batch.UnusedLeaseRemovals.RemoveAll(removal => view.HasKeysOfLease(removal.LeaseId)));
             RecordLeaseTimesCommand command = new(term.Value, [.. batch.RemainingTimes, .. batch.UnusedLeaseRemovals], batch.ClockReading);
             return (await _proposer.ProposeWithoutSessionAsync(command).InPlace()).Status == StoreCommandStatus.Applied;
         }

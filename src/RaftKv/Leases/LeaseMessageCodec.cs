@@ -41,7 +41,8 @@ internal static class LeaseMessageCodec
     });
 
     /// <summary>Decodes a request or a response. Both lists are null for any other datagram.</summary>
-    public static (long Number, List<(long Id, bool KeepsAlive)>? Requested, List<LeaderLeaseResponse>? Responses) Read(ReadOnlyMemory<byte> datagram)
+    public static (long Number, List<(long Id, bool KeepsAlive)>? Requested, List<LeaderLeaseResponse>? Responses) Decode(
+        ReadOnlyMemory<byte> datagram)
     {
         FieldReader reader = new(datagram);
         bool isKnownVersion = reader.ReadByte() == Version;

@@ -50,12 +50,12 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
     }
 
     /// <summary>Repeats requests without a response, and fails those past their deadline. Called several times a second.</summary>
-    public void Tick() => Resend(ResendAfterMillis);
+    public void Tick() => ResendOrTimeOutCalls(ResendAfterMillis);
 
     /// <summary>Handles a datagram from another member.</summary>
     public void Receive(NodeId from, ReadOnlyMemory<byte> datagram)
     {
-        (long requestId, List<(long Id, bool KeepsAlive)>? requests, List<LeaderLeaseResponse>? responses) = LeaseMessageCodec.Read(datagram);
+        (long requestId, List<(long Id, bool KeepsAlive)>? requests, List<LeaderLeaseResponse>? responses) = LeaseMessageCodec.Decode(datagram);
         if (requests is not null)
             HandleRequests(from, requestId, requests);
         else if (responses is not null)
@@ -90,7 +90,7 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
             {
                 change = await node.WaitForLeaderChangeAsync(change).InPlace();
                 if (change.Leader is not null && HasPendingRequests() && await manager.ConfirmLeaderAsync().InPlace())
-                    Resend(ageMillisMin: 0);
+                    ResendOrTimeOutCalls(ageMillisMin: 0);
             }
         }
         catch (Exception e) when (e is NotSupportedException or ObjectDisposedException)
@@ -105,7 +105,7 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
             return _batchesInFlight.Count + _unsentCalls.Count + _callsToRetryNextTick.Count > 0;
     }
 
-    private void Resend(long ageMillisMin)
+    private void ResendOrTimeOutCalls(long ageMillisMin)
     {
         List<LocalLeaseCall> callsToResend;
         List<LocalLeaseCall> timedOutCalls = [];
@@ -139,7 +139,7 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
             if (!call.HasCallerStoppedWaiting && !manager.TryAccept(call))
                 Forward(call);
         }
-        SendQueuedCalls();
+        SendUnsentCalls();
     }
 
     private void ScheduleRetry(LocalLeaseCall call)
@@ -155,10 +155,10 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
         // Start following the leader only at the first request, because waiting for a leader would open a store that opens on demand.
         if (!Interlocked.Exchange(ref _isWatchingLeader, true))
             _ = ResendOnLeaderChangeAsync();
-        SendQueuedCalls();
+        SendUnsentCalls();
     }
 
-    private void SendQueuedCalls()
+    private void SendUnsentCalls()
     {
         while (node.Leader is { } leader && leader != node.Status.NodeId)
         {
@@ -181,17 +181,17 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
     // Keeps only a sender's latest datagrams. It has few in flight, so it has already resent any older request that is still pending.
     private void HandleRequests(NodeId from, long requestId, List<(long Id, bool KeepsAlive)> requests)
     {
-        ForwardedLeaseCallBatch calls = new(requests, responses => node.SendDatagram(from, LeaseMessageCodec.EncodeResponse(requestId, responses)));
+        ForwardedLeaseCallBatch batch = new(requests, responses => node.SendDatagram(from, LeaseMessageCodec.EncodeResponse(requestId, responses)));
         lock (_lock)
         {
             if (!_incomingBatchesByMember.TryGetValue(from, out (long Number, ForwardedLeaseCallBatch Calls)[]? slots))
                 _incomingBatchesByMember.Add(from, slots = new (long, ForwardedLeaseCallBatch)[2 * BatchesInFlightMax]);
             ref (long Number, ForwardedLeaseCallBatch Calls) slot = ref slots[requestId & ((2 * BatchesInFlightMax) - 1)];
             if (slot.Calls is { } previousBatch)
-                previousBatch.IsFinished = true;
-            slot = (requestId, calls);
+                previousBatch.IsAbandonedBySender = true;
+            slot = (requestId, batch);
         }
-        foreach (LeaseCall call in calls.Calls)
+        foreach (LeaseCall call in batch.Calls)
         {
             if (!manager.TryAccept(call))
                 call.Complete(default);
@@ -213,7 +213,7 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
             if (!wasResent || responses[i].Outcome != LeaseRequestOutcome.Retry)
                 batch.Calls[i].Complete(responses[i]);
         }
-        SendQueuedCalls();
+        SendUnsentCalls();
     }
 
     private RaftKvException TimeoutError()

@@ -10,21 +10,21 @@ internal sealed class LocalLeaseCall(
     long leaseId, bool isKeepAlive, long deadlineTimestamp, TaskCreationOptions taskOptions, Action<LocalLeaseCall> retry)
         : LeaseCall(leaseId, isKeepAlive)
 {
-    private readonly TaskCompletionSource<LeaderLeaseResponse> _responseSource = new(taskOptions);
+    private readonly TaskCompletionSource<LeaderLeaseResponse> _pendingResponse = new(taskOptions);
 
-    public Task<LeaderLeaseResponse> ResponseTask => _responseSource.Task;
+    public Task<LeaderLeaseResponse> ResponseTask => _pendingResponse.Task;
 
     public long DeadlineTimestamp => deadlineTimestamp;
 
-    public override bool HasCallerStoppedWaiting => _responseSource.Task.IsCompleted;
+    public override bool HasCallerStoppedWaiting => _pendingResponse.Task.IsCompleted;
 
     public override void Complete(in LeaderLeaseResponse response)
     {
         if (response.Outcome == LeaseRequestOutcome.Retry)
             retry(this);
         else
-            _responseSource.TrySetResult(response);
+            _pendingResponse.TrySetResult(response);
     }
 
-    public void Fail(Exception reason) => _responseSource.TrySetException(reason);
+    public void Fail(Exception reason) => _pendingResponse.TrySetException(reason);
 }

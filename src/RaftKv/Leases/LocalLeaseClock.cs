@@ -37,7 +37,7 @@ internal sealed class LocalLeaseClock(TimeProvider time, TimeProvider? systemClo
     public ClusterTime Now()
     {
         // Measured from the start, because rounding each step would lose time under frequent calls.
-        long elapsedMillis = (long)time.GetElapsedTime(_startedAt).TotalMilliseconds - _now.TotalMillis;
+        long elapsedMillis = (long)time.GetElapsedTime(_startedAt).TotalMilliseconds - _now.MillisIncludingDowntime;
         bool wasAdvancedManually = WasAdvancedManually(elapsedMillis);
         if (elapsedMillis <= 0)
             return _now;

@@ -59,27 +59,28 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
             try
             {
                 T result = await deadline.WithDeadline(write(leaseIds), WriteOutcome.Unknown).InPlace();
-                await RenewAsync(leaseIds, deadline, cancellationToken).InPlace();
+                await TryRenewAsync(leaseIds, deadline, cancellationToken).InPlace();
                 return result;
             }
-            catch (RaftKvException responseLost) when (responseLost.Outcome == WriteOutcome.Applied)
+            catch (RaftKvException responseLostError) when (responseLostError.Outcome == WriteOutcome.Applied)
             {
-                await RenewAsync(leaseIds, deadline, cancellationToken).InPlace();
+                await TryRenewAsync(leaseIds, deadline, cancellationToken).InPlace();
                 throw;
             }
             catch (RaftKvException leaseNotFoundError)
                 when (leaseNotFoundError is { Error: RaftKvError.LeaseNotFound, Outcome: WriteOutcome.NotApplied })
             {
                 // If all shared leases still exist, the missing lease is one that the caller specified.
-                if (await RenewAsync(leaseIds, deadline, cancellationToken).InPlace())
+                if (await TryRenewAsync(leaseIds, deadline, cancellationToken).InPlace())
                     throw;
                 if (attempt == AttemptsMax)
                     throw TimeoutError(leaseNotFoundError);
             }
-            catch (RaftKvException denied) when (denied is { Error: RaftKvError.AccessDenied, Outcome: WriteOutcome.NotApplied })
+            catch (RaftKvException accessDeniedError)
+                when (accessDeniedError is { Error: RaftKvError.AccessDenied, Outcome: WriteOutcome.NotApplied })
             {
                 // Retry with new leases. A put needs permissions for all keys of its lease, and the user may have lost access to one of them.
-                if (!ForgetIfUsedByOthers(assignedLeases) || attempt == AttemptsMax)
+                if (!TryDropLeasesUsedByOtherPuts(assignedLeases) || attempt == AttemptsMax)
                     throw;
             }
         }
@@ -97,17 +98,17 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
     {
         long timeToLiveMillis = (long)Math.Ceiling(put.TimeToLive.TotalMilliseconds);
         long roundingStepMillis = 1L << BitOperations.Log2((ulong)(TtlRoundingStepBaseMillis + (timeToLiveMillis / TtlRoundingStepDivisor)));
-        long roundedMillis = (timeToLiveMillis + roundingStepMillis - 1) / roundingStepMillis * roundingStepMillis;
+        long roundedTtlMillis = (timeToLiveMillis + roundingStepMillis - 1) / roundingStepMillis * roundingStepMillis;
         lock (_lock)
         {
-            if (forceNew || !_leasesByTimeToLive.TryGetValue(roundedMillis, out SharedLease? sharedLease) || sharedLease.GrantTask.IsFaulted
+            if (forceNew || !_leasesByTimeToLive.TryGetValue(roundedTtlMillis, out SharedLease? sharedLease) || sharedLease.GrantTask.IsFaulted
                 || sharedLease.KeyHashes.Count == KeysPerLeaseMax
                 || IsClosedToNewKeys(sharedLease))
             {
-                Prune();
+                PruneClosedLeases();
                 TimeSpan timeToLive = TimeSpan.FromMilliseconds(
-                    Math.Min(roundedMillis + roundingStepMillis, (long)ILeases.TimeToLiveMax.TotalMilliseconds));
-                _leasesByTimeToLive[roundedMillis] = sharedLease = new SharedLease(
+                    Math.Min(roundedTtlMillis + roundingStepMillis, (long)ILeases.TimeToLiveMax.TotalMilliseconds));
+                _leasesByTimeToLive[roundedTtlMillis] = sharedLease = new SharedLease(
                     time.GetTimestamp(), TimeSpan.FromMilliseconds(roundingStepMillis), GrantAsync(timeToLive));
             }
             sharedLease.KeyHashes.Add(put.KeyHash);
@@ -118,12 +119,13 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
 
     private bool IsClosedToNewKeys(SharedLease sharedLease) => time.GetElapsedTime(sharedLease.GrantSentAt) >= sharedLease.ReuseWindow;
 
-    private void Prune()
+    private void PruneClosedLeases()
     {
         if (_leasesByTimeToLive.Count < _pruneThreshold)
             return;
-        foreach (long roundedMillis in _leasesByTimeToLive.Where(entry => IsClosedToNewKeys(entry.Value)).Select(static entry => entry.Key).ToArray())
-            _leasesByTimeToLive.Remove(roundedMillis);
+        foreach (long roundedTtlMillis in _leasesByTimeToLive.Where(entry => IsClosedToNewKeys(entry.Value)).Select(static entry => entry.Key)
+            .ToArray())
+            _leasesByTimeToLive.Remove(roundedTtlMillis);
         _pruneThreshold = Math.Max(PruneThresholdMin, 2 * _leasesByTimeToLive.Count);
     }
 
@@ -133,17 +135,17 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
         {
             try
             {
-                long random = nextRandom?.Invoke() ?? Scheduler.FromTimeProvider(time).NextRandom();
-                return await leases.GrantAsync(timeToLive, TtlLeaseIdRange.MapIntoRange(random)).InPlace();
+                long randomNumber = nextRandom?.Invoke() ?? Scheduler.FromTimeProvider(time).NextRandom();
+                return await leases.GrantAsync(timeToLive, TtlLeaseIdRange.MapIntoRange(randomNumber)).InPlace();
             }
-            catch (RaftKvException duplicate) when (duplicate.Error == RaftKvError.LeaseTaken && attempt < AttemptsMax)
+            catch (RaftKvException leaseTakenError) when (leaseTakenError.Error == RaftKvError.LeaseTaken && attempt < AttemptsMax)
             {
                 // The random ID is in use. Retry with a new one.
             }
         }
     }
 
-    private bool ForgetIfUsedByOthers(SharedLease[] assignedLeases)
+    private bool TryDropLeasesUsedByOtherPuts(SharedLease[] assignedLeases)
     {
         lock (_lock)
         {
@@ -152,15 +154,15 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
             long[] usedLeaseIds =
                 [.. assignedLeases.Where(static sharedLease => sharedLease.PutCount > 0).Select(static sharedLease => sharedLease.Id)];
             foreach (long id in usedLeaseIds)
-                ForgetLease(id);
+                DropLeaseFromPool(id);
             return usedLeaseIds.Length > 0;
         }
     }
 
-    private void ForgetLease(long id)
+    private void DropLeaseFromPool(long id)
     {
-        foreach (long roundedMillis in _leasesByTimeToLive.Where(entry => entry.Value.Id == id).Select(static entry => entry.Key).ToArray())
-            _leasesByTimeToLive.Remove(roundedMillis);
+        foreach (long roundedTtlMillis in _leasesByTimeToLive.Where(entry => entry.Value.Id == id).Select(static entry => entry.Key).ToArray())
+            _leasesByTimeToLive.Remove(roundedTtlMillis);
     }
 
     private static async ValueTask<long[]> WaitForGrantsAsync(SharedLease[] assignedLeases, CancellationToken cancellationToken)
@@ -180,10 +182,10 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
 
     // After a write, this restarts the time to live on the leader, regardless of the write's duration and the local clock. Returns whether all leases
     // were renewed.
-    private async ValueTask<bool> RenewAsync(long[] leaseIds, StoreCallDeadline deadline, CancellationToken cancellationToken) =>
-        !(await Task.WhenAll([.. leaseIds.Distinct().Select(id => RenewAsync(id, deadline, cancellationToken))]).InPlace()).Contains(false);
+    private async ValueTask<bool> TryRenewAsync(long[] leaseIds, StoreCallDeadline deadline, CancellationToken cancellationToken) =>
+        !(await Task.WhenAll([.. leaseIds.Distinct().Select(id => TryRenewAsync(id, deadline, cancellationToken))]).InPlace()).Contains(false);
 
-    private async Task<bool> RenewAsync(long id, StoreCallDeadline deadline, CancellationToken cancellationToken)
+    private async Task<bool> TryRenewAsync(long id, StoreCallDeadline deadline, CancellationToken cancellationToken)
     {
         try
         {
@@ -193,7 +195,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
         catch (RaftKvException leaseNotFoundError) when (leaseNotFoundError.Error == RaftKvError.LeaseNotFound)
         {
             lock (_lock)
-                ForgetLease(id);
+                DropLeaseFromPool(id);
             return false;
         }
         catch (RaftKvException)

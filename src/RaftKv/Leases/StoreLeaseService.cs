@@ -12,7 +12,7 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
 {
     private static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(LocalLeaseClock.TickMillis);
     private static readonly TimeSpan ExpiryWaitTimeout = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan SaveDeadlinesTimeoutMax = TimeSpan.FromSeconds(1);
 
     private readonly LazyRaftNode _node;
     private readonly StoreReader _reader;
@@ -26,16 +26,16 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
     private volatile bool _isClosed;
 
     public StoreLeaseService(
-        LazyRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? customLeaseTime)
+        LazyRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? customLeaseClock)
     {
         (_node, _reader, _proposer) = (node, reader, proposer);
-        _manager = new LeaseManager(node, machine, reader, proposer, customLeaseTime);
+        _manager = new LeaseManager(node, machine, reader, proposer, customLeaseClock);
         _router = new LeaseRequestRouter(node, _manager, node.CallTimeout.Duration, machine.WaiterTaskOptions);
         SweepGate = new ExpiredKeySweepGate(node, reader, _router);
         machine.LeasesChanged += _manager.OnLeasesChanged;
         machine.KeysDetachedFromLeases += _manager.OnKeysDetached;
         _tickTimer = node.Time.CreateTimer(static self => ((StoreLeaseService)self!).Tick(), this, TickInterval, TickInterval);
-        _customClockTimer = customLeaseTime?.CreateTimer(
+        _customClockTimer = customLeaseClock?.CreateTimer(
             static self => ((StoreLeaseService)self!).OnCustomClockTick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _customClockTimer?.Change(TickInterval, Timeout.InfiniteTimeSpan);
     }
@@ -48,7 +48,7 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
     /// <summary>Handles a datagram from another member.</summary>
     public void Receive(NodeId from, ReadOnlyMemory<byte> datagram)
     {
-        if (LeaseClockMessage.Read(datagram) is { } message)
+        if (LeaseClockMessage.TryDecode(datagram) is { } message)
             _manager.Receive(from, message);
         else
             _router.Receive(from, datagram);
@@ -62,22 +62,22 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
     {
         Task saveTask = _manager.StopAsync();
         if (!saveTask.IsCompleted && timeout > TimeSpan.Zero)
-            await Task.WhenAny(saveTask.WaitAsync(timeout < StopTimeout ? timeout : StopTimeout, _node.Time)).InPlace();
+            await Task.WhenAny(saveTask.WaitAsync(timeout < SaveDeadlinesTimeoutMax ? timeout : SaveDeadlinesTimeoutMax, _node.Time)).InPlace();
     }
 
     public async ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id = 0, CancellationToken cancellationToken = default)
     {
-        long timeToLiveMillis = MillisecondsOf(timeToLive);
+        long timeToLiveMillis = ToValidatedTtlMillis(timeToLive);
         while (true)
         {
-            long lease = id == 0 ? TtlLeaseIdRange.MapOutsideRange(_node.DrawNumber()) : id;
-            StoreResult result = await _proposer.ProposeAsync(new GrantLeaseCommand(lease, timeToLiveMillis), cancellationToken).InPlace();
+            long leaseId = id == 0 ? TtlLeaseIdRange.MapOutsideRange(_node.DrawNumber()) : id;
+            StoreResult result = await _proposer.ProposeAsync(new GrantLeaseCommand(leaseId, timeToLiveMillis), cancellationToken).InPlace();
             if (id == 0 && result.Status == StoreCommandStatus.LeaseTaken)
                 continue;
             StoreProposer.EnsureApplied(result);
             if (_customClockTimer is not null)
-                await WaitUntilLeaderTracksAsync(lease, cancellationToken).InPlace();
-            return new LeaseGrant { Id = lease, TimeToLive = TimeSpan.FromMilliseconds(timeToLiveMillis), Revision = result.Revision };
+                await WaitUntilLeaderKnowsLeaseAsync(leaseId, cancellationToken).InPlace();
+            return new LeaseGrant { Id = leaseId, TimeToLive = TimeSpan.FromMilliseconds(timeToLiveMillis), Revision = result.Revision };
         }
     }
 
@@ -162,7 +162,7 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
 
     // Waits until the leader tracks the lease. A new leader loads the leases shortly after its election, and would miss time that a test skips
     // earlier.
-    private async ValueTask WaitUntilLeaderTracksAsync(long leaseId, CancellationToken cancellationToken)
+    private async ValueTask WaitUntilLeaderKnowsLeaseAsync(long leaseId, CancellationToken cancellationToken)
     {
         try
         {
@@ -174,7 +174,7 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
         }
     }
 
-    private static long MillisecondsOf(TimeSpan timeToLive)
+    private static long ToValidatedTtlMillis(TimeSpan timeToLive)
     {
         if (timeToLive < TimeSpan.FromMilliseconds(1) || timeToLive > ILeases.TimeToLiveMax)
         {

@@ -10,21 +10,21 @@ internal sealed class UnusedLeaseTracker(LeaderLeaseTable table)
     private const long IdleMillisMin = 60_000;
 
     private readonly HashSet<long> _queuedLeaseIds = [];
-    private readonly PriorityQueue<long, long> _leaseIdsByIdleTime = new();
+    private readonly PriorityQueue<long, long> _leaseIdsByRemovableAt = new();
 
     /// <summary>Notes that a lease may have no keys. Other kinds of leases are ignored.</summary>
     public void AddCandidate(long leaseId)
     {
         if (table.Find(leaseId) is { ExpiresDuringDowntime: true } entry && _queuedLeaseIds.Add(leaseId))
-            _leaseIdsByIdleTime.Enqueue(leaseId, RemovableAtMillis(entry));
+            _leaseIdsByRemovableAt.Enqueue(leaseId, RemovableAtMillis(entry));
     }
 
     /// <summary>Removes and returns a lease that is idle at a local total time. Returns null if there is none.</summary>
     public LeaderLeaseEntry? TakeIdleLease(long now)
     {
-        while (_leaseIdsByIdleTime.TryPeek(out long leaseId, out long idleAt) && idleAt <= now)
+        while (_leaseIdsByRemovableAt.TryPeek(out long leaseId, out long removableAt) && removableAt <= now)
         {
-            _queuedLeaseIds.Remove(_leaseIdsByIdleTime.Dequeue());
+            _queuedLeaseIds.Remove(_leaseIdsByRemovableAt.Dequeue());
             if (table.Find(leaseId) is { } entry && RemovableAtMillis(entry) <= now)
                 return entry;
             AddCandidate(leaseId);

@@ -8,8 +8,8 @@ namespace RaftKv.Leases;
 /// error cancels out. Not thread-safe: the lease manager's lock guards it.
 /// </summary>
 /// <param name="lastReading">The last reading that an earlier leader replicated.</param>
-/// <param name="offset">The cluster's total time minus the local total time, before downtime is added.</param>
-internal sealed class VoterWallClockTracker(ClusterClockReading lastReading, long offset)
+/// <param name="clusterClockOffsetMillis">The cluster's total time minus the local total time, before downtime is added.</param>
+internal sealed class VoterWallClockTracker(ClusterClockReading lastReading, long clusterClockOffsetMillis)
 {
     // A slow response gives only a loose upper bound, so it does not replace an earlier sample.
     private const long RoundTripMillisMax = 2000;
@@ -26,7 +26,7 @@ internal sealed class VoterWallClockTracker(ClusterClockReading lastReading, lon
     // How far ahead each clock is according to the last reading in the log.
     private Dictionary<NodeId, long> _loggedClockOffsets =
         lastReading.VoterWallClocks.DistinctBy(static clock => clock.Member).ToDictionary(
-            clock => clock.Member, clock => clock.Millis - lastReading.Time.TotalMillis + offset);
+            clock => clock.Member, clock => clock.Millis - lastReading.Time.MillisIncludingDowntime + clusterClockOffsetMillis);
 
     // The voters at the term's first poll. They alone decide the downtime, because a membership change says nothing about the time before the term.
     private NodeId[] _votersAtFirstPoll = [];
@@ -41,10 +41,10 @@ internal sealed class VoterWallClockTracker(ClusterClockReading lastReading, lon
 
     /// <summary>Whether the voters that have not responded can no longer change <see cref="DowntimeMillis"/> much.</summary>
     public bool IsDowntimeFinal => ResponseCount == _votersAtFirstPoll.Length
-        || (DowntimeByVoter() is var downtimes && downtimes.Count >= QuorumSize && downtimes.Max() - DowntimeMillis <= DowntimeToleranceMillis);
+        || (ComputeVoterDowntimes() is var downtimes && downtimes.Count >= QuorumSize && downtimes.Max() - DowntimeMillis <= DowntimeToleranceMillis);
 
     /// <summary>The time that the cluster's clock has missed, according to at least a quorum of the voters.</summary>
-    public long DowntimeMillis => Math.Max(0, DowntimeByVoter().OrderDescending().ElementAtOrDefault(QuorumSize - 1));
+    public long DowntimeMillis => Math.Max(0, ComputeVoterDowntimes().OrderDescending().ElementAtOrDefault(QuorumSize - 1));
 
     private int QuorumSize => (_votersAtFirstPoll.Length / 2) + 1;
 
@@ -68,7 +68,7 @@ internal sealed class VoterWallClockTracker(ClusterClockReading lastReading, lon
     }
 
     /// <summary>Drops the samples when polling stops, because the clocks may be set before they are needed again.</summary>
-    public void Clear() => _samples.Clear();
+    public void ClearSamples() => _samples.Clear();
 
     /// <summary>Returns an upper bound of each sampled wall clock at a local total time, for a log entry.</summary>
     public List<(NodeId Member, long Millis)> TakeReadings(long now)
@@ -78,7 +78,7 @@ internal sealed class VoterWallClockTracker(ClusterClockReading lastReading, lon
     }
 
     // The downtime that each voter reports.
-    private List<long> DowntimeByVoter()
+    private List<long> ComputeVoterDowntimes()
     {
         NodeId[] respondingVoters = [.. _votersAtFirstPoll.Where(_firstClockOffsetsInTerm.ContainsKey)];
         List<long> downtimes =
@@ -95,5 +95,5 @@ internal sealed class VoterWallClockTracker(ClusterClockReading lastReading, lon
     }
 
     private long DowntimeSince(NodeId voter, long wallMillis) =>
-        lastReading.Time.TotalMillis + (_firstClockOffsetsInTerm[voter] - wallMillis) - offset;
+        lastReading.Time.MillisIncludingDowntime + (_firstClockOffsetsInTerm[voter] - wallMillis) - clusterClockOffsetMillis;
 }

@@ -11,7 +11,7 @@ namespace RaftKv.Machine;
 internal sealed class CommandRunner
 {
     // A release names the keys that its steps wrote, so its size is a measure of the history that they have left. The factor is generous.
-    private const long ReserveCreditPerReleaseByte = 8;
+    private const long ReserveCreditPerPayloadByte = 8;
 
     private readonly MvccWriteTransaction _transaction;
     private readonly SessionTable _sessions;
@@ -40,8 +40,8 @@ internal sealed class CommandRunner
         (_transaction, _sessions, _journal) = (transaction, sessions, journal);
         Leases = new StoredLeaseTable(transaction, throwIfAborted);
         _records = new StoredRecordTable(transaction);
-        WriteBatchStoreView batch = new(transaction, Leases, throwIfAborted) { Journal = journal };
-        _operationRunner = new OperationRunner(batch, batch) { ResponseBytesLeft = responseBytesMax };
+        WriteBatchStoreView batchView = new(transaction, Leases, throwIfAborted) { Journal = journal };
+        _operationRunner = new OperationRunner(batchView, batchView) { ResponseBytesLeft = responseBytesMax };
     }
 
     public StoredLeaseTable Leases { get; }
@@ -74,24 +74,24 @@ internal sealed class CommandRunner
         _transaction.BeginCommand();
         _journal?.BeginCommand(entry.Position.Index.Value);
         if (entry.Format >= MachineFormat.Fourth
-            && (TransientValueRules ??= TransientValueRuleRecords.Read(_transaction)) != _appliedTransientValueRules)
+            && (TransientValueRules ??= TransientValueRuleRecords.ReadAll(_transaction)) != _appliedTransientValueRules)
             _transaction.DropOldValues(_appliedTransientValueRules = TransientValueRules);
         if (TryApplyPlainPut(entry, out StoreResult putResult))
             return putResult;
-        if (CommandCodec.TryRead(entry.Payload, entry.Format, out StoreCommand? command, out WriteDeduplicationStamp stamp) != OperationStatus.Done)
+        if (CommandCodec.TryDecode(entry.Payload, entry.Format, out StoreCommand? command, out WriteDeduplicationStamp stamp) != OperationStatus.Done)
             return _operationRunner.CreateRejectedResult(StoreCommandStatus.Malformed, 0);
         if (command is UpdateRecordsCommand or WriteBlobsCommand or LoadBackupCommand)
             (MayHaveChangedRecords, TransientValueRules) = (true, null);
         if (command is WriteBlobsCommand or LoadBackupCommand)
             _journal?.MarkCommandUnrecorded();
-        long revision = _transaction.Revision;
-        Leases.CurrentCommand = (entry.Position.Index.Value, entry.Format);
+        long revisionBefore = _transaction.Revision;
+        Leases.CurrentLogIndexAndFormat = (entry.Position.Index.Value, entry.Format);
         int leaseChangeIndex = Leases.Changes.Count;
         StoreResult result = stamp.SessionId == 0
             ? Run(command!, entry, isAwaited, hasSession: false)
             : RunDeduplicated(command!, stamp, entry, isAwaited);
-        if (command!.ReserveUse == ReservedSpaceAccessReason.FreesSpace && _transaction.Revision > revision)
-            SpaceReserveCreditBytes += ReserveCreditPerReleaseByte * entry.Payload.Length;
+        if (command!.ReservedSpaceReason == ReservedSpaceAccessReason.FreesSpace && _transaction.Revision > revisionBefore)
+            SpaceReserveCreditBytes += ReserveCreditPerPayloadByte * entry.Payload.Length;
         for (; _journal is not null && leaseChangeIndex < Leases.Changes.Count; leaseChangeIndex++)
             _journal.AddLeaseChange(Leases.Changes[leaseChangeIndex], _transaction.Revision);
         return result;
@@ -101,7 +101,7 @@ internal sealed class CommandRunner
     private bool TryApplyPlainPut(in Command entry, out StoreResult result)
     {
         result = default;
-        if (Alarms.ActiveAlarms.Count > 0 || !CommandCodec.TryReadPut(
+        if (Alarms.ActiveAlarms.Count > 0 || !CommandCodec.TryDecodePlainPut(
                 entry.Payload, entry.Format, out WriteDeduplicationStamp stamp, out ReadOnlyMemory<byte> key, out ReadOnlyMemory<byte> value)
             || key.Length > MvccStore.KeyBytesMax)
         {
@@ -140,8 +140,8 @@ internal sealed class CommandRunner
 
     private StoreResult Run(StoreCommand command, in Command entry, bool isAwaited, bool hasSession) => command switch
     {
-        _ when StoredAlarmTable.FindBlockingAlarm(command, Alarms.ActiveAlarms) is { } kind => _operationRunner.CreateRejectedResult(
-            StoreCommandStatus.RejectedByAlarm, (long)kind),
+        _ when StoredAlarmTable.FindBlockingAlarm(command, Alarms.ActiveAlarms) is { } alarmKind => _operationRunner.CreateRejectedResult(
+            StoreCommandStatus.RejectedByAlarm, (long)alarmKind),
         CompactCommand compact => _transaction.Compact(compact.Revision) switch
         {
             RevisionStatus.Compacted => _operationRunner.CreateRejectedResult(StoreCommandStatus.Compacted, compact.Revision),
@@ -164,18 +164,19 @@ internal sealed class CommandRunner
         WriteBlobsCommand writeBlobs => Apply(writeBlobs),
         EraseCommand erase => Apply(erase),
         LoadBackupCommand loadBackup =>
-            RestoreChunkApplier.Apply(_transaction, Leases, loadBackup, entry.Position.Index.Value) is not StoreCommandStatus.Applied and var refusal
-            ? _operationRunner.CreateRejectedResult(refusal, 0)
+            RestoreChunkApplier.Apply(
+                _transaction, Leases, loadBackup, entry.Position.Index.Value) is not StoreCommandStatus.Applied and var rejectionStatus
+            ? _operationRunner.CreateRejectedResult(rejectionStatus, 0)
             : _operationRunner.CreateSuccessResult(null),
         _ => _operationRunner.CreateRejectedResult(StoreCommandStatus.Malformed, 0),
     };
 
-    private StoreResult Apply(UpdateRecordsCommand change, long index)
+    private StoreResult Apply(UpdateRecordsCommand change, long logIndex)
     {
-        if (!_records.TryChange(change.Changes, index))
+        if (!_records.TryApplyChanges(change.Changes, logIndex))
             return _operationRunner.CreateRejectedResult(StoreCommandStatus.RecordChanged, 0);
         _journal?.AddRecordChanges(change.Changes, _transaction.Revision);
-        return _operationRunner.CreateSuccessResult(null, number: index);
+        return _operationRunner.CreateSuccessResult(null, numericResult: logIndex);
     }
 
     private StoreResult Apply(WriteBlobsCommand writeBlobs)
@@ -209,7 +210,11 @@ internal sealed class CommandRunner
             _ = _transaction.Compact(erase.Revision);
             _sessions.DropKeyValueResponses();
             ErasureReport.DeleteAll(_transaction);
-            (ChangedErasureRecord = lastErasure with { Revision = erase.Revision, UnerasedObjectNames = Encoding.UTF8.GetString(erase.Text.Span) })
+            (ChangedErasureRecord = lastErasure with
+            {
+                Revision = erase.Revision,
+                UnerasedObjectNames = Encoding.UTF8.GetString(erase.DetailText.Span),
+            })
                 .Write(_transaction);
         }
         else if (erase.Step != ErasureStep.Erase && erase.Revision == lastErasure.Revision)

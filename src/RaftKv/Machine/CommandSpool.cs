@@ -25,11 +25,11 @@ internal sealed class CommandSpool(IStorageFile file) : IDisposable
     {
         _writer.Reset();
         Encode(commands);
-        int length = checked((int)_writer.Length);
-        Span<byte> frame = ScratchBuffer.EnsureCapacity(ref _frameBuffer, HeaderBytes + length).AsSpan(0, HeaderBytes + length);
+        int bodyLength = checked((int)_writer.Length);
+        Span<byte> frame = ScratchBuffer.EnsureCapacity(ref _frameBuffer, HeaderBytes + bodyLength).AsSpan(0, HeaderBytes + bodyLength);
         _writer.BeginWritePass(_frameBuffer, HeaderBytes);
         Encode(commands);
-        BinaryPrimitives.WriteInt32LittleEndian(frame, length);
+        BinaryPrimitives.WriteInt32LittleEndian(frame, bodyLength);
         BinaryPrimitives.WriteUInt32LittleEndian(frame[sizeof(int)..], Crc32C.Compute((uint)_writeOffset + 1, frame[HeaderBytes..]));
         file.Write(_writeOffset, frame);
         Volatile.Write(ref _writeOffset, _writeOffset + frame.Length);
@@ -44,8 +44,8 @@ internal sealed class CommandSpool(IStorageFile file) : IDisposable
         for (long endOffset = _readOffset + Math.Min(bytesMax, UnreadBytes); _readOffset < endOffset;)
         {
             file.ReadExactly(_readOffset, header);
-            int length = BinaryPrimitives.ReadInt32LittleEndian(header);
-            byte[] body = new byte[Math.Clamp(length, 0, Math.Max(0, UnreadBytes - HeaderBytes))];
+            int bodyLength = BinaryPrimitives.ReadInt32LittleEndian(header);
+            byte[] body = new byte[Math.Clamp(bodyLength, 0, Math.Max(0, UnreadBytes - HeaderBytes))];
             file.ReadExactly(_readOffset + HeaderBytes, body);
             if (body.Length == 0 || Crc32C.Compute((uint)_readOffset + 1, body) != BinaryPrimitives.ReadUInt32LittleEndian(header[sizeof(int)..]))
                 throw new StorageCorruptException(file.Name, _readOffset, "the recorded commands are damaged");

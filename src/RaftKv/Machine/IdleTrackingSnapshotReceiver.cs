@@ -15,7 +15,7 @@ internal sealed class IdleTrackingSnapshotReceiver(IMachineReceiver receiver) : 
     public void MarkIdle() => _isIdle = true;
 
     /// <summary>Closes the transfer's file, unless it was used since <see cref="MarkIdle"/>. If the transfer resumes after all, it fails.</summary>
-    public bool TryDisposeIdle()
+    public bool DisposeIfIdle()
     {
         lock (_lock)
         {

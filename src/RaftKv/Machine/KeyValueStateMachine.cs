@@ -63,7 +63,7 @@ public sealed class KeyValueStateMachine
     internal KeyValueStateMachine(MvccOptions options, bool wakesWatchesInline = false)
     {
         _options = options;
-        Signal = new RevisionSignal(wakesWatchesInline);
+        RevisionSignal = new RevisionSignal(wakesWatchesInline);
         WaiterTaskOptions = wakesWatchesInline ? TaskCreationOptions.None : TaskCreationOptions.RunContinuationsAsynchronously;
     }
 
@@ -116,9 +116,9 @@ public sealed class KeyValueStateMachine
     /// <summary>Counts the store's readers, so that the store is replaced or closed only between reads.</summary>
     internal ReaderGate ReaderGate { get; } = new();
 
-    internal RevisionSignal Signal { get; }
+    internal RevisionSignal RevisionSignal { get; }
 
-    long IRevisionedMachine.Revision => Signal.Revision;
+    long IRevisionedMachine.Revision => RevisionSignal.Revision;
 
     StorageCorruptException? IStoreStateMachine.DetectedCorruption => _store?.CorruptionError;
 
@@ -126,7 +126,7 @@ public sealed class KeyValueStateMachine
     /// The settings of the store. They are no constructor argument, because <see cref="KeyValueStore.Over"/> creates a store on a state machine that
     /// is already running.
     /// </summary>
-    internal CommandApplyOptions Settings { get; set; } = new();
+    internal CommandApplyOptions ApplyOptions { get; set; } = new();
 
     /// <summary>
     /// Versions removed or pages moved in one round, by default well under a millisecond of work. Simulations lower it, so that checkpoints, dumps
@@ -157,7 +157,7 @@ public sealed class KeyValueStateMachine
     internal long UserErasureRequestRevision => Volatile.Read(ref _userErasureRequestRevision);
 
     /// <summary>Notified after each step of an erasure, and after each change of records, such as the state of the backups.</summary>
-    internal ProgressSignal ErasureProgress { get; } = new();
+    internal ProgressSignal ErasureProgressSignal { get; } = new();
 
     /// <summary>Rewrites the store's file for an erasure. Null until the store is opened.</summary>
     internal StoreFileRewriter? Rewriter { get; private set; }
@@ -203,14 +203,14 @@ public sealed class KeyValueStateMachine
         (_directory, _isClosed) = (directory, false);
         _store = OpenStore();
         Rewriter = new StoreFileRewriter(this, _options);
-        Signal.Publish(_store.Revision);
+        RevisionSignal.Publish(_store.Revision);
     }
 
     /// <summary>Opens a state machine on a copy of this one's store. Disposing it closes only that copy.</summary>
-    internal KeyValueStateMachine OpenCopy(string name, MvccOptions options)
+    internal KeyValueStateMachine OpenCopy(string fileName, MvccOptions options)
     {
         KeyValueStateMachine copy = new(options) { SessionsMax = SessionsMax };
-        copy._store = copy.LoadCachedState(MvccStore.OpenExisting(_directory!, name, options));
+        copy._store = copy.LoadCachedState(MvccStore.OpenExisting(_directory!, fileName, options));
         return copy;
     }
 
@@ -241,11 +241,11 @@ public sealed class KeyValueStateMachine
             // Watches must get the changes that precede a compaction, even those of the same batch. These may already be committed, because a batch
             // is applied again after it finds the disk full.
             if (i > startIndex && commands[i - 1].Position.Index > Applied.Index)
-                ApplyFrom(commands[..i], startIndex, results);
+                ApplyInOneTransaction(commands[..i], startIndex, results);
             startIndex = i;
             Compacting?.Invoke(Store);
         }
-        ApplyFrom(commands, startIndex, results);
+        ApplyInOneTransaction(commands, startIndex, results);
     }
 
     void IStoreStateMachine.AttachLogEraser(ILogEraser logEraser) => LogEraser = logEraser;
@@ -253,31 +253,31 @@ public sealed class KeyValueStateMachine
     byte[]? IStoreStateMachine.CreateMemberRemovalCommand(NodeId member, string? address, int format) =>
         format < MachineFormat.Second
             ? null
-            : CommandCodec.Write(new UpdateRecordsCommand([FormerMemberRecords.CreateAddChange(member, address)])).ToArray();
+            : CommandCodec.Encode(new UpdateRecordsCommand([FormerMemberRecords.CreateRecordChange(member, address)])).ToArray();
 
-    bool IApplyHints.TakeObserved() => ReaderGate.TakeReaderEnteredFlag() | Signal.HasListeners;
+    bool IApplyHints.TakeObserved() => ReaderGate.TakeReaderEnteredFlag() | RevisionSignal.HasListeners;
 
     // Other commands can touch any number of keys. During a checkpoint or a rewrite, a writer may have to wait.
     bool IApplyHints.IsQuick(ReadOnlyMemory<byte> command) => Rewriter is not { IsActive: true }
-        && !_isCheckpointing && FitsInCache && !Store.TidyDue && CommandCodec.TryReadPut(command, MachineFormat.Newest, out _, out _, out _);
+        && !_isCheckpointing && FitsInCache && !Store.TidyDue && CommandCodec.TryDecodePlainPut(command, MachineFormat.Newest, out _, out _, out _);
 
     // Applies the commands from an index on, in one transaction.
-    private void ApplyFrom(ReadOnlySpan<Command> commands, int startIndex, ICommandResults results)
+    private void ApplyInOneTransaction(ReadOnlySpan<Command> commands, int startIndex, ICommandResults results)
     {
         IReadOnlyList<LeaseChange> leaseChanges;
         IReadOnlyCollection<long>? leasesWithDetachedKeys;
         ClusterClockRecord previousClockRecord = _clockRecord;
         bool hasErasureStep;
         bool hasErasureProgress;
-        long bytes = 0;
+        long commandBytes = 0;
         using (MvccWriteTransaction transaction = Store.BeginWrite())
         {
             transaction.RaiseFormat(MachineFormat.StoreFileFormatFor(commands[^1].Format));
             // An uncommitted batch leaves the cached sessions ahead of the store, so they are then reloaded.
             SessionTable sessions = _storeOfCachedState == Store ? _sessions : SessionTable.Load(transaction, SessionsMax);
-            MetadataChangeJournal? journal = Settings.Journal;
+            MetadataChangeJournal? journal = ApplyOptions.Journal;
             journal?.BeginBatch(Store);
-            CommandRunner runner = new(transaction, sessions, _alarms, ThrowIfAborted, Settings.ResponseBytesMax, journal)
+            CommandRunner runner = new(transaction, sessions, _alarms, ThrowIfAborted, ApplyOptions.ResponseBytesMax, journal)
             {
                 TransientValueRules = _storeOfCachedState == Store ? _transientValueRules : null,
             };
@@ -286,11 +286,11 @@ public sealed class KeyValueStateMachine
             {
                 ThrowIfAborted();
                 results.Begin(i);
-                bytes += commands[i].Payload.Length;
+                commandBytes += commands[i].Payload.Length;
                 bool isAwaited = results.IsAwaited(i);
                 StoreResult result = runner.Run(commands[i], isAwaited);
                 if (isAwaited)
-                    results.Set(i, ResultCodec.Write(result, _responseAllocator));
+                    results.Set(i, ResultCodec.Encode(result, _responseAllocator));
             }
             results.Begin(commands.Length);
             sessions.Save(transaction);
@@ -308,18 +308,18 @@ public sealed class KeyValueStateMachine
             (_sessions, _transientValueRules, _storeOfCachedState) = (sessions, runner.TransientValueRules, Store);
         }
         Rewriter?.RecordCommands(commands[startIndex..]);
-        Interlocked.Add(ref _commandBytesSinceCheckpoint, bytes);
-        if (leaseChanges.Count > 0 || _clockRecord.Index != previousClockRecord.Index)
+        Interlocked.Add(ref _commandBytesSinceCheckpoint, commandBytes);
+        if (leaseChanges.Count > 0 || _clockRecord.ReadingLogIndex != previousClockRecord.ReadingLogIndex)
             LeasesChanged?.Invoke(leaseChanges);
         if (leasesWithDetachedKeys is not null)
             KeysDetachedFromLeases?.Invoke(leasesWithDetachedKeys);
         // Cleanup keeps pace with the writes that make it necessary.
-        CleanUp(Math.Max(CleanupStepsPerRound / 4, commands.Length - startIndex));
-        Signal.Publish(Store.Revision);
+        RunCleanupSteps(Math.Max(CleanupStepsPerRound / 4, commands.Length - startIndex));
+        RevisionSignal.Publish(Store.Revision);
         if (hasErasureStep)
             ErasureChanged?.Invoke();
         if (hasErasureProgress)
-            ErasureProgress.Notify();
+            ErasureProgressSignal.Notify();
     }
 
     /// <inheritdoc/>
@@ -346,7 +346,7 @@ public sealed class KeyValueStateMachine
     public IMachineSnapshot OpenSnapshot()
     {
         lock (_storeReplacementLock)
-            return new StoreSnapshot(new StoreExporter(Store.BeginBackup(), isDump: false));
+            return new StoreSnapshot(new StoreExporter(Store.BeginBackup(), exportsDump: false));
     }
 
     IMachineSnapshot IStoreStateMachine.OpenSnapshot(int activeFormat)
@@ -364,7 +364,7 @@ public sealed class KeyValueStateMachine
             {
                 // The previous checkpoint is larger, but just as valid.
             }
-            return new StoreSnapshot(new StoreExporter(Store.BeginBackup(), isDump: true));
+            return new StoreSnapshot(new StoreExporter(Store.BeginBackup(), exportsDump: true));
         }
     }
 
@@ -375,7 +375,7 @@ public sealed class KeyValueStateMachine
     public IMachineSlice OpenSlice(ReadOnlyMemory<byte> from, int format) => StoreSliceHasher.Open(this, from, format);
 
     /// <inheritdoc/>
-    public bool Idle() => CleanUp(CleanupStepsPerRound);
+    public bool Idle() => RunCleanupSteps(CleanupStepsPerRound);
 
     /// <inheritdoc/>
     public bool KeepHeadroom()
@@ -389,9 +389,9 @@ public sealed class KeyValueStateMachine
 
     /// <inheritdoc/>
     public bool MakesRoom(ReadOnlyMemory<byte> command) =>
-        CommandCodec.TryRead(command, MachineFormat.Newest, out StoreCommand? decodedCommand) != OperationStatus.Done
+        CommandCodec.TryDecode(command, MachineFormat.Newest, out StoreCommand? decodedCommand) != OperationStatus.Done
         || decodedCommand is not OperationCommand operationCommand || !operationCommand.Operation.HasPut
-        || Store.HeadroomFractionAfterWrite(command.Length) >= StoreSpaceMonitor.HeadroomFractionMin(operationCommand.ReserveUse);
+        || Store.HeadroomFractionAfterWrite(command.Length) >= StoreSpaceMonitor.HeadroomFractionMin(operationCommand.ReservedSpaceReason);
 
     /// <summary>Closes the store. A final checkpoint saves the next start from replaying the log; durability does not depend on it.</summary>
     /// <param name="writesCheckpoint">Whether to write that checkpoint.</param>
@@ -440,9 +440,9 @@ public sealed class KeyValueStateMachine
         {
             ReaderGate.Resume();
         }
-        Signal.PublishStoreReplaced(Store.Revision);
+        RevisionSignal.PublishStoreReplaced(Store.Revision);
         ErasureChanged?.Invoke();
-        ErasureProgress.Notify();
+        ErasureProgressSignal.Notify();
     }
 
     private MvccStore OpenStore() => LoadCachedState(MvccStore.Open(_directory!, _options));
@@ -466,7 +466,7 @@ public sealed class KeyValueStateMachine
     }
 
     // A full disk postpones the cleanup. It must not fail the preceding batch, which is already committed.
-    private bool CleanUp(int stepsMax)
+    private bool RunCleanupSteps(int stepsMax)
     {
         try
         {
@@ -481,7 +481,7 @@ public sealed class KeyValueStateMachine
 
     private void ThrowIfAborted()
     {
-        if (Settings.HasCloseTimedOut?.Invoke() == true)
+        if (ApplyOptions.HasCloseTimedOut?.Invoke() == true)
             throw new OperationCanceledException("The store was closed before all commands were applied.");
     }
 

@@ -3,7 +3,7 @@ namespace RaftKv.Machine;
 /// <summary>Counts the readers of the store's files. Replacing or closing the store waits for current readers, and keeps new ones out.</summary>
 internal sealed class ReaderGate
 {
-    private readonly object _gate = new();
+    private readonly object _monitor = new();
     private readonly TaskCompletionSource _closedAndDrained = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _readerCount;
     private TaskCompletionSource? _noReadersSignal;
@@ -15,10 +15,10 @@ internal sealed class ReaderGate
     /// <exception cref="ObjectDisposedException">The store was closed.</exception>
     public void Enter()
     {
-        lock (_gate)
+        lock (_monitor)
         {
             while (_isPaused && !_isClosed)
-                Monitor.Wait(_gate);
+                Monitor.Wait(_monitor);
             ObjectDisposedException.ThrowIf(_isClosed, typeof(KeyValueStateMachine));
             _readerCount++;
             _hasReaderEntered = true;
@@ -32,13 +32,13 @@ internal sealed class ReaderGate
     public void Leave()
     {
         TaskCompletionSource? noReadersSignal;
-        lock (_gate)
+        lock (_monitor)
         {
             if (--_readerCount > 0)
                 return;
             (noReadersSignal, _noReadersSignal) = (_noReadersSignal, null);
             if (_isPaused)
-                Monitor.PulseAll(_gate);
+                Monitor.PulseAll(_monitor);
             if (_isClosed)
                 _closedAndDrained.TrySetResult();
         }
@@ -48,38 +48,38 @@ internal sealed class ReaderGate
     /// <summary>Completes when the gate is next empty, on the thread of the last reader. It blocks no reader.</summary>
     public Task WaitUntilEmptyAsync(CancellationToken cancellationToken)
     {
-        lock (_gate)
+        lock (_monitor)
             return _readerCount == 0 ? Task.CompletedTask : (_noReadersSignal ??= new TaskCompletionSource()).Task.WaitAsync(cancellationToken);
     }
 
     /// <summary>Blocks new readers until <see cref="Resume"/>, and returns when all current readers have left.</summary>
     public void PauseAndDrain()
     {
-        lock (_gate)
+        lock (_monitor)
         {
             _isPaused = true;
             while (_readerCount > 0)
-                Monitor.Wait(_gate);
+                Monitor.Wait(_monitor);
         }
     }
 
     /// <summary>Admits readers again.</summary>
     public void Resume()
     {
-        lock (_gate)
+        lock (_monitor)
         {
             _isPaused = false;
-            Monitor.PulseAll(_gate);
+            Monitor.PulseAll(_monitor);
         }
     }
 
     /// <summary>Rejects new readers permanently, and completes when all current readers have left.</summary>
     public Task CloseAsync()
     {
-        lock (_gate)
+        lock (_monitor)
         {
             _isClosed = true;
-            Monitor.PulseAll(_gate);
+            Monitor.PulseAll(_monitor);
             if (_readerCount == 0)
                 _closedAndDrained.TrySetResult();
         }

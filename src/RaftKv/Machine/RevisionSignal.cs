@@ -4,7 +4,7 @@ namespace RaftKv.Machine;
 /// <param name="continuesInline">Whether waiters continue inside <see cref="Publish"/>, for single-threaded simulations.</param>
 internal sealed class RevisionSignal(bool continuesInline = false)
 {
-    private readonly Lock _gate = new();
+    private readonly Lock _lock = new();
     private readonly TaskCreationOptions _waiterOptions =
         continuesInline ? TaskCreationOptions.None : TaskCreationOptions.RunContinuationsAsynchronously;
 
@@ -51,7 +51,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
         while (true)
         {
             LinkedListNode<TaskCompletionSource> waiter;
-            lock (_gate)
+            lock (_lock)
             {
                 if (_closeReason is not null || _revision >= revision || _storeGeneration != storeGeneration)
                     return _closeReason;
@@ -81,7 +81,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
     public void Publish(long revision)
     {
         LinkedList<TaskCompletionSource>? waiters;
-        lock (_gate)
+        lock (_lock)
         {
             if (revision <= _revision)
                 return;
@@ -97,7 +97,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
     public void PublishStoreReplaced(long revision)
     {
         LinkedList<TaskCompletionSource>? waiters;
-        lock (_gate)
+        lock (_lock)
         {
             Volatile.Write(ref _revision, revision);
             Volatile.Write(ref _storeGeneration, _storeGeneration + 1);
@@ -111,7 +111,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
     public void Close(Exception reason)
     {
         LinkedList<TaskCompletionSource>? waiters;
-        lock (_gate)
+        lock (_lock)
         {
             _closeReason ??= reason;
             waiters = TakeWaiters();
@@ -139,7 +139,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
     // Removes a waiter that was canceled.
     private void RemoveWaiter(LinkedListNode<TaskCompletionSource> waiter)
     {
-        lock (_gate)
+        lock (_lock)
         {
             if (waiter.List == _waiters)
                 _waiters.Remove(waiter);

@@ -54,17 +54,17 @@ internal sealed class StoreFileRewriter(KeyValueStateMachine machine, MvccOption
     }
 
     /// <summary>Copies the reachable data of the store, and begins to record commands.</summary>
-    /// <param name="revision">The erasure, which the store must have applied.</param>
+    /// <param name="erasureRevision">The erasure, which the store must have applied.</param>
     /// <param name="onProgress">Called after each block. It may pause, or throw to cancel.</param>
     /// <exception cref="StorageFullException">The disk has no room for a copy.</exception>
-    public void CopyStore(long revision, Action onProgress) => RunStep(() =>
+    public void CopyStore(long erasureRevision, Action onProgress) => RunStep(() =>
     {
         Directory.DeleteMatchingDurably(IsTemporaryFile);
         // The margin is for the recorded commands, and keeps the copy from taking the space that writers need.
         long neededBytes = machine.Store.UsedBytes / 4 * 5;
         if (Directory.MeasureFreeBytes() < neededBytes)
             throw new StorageFullException($"Rewriting the store needs {(neededBytes >> 20) + 1} MiB of free space in {Directory.Path}.");
-        using (MvccReadTransaction view = BeginSpoolingCommands(revision))
+        using (MvccReadTransaction view = BeginSpoolingCommands(erasureRevision))
         {
             StoreRebuilder.CopyToTemporaryFile(view, Directory, CopyFileName, () =>
             {
@@ -79,7 +79,7 @@ internal sealed class StoreFileRewriter(KeyValueStateMachine machine, MvccOption
             SettledBytesMax = options.SettledBytesMax,
             ReserveBytes = options.ReserveBytes,
         });
-        _machineCopy.Store.CommitErasedRevision(revision);
+        _machineCopy.Store.CommitErasedRevision(erasureRevision);
     });
 
     /// <summary>Applies the commands that were recorded so far to the copy, and makes it durable.</summary>
@@ -93,7 +93,7 @@ internal sealed class StoreFileRewriter(KeyValueStateMachine machine, MvccOption
     /// </summary>
     public void EndRewrite() => RunStep(() =>
     {
-        Close();
+        CloseRewriteFiles();
         Directory.DeleteMatchingDurably(IsTemporaryFile);
     });
 
@@ -102,14 +102,14 @@ internal sealed class StoreFileRewriter(KeyValueStateMachine machine, MvccOption
     /// <exception cref="RaftKvException">A state transfer has been active since <see cref="IdleTrackingSnapshotReceiver.MarkIdle"/>.</exception>
     public IReadOnlyList<string> DeleteLeftoverCopies()
     {
-        IReadOnlyList<string> deletedFileNames = [];
+        IReadOnlyList<string> deletedPaths = [];
         RunStep(() =>
         {
-            if (machine.SnapshotReceiver?.TryDisposeIdle() == false)
+            if (machine.SnapshotReceiver?.DisposeIfIdle() == false)
                 throw StoreReplacedError();
-            deletedFileNames = Directory.DeleteMatchingDurably(static name => name.StartsWith(MvccStore.FileName + ".", StringComparison.Ordinal));
+            deletedPaths = Directory.DeleteMatchingDurably(static name => name.StartsWith(MvccStore.FileName + ".", StringComparison.Ordinal));
         });
-        return [.. deletedFileNames.Where(static path => path.EndsWith(MachineFiles.AsideSuffix, StringComparison.Ordinal))];
+        return [.. deletedPaths.Where(static path => path.EndsWith(MachineFiles.AsideSuffix, StringComparison.Ordinal))];
     }
 
     /// <summary>Cancels a running step, and waits for it. The erasure deletes the temporary files after the next start.</summary>
@@ -117,7 +117,7 @@ internal sealed class StoreFileRewriter(KeyValueStateMachine machine, MvccOption
     {
         _isClosed = true;
         lock (_stepLock)
-            Close();
+            CloseRewriteFiles();
     }
 
     bool ICommandResults.IsAwaited(int index) => false;
@@ -130,12 +130,12 @@ internal sealed class StoreFileRewriter(KeyValueStateMachine machine, MvccOption
     private static RaftKvException StoreReplacedError() =>
         new("The store is being replaced by another member's.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
 
-    private MvccReadTransaction BeginSpoolingCommands(long revision)
+    private MvccReadTransaction BeginSpoolingCommands(long erasureRevision)
     {
         MvccReadTransaction? view = null;
         machine.RunExclusive(() =>
         {
-            if (machine.AppliedErasureRecord.Revision < revision)
+            if (machine.AppliedErasureRecord.Revision < erasureRevision)
                 throw StoreReplacedError();
             (_sourceStore, _spoolFailure, _spool) = (machine.Store, null, new CommandSpool(Directory.Create(SpoolFileName)));
             view = _sourceStore.BeginRead();
@@ -205,7 +205,7 @@ internal sealed class StoreFileRewriter(KeyValueStateMachine machine, MvccOption
         _machineCopy = null;
     }
 
-    private void Close()
+    private void CloseRewriteFiles()
     {
         if (IsActive)
             machine.RunExclusive(StopSpoolingCommands);

@@ -18,7 +18,7 @@ internal sealed class StoreSliceHasher : IMachineSlice
     // A few milliseconds of work.
     public const long SliceBytes = 4 * 1024 * 1024;
 
-    private const byte BlobsMarker = 3;
+    private const byte BlobCursorMarker = 3;
     private const int BlobsPerPage = 256;
 
     private readonly ReaderGate _readerGate;
@@ -51,10 +51,10 @@ internal sealed class StoreSliceHasher : IMachineSlice
     {
         try
         {
-            if (_startCursor.Span is [BlobsMarker, .. var afterBlobName])
+            if (_startCursor.Span is [BlobCursorMarker, .. var afterBlobName])
                 return HashBlobs(afterBlobName.ToArray());
             byte[] digest = _view.HashSlice(_startCursor.Span, SliceBytes, out byte[] nextCursor);
-            return new SliceDigest(digest, nextCursor.Length == 0 && _includesBlobs ? [BlobsMarker] : nextCursor);
+            return new SliceDigest(digest, nextCursor.Length == 0 && _includesBlobs ? [BlobCursorMarker] : nextCursor);
         }
         catch (InvariantViolationException violation)
         {
@@ -65,30 +65,30 @@ internal sealed class StoreSliceHasher : IMachineSlice
     private SliceDigest HashBlobs(ReadOnlyMemory<byte> afterBlobName)
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        Append(hash, _startCursor.Span);
+        AppendLengthPrefixed(hash, _startCursor.Span);
         for (long bytesLeft = SliceBytes; bytesLeft > 0;)
         {
             IReadOnlyList<NamedBlob> blobs = _view.ListBlobs([], afterBlobName.Span, BlobsPerPage);
             foreach (NamedBlob blob in blobs)
             {
-                Append(hash, blob.Name.Span);
-                Append(hash, blob.Value.Span);
+                AppendLengthPrefixed(hash, blob.Name.Span);
+                AppendLengthPrefixed(hash, blob.Value.Span);
                 bytesLeft -= blob.Name.Length + blob.Value.Length;
             }
             if (blobs.Count < BlobsPerPage)
                 return new SliceDigest(hash.GetHashAndReset(), default);
             afterBlobName = blobs[^1].Name;
         }
-        byte[] nextCursor = [BlobsMarker, .. afterBlobName.Span];
-        Append(hash, nextCursor);
+        byte[] nextCursor = [BlobCursorMarker, .. afterBlobName.Span];
+        AppendLengthPrefixed(hash, nextCursor);
         return new SliceDigest(hash.GetHashAndReset(), nextCursor);
     }
 
-    private static void Append(IncrementalHash hash, ReadOnlySpan<byte> bytes)
+    private static void AppendLengthPrefixed(IncrementalHash hash, ReadOnlySpan<byte> bytes)
     {
-        Span<byte> length = stackalloc byte[sizeof(int)];
-        BinaryPrimitives.WriteInt32LittleEndian(length, bytes.Length);
-        hash.AppendData(length);
+        Span<byte> lengthPrefix = stackalloc byte[sizeof(int)];
+        BinaryPrimitives.WriteInt32LittleEndian(lengthPrefix, bytes.Length);
+        hash.AppendData(lengthPrefix);
         hash.AppendData(bytes);
     }
 

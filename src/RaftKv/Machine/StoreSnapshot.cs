@@ -15,7 +15,7 @@ internal sealed class StoreSnapshot(StoreExporter exporter) : IMachineSnapshot, 
     public int Read(long offset, Span<byte> destination) => exporter.Read(offset, destination);
 
     // The store records what the check finds.
-    public void Verify() => exporter.FindDefects(progress: null);
+    public void Verify() => exporter.FindDefects(onProgress: null);
 
     public void Dispose() => exporter.Dispose();
 }

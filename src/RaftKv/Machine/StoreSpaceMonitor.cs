@@ -7,10 +7,10 @@ namespace RaftKv.Machine;
 /// <summary>Compares this member's store with its quota and its disk, and accounts for the reserve.</summary>
 /// <param name="node">The member.</param>
 /// <param name="machine">The state machine, which must be open.</param>
-/// <param name="bytesMax">The maximum size of the store, or 0 for no limit.</param>
-internal sealed class StoreSpaceMonitor(IRaftNode node, KeyValueStateMachine machine, long bytesMax)
+/// <param name="storeBytesMax">The maximum size of the store, or 0 for no limit.</param>
+internal sealed class StoreSpaceMonitor(IRaftNode node, KeyValueStateMachine machine, long storeBytesMax)
 {
-    private readonly long _reserveBytes = bytesMax - QuotaOf(bytesMax);
+    private readonly long _reserveBytes = storeBytesMax - QuotaOf(storeBytesMax);
     private readonly Lock _lock = new();
 
     // The size at which the reserve ends, and the extensions that it includes.
@@ -18,18 +18,18 @@ internal sealed class StoreSpaceMonitor(IRaftNode node, KeyValueStateMachine mac
     private long _reserveCreditBytes;
 
     /// <summary>Returns the size at which puts are rejected. The rest is reserved for work that frees space, and for writes in flight.</summary>
-    public static long QuotaOf(long bytesMax) => bytesMax - (bytesMax / 8);
+    public static long QuotaOf(long storeBytesMax) => storeBytesMax - (storeBytesMax / 8);
 
     /// <summary>Returns the fraction of a full disk's headroom that a put must leave.</summary>
     /// <remarks>A committed put that finds no space blocks the deletions behind it. Steps stop first, so that work in progress can finish.</remarks>
-    public static double HeadroomFractionMin(ReservedSpaceAccessReason use) => use switch
+    public static double HeadroomFractionMin(ReservedSpaceAccessReason accessReason) => accessReason switch
     {
         ReservedSpaceAccessReason.CleanupStep => 0.25,
         ReservedSpaceAccessReason.FreesSpace => 0.125,
         _ => double.PositiveInfinity,
     };
 
-    public bool HasQuota => bytesMax > 0;
+    public bool HasQuota => storeBytesMax > 0;
 
     /// <summary>Whether the store has reached its quota.</summary>
     public bool IsFull => IsNearQuota(0);
@@ -47,8 +47,9 @@ internal sealed class StoreSpaceMonitor(IRaftNode node, KeyValueStateMachine mac
     public bool MustShrink => IsFull || IsLeaderDiskLow || (!IsWellBelowQuota && machine.Alarms is [{ Kind: AlarmKind.NoSpace }, ..]);
 
     /// <summary>Whether a full disk is about to reject work that frees space. Checkpoints return the pages that the work has copied.</summary>
-    public bool NeedsCheckpointForSpace(ReservedSpaceAccessReason use) =>
-        use != ReservedSpaceAccessReason.None && node.IsShortOfSpace && machine.Store.HeadroomFractionAfterWrite(0) < 1.25 * HeadroomFractionMin(use);
+    public bool NeedsCheckpointForSpace(ReservedSpaceAccessReason accessReason) =>
+        accessReason != ReservedSpaceAccessReason.None && node.IsShortOfSpace
+            && machine.Store.HeadroomFractionAfterWrite(0) < 1.25 * HeadroomFractionMin(accessReason);
 
     /// <summary>Whether the reserve allows another step of work that frees space.</summary>
     /// <remarks>
@@ -62,12 +63,13 @@ internal sealed class StoreSpaceMonitor(IRaftNode node, KeyValueStateMachine mac
         lock (_lock)
         {
             (long usedBytes, long creditBytes) = (machine.Store.UsedBytes, machine.SpaceReserveCreditBytes);
-            long extendedLimitBytes = _reserveLimitBytes + (creditBytes - _reserveCreditBytes) ?? (usedBytes < bytesMax ? bytesMax : long.MaxValue);
+            long extendedLimitBytes = _reserveLimitBytes + (creditBytes - _reserveCreditBytes)
+                ?? (usedBytes < storeBytesMax ? storeBytesMax : long.MaxValue);
             (_reserveLimitBytes, _reserveCreditBytes) =
-                (Math.Min(extendedLimitBytes, Math.Max(bytesMax, usedBytes + (_reserveBytes / 2))), creditBytes);
+                (Math.Min(extendedLimitBytes, Math.Max(storeBytesMax, usedBytes + (_reserveBytes / 2))), creditBytes);
             return usedBytes < _reserveLimitBytes;
         }
     }
 
-    private bool IsNearQuota(long marginBytes) => HasQuota && machine.Store.UsedBytes >= bytesMax - _reserveBytes - marginBytes;
+    private bool IsNearQuota(long marginBytes) => HasQuota && machine.Store.UsedBytes >= storeBytesMax - _reserveBytes - marginBytes;
 }

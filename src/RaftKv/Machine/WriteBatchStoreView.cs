@@ -30,14 +30,15 @@ internal sealed class WriteBatchStoreView(MvccWriteTransaction transaction, Stor
         Journal?.AddPutIfValueEmpty(key.Span, value.Span, revision);
     }
 
-    public long Delete(KeyRange keys)
+    public long Delete(KeyRange keyRange)
     {
-        (ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) = (MvccQueryAdapter.EncodeStart(keys), MvccQueryAdapter.EncodeEnd(keys));
+        (ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) = (MvccQueryAdapter.EncodeStart(keyRange), MvccQueryAdapter.EncodeEnd(keyRange));
         long deletedCount = 0;
-        for (int count = transaction.DeleteFirst(start, end, KeysPerStep); count > 0; count = transaction.DeleteFirst(start, end, KeysPerStep))
+        for (int deletedInStep = transaction.DeleteFirst(start, end, KeysPerStep); deletedInStep > 0; deletedInStep =
+            transaction.DeleteFirst(start, end, KeysPerStep))
         {
-            deletedCount += count;
-            if (keys.IsSingle)
+            deletedCount += deletedInStep;
+            if (keyRange.IsSingle)
                 break;
             throwIfAborted?.Invoke();
         }

@@ -43,12 +43,13 @@ public sealed class ObjectOperations
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async Task<Stream> ReadLogAsync(string name, CancellationToken cancellationToken = default)
     {
-        (ObjectLogEntry[] entries, CommandPosition[] failures) = await ReadEntriesAndFailuresAsync(KeysFor(name), cancellationToken).InPlace();
+        (ObjectLogEntry[] entries, CommandPosition[] failures) = await ReadEntriesAndFailuresAsync(
+            CreateKeyLayout(name), cancellationToken).InPlace();
         (HashSet<CommandPosition> failedPositions, IObjectReplicaRunner? runner) = ([.. failures], FindRunner(name));
         return SerializedState.Write(output =>
         {
-            using Utf8JsonWriter json = new(output);
-            json.WriteStartArray();
+            using Utf8JsonWriter jsonWriter = new(output);
+            jsonWriter.WriteStartArray();
             foreach (ObjectLogEntry entry in entries.Where(static entry => !entry.IsCheckpoint))
             {
                 for (CommandPosition position = new(entry.StoredPair!.ModRevision, 0); HasCommandAt(entry, position); position = position with
@@ -56,17 +57,17 @@ public sealed class ObjectOperations
                     Index = position.Index + 1,
                 })
                 {
-                    json.WriteStartObject();
-                    json.WriteString("position", position.ToString());
-                    json.WriteString(
+                    jsonWriter.WriteStartObject();
+                    jsonWriter.WriteString("position", position.ToString());
+                    jsonWriter.WriteString(
                         "name", entry.MigrationTargetVersion > 0
                             ? "migration"
                             : runner?.GetCommandName(entry.Commands[position.Index].Span) ?? "command");
-                    json.WriteBoolean("failed", failedPositions.Contains(position));
-                    json.WriteEndObject();
+                    jsonWriter.WriteBoolean("failed", failedPositions.Contains(position));
+                    jsonWriter.WriteEndObject();
                 }
             }
-            json.WriteEndArray();
+            jsonWriter.WriteEndArray();
         }).OpenRead();
     }
 
@@ -80,26 +81,28 @@ public sealed class ObjectOperations
     public async Task SkipCommandAsync(string name, string position, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(position);
-        ObjectKeyLayout keys = KeysFor(name);
+        ObjectKeyLayout keyLayout = CreateKeyLayout(name);
         CommandPosition commandPosition = CommandPosition.Parse(position)
             ?? throw NotAppliedError($"'{position}' is not the position of a command, such as 1042.0.");
-        ObjectLogEntry[] entries = (await ReadEntriesAndFailuresAsync(keys, cancellationToken).InPlace()).Entries;
-        (StoredObjectReader reader, long seenRevision) = (new(_scheduler.HostServices.Reader, keys), _scheduler.HostServices.Signal.Revision);
+        ObjectLogEntry[] entries = (await ReadEntriesAndFailuresAsync(keyLayout, cancellationToken).InPlace()).Entries;
+        (StoredObjectReader reader, long seenRevision) =
+            (new(_scheduler.HostServices.Reader, keyLayout), _scheduler.HostServices.RevisionSignal.Revision);
         ObjectSnapshotHeader? header = reader.ReadSnapshotHeader();
         string notFoundMessage =
             $"The object '{name}' has no command at {commandPosition} after its last snapshot. `raftkv objects log {name}` lists the commands.";
         if (header?.CheckpointRevision > commandPosition.Revision || !entries.Any(entry => HasCommandAt(entry, commandPosition)))
             throw NotAppliedError(notFoundMessage);
-        Transaction skipTransaction = Transaction.When(Compare.ModRevision(keys.SnapshotHeaderKey).Equal(header?.StoredAtRevision ?? 0))
-            .Then(CommandFailureRecord.CreatePut(_scheduler.HostServices, keys, commandPosition.Revision, [commandPosition.Index]));
+        Transaction skipTransaction = Transaction.When(Compare.ModRevision(keyLayout.SnapshotHeaderKey).Equal(header?.StoredAtRevision ?? 0))
+            .Then(CommandFailureRecord.CreatePut(_scheduler.HostServices, keyLayout, commandPosition.Revision, [commandPosition.Index]));
         // Lower the settled revision, so that the outcomes of later commands are decided again: they may throw once this one is skipped. Keep it if
         // the local replica has a fault, because that replica would discard every later command that its build cannot apply.
         if (FindRunner(name)?.Describe() is { Fault: null } && reader.ReadOutcomeWatermark() >= commandPosition.Revision
-            && !reader.HasFailed(commandPosition))
+            && !reader.HasFailureRecord(commandPosition))
         {
             skipTransaction = Transaction.When(skipTransaction.Compares).Then([
-                Operation.Nested(Transaction.When(Compare.ModRevision(keys.FailuresBetween(0, commandPosition.Revision)).Less(seenRevision + 1))
-                    .Then(CommandOutcomeWatermark.CreatePut(keys, commandPosition.Revision - 1))),
+                Operation.Nested(
+                    Transaction.When(Compare.ModRevision(keyLayout.FailureKeysBetween(0, commandPosition.Revision)).Less(seenRevision + 1))
+                    .Then(CommandOutcomeWatermark.CreatePut(keyLayout, commandPosition.Revision - 1))),
                 .. skipTransaction.Success]);
         }
         if (!(await _scheduler.HostServices.TransactAsync(skipTransaction).AsTask().WaitAsync(cancellationToken).InPlace()).Succeeded)
@@ -110,7 +113,7 @@ public sealed class ObjectOperations
     internal (ObjectFacts[] Listed, int Count) CollectReplicaFacts()
     {
         IReadOnlyList<IObjectReplicaRunner> runners = _scheduler.Runners;
-        int bytes = 0;
+        int totalBytes = 0;
         ObjectFacts[] listedObjects =
         [
             .. runners.Select(static runner => runner.Describe()).OrderBy(static facts => (facts.Fault is null, facts.Warning is null))
@@ -118,7 +121,7 @@ public sealed class ObjectOperations
                 .Select(static facts => facts with { Fault = Shorten(facts.Fault), Warning = Shorten(facts.Warning) })
                 .TakeWhile(
                     facts =>
-                        (bytes += JsonSerializer.SerializeToUtf8Bytes(facts, DiagnosticsJsonContext.Default.ObjectFacts)
+                        (totalBytes += JsonSerializer.SerializeToUtf8Bytes(facts, DiagnosticsJsonContext.Default.ObjectFacts)
                             .Length) <= DiagnosticsBytesMax),
         ];
         return (listedObjects, runners.Count);
@@ -131,15 +134,15 @@ public sealed class ObjectOperations
 
     private static RaftKvException NotAppliedError(string message, Exception? cause = null) => new(message, WriteOutcome.NotApplied, null, cause);
 
-    private static ObjectKeyLayout KeysFor(string name)
+    private static ObjectKeyLayout CreateKeyLayout(string name)
     {
         try
         {
             return new ObjectKeyLayout(name);
         }
-        catch (ArgumentException invalid) when (name is not null)
+        catch (ArgumentException exception) when (name is not null)
         {
-            throw NotAppliedError($"There is no object '{name}'.", invalid);
+            throw NotAppliedError($"There is no object '{name}'.", exception);
         }
     }
 
@@ -147,18 +150,18 @@ public sealed class ObjectOperations
         _scheduler.Runners.Where(runner => runner.Name == name).MaxBy(static runner => runner.SupportedStateVersionMax);
 
     private async Task<(ObjectLogEntry[] Entries, CommandPosition[] Failures)> ReadEntriesAndFailuresAsync(
-        ObjectKeyLayout keys, CancellationToken cancellationToken)
+        ObjectKeyLayout keyLayout, CancellationToken cancellationToken)
     {
         await _scheduler.HostServices.Reader.ReadBarrierAsync(cancellationToken).InPlace();
         try
         {
-            return _scheduler.HostServices.Reader.Count(keys.WatchedRange, revision: 0) > 0
-                ? new StoredObjectReader(_scheduler.HostServices.Reader, keys).ReadLog()
-                : throw NotAppliedError($"There is no object '{keys.Name}'.");
+            return _scheduler.HostServices.Reader.Count(keyLayout.WatchedRange, revision: 0) > 0
+                ? new StoredObjectReader(_scheduler.HostServices.Reader, keyLayout).ReadLog()
+                : throw NotAppliedError($"There is no object '{keyLayout.ObjectName}'.");
         }
-        catch (InvalidDataException invalid)
+        catch (InvalidDataException exception)
         {
-            throw NotAppliedError(invalid.Message, invalid);
+            throw NotAppliedError(exception.Message, exception);
         }
     }
 }

@@ -50,13 +50,14 @@ public sealed class ReplicatedObject<TState> : IDisposable
     /// </exception>
     /// <exception cref="ArgumentException">The command cannot be serialized and read again, or is too large; nothing was sent.</exception>
     public ValueTask<TResult> ExecuteAsync<TResult>(ICommand<TState, TResult> command, CancellationToken cancellationToken = default) =>
-        new(Send(command, static (commandCopy, state) => ((ICommand<TState, TResult>)commandCopy!).Apply(state), hasResult: true, cancellationToken));
+        new(SendCommandAsync(
+            command, static (commandCopy, state) => ((ICommand<TState, TResult>)commandCopy!).Apply(state), hasResult: true, cancellationToken));
 
     /// <summary>Applies a command without a result on all replicas, exactly once.</summary>
     /// <inheritdoc cref="ExecuteAsync{TResult}" path="/param"/>
     /// <inheritdoc cref="ExecuteAsync{TResult}" path="/exception"/>
     public ValueTask ExecuteAsync(ICommand<TState> command, CancellationToken cancellationToken = default) =>
-        new(Send(command, ApplyWithoutResult, hasResult: false, cancellationToken));
+        new(SendCommandAsync(command, ApplyWithoutResult, hasResult: false, cancellationToken));
 
     /// <summary>Reads the state. By default, the state includes every command that any replica acknowledged before the call.</summary>
     /// <param name="query">Reads the state while commands wait. It must not change the state, or return an object that commands change.</param>
@@ -74,11 +75,11 @@ public sealed class ReplicatedObject<TState> : IDisposable
         PendingObjectCall<TState, TResult> call = new(
             query, static (boxedQuery, state) => ((Func<TState, TResult>)boxedQuery!)(state), _host.WaiterTaskOptions)
         {
-            Revision = serializable ? 0 : Math.Max(1, _host.Signal.Revision),
+            Revision = serializable ? 0 : Math.Max(1, _host.RevisionSignal.Revision),
             StartedAt = startedAt,
         };
         call.RegisterCancellation(cancellationToken);
-        _runner.Query(call);
+        _runner.RunOrQueueQuery(call);
         return await call.Task.InPlace();
     }
 
@@ -95,7 +96,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
             (bool Exists, TResult Value) queryResult = default;
             try
             {
-                queryResult = await QueryAsync(Read, serializable: true, cancellationToken).ConfigureAwait(false);
+                queryResult = await QueryAsync(RunQuery, serializable: true, cancellationToken).ConfigureAwait(false);
             }
             catch (RaftKvException failure) when (TransientErrors.Contains(failure.Error))
             {
@@ -105,7 +106,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
                 yield return queryResult.Value;
             await nextChangeTask.WaitAsync(cancellationToken).ConfigureAwait(false);
 
-            (bool, TResult) Read(TState state)
+            (bool, TResult) RunQuery(TState state)
             {
                 nextChangeTask = _runner.NextChangeTask;
                 return (true, query(state));
@@ -135,11 +136,11 @@ public sealed class ReplicatedObject<TState> : IDisposable
         return true;
     }
 
-    private Task<TResult> Send<TResult>(
+    private Task<TResult> SendCommandAsync<TResult>(
         ICommand<TState> command, Func<object?, TState, TResult> apply, bool hasResult, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(command);
-        (byte[] bytes, ICommand<TState> commandCopy) = Serialize(command);
+        (byte[] bytes, ICommand<TState> commandCopy) = SerializeAndCopy(command);
         if (bytes.Length > _host.PayloadBytesMax)
         {
             throw new InvalidRequestException(RequestError.RequestTooLarge, $"The command {command.GetType().Name} has {bytes.Length} bytes, "
@@ -152,17 +153,17 @@ public sealed class ReplicatedObject<TState> : IDisposable
             ExpectsResult = hasResult,
         };
         call.RegisterCancellation(cancellationToken);
-        _runner.Sender.Add(call);
+        _runner.Sender.EnqueueCall(call);
         return call.Task;
     }
 
     // Round-trips the command, because an unreadable command would stop every replica. This replica applies the deserialized copy, as the others do.
-    private (byte[] Bytes, ICommand<TState> Copy) Serialize(ICommand<TState> command)
+    private (byte[] Bytes, ICommand<TState> Copy) SerializeAndCopy(ICommand<TState> command)
     {
         try
         {
-            byte[] bytes = _codec.WriteCommand(command);
-            ICommand<TState> commandCopy = _codec.ReadCommand(bytes, isFromThisBuild: true);
+            byte[] bytes = _codec.SerializeCommand(command);
+            ICommand<TState> commandCopy = _codec.DeserializeCommand(bytes, isFromThisBuild: true);
             return commandCopy.GetType() == command.GetType()
                 ? (bytes, commandCopy)
                 : throw new InvalidDataException(

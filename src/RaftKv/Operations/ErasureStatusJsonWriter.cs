@@ -5,25 +5,25 @@ namespace RaftKv.Operations;
 /// <summary>An <see cref="ErasureStatus"/> as a member sends it to <c>raftkv erase</c>, which prints it unchanged as its JSON output.</summary>
 internal static class ErasureStatusJsonWriter
 {
-    public const string CompleteProperty = "complete";
-    public const string RunningProperty = "running";
-    public const string SummaryProperty = "summary";
-    public const string PendingProperty = "pending";
-    public const string FormerMembersProperty = "formerMembers";
+    public const string CompletePropertyName = "complete";
+    public const string RunningPropertyName = "running";
+    public const string SummaryPropertyName = "summary";
+    public const string PendingPropertyName = "pending";
+    public const string FormerMembersPropertyName = "formerMembers";
 
-    public static string Write(ErasureStatus status) => new JsonObject
+    public static string Serialize(ErasureStatus status) => new JsonObject
     {
         ["revision"] = status.Revision,
-        [CompleteProperty] = status.IsComplete,
-        [RunningProperty] = status.IsRunning,
+        [CompletePropertyName] = status.IsComplete,
+        [RunningPropertyName] = status.IsRunning,
         ["members"] = new JsonArray([.. status.Members.Select(ToJson)]),
-        [FormerMembersProperty] = new JsonArray([.. status.FormerMembers.Select(ToJson)]),
-        [PendingProperty] = status.PendingReason,
+        [FormerMembersPropertyName] = new JsonArray([.. status.FormerMembers.Select(ToJson)]),
+        [PendingPropertyName] = status.PendingReason,
         ["objects"] = ToJsonArray(status.Objects),
         ["backup"] = status.Backup is { } backup
             ? new JsonObject { ["saved"] = backup.IsSaved, ["failure"] = backup.Failure, ["olderPrunedAt"] = backup.OlderPrunedAt }
             : null,
-        [SummaryProperty] = status.ToString(),
+        [SummaryPropertyName] = status.ToString(),
     }.ToJsonString();
 
     private static JsonObject ToJson(MemberErasure member) => new()

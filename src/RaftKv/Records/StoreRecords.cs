@@ -24,7 +24,7 @@ public sealed class StoreRecords
 
     /// <summary>A number that increases whenever a record may have changed on this member. It restarts when the store is opened.</summary>
     /// <remarks>To cache a record, read this number first, and then the record. The cached record is current until the number changes.</remarks>
-    public long Generation => _reader.RecordGeneration;
+    public long Generation => _reader.RecordChangeGeneration;
 
     /// <summary>Reads a record. Returns null if the record does not exist.</summary>
     /// <param name="name">The record's name.</param>
@@ -32,7 +32,7 @@ public sealed class StoreRecords
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<StoreRecord?> GetAsync(string name, bool serializable = false, CancellationToken cancellationToken = default)
     {
-        byte[] blobName = BlobNames.Record(EncodeName(name));
+        byte[] blobName = BlobNames.ForRecord(ValidateAndEncodeName(name));
         await PrepareReadAsync(serializable, cancellationToken).InPlace();
         return _reader.Read(snapshot => snapshot.GetBlob(blobName)) is { } blob ? StoredRecordTable.Decode(name, blob) : null;
     }
@@ -44,7 +44,7 @@ public sealed class StoreRecords
     public async ValueTask<IReadOnlyList<StoreRecord>> ListAsync(
         string prefix = "", bool serializable = false, CancellationToken cancellationToken = default)
     {
-        byte[] blobPrefix = BlobNames.Record(KeyRange.ToUtf8(prefix));
+        byte[] blobPrefix = BlobNames.ForRecord(KeyRange.ToUtf8(prefix));
         await PrepareReadAsync(serializable, cancellationToken).InPlace();
         return _reader.Read(snapshot => List(snapshot, blobPrefix));
     }
@@ -60,18 +60,18 @@ public sealed class StoreRecords
     public async ValueTask<long?> ChangeAsync(IReadOnlyList<RecordChange> changes, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(changes);
-        HashSet<string> names = [];
+        HashSet<string> seenNames = [];
         foreach (RecordChange change in changes)
         {
-            EncodeName(change.Name);
-            if (!names.Add(change.Name))
+            ValidateAndEncodeName(change.Name);
+            if (!seenNames.Add(change.Name))
                 throw new InvalidRequestException(RequestError.DuplicateKey, $"The record '{change.Name}' appears twice in the list of changes.");
         }
         StoreResult result = await _proposer.ProposeAsync(new UpdateRecordsCommand(changes), cancellationToken).InPlace();
         return result.Status == StoreCommandStatus.RecordChanged ? null : StoreProposer.EnsureApplied(result).NumericResult;
     }
 
-    private static byte[] EncodeName(string name)
+    private static byte[] ValidateAndEncodeName(string name)
     {
         byte[] bytes = KeyRange.ToUtf8(name);
         return bytes.Length switch

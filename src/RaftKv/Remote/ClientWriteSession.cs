@@ -14,7 +14,7 @@ internal sealed class ClientWriteSession(long id, int slotsMax)
     public bool IsEvicted { get => _isEvicted; set => _isEvicted = value; }
 
     /// <summary>Assigns a slot and a sequence number to a write. Returns null if all slots are in use.</summary>
-    public WriteId? AcquireSlot()
+    public WriteId? TryAcquireSlot()
     {
         lock (_lock)
         {

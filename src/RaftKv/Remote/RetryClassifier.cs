@@ -39,9 +39,10 @@ internal static class RetryClassifier
     public static RetryDecision NoResponse => new(RaftKvError.Timeout, RetryMode.Later, WriteOutcome.Unknown);
 
     /// <summary>Returns the verdict for a status message, or null if the message is not a known one.</summary>
-    public static RetryDecision? Find(string statusText) =>
+    public static RetryDecision? FindDecision(string statusText) =>
         DecisionsByStatusText.TryGetValue(statusText, out RetryDecision decision) ? decision : null;
 
     /// <summary>Creates the verdict for an attempt that changed nothing.</summary>
-    public static RetryDecision NotApplied(RaftKvError error, RetryMode retry = RetryMode.Never) => new(error, retry, WriteOutcome.NotApplied);
+    public static RetryDecision NotApplied(RaftKvError error, RetryMode retryMode = RetryMode.Never) =>
+        new(error, retryMode, WriteOutcome.NotApplied);
 }

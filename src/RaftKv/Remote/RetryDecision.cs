@@ -25,10 +25,13 @@ internal readonly record struct RetryDecision(RaftKvError Error, RetryMode Retry
     /// <summary>Whether the outcome comes from the session's record of the write, and so covers all earlier attempts too.</summary>
     public bool OutcomeCoversEarlierAttempts { get; init; }
 
-    /// <summary>Whether the write's outcome is unknown after this attempt. <paramref name="wasInDoubt"/> is whether it was unknown before.</summary>
-    public bool LeavesOutcomeUnknown(bool wasInDoubt) => (wasInDoubt && !OutcomeCoversEarlierAttempts) || Outcome == WriteOutcome.Unknown;
+    /// <summary>
+    /// Whether the write's outcome is unknown after this attempt. <paramref name="wasOutcomeUnknown"/> is whether it was unknown before.
+    /// </summary>
+    public bool LeavesOutcomeUnknown(bool wasOutcomeUnknown) =>
+        (wasOutcomeUnknown && !OutcomeCoversEarlierAttempts) || Outcome == WriteOutcome.Unknown;
 
     /// <summary>The outcome for the caller if this attempt is the last one.</summary>
-    public WriteOutcome OutcomeFor(bool isInDoubt) =>
-        Outcome == WriteOutcome.Applied ? WriteOutcome.Applied : isInDoubt ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
+    public WriteOutcome GetFinalOutcome(bool isOutcomeUnknown) =>
+        Outcome == WriteOutcome.Applied ? WriteOutcome.Applied : isOutcomeUnknown ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
 }

@@ -19,31 +19,31 @@ internal struct WriteSessionSlot
     private ClientWriteSession? _session;
     private bool _wasSessionEvicted;
 
-    public readonly bool IsTaken => _session is not null;
+    public readonly bool IsAcquired => _session is not null;
 
     public WriteId Id { get; private set; }
 
     /// <summary>Takes a slot. Returns false if the session has no free slot.</summary>
-    public bool TryTake(ClientWriteSession session)
+    public bool TryAcquire(ClientWriteSession session)
     {
-        if (session.AcquireSlot() is not { } id)
+        if (session.TryAcquireSlot() is not { } id)
             return false;
         (_session, Id) = (session, id);
         return true;
     }
 
     /// <summary>Decides how to resend the write after an attempt has failed.</summary>
-    /// <param name="status">The status message of the failure.</param>
-    /// <param name="isInDoubt">Whether an earlier attempt may have been applied.</param>
-    public ResendMode DecideResendMode(string status, bool isInDoubt)
+    /// <param name="statusText">The status message of the failure.</param>
+    /// <param name="isOutcomeUnknown">Whether an earlier attempt may have been applied.</param>
+    public ResendMode DecideResendMode(string statusText, bool isOutcomeUnknown)
     {
         // The retry needs a new sequence number. With the same one, the session would return the same status again.
-        if (status == WriteStatusMessages.ResponseLostStoreUnchanged)
+        if (statusText == WriteStatusMessages.ResponseLostStoreUnchanged)
             Release();
-        if (status != WriteStatusMessages.UnknownSession)
+        if (statusText != WriteStatusMessages.UnknownSession)
             return ResendMode.ByRetryDecision;
         _session!.IsEvicted = true;
-        if (isInDoubt)
+        if (isOutcomeUnknown)
             return ResendMode.ByRetryDecision;
         Release();
 

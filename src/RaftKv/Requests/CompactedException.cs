@@ -7,10 +7,10 @@ namespace RaftKv;
 public sealed class CompactedException(long requestedRevision, long compactedRevision)
     : Exception($"Revision {requestedRevision} has been compacted: history is kept from revision {compactedRevision} on.")
 {
-    private string? Reason { get; init; }
+    private string? MessageOverride { get; init; }
 
     /// <inheritdoc/>
-    public override string Message => Reason ?? base.Message;
+    public override string Message => MessageOverride ?? base.Message;
 
     /// <summary>The revision that was requested.</summary>
     public long RequestedRevision => requestedRevision;
@@ -25,7 +25,7 @@ public sealed class CompactedException(long requestedRevision, long compactedRev
     internal static CompactedException ForDroppedValue(long revision, long readableRevision, string? key) => new(revision, readableRevision)
     {
         KeyOfDroppedValue = key,
-        Reason = (key is null
+        MessageOverride = (key is null
             ? $"Revision {revision} has been compacted, or a value in the range was dropped from the history"
             : $"The value of '{key}' at revision {revision} was dropped from the history") + " (DropOldValuesAsync). Read the current revision.",
     };
@@ -35,7 +35,8 @@ public sealed class CompactedException(long requestedRevision, long compactedRev
     /// </summary>
     internal static CompactedException ForOversizedRevision(long revision, long bytesMax) => new(revision, revision + 1)
     {
-        Reason = $"The changes of revision {revision} exceed the {bytesMax} bytes that MemoryBudgetBytes allows for them. Read the range again, and "
+        MessageOverride =
+            $"The changes of revision {revision} exceed the {bytesMax} bytes that MemoryBudgetBytes allows for them. Read the range again, and "
             + "watch from the revision of that read.",
     };
 }

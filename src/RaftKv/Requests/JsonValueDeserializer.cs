@@ -7,11 +7,11 @@ namespace RaftKv;
 internal static class JsonValueDeserializer
 {
     /// <exception cref="JsonException">The value is not valid JSON for the type. The message includes the key.</exception>
-    public static T? Read<T>(KeyValue pair, JsonTypeInfo<T> type)
+    public static T? Deserialize<T>(KeyValue pair, JsonTypeInfo<T> typeInfo)
     {
         try
         {
-            return JsonSerializer.Deserialize(pair.Value.Span, type);
+            return JsonSerializer.Deserialize(pair.Value.Span, typeInfo);
         }
         catch (JsonException error)
         {

@@ -14,26 +14,28 @@ internal static class LockKeyMatcher
     /// <inheritdoc cref="Matches(KeyValue)"/>
     public static bool Matches(ReadOnlySpan<byte> key, long leaseId)
     {
-        ReadOnlySpan<byte> id = LastPathSegment(key);
+        ReadOnlySpan<byte> leaseIdText = LastPathSegment(key);
         if (leaseId == 0)
             return false;
-        if (long.TryParse(id, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long number) && number == leaseId)
+        if (long.TryParse(leaseIdText, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long parsedLeaseId)
+            && parsedLeaseId == leaseId)
             return true;
-        return TryReadHexadecimal(id, out number) && number == leaseId;
+        return TryParseSignedHex(leaseIdText, out parsedLeaseId) && parsedLeaseId == leaseId;
     }
 
     /// <summary>Whether a key could be a contender's key, judging only by its name.</summary>
     public static bool HasLockKeyName(KeyValue pair) =>
-        TryReadHexadecimal(LastPathSegment(pair.Key.Span), out _)
+        TryParseSignedHex(LastPathSegment(pair.Key.Span), out _)
         || long.TryParse(LastPathSegment(pair.Key.Span), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out _);
 
     private static ReadOnlySpan<byte> LastPathSegment(ReadOnlySpan<byte> key) => key[(key.LastIndexOf((byte)'/') + 1)..];
 
-    private static bool TryReadHexadecimal(ReadOnlySpan<byte> id, out long number)
+    private static bool TryParseSignedHex(ReadOnlySpan<byte> leaseIdText, out long parsedLeaseId)
     {
-        bool isNegative = id.StartsWith((byte)'-');
-        bool isParsed = long.TryParse(id[(isNegative ? 1 : 0)..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out number);
-        number = isNegative ? unchecked(-number) : number;
+        bool isNegative = leaseIdText.StartsWith((byte)'-');
+        bool isParsed = long.TryParse(
+            leaseIdText[(isNegative ? 1 : 0)..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out parsedLeaseId);
+        parsedLeaseId = isNegative ? unchecked(-parsedLeaseId) : parsedLeaseId;
         return isParsed;
     }
 }

@@ -48,7 +48,7 @@ public sealed class RangeOptions : ReadOptions
     /// <summary>Whether the options use only features of the first state machine format.</summary>
     internal bool FitsFirstMachineFormat => !CountOnly && !HasNonDefaultOrder && !HasRevisionFilter;
 
-    internal bool PassesFilter(KeyValue pair) => pair.ModRevision >= ModRevisionMin && pair.CreateRevision >= CreateRevisionMin
+    internal bool PassesRevisionFilter(KeyValue pair) => pair.ModRevision >= ModRevisionMin && pair.CreateRevision >= CreateRevisionMin
         && (ModRevisionMax == 0 || pair.ModRevision <= ModRevisionMax)
         && (CreateRevisionMax == 0 || pair.CreateRevision <= CreateRevisionMax);
 

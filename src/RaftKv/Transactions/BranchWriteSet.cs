@@ -26,28 +26,28 @@ internal sealed class BranchWriteSet
     // Most branches have one operation or none, and need no sets.
     private static void CheckNoDuplicateWrites(IReadOnlyList<Operation> branch)
     {
-        if (branch is not ([] or [not TransactionOperation]) && MayOverlap(branch))
-            _ = Of(branch);
+        if (branch is not ([] or [not TransactionOperation]) && MayHaveOverlappingWrites(branch))
+            _ = BuildAndValidate(branch);
     }
 
     // A filter that allocates nothing: writes to single keys with different hashes cannot overlap, whichever branches run.
-    private static bool MayOverlap(IReadOnlyList<Operation> branch)
+    private static bool MayHaveOverlappingWrites(IReadOnlyList<Operation> branch)
     {
         Span<int> hashes = stackalloc int[HashedKeysMax];
-        int count = 0;
-        return !TryAddHashes(branch, hashes, ref count);
+        int hashCount = 0;
+        return !TryAddHashes(branch, hashes, ref hashCount);
     }
 
-    private static bool TryAddHashes(IReadOnlyList<Operation> branch, Span<int> hashes, ref int count)
+    private static bool TryAddHashes(IReadOnlyList<Operation> branch, Span<int> hashes, ref int hashCount)
     {
         for (int i = 0; i < branch.Count; i++)
         {
             bool isDistinct = branch[i] switch
             {
-                PutOperation put => TryAddHash(put.Key.Span, hashes, ref count),
-                DeleteOperation delete => delete.Keys.IsSingle && TryAddHash(delete.Keys.Start.Span, hashes, ref count),
+                PutOperation put => TryAddHash(put.Key.Span, hashes, ref hashCount),
+                DeleteOperation delete => delete.Keys.IsSingle && TryAddHash(delete.Keys.Start.Span, hashes, ref hashCount),
                 TransactionOperation { Transaction: var nested } =>
-                    TryAddHashes(nested.Success, hashes, ref count) && TryAddHashes(nested.Failure, hashes, ref count),
+                    TryAddHashes(nested.Success, hashes, ref hashCount) && TryAddHashes(nested.Failure, hashes, ref hashCount),
                 _ => true,
             };
             if (!isDistinct)
@@ -56,45 +56,45 @@ internal sealed class BranchWriteSet
         return true;
     }
 
-    private static bool TryAddHash(ReadOnlySpan<byte> key, Span<int> hashes, ref int count)
+    private static bool TryAddHash(ReadOnlySpan<byte> key, Span<int> hashes, ref int hashCount)
     {
-        HashCode code = default;
-        code.AddBytes(key);
-        int hash = code.ToHashCode();
-        if (count == hashes.Length || hashes[..count].Contains(hash))
+        HashCode hashBuilder = default;
+        hashBuilder.AddBytes(key);
+        int hash = hashBuilder.ToHashCode();
+        if (hashCount == hashes.Length || hashes[..hashCount].Contains(hash))
             return false;
-        hashes[count++] = hash;
+        hashes[hashCount++] = hash;
         return true;
     }
 
-    private static BranchWriteSet Of(IReadOnlyList<Operation> operations)
+    private static BranchWriteSet BuildAndValidate(IReadOnlyList<Operation> operations)
     {
-        BranchWriteSet set = new();
+        BranchWriteSet writeSet = new();
         foreach (Operation operation in operations)
         {
             switch (operation)
             {
                 case PutOperation put:
-                    ThrowIfDuplicate(put.Key, !set._putKeys.Add(put.Key) || set._deletedRanges.Contains(put.Key));
+                    ThrowIfDuplicate(put.Key, !writeSet._putKeys.Add(put.Key) || writeSet._deletedRanges.Contains(put.Key));
                     break;
                 case DeleteOperation delete:
-                    set.RequireNoPut(delete.Keys);
-                    set._deletedRanges.Add(delete.Keys);
+                    writeSet.RequireNoPutInRange(delete.Keys);
+                    writeSet._deletedRanges.Add(delete.Keys);
                     break;
                 case TransactionOperation nested:
-                    set.AddNestedBranches(Of(nested.Transaction.Success), Of(nested.Transaction.Failure));
+                    writeSet.AddNestedBranches(BuildAndValidate(nested.Transaction.Success), BuildAndValidate(nested.Transaction.Failure));
                     break;
             }
         }
-        return set;
+        return writeSet;
     }
 
-    private void AddNestedBranches(BranchWriteSet success, BranchWriteSet failure)
+    private void AddNestedBranches(BranchWriteSet successWrites, BranchWriteSet failureWrites)
     {
-        RequireDisjoint(success);
-        RequireDisjoint(failure);
-        Add(success);
-        Add(failure);
+        RequireDisjoint(successWrites);
+        RequireDisjoint(failureWrites);
+        UnionWith(successWrites);
+        UnionWith(failureWrites);
     }
 
     private void RequireDisjoint(BranchWriteSet other)
@@ -102,17 +102,17 @@ internal sealed class BranchWriteSet
         foreach (ReadOnlyMemory<byte> key in other._putKeys)
             ThrowIfDuplicate(key, _putKeys.Contains(key) || _deletedRanges.Contains(key));
         foreach (KeyRange range in other._deletedRanges.Ranges)
-            RequireNoPut(range);
+            RequireNoPutInRange(range);
     }
 
-    private void Add(BranchWriteSet other)
+    private void UnionWith(BranchWriteSet other)
     {
         _putKeys.UnionWith(other._putKeys);
         foreach (KeyRange range in other._deletedRanges.Ranges)
             _deletedRanges.Add(range);
     }
 
-    private void RequireNoPut(KeyRange deletedRange)
+    private void RequireNoPutInRange(KeyRange deletedRange)
     {
         if (_putKeys.Count == 0 || KeyBytesComparer.Instance.Compare(_putKeys.Max, deletedRange.Start) < 0)
             return;

@@ -15,11 +15,11 @@ internal sealed class KeyRangeSet
             return;
         KeyRange mergedRange = range;
         if (FindRangeAtOrBefore(range.Start) is { } precedingRange && OverlapsOrTouches(precedingRange, range))
-            mergedRange = Join(precedingRange, range);
+            mergedRange = MergeRanges(precedingRange, range);
         while (FindNextRange(mergedRange) is { } followingRange && OverlapsOrTouches(mergedRange, followingRange))
         {
             _ranges.Remove(followingRange);
-            mergedRange = Join(mergedRange, followingRange);
+            mergedRange = MergeRanges(mergedRange, followingRange);
         }
         _ranges.Add(mergedRange);
     }
@@ -35,7 +35,7 @@ internal sealed class KeyRangeSet
     private static bool OverlapsOrTouches(KeyRange first, KeyRange second) =>
         first.End is not { } firstEnd || KeyBytesComparer.Instance.Compare(firstEnd, second.Start) >= 0;
 
-    private static KeyRange Join(KeyRange first, KeyRange second)
+    private static KeyRange MergeRanges(KeyRange first, KeyRange second)
     {
         if (first.End is not { } firstEnd || second.End is not { } secondEnd)
             return KeyRange.From(first.Start);

@@ -52,7 +52,7 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
     }
 
     /// <summary>Validates a top-level operation.</summary>
-    public void Check(Operation operation)
+    public void CheckTopLevelOperation(Operation operation)
     {
         if (operation is TransactionOperation topLevel)
             CheckTransaction(topLevel.Transaction);
@@ -79,7 +79,7 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
         }
     }
 
-    public static void CheckOptions(RangeOptions options)
+    public static void CheckRangeOptions(RangeOptions options)
     {
         CheckLimit(options.Limit);
         if (options.SortBy > SortBy.Value)
@@ -93,7 +93,7 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
 
     public static void CheckPagingOptions(RangeOptions options)
     {
-        CheckOptions(options);
+        CheckRangeOptions(options);
         if (options.PageSize is < 1 or > 100_000)
         {
             throw new InvalidRequestException(
@@ -115,7 +115,7 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
         }
     }
 
-    public void CheckSize(long requestBytes)
+    public void CheckRequestSize(long requestBytes)
     {
         if (requestBytes > requestBytesMax)
         {
@@ -136,19 +136,19 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
         if (depth > NestingDepthMax)
             throw new InvalidRequestException(
                 RequestError.TooManyOperations, $"The transaction exceeds the maximum nesting depth of {NestingDepthMax}.");
-        int size = Math.Max(transaction.Compares.Count, Math.Max(transaction.Success.Count, transaction.Failure.Count));
-        if (size > operationsLeft)
+        int longestListLength = Math.Max(transaction.Compares.Count, Math.Max(transaction.Success.Count, transaction.Failure.Count));
+        if (longestListLength > operationsLeft)
         {
             throw new InvalidRequestException(RequestError.TooManyOperations,
                 $"A transaction and its enclosing transactions may have at most {transactionOperationsMax} comparisons or operations per branch "
-                + $"(option TransactionOperationsMax); this one has {transactionOperationsMax - operationsLeft + size}.");
+                + $"(option TransactionOperationsMax); this one has {transactionOperationsMax - operationsLeft + longestListLength}.");
         }
         foreach (Compare compare in transaction.Compares)
             CheckRange(compare.Keys);
         foreach (Operation operation in transaction.Success)
-            CheckOperation(operation, operationsLeft - size, depth);
+            CheckOperation(operation, operationsLeft - longestListLength, depth);
         foreach (Operation operation in transaction.Failure)
-            CheckOperation(operation, operationsLeft - size, depth);
+            CheckOperation(operation, operationsLeft - longestListLength, depth);
     }
 
     private void CheckOperation(Operation operation, int operationsLeft, int depth)
@@ -163,7 +163,7 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
                 break;
             case RangeOperation range:
                 CheckRange(range.Keys);
-                CheckOptions(range.Options);
+                CheckRangeOptions(range.Options);
                 break;
             case TransactionOperation nested:
                 CheckTransactionLimits(nested.Transaction, operationsLeft, depth + 1);

@@ -22,7 +22,7 @@ public sealed class Transaction
         Success = success;
         Failure = failure;
         // Computed here rather than on demand, because recursing into a deeply nested transaction could overflow the stack.
-        IsReadOnly = success.All(IsRead) && failure.All(IsRead);
+        IsReadOnly = success.All(IsReadOnlyOperation) && failure.All(IsReadOnlyOperation);
         HasTimeToLive = success.Any(OperationHasTimeToLive) || failure.Any(OperationHasTimeToLive);
         ReadsHistory = success.Any(IsHistoryRead) || failure.Any(IsHistoryRead);
         PutBytesMax = Math.Max(SumPutBytes(success), SumPutBytes(failure));
@@ -93,7 +93,7 @@ public sealed class Transaction
         return bytes;
     }
 
-    private static bool IsRead(Operation operation) => operation switch
+    private static bool IsReadOnlyOperation(Operation operation) => operation switch
     {
         RangeOperation => true,
         TransactionOperation nested => nested.Transaction.IsReadOnly,

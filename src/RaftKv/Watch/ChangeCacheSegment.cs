@@ -18,10 +18,10 @@ internal sealed class ChangeCacheSegment
     private ChangesByKeyIndex? _keyIndex;
 
     /// <summary>Creates a part from the changes in the revision range [start, end).</summary>
-    public ChangeCacheSegment(ChangeBatch batch, long start, long end, WatchedKeyCoverage coverage)
+    public ChangeCacheSegment(ChangeBatch batch, long startRevision, long endRevisionExclusive, WatchedKeyCoverage coverage)
     {
-        (StartRevision, EndRevisionExclusive, Coverage) = (start, end, coverage);
-        _changes = [.. batch.Changes.Where(change => change.Revision < end).Select(WatchEvent.Of)];
+        (StartRevision, EndRevisionExclusive, Coverage) = (startRevision, endRevisionExclusive, coverage);
+        _changes = [.. batch.Changes.Where(change => change.Revision < endRevisionExclusive).Select(WatchEvent.Of)];
         SizeBytes = OverheadBytes + _changes.Sum(change =>
             OverheadBytes + change.Key.Length + (change.Current?.Value.Length ?? 0L) + (change.Previous?.Value.Length ?? 0L));
     }
@@ -37,30 +37,31 @@ internal sealed class ChangeCacheSegment
     public IReadOnlyList<WatchEvent> Changes => _changes;
 
     /// <summary>Merges the following part into this one, if both are small and have the same cover.</summary>
-    public bool TryAppend(ChangeCacheSegment next, long bytesMax)
+    public bool TryAppend(ChangeCacheSegment nextSegment, long bytesMax)
     {
-        bool fits = next._changes.Count == 0 || (_changes.Count + next._changes.Count <= MergedChangesMax && SizeBytes + next.SizeBytes <= bytesMax);
-        if (!fits || !ReferenceEquals(Coverage, next.Coverage))
+        bool fits = nextSegment._changes.Count == 0
+            || (_changes.Count + nextSegment._changes.Count <= MergedChangesMax && SizeBytes + nextSegment.SizeBytes <= bytesMax);
+        if (!fits || !ReferenceEquals(Coverage, nextSegment.Coverage))
             return false;
-        _changes.AddRange(next._changes);
-        (EndRevisionExclusive, SizeBytes, _keyIndex) = (next.EndRevisionExclusive, SizeBytes + next.SizeBytes - OverheadBytes,
-            next._changes.Count == 0
+        _changes.AddRange(nextSegment._changes);
+        (EndRevisionExclusive, SizeBytes, _keyIndex) = (nextSegment.EndRevisionExclusive, SizeBytes + nextSegment.SizeBytes - OverheadBytes,
+            nextSegment._changes.Count == 0
             ? _keyIndex
             : null);
         return true;
     }
 
     /// <summary>Returns the changes in a key range, starting at a revision, in order.</summary>
-    public IEnumerable<WatchEvent> ChangesIn(KeyRange keys, long fromRevision)
+    public IEnumerable<WatchEvent> ChangesIn(KeyRange keyRange, long fromRevision)
     {
         int firstIndex = LowerBound(fromRevision);
-        int[]? indexes = _changes.Count - firstIndex <= LinearScanChangesMax
+        int[]? matchingIndexes = _changes.Count - firstIndex <= LinearScanChangesMax
             ? null
-            : (_keyIndex ??= new(_changes.Count, index => _changes[index].Key)).FindChangeIndexes(keys);
-        for (int i = indexes is null ? firstIndex : 0; i < (indexes?.Length ?? _changes.Count); i++)
+            : (_keyIndex ??= new(_changes.Count, index => _changes[index].Key)).FindChangeIndexes(keyRange);
+        for (int i = matchingIndexes is null ? firstIndex : 0; i < (matchingIndexes?.Length ?? _changes.Count); i++)
         {
-            WatchEvent change = _changes[indexes?[i] ?? i];
-            if (change.Revision >= fromRevision && keys.Contains(change.Key.Span))
+            WatchEvent change = _changes[matchingIndexes?[i] ?? i];
+            if (change.Revision >= fromRevision && keyRange.Contains(change.Key.Span))
                 yield return change;
         }
     }

@@ -7,16 +7,16 @@ namespace RaftKv.Watch;
 /// Delivers the changes of a range to one consumer, which pulls them at its own pace. Nothing is queued, so a slow consumer uses no memory and misses
 /// nothing.
 /// </summary>
-internal sealed class ChangeFeed(WatchHub hub, RevisionSignal signal, TimeProvider time, KeyRange keys, WatchOptions options)
+internal sealed class ChangeFeed(WatchHub hub, RevisionSignal revisionSignal, TimeProvider time, KeyRange keyRange, WatchOptions options)
 {
     // Fixed when the watch is created, so that changes made before the enumeration starts are not missed.
-    private readonly long _fromRevision = options.FromRevision == 0 ? signal.Revision + 1 : options.FromRevision;
+    private readonly long _fromRevision = options.FromRevision == 0 ? revisionSignal.Revision + 1 : options.FromRevision;
 
     /// <param name="cancellationToken">Ends the feed with <see cref="OperationCanceledException"/>.</param>
     /// <exception cref="CompactedException">The next revision is no longer in the history.</exception>
     public async IAsyncEnumerable<WatchBatch> FollowAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        Watcher watcher = new(keys, options, _fromRevision);
+        Watcher watcher = new(keyRange, options, _fromRevision);
         hub.Register(watcher);
         try
         {
@@ -24,7 +24,7 @@ internal sealed class ChangeFeed(WatchHub hub, RevisionSignal signal, TimeProvid
             {
                 if (await hub.WaitForChangesAsync(watcher, cancellationToken).ConfigureAwait(false) is { } closeReason)
                     throw closeReason;
-                long storeRevision = signal.Revision;
+                long storeRevision = revisionSignal.Revision;
                 WatchBatch batch = await ReadAsync(watcher, cancellationToken).ConfigureAwait(false);
                 if (batch.Events.Count > 0 || (options.ReportsProgress && watcher.NextRevision > storeRevision))
                     yield return batch;
@@ -48,7 +48,7 @@ internal sealed class ChangeFeed(WatchHub hub, RevisionSignal signal, TimeProvid
             }
             catch (RaftKvException failure) when (failure.Error == RaftKvError.Repairing)
             {
-                if (await signal.DelayAsync(WatchHub.RetryDelayDuringRebuild, time).ConfigureAwait(false) is { } closeReason)
+                if (await revisionSignal.DelayAsync(WatchHub.RetryDelayDuringRebuild, time).ConfigureAwait(false) is { } closeReason)
                     throw closeReason;
                 cancellationToken.ThrowIfCancellationRequested();
             }

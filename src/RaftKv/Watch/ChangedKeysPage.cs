@@ -18,17 +18,17 @@ internal sealed class ChangedKeysPage
     private readonly ChangesByKeyIndex? _keyIndex;
 
     /// <summary>
-    /// Reads the keys of the revisions from <paramref name="start"/>, and stops before <paramref name="endRevisionMax"/> at the latest.
+    /// Reads the keys of the revisions from <paramref name="startRevision"/>, and stops before <paramref name="endRevisionMax"/> at the latest.
     /// </summary>
-    public ChangedKeysPage(MvccReadTransaction view, long start, long endRevisionMax)
+    public ChangedKeysPage(MvccReadTransaction view, long startRevision, long endRevisionMax)
     {
         ArrayBufferWriter<byte> keys = new();
         List<(long Revision, int KeyEnd)> changes = [];
         long endRevision = Math.Min(endRevisionMax, view.Revision + 1);
-        view.VisitChanges(start, (revision, _, key) =>
+        view.VisitChanges(startRevision, (revision, _, key) =>
         {
-            long bytes = keys.WrittenCount + ((long)changes.Count * ChangeOverheadBytes);
-            if (revision >= endRevision || bytes >= BytesMax || (bytes >= BytesTarget && revision != changes[^1].Revision))
+            long pageBytes = keys.WrittenCount + ((long)changes.Count * ChangeOverheadBytes);
+            if (revision >= endRevision || pageBytes >= BytesMax || (pageBytes >= BytesTarget && revision != changes[^1].Revision))
             {
                 endRevision = Math.Min(endRevision, revision);
                 return false;
@@ -39,8 +39,8 @@ internal sealed class ChangedKeysPage
         });
         _changes = [.. changes.TakeWhile(change => change.Revision < endRevision)];
         _concatenatedKeys = keys.WrittenSpan[..(_changes.Length == 0 ? 0 : _changes[^1].KeyEnd)].ToArray();
-        _keyIndex = endRevision > start ? new ChangesByKeyIndex(_changes.Length, KeyAt) : null;
-        (StartRevision, EndRevisionExclusive) = (start, Math.Max(endRevision, start + 1));
+        _keyIndex = endRevision > startRevision ? new ChangesByKeyIndex(_changes.Length, KeyAt) : null;
+        (StartRevision, EndRevisionExclusive) = (startRevision, Math.Max(endRevision, startRevision + 1));
     }
 
     public long StartRevision { get; }
@@ -54,7 +54,8 @@ internal sealed class ChangedKeysPage
     public bool IsTooSmallToCache => _keyIndex is not null && _changes.Length < 256 && SizeBytes < BytesTarget;
 
     /// <summary>Returns the revisions that changed keys in a range, ascending. Returns null if there are many, or if the page has no index.</summary>
-    public IEnumerable<long>? RevisionsOf(KeyRange keys) => _keyIndex?.FindChangeIndexes(keys)?.Select(index => _changes[index].Revision).Distinct();
+    public IEnumerable<long>? FindRevisionsChanging(KeyRange keyRange) =>
+        _keyIndex?.FindChangeIndexes(keyRange)?.Select(index => _changes[index].Revision).Distinct();
 
     private ReadOnlyMemory<byte> KeyAt(int index) =>
         _concatenatedKeys.AsMemory((index == 0 ? 0 : _changes[index - 1].KeyEnd).._changes[index].KeyEnd);

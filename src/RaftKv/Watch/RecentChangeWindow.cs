@@ -81,7 +81,7 @@ internal sealed class RecentChangeWindow(long bytesMax)
         if (watcher.NextRevision < StartRevision || watcher.NextRevision >= EndRevisionExclusive)
             return 0;
         bool needsPreviousValues = watcher.Options.IncludePrevious;
-        long bytes = 0;
+        long batchBytes = 0;
         long lastRevision = 0;
         LinkedListNode<ChangeCacheSegment> firstNode = _segments.Last!;
         while (firstNode.Value.StartRevision > watcher.NextRevision)
@@ -92,10 +92,11 @@ internal sealed class RecentChangeWindow(long bytesMax)
                 return node == firstNode ? 0 : node.Value.StartRevision;
             foreach (WatchEvent change in node.Value.ChangesIn(watcher.Keys, watcher.NextRevision))
             {
-                if (bytes >= watcher.Options.BatchBytesMax && change.Revision != lastRevision)
+                if (batchBytes >= watcher.Options.BatchBytesMax && change.Revision != lastRevision)
                     return lastRevision + 1;
                 lastRevision = change.Revision;
-                bytes += change.Key.Length + (change.Current?.Value.Length ?? 0) + (needsPreviousValues ? change.Previous?.Value.Length ?? 0 : 0);
+                batchBytes += change.Key.Length + (change.Current?.Value.Length ?? 0)
+                    + (needsPreviousValues ? change.Previous?.Value.Length ?? 0 : 0);
                 if (watcher.Accepts(change))
                     events.Add(needsPreviousValues || change.Previous is null ? change : change.WithoutPrevious);
             }

@@ -19,17 +19,17 @@ internal sealed class WaitingWatcherIndex
     public void Add(Watcher watcher)
     {
         if (watcher.Options.ReportsProgress)
-            _progressWatchers.AddLast(watcher.ListNode);
+            _progressWatchers.AddLast(watcher.WaitListNode);
         else
-            GetOrAddGroup(watcher).Watchers.AddLast(watcher.ListNode);
+            GetOrAddGroup(watcher).Watchers.AddLast(watcher.WaitListNode);
     }
 
     /// <summary>Removes a watch, if it is in the index.</summary>
     public void Remove(Watcher watcher)
     {
-        if (watcher.ListNode.List is not { } waitingList)
+        if (watcher.WaitListNode.List is not { } waitingList)
             return;
-        waitingList.Remove(watcher.ListNode);
+        waitingList.Remove(watcher.WaitListNode);
         if (waitingList.Count == 0 && waitingList != _progressWatchers)
             Remove(_groups[watcher.RangeKey]);
     }
@@ -39,7 +39,7 @@ internal sealed class WaitingWatcherIndex
     {
         if (_groups.TryGetValue(WatchRangeKey.Of(change.Key), out KeyRangeWatcherGroup? singleKeyGroup))
             _matchingGroups.Add(singleKeyGroup);
-        _intervalTree.Find(change.Key.Span, _matchingGroups);
+        _intervalTree.CollectGroupsContaining(change.Key.Span, _matchingGroups);
         foreach (KeyRangeWatcherGroup group in _matchingGroups)
             TakeMatching(group, change, takenWatchers);
         _matchingGroups.Clear();

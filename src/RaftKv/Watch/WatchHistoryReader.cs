@@ -21,23 +21,24 @@ internal sealed class WatchHistoryReader(MvccReadTransaction view, Watcher watch
     {
         if (watcher.NextRevision < view.CompactedRevision)
             throw new CompactedException(watcher.NextRevision, view.CompactedRevision);
-        long nextRevision = changedKeysCache is not null && watcher.NextRevision <= view.Revision && ReadIndexed(changedKeysCache) is { } endRevision
+        long nextRevision = changedKeysCache is not null && watcher.NextRevision <= view.Revision
+            && TryReadIndexedRevisions(changedKeysCache) is { } endRevision
             ? endRevision
-            : Scan();
+            : ScanHistory();
         return new WatchBatch { Revision = nextRevision - 1, Events = _events };
     }
 
-    private long Scan()
+    private long ScanHistory()
     {
         ScanCount++;
         return Read(watcher.NextRevision, changesMax: 10_000);
     }
 
     // Reads only the revisions that the index lists for the watch, and returns the next revision. Returns null if a scan would be as fast.
-    private long? ReadIndexed(ChangedKeysCache changedKeysCache)
+    private long? TryReadIndexedRevisions(ChangedKeysCache changedKeysCache)
     {
         ScanCount += changedKeysCache.GetOrRead(view, watcher.NextRevision, out ChangedKeysPage page) ? 1 : 0;
-        if (page.RevisionsOf(watcher.Keys) is not { } revisions)
+        if (page.FindRevisionsChanging(watcher.Keys) is not { } revisions)
             return null;
         long endRevision = Math.Min(page.EndRevisionExclusive, view.Revision + 1);
         foreach (long revision in revisions.Where(revision => revision >= watcher.NextRevision && revision < endRevision))

@@ -10,11 +10,12 @@ namespace RaftKv.Watch;
 /// from the shared window, or from the history if it has fallen behind.
 /// </summary>
 /// <param name="reader">Reads this member's store.</param>
-/// <param name="signal">Signals the store's current revision.</param>
+/// <param name="revisionSignal">Signals the store's current revision.</param>
 /// <param name="memory">Limits the size of the window, and the memory for one revision.</param>
 /// <param name="time">The clock.</param>
 /// <param name="waiterOptions">Controls whether woken watches continue inline.</param>
-internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreMemory memory, TimeProvider time, TaskCreationOptions waiterOptions)
+internal sealed class WatchHub(
+    StoreReader reader, RevisionSignal revisionSignal, StoreMemory memory, TimeProvider time, TaskCreationOptions waiterOptions)
 {
     /// <summary>The retry interval while the member's state is being rebuilt.</summary>
     public static readonly TimeSpan RetryDelayDuringRebuild = TimeSpan.FromMilliseconds(200);
@@ -22,7 +23,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     private const long ReadBytesMax = 1024 * 1024;
 
     private readonly Lock _lock = new();
-    private readonly WaitingWatcherIndex _index = new();
+    private readonly WaitingWatcherIndex _waitingWatchers = new();
     private readonly RecentChangeWindow _window = new(memory.WatchCacheBytes);
     private readonly HashSet<WatchSet> _watchSets = [];
     private int _watchCount;
@@ -51,16 +52,16 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
             ResetWindow(Math.Min(_window.EndRevisionExclusive, revision + 1));
     }
 
-    public void AddSet(WatchSet set)
+    public void AddWatchSet(WatchSet watchSet)
     {
         lock (_lock)
-            _watchSets.Add(set);
+            _watchSets.Add(watchSet);
     }
 
-    public void RemoveSet(WatchSet set)
+    public void RemoveWatchSet(WatchSet watchSet)
     {
         lock (_lock)
-            _watchSets.Remove(set);
+            _watchSets.Remove(watchSet);
     }
 
     /// <summary>Called when the store is closed. Wakes all sets, including those that have no watch.</summary>
@@ -69,14 +70,14 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         WatchSet[] sets;
         lock (_lock)
             sets = [.. _watchSets];
-        foreach (WatchSet set in sets)
-            set.Wake(null);
+        foreach (WatchSet watchSet in sets)
+            watchSet.Wake(null);
     }
 
     public void Register(Watcher watcher)
     {
         // If the watch starts after the compacted revision, it may keep reading from the window even after a later compaction.
-        watcher.HasStarted = watcher.NextRevision > reader.CompactedRevision;
+        watcher.HasPassedCompactionCheck = watcher.NextRevision > reader.CompactedRevision;
         lock (_lock)
         {
             _watchCount++;
@@ -108,7 +109,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         List<Watcher> watchersToWake = [];
         lock (_lock)
-            _index.TakeAll(_window.EndRevisionExclusive, watchersToWake);
+            _waitingWatchers.TakeAll(_window.EndRevisionExclusive, watchersToWake);
         foreach (Watcher watcher in watchersToWake)
             watcher.Wake();
     }
@@ -142,7 +143,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
                 StopWaiting(watcher);
             }
         }
-        return signal.CloseReason;
+        return revisionSignal.CloseReason;
     }
 
     /// <summary>
@@ -155,15 +156,15 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         bool isWaiting;
         lock (_lock)
         {
-            if (signal.CloseReason is not null || reader.IsWitness)
+            if (revisionSignal.CloseReason is not null || reader.IsWitness)
                 return false;
             startsFollowing = !_isFollowingStore;
             _isFollowingStore = true;
-            if (startsFollowing && _window.EndRevisionExclusive <= signal.Revision)
-                ResetWindow(signal.Revision + 1);
+            if (startsFollowing && _window.EndRevisionExclusive <= revisionSignal.Revision)
+                ResetWindow(revisionSignal.Revision + 1);
             isWaiting = watcher.NextRevision >= _window.EndRevisionExclusive;
             if (isWaiting)
-                _index.Add(watcher);
+                _waitingWatchers.Add(watcher);
         }
         if (startsFollowing)
             _ = FollowStoreAsync();
@@ -173,7 +174,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     public void StopWaiting(Watcher watcher)
     {
         lock (_lock)
-            _index.Remove(watcher);
+            _waitingWatchers.Remove(watcher);
     }
 
     /// <summary>Moves a watch back to an earlier revision.</summary>
@@ -182,20 +183,20 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         lock (_lock)
         {
-            bool wasWaiting = watcher.ListNode.List is not null;
-            _index.Remove(watcher);
+            bool wasWaiting = watcher.WaitListNode.List is not null;
+            _waitingWatchers.Remove(watcher);
             watcher.NextRevision = nextRevision;
             return wasWaiting;
         }
     }
 
     /// <summary>Returns the revision up to which all given watches have received their changes, or 0 if any of them has unread changes.</summary>
-    public long DeliveredRevision(IEnumerable<Watcher> watchers)
+    public long GetDeliveredRevision(IEnumerable<Watcher> watchers)
     {
         lock (_lock)
         {
-            long endRevision = _isFollowingStore ? _window.EndRevisionExclusive : signal.Revision + 1;
-            return watchers.Any(watcher => watcher.ListNode.List is null || watcher.NextRevision > endRevision) ? 0 : endRevision - 1;
+            long endRevision = _isFollowingStore ? _window.EndRevisionExclusive : revisionSignal.Revision + 1;
+            return watchers.Any(watcher => watcher.WaitListNode.List is null || watcher.NextRevision > endRevision) ? 0 : endRevision - 1;
         }
     }
 
@@ -206,9 +207,9 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         // Most watches find their changes in the window, and need not access the store.
         WatchBatch? batch;
         lock (_lock)
-            batch = watcher.HasStarted && reader.CanStillServeFrom(_store) ? _window.CollectChanges(watcher) : null;
-        batch ??= ReadStore(watcher);
-        (watcher.NextRevision, watcher.HasStarted) = (batch.Revision + 1, true);
+            batch = watcher.HasPassedCompactionCheck && reader.CanStillServeFrom(_store) ? _window.CollectChanges(watcher) : null;
+        batch ??= ReadBatchFromStore(watcher);
+        (watcher.NextRevision, watcher.HasPassedCompactionCheck) = (batch.Revision + 1, true);
         return batch;
     }
 
@@ -218,18 +219,18 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
             return _isFollowingStore && _window.EndRevisionExclusive <= store.Revision;
     }
 
-    private WatchBatch ReadStore(Watcher watcher) => reader.WithPinnedStore(store =>
+    private WatchBatch ReadBatchFromStore(Watcher watcher) => reader.WithPinnedStore(store =>
     {
         // A new watch is rejected for a compacted revision, even if the window still has it. A running watch may use the window, so that it misses
         // nothing. A new watch also bypasses the window at the compacted revision itself, whose previous values were discarded.
-        bool isCompacted = !watcher.HasStarted && watcher.NextRevision <= store.CompactedRevision;
+        bool mustBypassWindow = !watcher.HasPassedCompactionCheck && watcher.NextRevision <= store.CompactedRevision;
         ChangedKeysCache? changedKeysCache;
         lock (_lock)
         {
             ResetIfStoreReplaced(store);
             if (watcher.NextRevision < _window.StartRevision)
                 ExtendWindowBack(store, watcher.NextRevision);
-            if (!isCompacted && _window.CollectChanges(watcher) is { } batch)
+            if (!mustBypassWindow && _window.CollectChanges(watcher) is { } batch)
                 return batch;
             changedKeysCache = _watchCount > 1 && memory.WatchCacheBytes >= ChangedKeysPage.BytesTarget
                 ? _changedKeysCache ??= new ChangedKeysCache(memory.WatchCacheBytes)
@@ -249,16 +250,16 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         bool keepsRunning = true;
         while (keepsRunning)
         {
-            long storeGeneration = signal.StoreGeneration;
+            long storeGeneration = revisionSignal.StoreGeneration;
             long endRevision;
             lock (_lock)
                 endRevision = _window.EndRevisionExclusive;
-            bool isClosed = await signal.WaitForRevisionAsync(endRevision, storeGeneration, default).ConfigureAwait(false) is not null;
+            bool isClosed = await revisionSignal.WaitForRevisionAsync(endRevision, storeGeneration, default).ConfigureAwait(false) is not null;
             keepsRunning = !isClosed && await TryAdvanceWindowAsync(watchersToWake).ConfigureAwait(false);
             lock (_lock)
             {
                 if (!keepsRunning)
-                    _index.TakeAll(_window.EndRevisionExclusive, watchersToWake);
+                    _waitingWatchers.TakeAll(_window.EndRevisionExclusive, watchersToWake);
                 keepsRunning &= _watchCount > 0;
                 _isFollowingStore = keepsRunning;
             }
@@ -276,7 +277,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         }
         catch (RaftKvException failure) when (failure.Error == RaftKvError.Repairing)
         {
-            return await signal.DelayAsync(RetryDelayDuringRebuild, time).ConfigureAwait(false) is null;
+            return await revisionSignal.DelayAsync(RetryDelayDuringRebuild, time).ConfigureAwait(false) is null;
         }
         catch (Exception)
         {
@@ -292,13 +293,13 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
             ResetIfStoreReplaced(store);
             if (_watchCount == 0)
                 return true;
-            ChangeBatch changes = Read(store, _coverage.QueryFrom(_window.EndRevisionExclusive, ReadBytesMax, CacheableRevisionBytesMax));
+            ChangeBatch changes = Read(store, _coverage.CreateChangeQuery(_window.EndRevisionExclusive, ReadBytesMax, CacheableRevisionBytesMax));
             if (changes.Status == RevisionStatus.Compacted)
                 return false;
             if (changes.NextRevision > _window.EndRevisionExclusive)
-                _index.TakeProgressWatchers(watchersToWake);
+                _waitingWatchers.TakeProgressWatchers(watchersToWake);
             foreach (WatchEvent change in _window.Append(changes, _coverage))
-                _index.TakeMatching(change, watchersToWake);
+                _waitingWatchers.TakeMatching(change, watchersToWake);
             if (changes.IsNextTooLarge)
                 SkipLargeRevision(store, watchersToWake);
             return true;
@@ -312,11 +313,12 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         using MvccReadTransaction view = store.BeginRead();
         if (largeRevision < view.CompactedRevision)
             return;
-        _index.TakeProgressWatchers(watchersToWake);
+        _waitingWatchers.TakeProgressWatchers(watchersToWake);
         view.VisitChanges(largeRevision, (revision, kind, key) =>
         {
             if (revision == largeRevision)
-                _index.TakeMatching(new WatchEvent { Kind = WatchEvent.KindOf(kind), Key = key.ToArray(), Revision = revision }, watchersToWake);
+                _waitingWatchers.TakeMatching(
+                    new WatchEvent { Kind = WatchEvent.KindOf(kind), Key = key.ToArray(), Revision = revision }, watchersToWake);
             return revision == largeRevision;
         });
         ResetWindow(largeRevision + 1);
@@ -344,7 +346,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         bool isWorthCaching = _watchCount > 1 && _window.BytesLeft > memory.WatchCacheBytes / 2;
         if (!isWorthCaching || fromRevision < _oldestCacheableRevision || fromRevision < store.CompactedRevision)
             return;
-        ChangeBatch changes = Read(store, _coverage.QueryFrom(fromRevision, _window.BytesLeft, CacheableRevisionBytesMax));
+        ChangeBatch changes = Read(store, _coverage.CreateChangeQuery(fromRevision, _window.BytesLeft, CacheableRevisionBytesMax));
         if (!_window.TryPrepend(changes, fromRevision, _coverage))
             _oldestCacheableRevision = changes.NextRevision + (changes.IsNextTooLarge ? 1 : 0);
     }

@@ -27,16 +27,17 @@ internal sealed class WatchIntervalTree
     public void Clear() => _root = null;
 
     /// <summary>Collects the groups whose ranges contain a key.</summary>
-    public void Find(ReadOnlySpan<byte> key, List<KeyRangeWatcherGroup> matchingGroups) => Find(_root, key, matchingGroups);
+    public void CollectGroupsContaining(ReadOnlySpan<byte> key, List<KeyRangeWatcherGroup> matchingGroups) =>
+        CollectGroupsContaining(_root, key, matchingGroups);
 
-    private void Find(Node? node, ReadOnlySpan<byte> key, List<KeyRangeWatcherGroup> matchingGroups)
+    private void CollectGroupsContaining(Node? node, ReadOnlySpan<byte> key, List<KeyRangeWatcherGroup> matchingGroups)
     {
         for (; node is not null; node = node.Right)
         {
             VisitedNodeCount++;
-            if (node.MaxEndRange.End is { } end && end.Span.SequenceCompareTo(key) <= 0)
+            if (node.RangeWithHighestEnd.End is { } end && end.Span.SequenceCompareTo(key) <= 0)
                 return;
-            Find(node.Left, key, matchingGroups);
+            CollectGroupsContaining(node.Left, key, matchingGroups);
             if (node.Group.Keys.Start.Span.SequenceCompareTo(key) > 0)
                 return;
             if (node.Group.Keys.Contains(key))
@@ -91,16 +92,16 @@ internal sealed class WatchIntervalTree
         public Node? Right { get; private set; }
 
         /// <summary>The range with the highest end in this subtree.</summary>
-        public KeyRange MaxEndRange { get; private set; } = group.Keys;
+        public KeyRange RangeWithHighestEnd { get; private set; } = group.Keys;
 
         public Node SetChildren(Node? left, Node? right)
         {
             (Left, Right) = (left, right);
-            MaxEndRange = MaxByEnd(MaxByEnd(Group.Keys, left), right);
+            RangeWithHighestEnd = MaxByEnd(MaxByEnd(Group.Keys, left), right);
             return this;
         }
 
-        private static KeyRange MaxByEnd(KeyRange keys, Node? child) =>
-            child is not null && CompareEnds(child.MaxEndRange, keys) > 0 ? child.MaxEndRange : keys;
+        private static KeyRange MaxByEnd(KeyRange keyRange, Node? child) =>
+            child is not null && CompareEnds(child.RangeWithHighestEnd, keyRange) > 0 ? child.RangeWithHighestEnd : keyRange;
     }
 }

@@ -13,5 +13,5 @@ public sealed class WatchNews
     public CompactedException? Ended { get; init; }
 
     /// <summary>The watch, and the revision from which the changes were read.</summary>
-    internal (Watcher? Watcher, long From) Source { get; init; }
+    internal (Watcher? Watcher, long From) WatcherAndStartRevision { get; init; }
 }

@@ -30,7 +30,7 @@ public sealed class WatchOptions
     public int BatchBytesMax { get; init; } = 1024 * 1024;
 
     /// <summary>Returns options that start at the given revision, unless a start revision is already set.</summary>
-    internal WatchOptions WithDefaultStart(long revision) => FromRevision != 0 ? this : new WatchOptions
+    internal WatchOptions WithStartRevisionIfUnset(long revision) => FromRevision != 0 ? this : new WatchOptions
     {
         FromRevision = revision,
         ExcludePuts = ExcludePuts,

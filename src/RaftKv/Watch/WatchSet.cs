@@ -16,7 +16,7 @@ public sealed class WatchSet : IDisposable
 {
     private readonly WatchHub _hub;
     private readonly StoreRequestValidator _validator;
-    private readonly RevisionSignal _signal;
+    private readonly RevisionSignal _revisionSignal;
     private readonly TimeProvider _time;
     private readonly TaskCreationOptions _waiterOptions;
     private readonly Lock _lock = new();
@@ -27,10 +27,11 @@ public sealed class WatchSet : IDisposable
     private TaskCompletionSource? _changeSignal;
     private bool _isDisposed;
 
-    internal WatchSet(WatchHub hub, StoreRequestValidator validator, RevisionSignal signal, TimeProvider time, TaskCreationOptions waiterOptions)
+    internal WatchSet(
+        WatchHub hub, StoreRequestValidator validator, RevisionSignal revisionSignal, TimeProvider time, TaskCreationOptions waiterOptions)
     {
-        (_hub, _validator, _signal, _time, _waiterOptions) = (hub, validator, signal, time, waiterOptions);
-        hub.AddSet(this);
+        (_hub, _validator, _revisionSignal, _time, _waiterOptions) = (hub, validator, revisionSignal, time, waiterOptions);
+        hub.AddWatchSet(this);
     }
 
     /// <summary>Adds a watch.</summary>
@@ -44,7 +45,7 @@ public sealed class WatchSet : IDisposable
         _validator.CheckRange(range);
         WatchOptions watchOptions = options ?? WatchOptions.Default;
         StoreRequestValidator.CheckBatchBytes(watchOptions.BatchBytesMax);
-        Watcher watcher = new(range, watchOptions, watchOptions.FromRevision == 0 ? _signal.Revision + 1 : watchOptions.FromRevision)
+        Watcher watcher = new(range, watchOptions, watchOptions.FromRevision == 0 ? _revisionSignal.Revision + 1 : watchOptions.FromRevision)
         {
             OwnerSet = this,
             Id = id,
@@ -56,7 +57,7 @@ public sealed class WatchSet : IDisposable
                 throw new ArgumentException($"The set already has a watch with the ID {id}.", nameof(id));
             _hub.Register(watcher);
         }
-        Rearm(watcher);
+        StartWaitingOrWake(watcher);
     }
 
     /// <summary>Removes a watch.</summary>
@@ -78,7 +79,7 @@ public sealed class WatchSet : IDisposable
     {
         lock (_lock)
         {
-            if (_wokenWatchers.Count > 0 || _signal.CloseReason is not null)
+            if (_wokenWatchers.Count > 0 || _revisionSignal.CloseReason is not null)
                 return Task.CompletedTask;
             _changeSignal ??= new TaskCompletionSource(_waiterOptions);
             return _changeSignal.Task.WaitAsync(cancellationToken);
@@ -94,7 +95,7 @@ public sealed class WatchSet : IDisposable
     {
         news = null;
         while (news is null && TryTakeWokenWatcher(out Watcher? watcher))
-            news = Read(watcher);
+            news = ReadNextChanges(watcher);
         return news is not null;
     }
 
@@ -104,7 +105,7 @@ public sealed class WatchSet : IDisposable
     public void PutBack(WatchNews news)
     {
         ArgumentNullException.ThrowIfNull(news);
-        if (news.Source is not ({ } watcher, long fromRevision) || watcher.OwnerSet != this)
+        if (news.WatcherAndStartRevision is not ({ } watcher, long fromRevision) || watcher.OwnerSet != this)
             throw new ArgumentException("The specified changes do not belong to a watch in this set.", nameof(news));
         if (_hub.Rewind(watcher, fromRevision))
             Wake(watcher);
@@ -116,14 +117,14 @@ public sealed class WatchSet : IDisposable
     public bool TryGetProgress(out long revision)
     {
         lock (_lock)
-            revision = _hub.DeliveredRevision(_watchersById.Values);
+            revision = _hub.GetDeliveredRevision(_watchersById.Values);
         return revision > 0;
     }
 
     /// <summary>Removes all watches.</summary>
     public void Dispose()
     {
-        _hub.RemoveSet(this);
+        _hub.RemoveWatchSet(this);
         lock (_lock)
         {
             _isDisposed = true;
@@ -136,19 +137,19 @@ public sealed class WatchSet : IDisposable
     /// <summary>Queues a watch that may have changes, and wakes the consumer. Null only wakes the consumer, when the store is closed.</summary>
     internal void Wake(Watcher? watcher)
     {
-        TaskCompletionSource? signal;
+        TaskCompletionSource? changeSignal;
         lock (_lock)
         {
             if (watcher is not null)
                 _wokenWatchers.Enqueue(watcher);
-            (signal, _changeSignal) = (_changeSignal, null);
+            (changeSignal, _changeSignal) = (_changeSignal, null);
         }
-        signal?.TrySetResult();
+        changeSignal?.TrySetResult();
     }
 
     private bool TryTakeWokenWatcher([NotNullWhen(true)] out Watcher? watcher)
     {
-        if (_signal.CloseReason is { } reason)
+        if (_revisionSignal.CloseReason is { } reason)
             throw reason;
         lock (_lock)
         {
@@ -162,20 +163,20 @@ public sealed class WatchSet : IDisposable
     }
 
     // Returns null if the watch had no changes after all.
-    private WatchNews? Read(Watcher watcher)
+    private WatchNews? ReadNextChanges(Watcher watcher)
     {
-        long storeRevision = _signal.Revision;
+        long storeRevision = _revisionSignal.Revision;
         long fromRevision = watcher.NextRevision;
         WatchBatch batch;
         try
         {
             batch = _hub.Read(watcher);
         }
-        catch (CompactedException compacted)
+        catch (CompactedException compactedError)
         {
             // Another thread may have replaced the watch with a new one that has the same ID.
             lock (_lock)
-                return !watcher.IsRemoved && Remove(watcher.Id) ? new WatchNews { Id = watcher.Id, Ended = compacted } : null;
+                return !watcher.IsRemoved && Remove(watcher.Id) ? new WatchNews { Id = watcher.Id, Ended = compactedError } : null;
         }
         catch (RaftKvException failure) when (failure.Error == RaftKvError.Repairing)
         {
@@ -188,20 +189,20 @@ public sealed class WatchSet : IDisposable
             Wake(watcher);
             throw;
         }
-        Rearm(watcher);
+        StartWaitingOrWake(watcher);
         return batch.Events.Count > 0 || (watcher.Options.ReportsProgress && batch.Revision >= storeRevision)
-            ? new WatchNews { Id = watcher.Id, Batch = batch, Source = (watcher, fromRevision) }
+            ? new WatchNews { Id = watcher.Id, Batch = batch, WatcherAndStartRevision = (watcher, fromRevision) }
             : null;
     }
 
     // Retries a watch while the member's state is being rebuilt. The watch resumes at the same revision.
     private async Task WakeAfterRetryDelayAsync(Watcher watcher)
     {
-        await _signal.DelayAsync(WatchHub.RetryDelayDuringRebuild, _time).ConfigureAwait(false);
+        await _revisionSignal.DelayAsync(WatchHub.RetryDelayDuringRebuild, _time).ConfigureAwait(false);
         Wake(watcher);
     }
 
-    private void Rearm(Watcher watcher)
+    private void StartWaitingOrWake(Watcher watcher)
     {
         if (!_hub.TryStartWaiting(watcher))
             Wake(watcher);

@@ -18,11 +18,12 @@ internal sealed record WatchedKeyCoverage(KeyRange? Keys, bool IncludesPreviousV
     public WatchedKeyCoverage ExpandToCover(Watcher watcher) =>
         Covers(watcher)
             ? this
-            : new WatchedKeyCoverage(Union(Keys ?? watcher.Keys, watcher.Keys), IncludesPreviousValues || watcher.Options.IncludePrevious);
+            : new WatchedKeyCoverage(
+                SmallestRangeCovering(Keys ?? watcher.Keys, watcher.Keys), IncludesPreviousValues || watcher.Options.IncludePrevious);
 
-    public ChangeQuery QueryFrom(long revision, long bytesMax, long revisionBytesMax) => new()
+    public ChangeQuery CreateChangeQuery(long fromRevision, long bytesMax, long revisionBytesMax) => new()
     {
-        FromRevision = revision,
+        FromRevision = fromRevision,
         Key = MvccQueryAdapter.EncodeStart(Keys!),
         RangeEnd = MvccQueryAdapter.EncodeEnd(Keys!),
         WithPrevious = IncludesPreviousValues,
@@ -30,11 +31,11 @@ internal sealed record WatchedKeyCoverage(KeyRange? Keys, bool IncludesPreviousV
         RevisionBytesMax = revisionBytesMax,
     };
 
-    private static bool Covers(KeyRange outer, KeyRange keys) =>
-        outer.Start.Span.SequenceCompareTo(keys.Start.Span) <= 0
-        && (outer.End is not { } outerEnd || (keys.End is { } end && end.Span.SequenceCompareTo(outerEnd.Span) <= 0));
+    private static bool Covers(KeyRange outer, KeyRange inner) =>
+        outer.Start.Span.SequenceCompareTo(inner.Start.Span) <= 0
+        && (outer.End is not { } outerEnd || (inner.End is { } end && end.Span.SequenceCompareTo(outerEnd.Span) <= 0));
 
-    private static KeyRange Union(KeyRange a, KeyRange b)
+    private static KeyRange SmallestRangeCovering(KeyRange a, KeyRange b)
     {
         ReadOnlyMemory<byte> start = KeyBytesComparer.Instance.Compare(a.Start, b.Start) <= 0 ? a.Start : b.Start;
         if (a.End is not { } aEnd || b.End is not { } bEnd)

@@ -13,7 +13,7 @@ internal sealed class Watcher
     public Watcher(KeyRange keys, WatchOptions options, long nextRevision)
     {
         (Keys, Options, NextRevision, RangeKey) = (keys, options, nextRevision, WatchRangeKey.Of(keys));
-        ListNode = new LinkedListNode<Watcher>(this);
+        WaitListNode = new LinkedListNode<Watcher>(this);
     }
 
     public KeyRange Keys { get; }
@@ -28,7 +28,7 @@ internal sealed class Watcher
     /// <summary>
     /// Whether the watch started after the compacted revision, or has read a batch since. It may then read compacted revisions from the window.
     /// </summary>
-    public bool HasStarted { get; set; }
+    public bool HasPassedCompactionCheck { get; set; }
 
     /// <summary>The set to notify when the watch may have changes. Null for a standalone watch.</summary>
     public WatchSet? OwnerSet { get; init; }
@@ -47,7 +47,7 @@ internal sealed class Watcher
     public TaskCompletionSource? WakeSignal { get; set; }
 
     /// <summary>The watch's node in a list of waiting watches.</summary>
-    public LinkedListNode<Watcher> ListNode { get; }
+    public LinkedListNode<Watcher> WaitListNode { get; }
 
     /// <summary>Notifies the consumer that the watch may have changes.</summary>
     public void Wake()

@@ -229,7 +229,7 @@ public sealed class BootstrapScheduleTests
             Status = StatusWith(proposal);
         }
 
-        public void SubmitChange(MembershipChange change) => Assert.Fail("Nobody leads.");
+        public void SubmitMembershipChange(MembershipChange change) => Assert.Fail("Nobody leads.");
 
         public void SetTransportPeers(IReadOnlyDictionary<NodeId, string> peers)
         {

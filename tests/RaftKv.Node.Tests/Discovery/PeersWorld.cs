@@ -187,7 +187,7 @@ internal sealed class PeersWorld : IDisposable
         SimulatedReplica? requested = address == asker.Local && !asker.IsOver
             ? asker
             : Everybody.FirstOrDefault(replica => replica.Address == address && (replica == asker || replica.Node != asker.Node));
-        if (requested is not null && query.LeaderAskedToJoin == requested.Node.Id && !asker.IsOver && !_running.Contains(requested)
+        if (requested is not null && query.JoinRequestTarget == requested.Node.Id && !asker.IsOver && !_running.Contains(requested)
             && !query.HasCluster)
             throw new SimulationException($"Member {asker.Node.Id} asks to join the other deployment, at {address}.");
         PeerDiscoveryReport? response = requested is not null && Passes(asker, requested) && LosesProbe?.Invoke(asker, requested) != true

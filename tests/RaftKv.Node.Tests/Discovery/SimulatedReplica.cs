@@ -126,7 +126,7 @@ internal sealed class SimulatedReplica : IPeerFinderHost
         Node.Driver!.Handle(new BootstrapInput(proposal));
     }
 
-    public void SubmitChange(MembershipChange change) => _change = Node.Change(change);
+    public void SubmitMembershipChange(MembershipChange change) => _change = Node.Change(change);
 
     public void SetTransportPeers(IReadOnlyDictionary<NodeId, string> peers)
     {

@@ -153,7 +153,7 @@ public sealed class LogRetentionPolicyTests
             LogBytesKeptWhenLowOnSpace = 3 << 20,
             IsShortOfSpace = () => _isShort,
             IsNearSpaceShortage = () => _isLow,
-            GetErasedThroughIndex = () => _erased,
+            GetErasureReleaseIndex = () => _erased,
         };
         LogRetentionPolicy retention = new(options, core.Status, () => _followers);
         if (sent is not null)

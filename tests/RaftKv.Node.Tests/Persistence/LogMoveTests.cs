@@ -41,7 +41,7 @@ public sealed class LogMoveTests
         using IStorageDirectory root = disk.Root.OpenDirectory("data");
         NodeIdentity identity = IdentityFile.Read(root)!;
         IStorageDirectory files = isOutside ? disk.Root.OpenDirectory("log") : root.OpenDirectory("wal");
-        using LogDirectory directory = LogDirectory.VerifyAndTakeOwnership(root, identity, files, isDefaultLocation: !isOutside);
+        using LogDirectory directory = LogDirectory.VerifyAndLock(root, identity, files, isDefaultLocation: !isOutside);
         directory.MigrateAndRecordLocation(identity, Small);
         using WriteAheadLog log = WriteAheadLog.Open(directory.LogFolder, Small);
         use(log);

@@ -26,7 +26,7 @@ public sealed class WalGroupIdMapperTests
         int grown = Segments(disk);
         Assert.True(grown > 8, $"{grown} segments");
 
-        WalGroupIdMapper.Forget(log, new GroupId(Forgotten), Epoch);
+        WalGroupIdMapper.ForgetGroup(log, new GroupId(Forgotten), Epoch);
         Work(log, 2001);
 
         Assert.True(Segments(disk) < 4, $"{Segments(disk)} segments");
@@ -49,7 +49,7 @@ public sealed class WalGroupIdMapperTests
             gone += isGone ? 1 : 0;
         });
         using (WriteAheadLog log = WriteAheadLog.Open(disk.Root, Options))
-            WalGroupIdMapper.Forget(log, new GroupId(Forgotten), Epoch);
+            WalGroupIdMapper.ForgetGroup(log, new GroupId(Forgotten), Epoch);
         explorer.Explore(after => Assert.True(IsGone(after)));
         Assert.True(kept > 0 && gone > 0, $"{kept} kept, {gone} gone");
     }
@@ -60,9 +60,9 @@ public sealed class WalGroupIdMapperTests
         SimulatedDisk disk = new(new SplittableRandom(1));
         using WriteAheadLog log = WriteAheadLog.Open(disk.Root, Options);
         Fill(log);
-        WalGroupIdMapper.Forget(log, new GroupId(Forgotten), Epoch);
-        WalGroupIdMapper.Forget(log, new GroupId(Forgotten), Epoch + 1);
-        WalGroupIdMapper.Forget(log, new GroupId(8), Epoch);
+        WalGroupIdMapper.ForgetGroup(log, new GroupId(Forgotten), Epoch);
+        WalGroupIdMapper.ForgetGroup(log, new GroupId(Forgotten), Epoch + 1);
+        WalGroupIdMapper.ForgetGroup(log, new GroupId(8), Epoch);
 
         EntryStore store = new(log, new GroupId(Forgotten), new Configuration([new NodeId(1)]));
 

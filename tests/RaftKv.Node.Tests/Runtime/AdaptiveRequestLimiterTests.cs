@@ -14,14 +14,14 @@ public sealed class AdaptiveRequestLimiterTests
     {
         MemoryQuota memory = new(6400);
         AdaptiveRequestLimiter limit = new(2, memory);
-        Assert.False(limit.TryEnter(6401 - Overhead));
-        Assert.True(limit.TryEnter(1000));
-        Assert.False(limit.TryEnter(5000));
-        Assert.True(limit.TryEnter(40));
-        Assert.False(limit.TryEnter(0));
-        limit.Leave(1000);
+        Assert.False(limit.TryAdmitRequest(6401 - Overhead));
+        Assert.True(limit.TryAdmitRequest(1000));
+        Assert.False(limit.TryAdmitRequest(5000));
+        Assert.True(limit.TryAdmitRequest(40));
+        Assert.False(limit.TryAdmitRequest(0));
+        limit.OnRequestCompleted(1000);
         Assert.Equal((1, 40 + Overhead), (limit.InFlightCount, memory.UsedBytes));
-        Assert.True(limit.TryEnter(0));
+        Assert.True(limit.TryAdmitRequest(0));
     }
 
     [Fact]
@@ -30,12 +30,12 @@ public sealed class AdaptiveRequestLimiterTests
         MemoryQuota memory = new(64 * Overhead);
         AdaptiveRequestLimiter one = new(1000, memory);
         AdaptiveRequestLimiter two = new(1000, memory);
-        Assert.Equal(32, Enumerable.Range(0, 1000).Count(_ => one.TryEnter(0)));
-        Assert.Equal(16, Enumerable.Range(0, 1000).Count(_ => two.TryEnter(0)));
+        Assert.Equal(32, Enumerable.Range(0, 1000).Count(_ => one.TryAdmitRequest(0)));
+        Assert.Equal(16, Enumerable.Range(0, 1000).Count(_ => two.TryAdmitRequest(0)));
         Assert.Equal(48 * Overhead, memory.UsedBytes);
         for (int i = 0; i < 32; i++)
-            one.Leave(0);
-        Assert.Equal(16, Enumerable.Range(0, 1000).Count(_ => two.TryEnter(0)));
+            one.OnRequestCompleted(0);
+        Assert.Equal(16, Enumerable.Range(0, 1000).Count(_ => two.TryAdmitRequest(0)));
     }
 
     [Fact]
@@ -44,13 +44,13 @@ public sealed class AdaptiveRequestLimiterTests
         AdaptiveRequestLimiter limit = new(6400, new MemoryQuota(1 << 30));
         for (int tick = 0; tick < 100; tick++)
             limit.AdjustLimits(isBacklogged: true);
-        Assert.Equal(100, Enumerable.Range(0, 6400).Count(_ => limit.TryEnter(1)));
+        Assert.Equal(100, Enumerable.Range(0, 6400).Count(_ => limit.TryAdmitRequest(1)));
         for (int tick = 0; tick < 100; tick++)
             limit.AdjustLimits(isBacklogged: false);
-        Assert.Equal(6300, Enumerable.Range(0, 6400).Count(_ => limit.TryEnter(1)));
+        Assert.Equal(6300, Enumerable.Range(0, 6400).Count(_ => limit.TryAdmitRequest(1)));
         AdaptiveRequestLimiter small = new(1, new MemoryQuota(2000));
         small.AdjustLimits(isBacklogged: true);
-        Assert.True(small.TryEnter(1000));
+        Assert.True(small.TryAdmitRequest(1000));
     }
 
     [Fact]

@@ -63,11 +63,11 @@ public sealed class ClusterIdentityTrackerTests
         Assert.Equal(MemberIdentityInfo.GroupsPerHandshakeMax, statement.Groups.Count);
         Assert.Equal(Enumerable.Range(90, 10), statement.Groups.Take(10).Select(group => (int)group.Group.Value));
         byte[] bytes = new byte[MemberIdentityInfo.EncodedSize(statement)];
-        MemberIdentityInfo.Write(bytes, statement);
-        Assert.True(MemberIdentityInfo.TryRead([.. bytes, 1, 2, 3], out MemberIdentityInfo? read));
+        MemberIdentityInfo.Encode(bytes, statement);
+        Assert.True(MemberIdentityInfo.TryDecode([.. bytes, 1, 2, 3], out MemberIdentityInfo? read));
         Assert.Equal(5, read!.ProcessInstanceId);
         Assert.Equal(statement.Groups, read.Groups);
-        Assert.False(MemberIdentityInfo.TryRead(bytes.AsSpan(0, bytes.Length - 1), out _));
+        Assert.False(MemberIdentityInfo.TryDecode(bytes.AsSpan(0, bytes.Length - 1), out _));
     }
 
     private static void Hold(ClusterIdentityTracker register, long group, string configuration)

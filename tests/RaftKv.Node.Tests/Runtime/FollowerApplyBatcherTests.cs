@@ -39,7 +39,7 @@ public sealed class FollowerApplyBatcherTests : IApplyHints, IDisposable
     public void A_request_ends_the_delay_without_a_new_entry()
     {
         Stream(4, Millisecond);
-        Assert.True(_delay.TryClaimDueBatch(isAwaited: true));
+        Assert.True(_delay.TryClaimDueBatch(isNeededNow: true));
         _time.Advance(FollowerApplyBatcher.DelayMax);
         Assert.Equal(1, _batches);
     }
@@ -70,11 +70,11 @@ public sealed class FollowerApplyBatcherTests : IApplyHints, IDisposable
     [Fact]
     public void Entries_are_never_delayed_for_a_state_machine_without_hints()
     {
-        using FollowerApplyBatcher delay = new(_time, machine: null, Begin);
+        using FollowerApplyBatcher delay = new(_time, applyHints: null, Begin);
         for (int entry = 1; entry <= 10; entry++)
         {
-            delay.OnQueued(100, needsThread: true);
-            Assert.True(delay.TryClaimDueBatch(isAwaited: false));
+            delay.OnQueued(100, wasQueueIdle: true);
+            Assert.True(delay.TryClaimDueBatch(isNeededNow: false));
         }
     }
 
@@ -90,8 +90,8 @@ public sealed class FollowerApplyBatcherTests : IApplyHints, IDisposable
     {
         for (int entry = 0; entry < entries; entry++)
         {
-            _delay.OnQueued(bytes, needsThread: _waiting++ == 0);
-            if (_delay.TryClaimDueBatch(isAwaited: false))
+            _delay.OnQueued(bytes, wasQueueIdle: _waiting++ == 0);
+            if (_delay.TryClaimDueBatch(isNeededNow: false))
                 Begin();
             _time.Advance(pause);
         }

@@ -16,12 +16,12 @@ public sealed class PeerRegistryTests
     private readonly PeerRecorder _transport = new();
     private readonly PeerRegistry _book = new(One, new Dictionary<NodeId, EndPoint> { [One] = At(1), [Two] = At(2) });
 
-    public PeerRegistryTests() => _book.Attach(_transport);
+    public PeerRegistryTests() => _book.AttachTransport(_transport);
 
     [Fact]
     public void Without_a_group_the_configured_members_are_the_peers()
     {
-        _book.Update(new GroupId(1), Members((One, 1), (Three, 3)));
+        _book.UpdateGroupMembers(new GroupId(1), Members((One, 1), (Three, 3)));
         _book.RemoveGroup(new GroupId(1));
         Assert.Equal(At(2), _transport.Peers[Two]);
         Assert.Equal(At(3), _transport.Peers[Three]);
@@ -30,11 +30,11 @@ public sealed class PeerRegistryTests
     [Fact]
     public void Groups_with_already_known_members_do_not_update_the_transport()
     {
-        _book.Update(new GroupId(1), Members((One, 1), (Two, 2)));
+        _book.UpdateGroupMembers(new GroupId(1), Members((One, 1), (Two, 2)));
         int updates = _transport.Updates;
         for (int group = 2; group < 10; group++)
-            _book.Update(new GroupId(group), Members((One, 1), (Two, 2)));
-        _book.Update(new GroupId(2), Members((One, 1), (Two, 2)));
+            _book.UpdateGroupMembers(new GroupId(group), Members((One, 1), (Two, 2)));
+        _book.UpdateGroupMembers(new GroupId(2), Members((One, 1), (Two, 2)));
         for (int group = 2; group < 10; group++)
             _book.RemoveGroup(new GroupId(group));
         Assert.Equal(updates, _transport.Updates);
@@ -43,7 +43,7 @@ public sealed class PeerRegistryTests
     [Fact]
     public void A_member_without_a_recorded_address_uses_the_configured_one()
     {
-        _book.Update(new GroupId(1), new Configuration([One, Two, Three]));
+        _book.UpdateGroupMembers(new GroupId(1), new Configuration([One, Two, Three]));
         Assert.Equal(At(2), _transport.Peers[Two]);
         Assert.False(_transport.Peers.ContainsKey(Three));
     }
@@ -51,11 +51,11 @@ public sealed class PeerRegistryTests
     [Fact]
     public void The_newest_address_wins_while_groups_disagree()
     {
-        _book.Update(new GroupId(1), Members((One, 1), (Two, 2)));
-        _book.Update(new GroupId(2), Members((One, 1), (Two, 2)));
-        _book.Update(new GroupId(1), Members((One, 1), (Two, 22)));
+        _book.UpdateGroupMembers(new GroupId(1), Members((One, 1), (Two, 2)));
+        _book.UpdateGroupMembers(new GroupId(2), Members((One, 1), (Two, 2)));
+        _book.UpdateGroupMembers(new GroupId(1), Members((One, 1), (Two, 22)));
         Assert.Equal(At(22), _transport.Peers[Two]);
-        _book.Update(new GroupId(3), Members((One, 1), (Two, 2)));
+        _book.UpdateGroupMembers(new GroupId(3), Members((One, 1), (Two, 2)));
         Assert.Equal(At(22), _transport.Peers[Two]);
         _book.RemoveGroup(new GroupId(1));
         Assert.Equal(At(2), _transport.Peers[Two]);
@@ -64,10 +64,10 @@ public sealed class PeerRegistryTests
     [Fact]
     public void A_member_that_leaves_its_last_group_stays_a_guest_until_it_is_evicted()
     {
-        _book.Update(new GroupId(1), Members((One, 1), (Two, 2), (Three, 3)));
-        _book.Update(new GroupId(2), Members((One, 1), (Three, 3)));
-        _book.Update(new GroupId(1), Members((One, 1), (Two, 2)));
-        _book.Update(new GroupId(2), Members((One, 1), (Two, 2)));
+        _book.UpdateGroupMembers(new GroupId(1), Members((One, 1), (Two, 2), (Three, 3)));
+        _book.UpdateGroupMembers(new GroupId(2), Members((One, 1), (Three, 3)));
+        _book.UpdateGroupMembers(new GroupId(1), Members((One, 1), (Two, 2)));
+        _book.UpdateGroupMembers(new GroupId(2), Members((One, 1), (Two, 2)));
         Assert.Equal(At(3), _transport.Peers[Three]);
         for (int outsider = 100; outsider < 116; outsider++)
             _book.OnNonPeerConnected(new NodeId(outsider), At(outsider));
@@ -79,10 +79,10 @@ public sealed class PeerRegistryTests
     [Fact]
     public void A_guest_that_becomes_a_member_gets_the_address_in_the_configuration()
     {
-        _book.Update(new GroupId(1), Members((One, 1), (Two, 2)));
+        _book.UpdateGroupMembers(new GroupId(1), Members((One, 1), (Two, 2)));
         _book.OnNonPeerConnected(Three, At(30));
         Assert.Equal(At(30), _transport.Peers[Three]);
-        _book.Update(new GroupId(1), Members((One, 1), (Two, 2), (Three, 3)));
+        _book.UpdateGroupMembers(new GroupId(1), Members((One, 1), (Two, 2), (Three, 3)));
         Assert.Equal(At(3), _transport.Peers[Three]);
     }
 

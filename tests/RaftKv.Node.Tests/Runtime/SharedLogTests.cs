@@ -65,10 +65,10 @@ public sealed class SharedLogTests : IDisposable
         await erasing.ProposeAsync(secret, Token);
         await quiet.ProposeAsync(kept, Token);
 
-        await machine.Log!.BeginAsync(1);
+        await machine.Log!.BeginErasureAsync(1);
         await Until.True(() => FilesWith(kept).Length == 2, "the quiet group's entries are copied");
         await machine.Log.ReleaseEntriesAsync((await erasing.ProposeAsync(Bytes(1), Token)).Position.Index);
-        await Until.True(async () => await machine.Log.TryFinishAsync(1) is not null, "the erasure has finished");
+        await Until.True(async () => await machine.Log.TryFinishErasureAsync(1) is not null, "the erasure has finished");
         await host.DisposeAsync();
         Assert.Empty(FilesWith(secret));
     }

@@ -5,7 +5,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: <see cref="AttestationFrameCodec"/>.</summary>
+/// <summary>Source: <see cref="ConsistencyCheckFrameCodec"/>.</summary>
 public sealed class AttestationFrameCodecTests
 {
     private static readonly LogPosition Position = new(new Term(3), new LogIndex(8));
@@ -28,15 +28,15 @@ public sealed class AttestationFrameCodecTests
     public void Malformed_bytes_are_rejected_without_an_exception()
     {
         byte[] body = Body(new SliceNotice(Group, Position, 7, new byte[32]));
-        FrameBody.DecodeDamaged(body, static bytes => AttestationFrameCodec.Decode(bytes));
-        Assert.Null(AttestationFrameCodec.Decode([]));
-        Assert.Null(AttestationFrameCodec.Decode(body.AsSpan(0, 32)));
-        Assert.Null(AttestationFrameCodec.Decode([.. body, .. new byte[SliceDigest.BytesMax]]));
+        FrameBody.DecodeDamaged(body, static bytes => ConsistencyCheckFrameCodec.Decode(bytes));
+        Assert.Null(ConsistencyCheckFrameCodec.Decode([]));
+        Assert.Null(ConsistencyCheckFrameCodec.Decode(body.AsSpan(0, 32)));
+        Assert.Null(ConsistencyCheckFrameCodec.Decode([.. body, .. new byte[SliceDigest.BytesMax]]));
         Assert.Null(Back(new VerdictNotice(Group, Position, default)));
     }
 
-    private static AttestationNotice? Back(AttestationNotice notice) => AttestationFrameCodec.Decode(Body(notice));
+    private static AttestationNotice? Back(AttestationNotice notice) => ConsistencyCheckFrameCodec.Decode(Body(notice));
 
     private static byte[] Body(AttestationNotice notice) =>
-        FrameBody.Of(FrameKind.Attestation, frames => AttestationFrameCodec.AddFrame(frames, notice));
+        FrameBody.Of(FrameKind.ConsistencyCheck, frames => ConsistencyCheckFrameCodec.AddFrame(frames, notice));
 }

@@ -81,7 +81,7 @@ public sealed class FrameTests
         Assert.Equal(("orders", new NodeId(1), new NodeId(2)), (read.ClusterId, read.From, read.To));
         Assert.Equal((ConnectionPurpose.Snapshot, WireFormat.VersionMax), (read.Purpose, read.WireVersionMax));
         // The fields that earlier builds omit may be missing entirely: the address, which is empty here, and the formats.
-        int[] missing = [body.Length - LogFormatRangeCodec.EncodedBytes, body.Length - LogFormatRangeCodec.EncodedBytes - 1];
+        int[] missing = [body.Length - LogFormatRangeCodec.EncodedSize, body.Length - LogFormatRangeCodec.EncodedSize - 1];
         for (int length = 0; length < body.Length; length++)
             Assert.Equal(missing.Contains(length), HandshakeRequest.Decode(new ReadOnlySequence<byte>(body.AsMemory(0, length))) is not null);
     }
@@ -98,7 +98,7 @@ public sealed class FrameTests
             AdvertisedAddress = "db1:7000",
         }.Encode();
         Assert.Equal("db1:7000", HandshakeRequest.Decode(new ReadOnlySequence<byte>(body))!.AdvertisedAddress);
-        Assert.Null(HandshakeRequest.Decode(new ReadOnlySequence<byte>(body.AsMemory(0, body.Length - LogFormatRangeCodec.EncodedBytes - 1))));
+        Assert.Null(HandshakeRequest.Decode(new ReadOnlySequence<byte>(body.AsMemory(0, body.Length - LogFormatRangeCodec.EncodedSize - 1))));
     }
 
     [Fact]

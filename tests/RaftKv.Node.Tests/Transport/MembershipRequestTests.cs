@@ -59,12 +59,12 @@ public sealed class MembershipRequestTests : IAsyncDisposable
         TcpTransport outsider = four.Start();
         foreach (MembershipChange change in Changes())
         {
-            MembershipCallResult reply = await outsider.RequestMembershipAsync(
+            MembershipCallResult reply = await outsider.SendMembershipRequestAsync(
                 NodeId.None, two.Address, new MembershipRequest(default, change), Token);
             bool isOwnAddition = change.IsAdditionOf(new NodeId(4));
             Assert.Equal(isOwnAddition ? MembershipResponseStatus.Done : null, reply.Response?.Status);
             if (!isOwnAddition)
-                Assert.Contains("only request to be added itself", reply.Reason, StringComparison.Ordinal);
+                Assert.Contains("only request to be added itself", reply.FailureReason, StringComparison.Ordinal);
         }
         Assert.Equal(3, desk.Requested.Count);
         Assert.Empty(two.Received.Knocks);
@@ -81,15 +81,15 @@ public sealed class MembershipRequestTests : IAsyncDisposable
         MembershipRequest request = new(default, MembershipChange.Remove(new NodeId(3)));
         using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(Token);
 
-        Task<MembershipCallResult> pending = requesting.RequestMembershipAsync(two.Id, two.Address, request, timeout.Token);
+        Task<MembershipCallResult> pending = requesting.SendMembershipRequestAsync(two.Id, two.Address, request, timeout.Token);
         await desk.WasRequested.WaitAsync(Token);
         await timeout.CancelAsync();
         MembershipCallResult silent = await pending;
-        MembershipCallResult other = await requesting.RequestMembershipAsync(new NodeId(3), two.Address, request, Token);
+        MembershipCallResult other = await requesting.SendMembershipRequestAsync(new NodeId(3), two.Address, request, Token);
 
-        Assert.Equal((true, null), (silent.WasSent, silent.Response));
-        Assert.False(other.WasSent);
-        Assert.Contains("it looks for member 3, this is member 2", other.Reason, StringComparison.Ordinal);
+        Assert.Equal((true, null), (silent.MayHaveBeenDelivered, silent.Response));
+        Assert.False(other.MayHaveBeenDelivered);
+        Assert.Contains("it looks for member 3, this is member 2", other.FailureReason, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -100,9 +100,9 @@ public sealed class MembershipRequestTests : IAsyncDisposable
         two.Start((1, one.Address));
         TcpTransport stopped = one.Start((2, two.Address));
         await stopped.DisposeAsync();
-        MembershipCallResult reply = await stopped.RequestMembershipAsync(
+        MembershipCallResult reply = await stopped.SendMembershipRequestAsync(
             two.Id, two.Address, new MembershipRequest(default, MembershipChange.Remove(new NodeId(3))), Token);
-        Assert.Equal((false, null), (reply.WasSent, reply.Response));
+        Assert.Equal((false, null), (reply.MayHaveBeenDelivered, reply.Response));
     }
 
     public async ValueTask DisposeAsync()
@@ -140,7 +140,7 @@ public sealed class MembershipRequestTests : IAsyncDisposable
 
         public bool IsSilent { get; init; }
 
-        public async Task<MembershipResponse> ChangeAsync(MembershipRequest request)
+        public async Task<MembershipResponse> HandleRequestAsync(MembershipRequest request)
         {
             lock (Requested)
                 Requested.Add(request);

@@ -30,7 +30,7 @@ public sealed class TlsKeyImporterTests : IDisposable
     {
         List<X509KeyStorageFlags> tried = [];
 
-        TlsKeyImporter.Import(_certificate, (_, store) =>
+        TlsKeyImporter.ImportIntoKeyStore(_certificate, (_, store) =>
         {
             tried.Add(store);
             return store == X509KeyStorageFlags.MachineKeySet ? _certificate : throw new CryptographicException("No profile.");
@@ -43,7 +43,7 @@ public sealed class TlsKeyImporterTests : IDisposable
     public void If_no_store_accepts_the_key_the_error_says_how_to_load_the_profile()
     {
         CryptographicException error = Assert.Throws<CryptographicException>(
-            () => TlsKeyImporter.Import(_certificate, (_, store) => throw new CryptographicException($"Not in {store}.")));
+            () => TlsKeyImporter.ImportIntoKeyStore(_certificate, (_, store) => throw new CryptographicException($"Not in {store}.")));
 
         Assert.Contains("Not in UserKeySet.", error.Message, StringComparison.Ordinal);
         Assert.Contains("WEBSITE_LOAD_USER_PROFILE", error.Message, StringComparison.Ordinal);

@@ -44,7 +44,7 @@ internal sealed class Healing(RaftTraceWorld world)
     // vote of a new voter that has received nothing, and so cannot tell that it has not lost a disk.
     private bool HasQuorum()
     {
-        TestMember newest = world.Members.MaxBy(member => member.Core.Protocol.Log.Last)!;
+        TestMember newest = world.Members.MaxBy(member => member.Core.Protocol.Log.LastPosition)!;
         return world.IncarnationOf(newest.Id) == 0
             || world.HasIntactQuorum(newest.Core.Protocol.Configuration, voter => voter.HasConfiguration || world.Leader() is not null);
     }

@@ -53,10 +53,10 @@ public sealed class RaftLogTests
         Append(log, 1, 3 * EntryChunk.EntriesMax);
         TakeUnwritten(log, 1);
         log.EvictDurableEntries(0, log.LastIndex);
-        Assert.Equal(new LogIndex(1), log.FirstInMemory);
+        Assert.Equal(new LogIndex(1), log.FirstIndexInMemory);
         log.OnPersisted(1);
         log.EvictDurableEntries(0, new LogIndex(EntryChunk.EntriesMax));
-        Assert.Equal(new LogIndex(EntryChunk.EntriesMax + 1), log.FirstInMemory);
+        Assert.Equal(new LogIndex(EntryChunk.EntriesMax + 1), log.FirstIndexInMemory);
         log.EvictDurableEntries(0, log.LastIndex);
         Assert.False(log.IsInMemory(log.LastIndex));
         Assert.Equal(0, log.BytesInMemory);

@@ -163,7 +163,7 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
         _commits[member.Id] = core.Commit;
         if (core.Commit > CommittedMax)
             Committed(core, role);
-        _configurations[member.Id] = core.Protocol.Configurations.Index;
+        _configurations[member.Id] = core.Protocol.Configurations.CurrentEntryIndex;
         bool isKnown = _committedTerms.TryGetValue(core.Commit, out Term term);
         Require(!isKnown || core.Protocol.Log.TermAt(core.Commit) is not { } held || held == term, "members commit the same entries");
     }
@@ -213,16 +213,16 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
     {
         TestMember target = members.First(member => member.Id == order.To);
         bool isExempt = target.Disk.HardState.Term > order.Term || !leader.Configuration.Admits(target.Id, incarnation(target.Id));
-        Require(isExempt || target.Disk.Holds(leader.Log.Last), "who is told to campaign holds the whole log");
+        Require(isExempt || target.Disk.Holds(leader.Log.LastPosition), "who is told to campaign holds the whole log");
     }
 
     private static void RequireOneChange(RaftCore leader)
     {
         ConfigurationHistory history = leader.Protocol.Configurations;
         Require(history.CountAfter(leader.Commit) <= 1, "one configuration change at a time");
-        bool isOwn = history.Index > leader.Commit && leader.Protocol.Log.TermAt(history.Index) == leader.Term;
+        bool isOwn = history.CurrentEntryIndex > leader.Commit && leader.Protocol.Log.TermAt(history.CurrentEntryIndex) == leader.Term;
         // An entry that only repeats the initial configuration for later members is not a change.
-        bool isChange = !history.Current.Equals(history.ConfigurationAt(history.Index.Previous));
+        bool isChange = !history.Current.Equals(history.ConfigurationAt(history.CurrentEntryIndex.Previous));
         bool mayChange = leader.Protocol.Log.TermAt(leader.Commit) == leader.Term;
         Require(!isOwn || !isChange || mayChange, "no configuration change before a commit in the term");
     }
@@ -231,9 +231,9 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
     private void RequireSpoken(RaftCore leader)
     {
         ConfigurationHistory history = leader.Protocol.Configurations;
-        Configuration before = history.ConfigurationAt(history.Index.Previous);
+        Configuration before = history.ConfigurationAt(history.CurrentEntryIndex.Previous);
         Require(history.Current.Format.IsAtLeast(before.Format), "the format never goes down");
-        if (history.Index <= leader.Commit || history.Current.Format == before.Format)
+        if (history.CurrentEntryIndex <= leader.Commit || history.Current.Format == before.Format)
             return;
         bool isSpoken = members.All(member =>
             !history.Current.IsMember(member.Id) || member.Core.Protocol.Options.Formats.Covers(history.Current.Format));
@@ -259,7 +259,7 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
     {
         LogPosition position = new(core.Protocol.Log.TermAt(core.Commit) ?? default, core.Commit);
         // A configuration appended in this step may have come before or after the commit.
-        LogIndex latest = core.Protocol.Configurations.Index;
+        LogIndex latest = core.Protocol.Configurations.CurrentEntryIndex;
         bool isNew = latest > core.Commit && latest > _configurations.GetValueOrDefault(core.Status.Self);
         bool isWon = IsOnQuorum(position, core.Protocol.Configuration) || (isNew && IsOnQuorum(position, core.ConfigurationAt(core.Commit)));
         Require(isWon, "a committed entry is durable on a quorum");

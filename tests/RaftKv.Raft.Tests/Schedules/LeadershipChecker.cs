@@ -110,7 +110,7 @@ internal sealed class LeadershipChecker(bool leases)
             return;
         Require(!_handedOver.Contains((self, core.Term)), "no lease outlives an order to campaign");
         // The voters of a new configuration made their promise by accepting its entry, which heartbeat responses do not show.
-        if (core.Protocol.Log.TermAt(core.Protocol.Configurations.Index) == core.Term)
+        if (core.Protocol.Log.TermAt(core.Protocol.Configurations.CurrentEntryIndex) == core.Term)
             return;
         RequireQuorum(core, voter => Echo(core, voter) is { } start && Clock(self) - start.Tick < ElectionTicks,
             "a lease ends after an election timeout");

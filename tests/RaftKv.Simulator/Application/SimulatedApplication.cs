@@ -90,7 +90,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
         _deadline = Now + FinishMicrosMax;
         await WaitUntilAsync(() => _actions.Count == 0, 90, () => $"Calls of {string.Join(", ", _actions.Distinct())} have not ended");
         // A member that stays down can keep the cluster on the first format, which has no leases.
-        if (!workload.HasEverDiverged && Monitor.Format >= MachineFormat.Second)
+        if (!workload.HasAnyMemberEverDiverged && Monitor.Format >= MachineFormat.Second)
             await Task.WhenAll(_features.Values.Select(static feature => feature.FinishAsync()));
         _isFinished = true;
         await Task.WhenAll(Replicas.Select(replica => TryAsync(replica, replica.StopAsync)));
@@ -111,7 +111,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
     /// <summary>Fails the run after the current event. It does not throw, because the product catches the exceptions of handlers.</summary>
     public void Fail(string violation)
     {
-        if (!workload.HasEverDiverged)
+        if (!workload.HasAnyMemberEverDiverged)
             Cluster.FirstViolation ??= new SimulationException(violation);
     }
 
@@ -166,7 +166,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
     /// <summary>Waits for a condition, and fails the run if it takes too long.</summary>
     public async Task WaitUntilAsync(Func<bool> condition, int secondsMax, Func<string> violation)
     {
-        for (long end = Now + (secondsMax * FeatureWorkload.Second); !workload.HasEverDiverged && !condition();)
+        for (long end = Now + (secondsMax * FeatureWorkload.Second); !workload.HasAnyMemberEverDiverged && !condition();)
         {
             if (Now > end)
                 Fail($"{violation()} {secondsMax} s after the last fault.");

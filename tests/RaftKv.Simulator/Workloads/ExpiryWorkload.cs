@@ -147,7 +147,7 @@ internal sealed class ExpiryWorkload : FeatureWorkload
     private void Observe(MvccReadTransaction view)
     {
         FaultMonitor monitor = _app.Monitor;
-        _unusedLeases.RemoveAll(lease => view.GetBlob(BlobNames.Lease(lease)) is null);
+        _unusedLeases.RemoveAll(lease => view.GetBlob(BlobNames.ForLease(lease)) is null);
         foreach (ExpiringItem item in _items.Where(item => view.Revision >= item.Revision).ToArray())
         {
             if (view.Get(KeyRange.ToUtf8(item.Key)) is null)

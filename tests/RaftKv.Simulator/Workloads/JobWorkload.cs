@@ -87,7 +87,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
     public override void Poll()
     {
         _schedulers.RemoveAll(static entry => !entry.Replica.IsAlive || entry.Stop.IsCancellationRequested);
-        _ledger.Triggers.UnionWith(_schedulers.Select(static entry => entry.Scheduler.Snapshot?.TriggerDueTime).OfType<DateTimeOffset>());
+        _ledger.Triggers.UnionWith(_schedulers.Select(static entry => entry.Scheduler.KeysSnapshot?.ManualTriggerDueTime).OfType<DateTimeOffset>());
         app.Inspect(view =>
         {
             long[] registered = [.. view.Range(new RangeQuery { Key = Registrations.Start, RangeEnd = Registrations.End!.Value })

@@ -80,7 +80,8 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
     private static IEnumerable<KeyValue> WithPrefix(IReadOnlyList<KeyValue> stored, string prefix) =>
         stored.Where(pair => pair.KeyText.StartsWith(prefix, StringComparison.Ordinal));
 
-    private static bool IsFirstDelay(KeyValue claim) => QueueItemClaimRecord.Read(claim) is var record && record.Until - record.Since == ParkedDelay;
+    private static bool IsFirstDelay(KeyValue claim) =>
+        QueueItemClaimRecord.Decode(claim) is var record && record.DueOrOverdueAt - record.StateEnteredAt == ParkedDelay;
 
     private bool HasPassed(long sinceMicros, TimeSpan delay) => app.Monitor is not { ClockRatesAgree: true, MeasuresDowntime: true }
         || app.Now - sinceMicros >= delay.TotalMicroseconds * (1 - FaultMonitor.DriftMax);

@@ -94,7 +94,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
     // Writes more than the quota to one key. With the default history bound, the history must go before a write is refused.
     private async Task OverwriteAsync(KeyValueStore store, SplittableRandom random)
     {
-        if (store.HistoryMonitor.Policy.CreateObjectsLimitRecord(usedBytes: 0) is not { } defaultBound)
+        if (store.HistoryMonitor.Policy.CreateDefaultHistoryLimitRecord(usedBytes: 0) is not { } defaultBound)
             return;
         long start = _app.Now;
         await store.Records.ChangeAsync([defaultBound]);

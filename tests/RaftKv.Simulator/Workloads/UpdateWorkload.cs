@@ -73,7 +73,7 @@ internal sealed class UpdateWorkload(SimulatedApplication app) : FeatureWorkload
             string? result = await replica.Store.UpdateAsync(key, StringType, old => throws ? throw new FormatException(old ?? "") : old + letter);
             app.Require(result![^1] == letter, $"The update '{letter}' of {key} returned another caller's result, '{result}'.");
             _observed.Add((key, result));
-            app.MarkExercised(ExercisedFeature.Updates);
+            app.MarkExercised(ExercisedFeature.OptimisticUpdates);
         }
         catch (FormatException rejected) when (throws)
         {

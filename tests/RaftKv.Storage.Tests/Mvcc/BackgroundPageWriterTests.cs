@@ -36,8 +36,8 @@ public class BackgroundPageWriterTests
             {
                 Put(store, ++batch);
                 // The background thread may be slow to start, so wait until it has either stalled or finished its work.
-                long begun = store.Trees.Pages.Spiller.BatchesStarted;
-                var waiter = new Thread(() => store.Trees.Pages.Spiller.WaitForBatch(begun));
+                long begun = store.TreeStore.PageManager.Spiller.BatchesStarted;
+                var waiter = new Thread(() => store.TreeStore.PageManager.Spiller.WaitForBatch(begun));
                 waiter.Start();
                 Assert.True(SpinWait.SpinUntil(() => hangs.IsSet || !waiter.IsAlive, TimeSpan.FromMinutes(2)));
             }
@@ -98,7 +98,7 @@ public class BackgroundPageWriterTests
                     batch.Put(Key(++number), new byte[4096]);
                     batch.Commit(new StorePosition(1, number));
                 }
-                store.Trees.Pages.Spiller.WaitForWrites();
+                store.TreeStore.PageManager.Spiller.WaitForWrites();
             }
         }
     }

@@ -28,9 +28,9 @@ public class BufferedVersionsTests
                 others.Batch(other);
                 if (step % 5 == 4)
                     one.Checkpoint();
-                one.MergeBufferedStep(5);
-                waited += BufferedVersionLookup.EstimateBufferedKeyCount(one.Trees.CurrentState.Trees);
-                Assert.Equal(0, BufferedVersionLookup.EstimateBufferedKeyCount(other.Trees.CurrentState.Trees));
+                one.MergeBufferedVersionsStep(5);
+                waited += BufferedVersionLookup.EstimateBufferedKeyCount(one.TreeStore.CurrentState.Trees);
+                Assert.Equal(0, BufferedVersionLookup.EstimateBufferedKeyCount(other.TreeStore.CurrentState.Trees));
                 if (step % 10 == 9)
                     Assert.Equal(Seen(other), Seen(one));
             }
@@ -50,7 +50,7 @@ public class BufferedVersionsTests
             store.Checkpoint();
             Put(store, 1);
             before = Seen(store);
-            Assert.Equal(400, BufferedVersionLookup.EstimateBufferedKeyCount(store.Trees.CurrentState.Trees));
+            Assert.Equal(400, BufferedVersionLookup.EstimateBufferedKeyCount(store.TreeStore.CurrentState.Trees));
             store.Checkpoint();
         }
         using (MvccStore store = MvccStore.Open(disk.Root, AtOnce))
@@ -61,8 +61,8 @@ public class BufferedVersionsTests
             }
             Assert.Equal(
                 (0, 0),
-                (BufferedVersionLookup.EstimateBufferedKeyCount(store.Trees.CurrentState.Trees),
-                    store.Trees.CurrentState.Trees[MvccTreeId.BufferedVersions].EntryCount));
+                (BufferedVersionLookup.EstimateBufferedKeyCount(store.TreeStore.CurrentState.Trees),
+                    store.TreeStore.CurrentState.Trees[MvccTreeId.BufferedVersions].EntryCount));
             Assert.Equal(before, Seen(store));
             store.Checkpoint();
             Assert.Empty(store.Check().Defects);

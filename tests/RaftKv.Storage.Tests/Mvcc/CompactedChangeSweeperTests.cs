@@ -53,9 +53,9 @@ public class CompactedChangeSweeperTests
         Commit(store, batch => batch.Put(Key, [1]));
         Commit(store, batch => batch.Compact(batch.Revision));
         Sweep(store, changesMax);
-        Assert.Equal(1, store.Trees.CurrentState.Trees[MvccTreeId.Revisions].EntryCount);
-        Assert.Equal(0, store.Trees.CurrentState.Trees[MvccTreeId.History].EntryCount);
-        Assert.Equal(0, store.Trees.CurrentState.MetaFields[MvccMetaFieldIndex.EmbeddedVersionCount]);
+        Assert.Equal(1, store.TreeStore.CurrentState.Trees[MvccTreeId.Revisions].EntryCount);
+        Assert.Equal(0, store.TreeStore.CurrentState.Trees[MvccTreeId.History].EntryCount);
+        Assert.Equal(0, store.TreeStore.CurrentState.MetaFields[MvccMetaFieldIndex.EmbeddedVersionCount]);
         Assert.Empty(store.Check().Defects);
     }
 
@@ -69,7 +69,7 @@ public class CompactedChangeSweeperTests
         {
             PutOften(store, puts);
             store.CompactStep(puts);
-            return store.Trees.CurrentState.Trees[MvccTreeId.Revisions].EntryCount;
+            return store.TreeStore.CurrentState.Trees[MvccTreeId.Revisions].EntryCount;
         }
         Assert.Equal(115_000, CountAfter(5000));
         Assert.Equal(110_000, CountAfter(5000));
@@ -116,7 +116,7 @@ public class CompactedChangeSweeperTests
         Sweep(store, 64);
         store.Checkpoint();
         store.Checkpoint();
-        Assert.Equal(2000, store.Trees.CurrentState.Trees[MvccTreeId.Revisions].EntryCount);
+        Assert.Equal(2000, store.TreeStore.CurrentState.Trees[MvccTreeId.Revisions].EntryCount);
         Assert.InRange(store.UsedBytes, 0, before / 2);
     }
 

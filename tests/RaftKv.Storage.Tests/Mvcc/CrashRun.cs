@@ -64,8 +64,8 @@ internal sealed class CrashRun
         _index = _scenario.Index;
         Record(store);
         store.CompactStep(10);
-        store.MergeBufferedStep(5);
-        store.ConvertValuesStep(5);
+        store.MergeBufferedVersionsStep(5);
+        store.UpgradeValueFormatStep(5);
         if (step % 4 == 0)
             store.ShrinkStep(5);
         if (_random.Chance(0.3))

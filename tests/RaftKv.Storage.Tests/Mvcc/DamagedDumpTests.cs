@@ -106,7 +106,7 @@ public class DamagedDumpTests
         SimulatedDisk disk = DumpTests.NewDisk();
         using MvccStore store = MvccStore.Open(disk.Root, DumpTests.Options);
         DumpTests.Write(store, 1, (batch, _) => batch.Put("key"u8, "value"u8));
-        store.Trees.File.Write(store.Trees.LastCheckpoint.Trees[MvccTreeId.Keys].Root.PageNumber, new byte[1024]);
+        store.TreeStore.File.Write(store.TreeStore.LastCheckpoint.Trees[MvccTreeId.Keys].Root.PageNumber, new byte[1024]);
 
         Assert.Throws<StorageCorruptException>(() => DumpTests.Dump(store));
         Assert.NotNull(store.CorruptionError);
@@ -128,7 +128,7 @@ public class DamagedDumpTests
     {
         List<byte[]> blocks = [];
         CompressedBlockReader reader = new(MagicBytes);
-        for (ReadOnlySpan<byte> rest = dump.AsSpan(MagicBytes); reader.TryRead(ref rest, out ReadOnlyMemory<byte> block);)
+        for (ReadOnlySpan<byte> rest = dump.AsSpan(MagicBytes); reader.TryReadBlock(ref rest, out ReadOnlyMemory<byte> block);)
             blocks.Add(block.ToArray());
         return blocks;
     }

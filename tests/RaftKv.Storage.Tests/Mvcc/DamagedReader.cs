@@ -15,7 +15,7 @@ internal sealed class DamagedReader : IDisposable
 
     public DamagedReader(byte[] file, long index)
     {
-        MetaPage meta = new[] { 0, MetaPage.MetaPageStrideBytes }.Select(offset => MetaPage.TryRead(file.AsSpan(offset), "store.db", offset))
+        MetaPage meta = new[] { 0, MetaPage.MetaPageStrideBytes }.Select(offset => MetaPage.TryDecode(file.AsSpan(offset), "store.db", offset))
             .Single(meta => meta?.MetaFields[MvccMetaFieldIndex.AppliedIndex] == index)!;
         var alone = new MetaPage
         {
@@ -28,7 +28,7 @@ internal sealed class DamagedReader : IDisposable
             MetaFields = meta.MetaFields,
         };
         file.AsSpan(0, 2 * MetaPage.MetaPageStrideBytes).Clear();
-        alone.Write(file.AsSpan((int)(meta.CheckpointSequence % 2) * MetaPage.MetaPageStrideBytes));
+        alone.Encode(file.AsSpan((int)(meta.CheckpointSequence % 2) * MetaPage.MetaPageStrideBytes));
         var disk = new SimulatedDisk(new SplittableRandom(1));
         disk.WriteFile(MvccStore.FileName, file);
         _store = MvccStore.Open(disk.Root, new MvccOptions { CacheBytes = 1 << 20 });

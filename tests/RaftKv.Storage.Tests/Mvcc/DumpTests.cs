@@ -76,7 +76,7 @@ public class DumpTests
     {
         using MvccStore store = Large();
         byte[] whole = Dump(store);
-        using StoreExporter export = new(store.BeginBackup(), isDump: true);
+        using StoreExporter export = new(store.BeginBackup(), exportsDump: true);
         SplittableRandom random = new(1);
         byte[] piece = new byte[100_000];
         for (int read = 0; read < 30; read++)
@@ -176,7 +176,7 @@ public class DumpTests
     internal static byte[] Dump(MvccStore store)
     {
         store.Checkpoint();
-        using StoreExporter export = new(store.BeginBackup(), isDump: true);
+        using StoreExporter export = new(store.BeginBackup(), exportsDump: true);
         using MemoryStream dump = new();
         byte[] piece = new byte[70_000];
         while (export.Read(dump.Length, piece) is > 0 and var count)
@@ -234,7 +234,7 @@ public class DumpTests
         while (store.CompactStep())
         {
         }
-        Storage.Trees.CommittedTreeState state = store.Trees.CurrentState;
+        Storage.Trees.CommittedTreeState state = store.TreeStore.CurrentState;
         return (state.Trees[MvccTreeId.History].EntryCount, state.Trees[MvccTreeId.Revisions].EntryCount,
             state.MetaFields[MvccMetaFieldIndex.EmbeddedVersionCount]);
     }

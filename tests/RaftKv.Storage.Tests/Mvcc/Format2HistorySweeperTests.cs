@@ -33,8 +33,8 @@ public class Format2HistorySweeperTests
         while (store.CompactStep())
         {
         }
-        Assert.Equal(2, store.Trees.CurrentState.Trees[MvccTreeId.Revisions].EntryCount);
-        Assert.Equal(0, store.Trees.CurrentState.Trees[MvccTreeId.History].EntryCount);
+        Assert.Equal(2, store.TreeStore.CurrentState.Trees[MvccTreeId.Revisions].EntryCount);
+        Assert.Equal(0, store.TreeStore.CurrentState.Trees[MvccTreeId.History].EntryCount);
     }
 
     [Theory]
@@ -60,8 +60,8 @@ public class Format2HistorySweeperTests
         while (store.CompactStep(changesMax))
         {
         }
-        Assert.Equal(1, store.Trees.CurrentState.Trees[MvccTreeId.Revisions].EntryCount);
-        Assert.Equal(0, store.Trees.CurrentState.Trees[MvccTreeId.History].EntryCount);
+        Assert.Equal(1, store.TreeStore.CurrentState.Trees[MvccTreeId.Revisions].EntryCount);
+        Assert.Equal(0, store.TreeStore.CurrentState.Trees[MvccTreeId.History].EntryCount);
     }
 
     [Fact]
@@ -75,8 +75,8 @@ public class Format2HistorySweeperTests
         while (store.CompactStep(10))
             slices++;
         Assert.InRange(slices, 15, 20);
-        Assert.Equal(52, store.Trees.CurrentState.Trees[MvccTreeId.Revisions].EntryCount);
-        Assert.Equal(51, store.Trees.CurrentState.Trees[MvccTreeId.History].EntryCount);
+        Assert.Equal(52, store.TreeStore.CurrentState.Trees[MvccTreeId.Revisions].EntryCount);
+        Assert.Equal(51, store.TreeStore.CurrentState.Trees[MvccTreeId.History].EntryCount);
     }
 
     [Theory]
@@ -100,8 +100,8 @@ public class Format2HistorySweeperTests
             RangeResult all = view.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1], Revision = 23 });
             Assert.Equal("02", Assert.Single(all.Items.Select(item => Convert.ToHexString(item.Key.Span))));
         }
-        Assert.Equal(2, store.Trees.CurrentState.Trees[MvccTreeId.Revisions].EntryCount);
-        Assert.Equal(1, store.Trees.CurrentState.Trees[MvccTreeId.History].EntryCount);
+        Assert.Equal(2, store.TreeStore.CurrentState.Trees[MvccTreeId.Revisions].EntryCount);
+        Assert.Equal(1, store.TreeStore.CurrentState.Trees[MvccTreeId.History].EntryCount);
     }
 
     [Theory]
@@ -126,8 +126,9 @@ public class Format2HistorySweeperTests
         while (store.CompactStep(changesMax))
         {
         }
-        Assert.Equal(store.Trees.CurrentState.Trees[MvccTreeId.Keys].EntryCount, store.Trees.CurrentState.Trees[MvccTreeId.Revisions].EntryCount);
-        Assert.Equal(0, store.Trees.CurrentState.Trees[MvccTreeId.History].EntryCount);
+        Assert.Equal(
+            store.TreeStore.CurrentState.Trees[MvccTreeId.Keys].EntryCount, store.TreeStore.CurrentState.Trees[MvccTreeId.Revisions].EntryCount);
+        Assert.Equal(0, store.TreeStore.CurrentState.Trees[MvccTreeId.History].EntryCount);
     }
 
     [Theory]

@@ -43,9 +43,9 @@ public class KeyEraserTests(ITestOutputHelper output)
             for (int key = 0; key < keys; key++)
                 batch.Put(Encoding.ASCII.GetBytes($"key{key * 7919L % keys:D13}"), new byte[32]);
             Assert.Equal(keys, batch.Range(new RangeQuery { Key = All, RangeEnd = All, CountOnly = true }).Count);
-            long before = store.Trees.Writer.Path.DescentCount;
+            long before = store.TreeStore.Writer.Path.DescentCount;
             Assert.Equal(keys, batch.DeleteRange(All, All));
-            double each = (store.Trees.Writer.Path.DescentCount - before) / (double)keys;
+            double each = (store.TreeStore.Writer.Path.DescentCount - before) / (double)keys;
             output.WriteLine($"{each:F3} leaves looked for, for each key");
             Assert.InRange(each, 0, round == 0 ? 0.05 : 0.15);
             batch.Commit(default);
@@ -115,7 +115,7 @@ public class KeyEraserTests(ITestOutputHelper output)
     private static List<string> Entries(MvccStore store, int tree)
     {
         List<string> entries = [];
-        PageReader reader = store.Trees.BeginRead(out CommittedTreeState state);
+        PageReader reader = store.TreeStore.BeginRead(out CommittedTreeState state);
         reader.Pin();
         var cursor = new TreeCursor(reader, state.Trees[tree].Root);
         for (bool any = cursor.SeekFirst(); any; any = cursor.MoveNext())
@@ -124,7 +124,7 @@ public class KeyEraserTests(ITestOutputHelper output)
             string stored = Convert.ToHexString(cursor.IsValueOverflow ? value[..^OverflowReference.SizeBytes] : value);
             entries.Add($"{Convert.ToHexString(cursor.CopyKey())} {cursor.IsValueOverflow} {stored}");
         }
-        store.Trees.EndRead(reader);
+        store.TreeStore.EndRead(reader);
         Assert.Equal(state.Trees[tree].EntryCount, entries.Count);
         return entries;
     }

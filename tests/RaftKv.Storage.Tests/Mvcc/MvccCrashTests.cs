@@ -39,7 +39,7 @@ public class MvccCrashTests
                 scenario.Batch(store);
                 models[scenario.Index] = scenario.Model.Copy();
                 store.CompactStep(10);
-                store.ConvertValuesStep(5);
+                store.UpgradeValueFormatStep(5);
                 if (step % 5 == 4)
                     store.ShrinkStep(5);
                 if (!store.CheckpointDue)

@@ -50,11 +50,11 @@ public class MvccModelTests
             if (store.CheckpointDue)
                 store.Checkpoint();
             if (random.Chance(0.3))
-                store.MergeBufferedStep(1 + random.Next(20));
+                store.MergeBufferedVersionsStep(1 + random.Next(20));
             if (random.Chance(0.3))
                 store.CompactStep(1 + random.Next(20));
             if (random.Chance(0.3))
-                store.ConvertValuesStep(1 + random.Next(10));
+                store.UpgradeValueFormatStep(1 + random.Next(10));
             if (random.Chance(0.1))
                 store.ShrinkStep(1 + random.Next(10));
             if (random.Chance(0.03))

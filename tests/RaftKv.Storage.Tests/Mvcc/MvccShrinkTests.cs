@@ -130,7 +130,7 @@ public class MvccShrinkTests
         for (int rounds = 6; rounds < 9; rounds++)
         {
             PutOver(store, rounds);
-            Assert.True(SpinWait.SpinUntil(() => store.Trees.Shrinker.SurplusPages == 0, TimeSpan.FromMinutes(3)), "nothing was given back");
+            Assert.True(SpinWait.SpinUntil(() => store.TreeStore.Shrinker.SurplusPageCount == 0, TimeSpan.FromMinutes(3)), "nothing was given back");
             AssertHasNewest(store, rounds);
         }
     }
@@ -160,7 +160,7 @@ public class MvccShrinkTests
         PutLarge(store, keys: 200);
         Idle(store);
         Assert.True(store.ShrinkStep(8));
-        (long fileBytes, long made) = (store.FileBytes, store.Trees.Shrinker.PagesCreated);
+        (long fileBytes, long made) = (store.FileBytes, store.TreeStore.Shrinker.PagesCreated);
 
         PutLarge(store, keys: 2);
         Idle(store);
@@ -171,7 +171,7 @@ public class MvccShrinkTests
         Assert.Equal(written, disk.BytesWritten);
         Assert.InRange(store.FileBytes, fileBytes * 9 / 10, fileBytes);
 
-        Assert.True(store.IdleShrinker.ReleaseSurplusPages(store.Trees.Shrinker.PagesCreated));
+        Assert.True(store.IdleShrinker.ReleaseSurplusPages(store.TreeStore.Shrinker.PagesCreated));
         Assert.InRange(store.FileBytes, store.UsedBytes, store.UsedBytes * 12 / 10);
         Assert.Empty(store.Check().Defects);
     }
@@ -216,14 +216,14 @@ public class MvccShrinkTests
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions());
         var waiter = new Thread(
-            checks ? () => store.Trees.EndRead(store.Trees.BeginIntegrityCheckRead(out _, out _, out _)) : () => store.KeepHeadroom());
+            checks ? () => store.TreeStore.EndRead(store.TreeStore.BeginIntegrityCheckRead(out _, out _, out _)) : () => store.KeepHeadroom());
         TimeSpan timeout = TimeSpan.FromMinutes(1);
         using (store.BeginUnthrottledWrite())
         {
             waiter.Start();
             Assert.True(SpinWait.SpinUntil(() => waiter.ThreadState == ThreadState.WaitSleepJoin, timeout));
         }
-        store.Trees.YieldToWriteLockWaiter();
+        store.TreeStore.YieldToWriteLockWaiter();
         bool hasPassed;
         using (store.BeginUnthrottledWrite())
             hasPassed = waiter.Join(timeout);

@@ -40,7 +40,7 @@ public sealed class OverflowBatchReaderTests : IDisposable
     public void A_damaged_value_among_intact_values_is_reported_with_its_offset()
     {
         byte[][] values = Put([4000, 4000, 4000, 4000]);
-        string file = _store.Trees.File.Name;
+        string file = _store.TreeStore.File.Name;
         int location = _disk.ReadFile(file).AsSpan().IndexOf(values[2]);
         _disk.Corrupt(file, location + 10);
         Assert.Equal(location, Assert.Throws<StorageCorruptException>(() => List(limit: 0)).Offset);

@@ -32,7 +32,7 @@ public class PackedDamageTests
                 byte[] bytes = Convert.FromHexString(block);
                 OutOfCellValueReference stored = bytes.Length == 0
                     ? OutOfCellValueReference.ForFragments(0, 0)
-                    : store.Trees.Writer.WriteOutOfCellValue(transaction, bytes);
+                    : store.TreeStore.Writer.WriteOutOfCellValue(transaction, bytes);
                 return stored.WithUncompressedLength(1000);
             });
 
@@ -58,7 +58,7 @@ public class PackedDamageTests
             byte[] changed = [.. block];
             changed[random.Next(changed.Length)] = (byte)random.Next(256);
             var destination = new byte[value.Length + 64];
-            Exception? error = Record.Exception(() => TreeValueReader.Decompress(store.Trees.File, default, reference, changed, destination));
+            Exception? error = Record.Exception(() => TreeValueReader.Decompress(store.TreeStore.File, default, reference, changed, destination));
             Assert.True(error is null or StorageCorruptException, error?.ToString());
             Assert.False(destination.AsSpan(value.Length).ContainsAnyExcept((byte)0));
             refused += error is null ? 0 : 1;
@@ -103,7 +103,7 @@ public class PackedDamageTests
     public void The_check_finds_fragments_that_no_value_refers_to()
     {
         using MvccStore store = Fill();
-        Forge(store, (transaction, _) => store.Trees.Writer.WriteOutOfCellValue(transaction, ValueOf(Victim)));
+        Forge(store, (transaction, _) => store.TreeStore.Writer.WriteOutOfCellValue(transaction, ValueOf(Victim)));
 
         Assert.Contains("the fragments hold", Assert.Single(store.Check().Defects));
     }
@@ -144,11 +144,11 @@ public class PackedDamageTests
     {
         Write(store, batch =>
         {
-            batch.Transaction.BeginChange(usesReserve: false);
-            NodePage leaf = store.Trees.Writer.FindWritableLeaf(batch.Transaction, MvccTreeId.Keys, Key(Victim));
-            OutOfCellValueReference forged = change(batch.Transaction, leaf.GetValueReference(Victim));
-            store.Trees.Writer.FindWritableLeaf(batch.Transaction, MvccTreeId.Keys, Key(Victim)).SetValueReference(Victim, forged);
-            batch.Transaction.EndChange();
+            batch.TreeTransaction.BeginChange(mayUseReserve: false);
+            NodePage leaf = store.TreeStore.Writer.FindWritableLeaf(batch.TreeTransaction, MvccTreeId.Keys, Key(Victim));
+            OutOfCellValueReference forged = change(batch.TreeTransaction, leaf.GetValueReference(Victim));
+            store.TreeStore.Writer.FindWritableLeaf(batch.TreeTransaction, MvccTreeId.Keys, Key(Victim)).SetValueReference(Victim, forged);
+            batch.TreeTransaction.EndChange();
         });
         store.Checkpoint();
     }

@@ -63,7 +63,7 @@ internal static class PackedStores
         while (store.TidyDue || store.CheckpointDue);
     }
 
-    public static long FragmentCount(MvccStore store) => store.Trees.CurrentState.Trees[MetaPage.FragmentTreeId].EntryCount;
+    public static long FragmentCount(MvccStore store) => store.TreeStore.CurrentState.Trees[MetaPage.FragmentTreeId].EntryCount;
 
     /// <summary>Checks the store, and that it has exactly the keys from 0 up to a count, with the given values.</summary>
     public static void AssertValues(MvccStore store, int count, Func<int, byte[]> value)

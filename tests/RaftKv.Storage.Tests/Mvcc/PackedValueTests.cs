@@ -172,10 +172,10 @@ public class PackedValueTests
         {
             Put(old, Enumerable.Range(0, 2 * keys).Select(number => number % keys), ValueOf);
             Write(old, batch => batch.PutBlob("blob"u8, ValueOf(0)));
-            Assert.False(old.ConvertValuesStep());
+            Assert.False(old.UpgradeValueFormatStep());
             (before, hash) = (old.UsedBytes, HashOf(old));
             Write(old, batch => batch.RaiseFormat(StoreFormatVersion.PackedValues));
-            Assert.True(old.ConvertValuesStep());
+            Assert.True(old.UpgradeValueFormatStep());
             old.Checkpoint();
         }
 
@@ -184,7 +184,7 @@ public class PackedValueTests
 
         AssertValues(store, keys, ValueOf);
         Assert.Equal(hash, HashOf(store));
-        Assert.Equal(0, store.Trees.CurrentState.MetaFields[MetaPage.OverflowPageCountFieldIndex]);
+        Assert.Equal(0, store.TreeStore.CurrentState.MetaFields[MetaPage.OverflowPageCountFieldIndex]);
         Assert.InRange(store.FileBytes, 0, before / 3);
         using MvccReadTransaction view = store.BeginRead();
         Assert.Equal(ValueOf(0), view.GetBlob("blob"u8));
@@ -198,10 +198,10 @@ public class PackedValueTests
         Put(store, Enumerable.Range(0, keys), number => Value(number, 1000));
         Write(store, batch => batch.RaiseFormat(StoreFormatVersion.PackedValues));
 
-        for (int step = 1; store.ConvertValuesStep(2); step++)
+        for (int step = 1; store.UpgradeValueFormatStep(2); step++)
             Put(store, [Math.Max(0, keys - step)], _ => []);
 
-        Assert.Equal(0, store.Trees.CurrentState.MetaFields[MetaPage.OverflowPageCountFieldIndex]);
+        Assert.Equal(0, store.TreeStore.CurrentState.MetaFields[MetaPage.OverflowPageCountFieldIndex]);
         Assert.Empty(store.Check().Defects);
     }
 

@@ -29,8 +29,8 @@ public class PutBufferTests
             Assert.Equal(expected, buffer.SortByKey().ToArray().Select(location => location.Index));
             for (int i = 0; i < count; i++)
             {
-                Assert.Equal(keys[i], buffer.Key(buffer[i]).ToArray());
-                Assert.Equal([(byte)i], buffer.Value(buffer[i]).ToArray());
+                Assert.Equal(keys[i], buffer.KeyOf(buffer[i]).ToArray());
+                Assert.Equal([(byte)i], buffer.ValueOf(buffer[i]).ToArray());
                 Assert.Equal((i, i, i), (buffer[i].LeaseId, buffer[i].Revision, buffer[i].SubRevision));
             }
             buffer.Clear();

@@ -41,7 +41,7 @@ public class ReplayWorkTests(ITestOutputHelper output)
                 sinceDurable.Add([.. Enumerable.Range(0, PutsPerBatch).Select(_ => random.Next(keys))]);
                 Put(store, format, sinceDurable[^1]);
             }
-            expected = store.Trees.PendingReplayCost.PagesToReread;
+            expected = store.TreeStore.PendingReplayCost.PagesToReread;
         }
         disk.Kill();
         // With memory for all pages, so that none is read twice.

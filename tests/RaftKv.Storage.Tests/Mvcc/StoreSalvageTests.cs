@@ -181,7 +181,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
         for (int i = 0; i < 40; i++)
         {
             scenario.Batch(store);
-            store.MergeBufferedStep(4);
+            store.MergeBufferedVersionsStep(4);
             store.CompactStep(2);
             if (i % 20 != 10 && i != 39)
                 continue;
@@ -246,13 +246,13 @@ public class StoreSalvageTests(ITestOutputHelper output)
         Assert.Equal(RevisionStatus.Ok, view.TryHash(0, out uint hash));
         Assert.Equal(expected, hash);
         // The copy has no waiting versions.
-        Assert.Equal(source.Trees.CurrentState.Trees.Take(MvccTreeId.BufferedKeys).Select(tree => tree.EntryCount),
-            store.Trees.CurrentState.Trees.Take(MvccTreeId.BufferedKeys).Select(tree => tree.EntryCount));
-        Assert.Equal(0, store.Trees.CurrentState.Trees[MvccTreeId.BufferedKeys].EntryCount);
+        Assert.Equal(source.TreeStore.CurrentState.Trees.Take(MvccTreeId.BufferedKeys).Select(tree => tree.EntryCount),
+            store.TreeStore.CurrentState.Trees.Take(MvccTreeId.BufferedKeys).Select(tree => tree.EntryCount));
+        Assert.Equal(0, store.TreeStore.CurrentState.Trees[MvccTreeId.BufferedKeys].EntryCount);
         // The count of overflow pages may differ, because the new file has different leaf boundaries and separators. Its values are packed.
-        long[] marks = source.Trees.CurrentState.MetaFields[..MetaPage.OverflowPageCountFieldIndex];
+        long[] marks = source.TreeStore.CurrentState.MetaFields[..MetaPage.OverflowPageCountFieldIndex];
         marks[MetaPage.HasUnpackedValuesFieldIndex] = 0;
-        Assert.Equal(marks, store.Trees.CurrentState.MetaFields.SkipLast(1));
+        Assert.Equal(marks, store.TreeStore.CurrentState.MetaFields.SkipLast(1));
     }
 
     // Checks that the copy has exactly the data that the damaged store can still read, and that the report's ranges cover the rest.
@@ -300,7 +300,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
         }
         store.Checkpoint();
         Assert.Empty(store.Check().Defects);
-        Assert.Equal([1L, 0, 1, 1], store.Trees.CurrentState.Trees.Take(4).Select(tree => tree.EntryCount));
+        Assert.Equal([1L, 0, 1, 1], store.TreeStore.CurrentState.Trees.Take(4).Select(tree => tree.EntryCount));
     }
 
     private static bool IsIn(StoreSalvageLoss loss, ReadOnlySpan<byte> key)

@@ -46,12 +46,12 @@ public unsafe class PageDecoderTests
             Trees = new TreeRoot[MetaPage.RootCount], MetaFields = new long[MetaPage.MetaFieldCount],
         };
         var bytes = new byte[MetaPage.SizeBytes];
-        meta.Write(bytes);
-        Assert.Equal(100u, MetaPage.TryRead(bytes, "f", 0)!.PageCount);
+        meta.Encode(bytes);
+        Assert.Equal(100u, MetaPage.TryDecode(bytes, "f", 0)!.PageCount);
         for (int i = 0; i < bytes.Length; i++)
         {
             bytes[i] ^= 0x10;
-            Assert.Null(MetaPage.TryRead(bytes, "f", 0));
+            Assert.Null(MetaPage.TryDecode(bytes, "f", 0));
             bytes[i] ^= 0x10;
         }
     }
@@ -64,11 +64,11 @@ public unsafe class PageDecoderTests
         {
             PageSizeBytes = PageBytes, CheckpointSequence = 1, TransactionId = 0, PageCount = 8, FreeListHead = PagePointer.None,
             Trees = new TreeRoot[MetaPage.RootCount], MetaFields = new long[MetaPage.MetaFieldCount],
-        }.Write(bytes);
+        }.Encode(bytes);
         bytes[8] = MetaPage.FormatVersionMax + 1;
         BitConverter.TryWriteBytes(bytes.AsSpan(MetaPage.SizeBytes - 4), PageChecksum.Compute(bytes.AsSpan(0, MetaPage.SizeBytes - 4)));
         Assert.Contains(
-            $"version {MetaPage.FormatVersionMax + 1}", Assert.Throws<StorageCorruptException>(() => MetaPage.TryRead(bytes, "f", 0)).Message,
+            $"version {MetaPage.FormatVersionMax + 1}", Assert.Throws<StorageCorruptException>(() => MetaPage.TryDecode(bytes, "f", 0)).Message,
             StringComparison.Ordinal);
     }
 

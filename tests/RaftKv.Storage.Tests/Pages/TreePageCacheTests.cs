@@ -19,7 +19,7 @@ public sealed unsafe class TreePageCacheTests : IDisposable
     public TreePageCacheTests()
     {
         var file = new PageFile(new SimulatedDisk(new SplittableRandom(1)).Root.Create("store"), PageSizeBytes);
-        _writer = _readers.Acquire();
+        _writer = _readers.AcquireSlot();
         _cache = new TreePageCache(file, _readers, 2 << 20);
     }
 
@@ -39,11 +39,11 @@ public sealed unsafe class TreePageCacheTests : IDisposable
             Put(store, 0);
             Put(store, 99);     // a transaction first reclaims unreachable pages
             Assert.NotEqual(replaced, FirstLeaf(store));
-            Assert.True(store.Trees.Cache.Find(replaced) != null);
+            Assert.True(store.TreeStore.Cache.FindFrame(replaced) != null);
         }
         Put(store, 99);
-        Assert.True(store.Trees.Cache.Find(replaced) == null);
-        Assert.False(store.Trees.FreeList.IsFree(replaced));     // the checkpoint still has it
+        Assert.True(store.TreeStore.Cache.FindFrame(replaced) == null);
+        Assert.False(store.TreeStore.FreeList.IsFree(replaced));     // the checkpoint still has it
     }
 
     [Fact]
@@ -52,11 +52,11 @@ public sealed unsafe class TreePageCacheTests : IDisposable
         byte* frame = _cache.CreateDirtyPage(Child, _writer);
         NewLeaf(frame);
         _cache.EvictUnreachablePages([Child]);
-        Assert.True(_cache.Find(Child) == frame);
+        Assert.True(_cache.FindFrame(Child) == frame);
 
         _cache.PendingChecksums.MarkWritten(Child, 1);
         _cache.EvictUnreachablePages([Child]);
-        Assert.True(_cache.Find(Child) == null);
+        Assert.True(_cache.FindFrame(Child) == null);
         Assert.True(_cache.CreateDirtyPage(Branch, _writer) == frame);
     }
 
@@ -77,7 +77,7 @@ public sealed unsafe class TreePageCacheTests : IDisposable
 
         _cache.EvictUnreachablePages([Branch]);
         _cache.PendingChecksums.FillChildChecksums([Branch]);
-        Assert.True(_cache.Find(Branch) == branch.Start);
+        Assert.True(_cache.FindFrame(Branch) == branch.StartAddress);
         Assert.Equal(new PagePointer(Child, 7), branch.Child(0));
     }
 
@@ -92,11 +92,11 @@ public sealed unsafe class TreePageCacheTests : IDisposable
 
     private static uint FirstLeaf(BTreeStore store)
     {
-        PageReader reader = store.Trees.BeginRead(out CommittedTreeState state);
+        PageReader reader = store.TreeStore.BeginRead(out CommittedTreeState state);
         reader.Pin();
-        NodePage root = reader.Get(state.Trees[BTreeStore.TreeId].Root);
+        NodePage root = reader.GetPage(state.Trees[BTreeStore.TreeId].Root);
         uint leaf = root.Child(0).PageNumber;
-        store.Trees.EndRead(reader);
+        store.TreeStore.EndRead(reader);
         return leaf;
     }
 }

@@ -22,7 +22,7 @@ public class BTreeBulkLoadTests
             scenario.Restore(model);
             using BTreeStore store = BTreeStore.Open(disk.Root, PageBytes, 1 << 20);
             Load(store, model);
-            Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
+            Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
             Assert.True(BTreeCrashImageTests.Holds(store, model));
             using (BTreeWriteTransaction transaction = store.BeginWrite())
             {
@@ -31,7 +31,7 @@ public class BTreeBulkLoadTests
                 transaction.Commit();
             }
             store.Checkpoint();
-            Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
+            Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
             Assert.True(BTreeCrashImageTests.Holds(store, scenario.Model));
         }
     }
@@ -83,7 +83,7 @@ public class BTreeBulkLoadTests
                 load.Add(key, value);
         }
         Assert.Equal(0, store.Count);
-        Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
+        Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
     }
 
     [Fact]
@@ -104,7 +104,7 @@ public class BTreeBulkLoadTests
         void Verify(SimulatedDisk state)
         {
             using BTreeStore after = BTreeStore.Open(state.Root, PageBytes, 1 << 20);
-            Assert.Empty(new StoreIntegrityChecker(after.Trees).Run().Defects);
+            Assert.Empty(new StoreIntegrityChecker(after.TreeStore).Run().Defects);
             Assert.True(BTreeCrashImageTests.Holds(after, model) || (!isComplete && after.Count == 0));
         }
     }

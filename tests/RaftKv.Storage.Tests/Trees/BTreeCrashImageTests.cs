@@ -60,7 +60,7 @@ public class BTreeCrashImageTests(ITestOutputHelper output)
         void Verify(SimulatedDisk state)
         {
             using BTreeStore store = BTreeStore.Open(state.Root, PageBytes, 1 << 20);
-            Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
+            Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
             Assert.True(Holds(store, durable) || Holds(store, underWay), $"seed {seed}, operation {disk.Operations}");
         }
     }

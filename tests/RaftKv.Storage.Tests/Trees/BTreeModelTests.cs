@@ -56,7 +56,7 @@ public class BTreeModelTests
             transaction.Commit();
         }
         store.Checkpoint();
-        long used = (store.Trees.FreeList.PageCount - store.Trees.FreeList.FreeCount) * 4096L;
+        long used = (store.TreeStore.FreeList.PageCount - store.TreeStore.FreeList.FreeCount) * 4096L;
         Assert.True(used < keys * (16 + 256) * 13L / 10, $"{used} bytes for {keys * (16 + 256)}");
     }
 
@@ -81,7 +81,7 @@ public class BTreeModelTests
                 store.Checkpoint();
             Compare(store, scenario);
             if (round % 4 == 0)
-                Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
+                Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
             if (!random.Chance(0.1))
                 continue;
             store.Checkpoint();

@@ -25,7 +25,7 @@ public class BTreeStoreTests
         }
         using BTreeStore reopened = BTreeStore.Open(disk.Root);
         Assert.Equal(3, reopened.Count);
-        Assert.Empty(new StoreIntegrityChecker(reopened.Trees).Run().Defects);
+        Assert.Empty(new StoreIntegrityChecker(reopened.TreeStore).Run().Defects);
         using BTreeReadTransaction view = reopened.BeginRead();
         Assert.True(view.TryGet(longest, default, out int length));
         Assert.Equal(100_000, length);
@@ -46,7 +46,7 @@ public class BTreeStoreTests
             transaction.Commit();
         }
         store.Checkpoint();
-        Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
+        Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
         using BTreeReadTransaction view = store.BeginRead();
         BTreeCursor cursor = view.Cursor();
         cursor.SeekFirst();
@@ -83,7 +83,7 @@ public class BTreeStoreTests
         store.Checkpoint();
         disk.Faults = operation =>
             operation.Kind == DiskOperationKind.Read && operation.Length != 1024 ? DiskFault.Fail : DiskFault.None;
-        Assert.Equal(2, new StoreIntegrityChecker(store.Trees).Run().Defects.Count);
+        Assert.Equal(2, new StoreIntegrityChecker(store.TreeStore).Run().Defects.Count);
     }
 
     [Theory]
@@ -114,7 +114,7 @@ public class BTreeStoreTests
         Assert.True(disk.Reads - reads < leaves / 10, $"{disk.Reads - reads} reads for {leaves} leaves");
         reopened.Checkpoint();
         Assert.Equal(200, reopened.Count);
-        CheckReport report = new StoreIntegrityChecker(reopened.Trees).Run();
+        CheckReport report = new StoreIntegrityChecker(reopened.TreeStore).Run();
         Assert.Empty(report.Defects);
         Assert.True(report.PagesReachable < 60, $"{report.PagesReachable} pages for 200 keys");
 

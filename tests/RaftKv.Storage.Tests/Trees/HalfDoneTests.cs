@@ -64,7 +64,7 @@ public class HalfDoneTests
                 }
             }
             Assert.Equal(Keys, store.Count);
-            Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
+            Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
             return failed;
         });
     }

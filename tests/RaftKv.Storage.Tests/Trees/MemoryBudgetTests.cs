@@ -29,12 +29,12 @@ public class MemoryBudgetTests
         {
             Change(store, random);
             Read(store, random, 200);
-            if (store.Trees.Cache.DirtyPages.DirtyBytes > BudgetBytes / 2)
+            if (store.TreeStore.Cache.DirtyPages.DirtyBytes > BudgetBytes / 2)
                 store.Checkpoint();
             AssertWithin(store);
         }
         Assert.True(store.FileBytes > 5 * BudgetBytes, $"{store.FileBytes} bytes");
-        Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
+        Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
         AssertWithin(store);
     }
 
@@ -136,11 +136,12 @@ public class MemoryBudgetTests
                         views.RemoveAt(checkedOne);
                     }
                 }
-                Assert.True(store.Trees.Cache.AllocatedBytes <= budget, $"{store.Trees.Cache.AllocatedBytes} bytes, seed {seed}, round {round}");
+                Assert.True(
+                    store.TreeStore.Cache.AllocatedBytes <= budget, $"{store.TreeStore.Cache.AllocatedBytes} bytes, seed {seed}, round {round}");
                 Assert.True(BTreeCrashImageTests.Holds(store, scenario.Model), $"seed {seed}, round {round}");
             }
             views.ForEach(view => view.View.Dispose());
-            Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
+            Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
         }
     }
 
@@ -149,15 +150,15 @@ public class MemoryBudgetTests
     {
         var random = new SplittableRandom(4);
         using BTreeStore store = Load(random);
-        PageReader reader = store.Trees.BeginRead(out _);
+        PageReader reader = store.TreeStore.BeginRead(out _);
         reader.Pin();
-        Assert.Throws<StorageBusyException>(() => ReadPages(store, reader, (int)(2 * BudgetBytes / store.Trees.PageSizeBytes)));
+        Assert.Throws<StorageBusyException>(() => ReadPages(store, reader, (int)(2 * BudgetBytes / store.TreeStore.PageSizeBytes)));
         AssertWithin(store);
         Read(store, random, 500);
         Change(store, random);
         store.Checkpoint();
         AssertWithin(store);
-        store.Trees.EndRead(reader);
+        store.TreeStore.EndRead(reader);
     }
 
     [Fact]
@@ -165,21 +166,21 @@ public class MemoryBudgetTests
     {
         var random = new SplittableRandom(5);
         using BTreeStore store = Load(random);
-        PageReader older = store.Trees.BeginRead(out _);
+        PageReader older = store.TreeStore.BeginRead(out _);
         older.Pin();
         ReadPages(store, older, 10);
         int accesses = 0;
         Exception? failure = null;
         var younger = new Thread(() => failure = Record.Exception(() =>
         {
-            PageReader reader = store.Trees.BeginRead(out _);
+            PageReader reader = store.TreeStore.BeginRead(out _);
             for (; accesses < Accesses; Volatile.Write(ref accesses, accesses + 1))
             {
                 reader.Pin();
                 ReadPages(store, reader, 20, from: 20 * (accesses + 1));
                 reader.Unpin();
             }
-            store.Trees.EndRead(reader);
+            store.TreeStore.EndRead(reader);
         }));
         younger.Start();
         // The younger access reads until memory runs out, and then blocks until this access ends.
@@ -191,24 +192,24 @@ public class MemoryBudgetTests
         Assert.Null(failure);
         Assert.Equal(Accesses, accesses);
         AssertWithin(store);
-        store.Trees.EndRead(older);
+        store.TreeStore.EndRead(older);
     }
 
     // Leaves of the tree, one after another, within the reader's access.
     private static void ReadPages(BTreeStore store, PageReader reader, int count, int from = 0)
     {
-        CommittedTreeState state = store.Trees.CurrentState;
-        NodePage branch = reader.Get(state.Trees[BTreeStore.TreeId].Root);
+        CommittedTreeState state = store.TreeStore.CurrentState;
+        NodePage branch = reader.GetPage(state.Trees[BTreeStore.TreeId].Root);
         int left = count;
         for (int i = 0, seen = 0; i < branch.CellCount && left > 0; i++)
         {
-            NodePage lower = reader.Get(branch.Child(i));
+            NodePage lower = reader.GetPage(branch.Child(i));
             Assert.Equal(1, lower.Level);
             for (int j = 0; j < lower.CellCount && left > 0; j++)
             {
                 if (seen++ < from)
                     continue;
-                reader.Get(lower.Child(j));
+                reader.GetPage(lower.Child(j));
                 left--;
             }
         }
@@ -265,7 +266,7 @@ public class MemoryBudgetTests
     }
 
     private static void AssertWithin(BTreeStore store)
-        => Assert.True(store.Trees.Cache.AllocatedBytes <= BudgetBytes, $"{store.Trees.Cache.AllocatedBytes} bytes");
+        => Assert.True(store.TreeStore.Cache.AllocatedBytes <= BudgetBytes, $"{store.TreeStore.Cache.AllocatedBytes} bytes");
 
     private static byte[] Key(int number)
     {

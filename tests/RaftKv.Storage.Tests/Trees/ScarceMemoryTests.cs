@@ -25,7 +25,7 @@ public class ScarceMemoryTests
             using (BTreeStore store = BTreeStore.Open(disk.Root, PageBytes, TinyCacheBytes))
             {
                 Fill(store);
-                failures += FailsForWantOfMemory(store.Trees, disk, writesBefore) ? 1 : 0;
+                failures += FailsForWantOfMemory(store.TreeStore, disk, writesBefore) ? 1 : 0;
                 store.Checkpoint();
                 AssertHolds(store);
             }
@@ -40,7 +40,7 @@ public class ScarceMemoryTests
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using BTreeStore plain = BTreeStore.Open(disk.Root, PageBytes, TinyCacheBytes);
-        TreeStore store = plain.Trees;
+        TreeStore store = plain.TreeStore;
         TreeTransaction transaction = store.BeginWrite();
         // The tree's page will be isolated and precede the others, so it is written first.
         uint first = store.FreeList.TakePage();
@@ -54,7 +54,7 @@ public class ScarceMemoryTests
                 store.Cache.EvictUnreachablePages([first]);    // as if the frame were evicted
             return DiskFault.None;
         };
-        transaction.BeginChange(usesReserve: false);
+        transaction.BeginChange(mayUseReserve: false);
         long writes = disk.Writes;
         Exception? failure = Record.Exception(() => store.Writer.Put(transaction, BTreeStore.TreeId, Key(1), Value(1), isOverflow: false));
         disk.Faults = null;
@@ -91,12 +91,12 @@ public class ScarceMemoryTests
             failure = Record.Exception(() => MakePage(transaction));
         }
         Assert.IsType<StorageBusyException>(failure);
-        Assert.All(transaction.CreatedPages, page => transaction.Free(page, transaction.Id));
+        Assert.All(transaction.CreatedPages, page => transaction.FreePage(page, transaction.Id));
         store.Commit(transaction);
     }
 
     private static void MakePage(TreeTransaction transaction)
-        => transaction.NewPage(out PagePointer page).Clear(page.PageNumber, PageKind.Leaf, 0, transaction.Id, PageBytes);
+        => transaction.AllocatePage(out PagePointer page).Clear(page.PageNumber, PageKind.Leaf, 0, transaction.Id, PageBytes);
 
     private static void Fill(BTreeStore store)
     {
@@ -108,7 +108,7 @@ public class ScarceMemoryTests
 
     private static void AssertHolds(BTreeStore store)
     {
-        Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
+        Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
         using BTreeReadTransaction view = store.BeginRead();
         var value = new byte[ValueBytes];
         for (int i = 0; i < Keys; i++)

@@ -50,10 +50,10 @@ public sealed class SealTests
                 Change(store, model, random);
             }
             store.Checkpoint();
-            Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
+            Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
         }
         using BTreeStore again = BTreeStore.Open(disk.Root, PageSizeBytes, 2 << 20);
-        Assert.Empty(new StoreIntegrityChecker(again.Trees).Run().Defects);
+        Assert.Empty(new StoreIntegrityChecker(again.TreeStore).Run().Defects);
         using BTreeReadTransaction view = again.BeginRead();
         Assert.Equal(model.Count, again.Count);
         var value = new byte[ValueBytes];
@@ -85,7 +85,7 @@ public sealed class SealTests
         store.Checkpoint();
         Assert.True(isChanged);
         int checkpoints = 0;
-        CheckReport report = new StoreIntegrityChecker(store.Trees, _ =>
+        CheckReport report = new StoreIntegrityChecker(store.TreeStore, _ =>
         {
             if (checkpoints++ == 0)
                 store.Checkpoint();

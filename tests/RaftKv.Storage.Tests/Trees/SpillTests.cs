@@ -28,12 +28,12 @@ public class SpillTests
                 random.NextBytes(key);
                 transaction.Put(key, new byte[300]);
             }
-            Assert.True(store.Trees.Cache.AllocatedBytes <= cacheBytes + slackBytes, $"{store.Trees.Cache.AllocatedBytes} bytes");
+            Assert.True(store.TreeStore.Cache.AllocatedBytes <= cacheBytes + slackBytes, $"{store.TreeStore.Cache.AllocatedBytes} bytes");
             transaction.Commit();
         }
         store.Checkpoint();
-        Assert.True(store.Trees.Cache.AllocatedBytes <= cacheBytes + slackBytes, $"{store.Trees.Cache.AllocatedBytes} bytes");
-        Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
+        Assert.True(store.TreeStore.Cache.AllocatedBytes <= cacheBytes + slackBytes, $"{store.TreeStore.Cache.AllocatedBytes} bytes");
+        Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
         Assert.Equal(40_000, store.Count);
     }
 
@@ -63,7 +63,7 @@ public class SpillTests
                 if (drops)
                     scenario.Restore(before);
                 Assert.True(BTreeCrashImageTests.Holds(store, scenario.Model), $"seed {seed}, round {round}");
-                Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
+                Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
                 if (round % 2 == 0)
                     continue;
                 store.Checkpoint();
@@ -109,7 +109,7 @@ public class SpillTests
         void Verify(SimulatedDisk state)
         {
             using BTreeStore store = BTreeStore.Open(state.Root, PageBytes, TinyCacheBytes);
-            Assert.Empty(new StoreIntegrityChecker(store.Trees).Run().Defects);
+            Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
             Assert.True(BTreeCrashImageTests.Holds(store, durable) || BTreeCrashImageTests.Holds(store, underWay));
         }
     }

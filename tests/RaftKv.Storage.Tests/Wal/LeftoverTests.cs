@@ -39,11 +39,11 @@ public sealed class LeftoverTests
         lie = true;
         WalAppendRequest[] failed = [Request(Large(1)), Request(Large(2))];
         writer.Commit([.. failed]);
-        Assert.All(failed, request => Assert.IsType<StorageIoException>(request.Error));
+        Assert.All(failed, request => Assert.IsType<StorageIoException>(request.StorageError));
         lie = false;
         WalAppendRequest retried = Request(Large(1));
         writer.Commit([retried]);
-        Assert.Null(retried.Error);
+        Assert.Null(retried.StorageError);
         disk.Crash();
         using WriteAheadLog again = WalWorld.Open(disk);
         Assert.Equal(1, again.LastIndex(1));

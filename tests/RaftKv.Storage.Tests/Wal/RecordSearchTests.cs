@@ -45,7 +45,7 @@ public class RecordSearchTests
         {
             at += WalRecordHeader.FindPossibleHeader(bytes[at..]);
             if (at + WalRecordHeader.SizeBytes <= bytes.Length
-                && WalRecordHeader.TryRead(bytes[at..], Seed, WalSegmentHeader.HeaderAreaBytes + at, out _))
+                && WalRecordHeader.TryDecode(bytes[at..], Seed, WalSegmentHeader.HeaderAreaBytes + at, out _))
                 return at;
         }
 

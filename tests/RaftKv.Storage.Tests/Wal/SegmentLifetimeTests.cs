@@ -46,7 +46,7 @@ public sealed class SegmentLifetimeTests
             preparer = (Thread.CurrentThread, Thread.CurrentThread.IsBackground);
             return DiskFault.None;
         };
-        using (SegmentPreallocator next = new(new SegmentFileManager(_disk.Root, WalWorld.Options), identity: 1))
+        using (SegmentPreallocator next = new(new SegmentFileManager(_disk.Root, WalWorld.Options), logIdentity: 1))
             next.BeginPrepare(1, isInline: false);
         Assert.True(preparer is { Thread.IsAlive: false, IsBackground: true });
     }
@@ -82,7 +82,7 @@ public sealed class SegmentLifetimeTests
     [Fact]
     public void Every_segment_is_prepared_ahead_and_not_only_the_first()
     {
-        using (SegmentPreallocator next = new(new SegmentFileManager(_disk.Root, WalWorld.Options), identity: 1))
+        using (SegmentPreallocator next = new(new SegmentFileManager(_disk.Root, WalWorld.Options), logIdentity: 1))
         {
             next.BeginPrepare(1, isInline: false);
             next.TakeOrCreateSegment(1, 0).Dispose();

@@ -111,10 +111,10 @@ public sealed class WalCorruptionTests
     {
         (SimulatedDisk disk, string file, int _) = WriteLog(close: true);
         byte[] content = disk.ReadFile(file);
-        Assert.True(WalSegmentHeader.TryRead(content, out WalSegmentHeader segment, out int _));
+        Assert.True(WalSegmentHeader.TryDecode(content, out WalSegmentHeader segment, out int _));
         WalRecordInfo second = WalInspector.Records(disk.Root, file).First(record => record.Index == 2);
         Span<byte> record = content.AsSpan((int)second.Offset);
-        WalRecordHeader header = WalRecordHeader.ReadUnchecked(record);
+        WalRecordHeader header = WalRecordHeader.DecodeUnchecked(record);
         (header with { PreviousHeaderChecksum = header.PreviousHeaderChecksum ^ 1 }).WriteWithoutChecksum(record);
         WalRecordHeader.WriteChecksum(record, segment.ChecksumSeed, second.Offset);
         disk.WriteFile(file, content);
@@ -170,7 +170,7 @@ public sealed class WalCorruptionTests
             bytes[16] = (byte)(1 + random.Next(9));
             bytes[17] = (byte)random.Next(4);
             bytes[19] = 0;
-            Assert.False(WalRecordHeader.TryRead(bytes, 5, 8192, out _));
+            Assert.False(WalRecordHeader.TryDecode(bytes, 5, 8192, out _));
         }
     }
 

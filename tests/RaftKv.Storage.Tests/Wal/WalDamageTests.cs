@@ -231,7 +231,7 @@ public sealed class WalDamageTests
         WriteAheadLog.Open(other.Root, new WalOptions { SegmentBytes = WalWorld.SegmentBytes, Identity = 99 }).Dispose();
         string second = WalSegmentHeader.FileName(2);
         byte[] foreign = other.ReadFile(other.Files()[0]);
-        new WalSegmentHeader(99, 2, WalWorld.SegmentBytes).Write(foreign.AsSpan(0, WalSegmentHeader.HeaderAreaBytes));
+        new WalSegmentHeader(99, 2, WalWorld.SegmentBytes).Encode(foreign.AsSpan(0, WalSegmentHeader.HeaderAreaBytes));
         disk.WriteFile(second, foreign);
         WalFormatException error = Assert.Throws<WalFormatException>(() => WriteAheadLog.Open(disk.Root, Keep));
         Assert.Equal((WalDamageKind.ForeignSegment, second), (error.Damage.Kind, error.Damage.File));

@@ -19,7 +19,7 @@ public sealed class BackupFormatTests
     public void A_changes_file_matches_the_golden_bytes()
     {
         byte[] file = [.. BackupFrameCodec.EncodeFrames(BackupFileName.Parse(Golden)!, [Entries()]).SelectMany(piece => piece.ToArray())];
-        string command = Convert.ToHexString(CommandCodec.Write(new LoadBackupCommand("source"u8.ToArray(), 300, new byte[] { 1, 2 })).Span);
+        string command = Convert.ToHexString(CommandCodec.Encode(new LoadBackupCommand("source"u8.ToArray(), 300, new byte[] { 1, 2 })).Span);
         string text = $"{Convert.ToHexString(file)}\n{command}\n";
         if (Environment.GetEnvironmentVariable("RAFTKV_REWRITE") == "1")
             File.WriteAllText(PathOf("Changes.golden.txt"), text);
@@ -66,7 +66,7 @@ public sealed class BackupFormatTests
         Assert.Equal(
             StoreCommandStatus.RecordChanged,
             RestoreChunkApplier.Apply(used, new StoredLeaseTable(used), new LoadBackupCommand(default, 0, Entries()), 1));
-        Assert.NotEqual(OperationStatus.Done, CommandCodec.TryRead(CommandCodec.Write(new LoadBackupCommand(default, 0, default)), 3, out _));
+        Assert.NotEqual(OperationStatus.Done, CommandCodec.TryDecode(CommandCodec.Encode(new LoadBackupCommand(default, 0, default)), 3, out _));
     }
 
     [Fact]

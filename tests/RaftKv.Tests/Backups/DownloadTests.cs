@@ -47,7 +47,7 @@ public sealed class DownloadTests
         ConcurrentDictionary<string, long> positions = [];
         UnreliableTarget target = new(files) { BeforeRead = (name, position) => positions[name] = position };
 
-        Assert.Equal(names[0], Place(target).ReadAll(names).First().Name);
+        Assert.Equal(names[0], Place(target).ReadFiles(names).First().Name);
 
         Assert.Equal(BackupReader.ReadAheadFilesMax, positions.Count);
         Assert.All(positions.Values, static position => Assert.InRange(position, 1, BackupDownload.ReadAheadBytesMax - 1));
@@ -73,7 +73,7 @@ public sealed class DownloadTests
             },
         };
 
-        byte[] read = [.. Place(target).ReadAll([name]).SelectMany(static file => file.Content).SelectMany(static piece => piece.ToArray())];
+        byte[] read = [.. Place(target).ReadFiles([name]).SelectMany(static file => file.Content).SelectMany(static piece => piece.ToArray())];
 
         Assert.Equal(content, read);
         Assert.Equal(canSeek, readsAtStart == 1);
@@ -111,7 +111,7 @@ public sealed class DownloadTests
         BackupReader location = TimedPlace(target);
 
         Assert.Equal([name.ToString()], location.ListFileNames());
-        Assert.Equal(content, location.Read(name).SelectMany(static piece => piece.ToArray()));
+        Assert.Equal(content, location.ReadFile(name).SelectMany(static piece => piece.ToArray()));
 
         released.Set();
         Assert.True(abandoned.IsCancellationRequested);
@@ -146,7 +146,7 @@ public sealed class DownloadTests
             },
         };
 
-        foreach (ReadOnlyMemory<byte> _ in TimedPlace(target).Read(name))
+        foreach (ReadOnlyMemory<byte> _ in TimedPlace(target).ReadFile(name))
             _timeouts.Advance(2 * BucketRequest.IdleTimeMax);
 
         Assert.Empty(_reports);

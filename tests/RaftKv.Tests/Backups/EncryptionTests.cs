@@ -100,7 +100,7 @@ public sealed class EncryptionTests : IAsyncDisposable
         await Site.PutAsync(store, "unsaved");
         await Until.True(() => store.BackupStatus!.Failure is not null, "the backup fails");
 
-        Assert.Contains("Nothing is saved or deleted", store.BackupStatus!.Failure, StringComparison.Ordinal);
+        Assert.Contains("No backup is saved or deleted", store.BackupStatus!.Failure, StringComparison.Ordinal);
         await store.DisposeAsync();
         Assert.Equal(files, _site.Files("*"));
     }

@@ -14,9 +14,10 @@ public sealed class RestoreStreamPositionTests
     [InlineData(FileName + " 7 11 times", true)]
     public void A_position_reads_and_writes_the_released_text(string source, bool hasLeaseTimes)
     {
-        RestoreStreamPosition position = new(BackupFileName.Parse(FileName)!, Revision: 7, NewestRevision: 11, hasLeaseTimes, Offset: 500);
+        RestoreStreamPosition position = new(BackupFileName.Parse(FileName)!, Revision: 7, HighestKnownRevision: 11, hasLeaseTimes, Offset: 500);
 
         Assert.Equal(source, Encoding.ASCII.GetString(position.EncodeStreamId()));
-        Assert.Equal(position, RestoreStreamPosition.Decode(new BackupLoadProgress { Source = Encoding.ASCII.GetBytes(source), AppliedBytes = 500 }));
+        Assert.Equal(
+            position, RestoreStreamPosition.Decode(new BackupLoadProgress { StreamId = Encoding.ASCII.GetBytes(source), AppliedBytes = 500 }));
     }
 }

@@ -15,7 +15,7 @@ public sealed class CommandCodecTests
     {
         StoreCommand command = new CommandGenerator(random).Command();
 
-        Assert.Equal(OperationStatus.Done, CommandCodec.TryRead(CommandCodec.Write(command), MachineFormat.Newest, out StoreCommand? read));
+        Assert.Equal(OperationStatus.Done, CommandCodec.TryDecode(CommandCodec.Encode(command), MachineFormat.Newest, out StoreCommand? read));
 
         Assert.Equal(Text.Of(command), Text.Of(read!));
     });
@@ -23,54 +23,54 @@ public sealed class CommandCodecTests
     [Fact]
     public void Every_truncated_command_is_rejected() => Rounds.Run(200, random =>
     {
-        ReadOnlyMemory<byte> bytes = CommandCodec.Write(new CommandGenerator(random).Command());
+        ReadOnlyMemory<byte> bytes = CommandCodec.Encode(new CommandGenerator(random).Command());
         for (int length = 0; length < bytes.Length; length++)
-            Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryRead(bytes[..length], MachineFormat.Newest, out _));
+            Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryDecode(bytes[..length], MachineFormat.Newest, out _));
     });
 
     [Fact]
     public void A_command_with_a_trailing_byte_is_rejected() => Rounds.Run(200, random =>
     {
-        byte[] bytes = [.. CommandCodec.Write(new CommandGenerator(random).Command()).Span, (byte)random.Next(256)];
+        byte[] bytes = [.. CommandCodec.Encode(new CommandGenerator(random).Command()).Span, (byte)random.Next(256)];
 
-        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryRead(bytes, MachineFormat.Newest, out _));
+        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryDecode(bytes, MachineFormat.Newest, out _));
     });
 
     [Fact]
     public void An_unknown_format_is_refused()
     {
-        byte[] bytes = CommandCodec.Write(new CompactCommand(7)).ToArray();
+        byte[] bytes = CommandCodec.Encode(new CompactCommand(7)).ToArray();
         bytes[0] = MachineFormat.Newest + 1;
 
-        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryRead(bytes, MachineFormat.Newest, out StoreCommand? command));
+        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryDecode(bytes, MachineFormat.Newest, out StoreCommand? command));
         Assert.Null(command);
     }
 
     [Fact]
     public void A_command_in_an_inactive_format_is_rejected()
     {
-        byte[] bytes = CommandCodec.Write(new CompactCommand(7)).ToArray();
+        byte[] bytes = CommandCodec.Encode(new CompactCommand(7)).ToArray();
         bytes[0] = MachineFormat.Second;
 
-        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryRead(bytes, MachineFormat.First, out _));
-        Assert.Equal(OperationStatus.Done, CommandCodec.TryRead(bytes, MachineFormat.Second, out _));
+        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryDecode(bytes, MachineFormat.First, out _));
+        Assert.Equal(OperationStatus.Done, CommandCodec.TryDecode(bytes, MachineFormat.Second, out _));
     }
 
     [Fact]
     public void Commands_that_exist_in_the_first_format_are_written_in_that_format() => Rounds.Run(200, random =>
-        Assert.Equal(MachineFormat.First, CommandCodec.Write(new CommandGenerator(random).Command()).Span[0]));
+        Assert.Equal(MachineFormat.First, CommandCodec.Encode(new CommandGenerator(random).Command()).Span[0]));
 
     [Fact]
     public void Decoding_a_command_with_a_flipped_bit_never_throws() => Rounds.Run(2000, random =>
     {
-        byte[] bytes = CommandCodec.Write(new CommandGenerator(random).Command()).ToArray();
+        byte[] bytes = CommandCodec.Encode(new CommandGenerator(random).Command()).ToArray();
         bytes[random.Next(bytes.Length)] ^= (byte)(1 << random.Next(8));
 
-        OperationStatus status = CommandCodec.TryRead(bytes, MachineFormat.Newest, out StoreCommand? command);
+        OperationStatus status = CommandCodec.TryDecode(bytes, MachineFormat.Newest, out StoreCommand? command);
 
         Assert.Equal(status == OperationStatus.Done, command is not null);
         if (command is not null)
-            Assert.Equal(OperationStatus.Done, CommandCodec.TryRead(CommandCodec.Write(command), MachineFormat.Newest, out _));
+            Assert.Equal(OperationStatus.Done, CommandCodec.TryDecode(CommandCodec.Encode(command), MachineFormat.Newest, out _));
     });
 
     [Fact]
@@ -78,18 +78,18 @@ public sealed class CommandCodecTests
         Prop.ForAll<byte[]>(noise =>
         {
             byte[] bytes = [MachineFormat.First, .. noise];
-            OperationStatus status = CommandCodec.TryRead(bytes, MachineFormat.Newest, out StoreCommand? command);
+            OperationStatus status = CommandCodec.TryDecode(bytes, MachineFormat.Newest, out StoreCommand? command);
             return (status == OperationStatus.Done) == (command is not null);
         }).Check(Seeds.ForProperty(Seeds.QuickRounds(5000)));
 
     [Fact]
     public void A_standalone_range_or_an_empty_key_is_rejected_as_a_command()
     {
-        ReadOnlyMemory<byte> range = CommandCodec.Write(new OperationCommand(Operation.Get("k")));
-        ReadOnlyMemory<byte> empty = CommandCodec.Write(new OperationCommand(Operation.Put("", "v")));
+        ReadOnlyMemory<byte> range = CommandCodec.Encode(new OperationCommand(Operation.Get("k")));
+        ReadOnlyMemory<byte> empty = CommandCodec.Encode(new OperationCommand(Operation.Put("", "v")));
 
-        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryRead(range, MachineFormat.Newest, out _));
-        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryRead(empty, MachineFormat.Newest, out _));
+        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryDecode(range, MachineFormat.Newest, out _));
+        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryDecode(empty, MachineFormat.Newest, out _));
     }
 
     [Fact]
@@ -99,9 +99,9 @@ public sealed class CommandCodecTests
         for (int depth = 0; depth < CommandCodec.TransactionDepthMax + 1; depth++)
             transaction = Transaction.Always(Operation.Nested(transaction));
 
-        ReadOnlyMemory<byte> bytes = CommandCodec.Write(new OperationCommand(Operation.Nested(transaction)));
+        ReadOnlyMemory<byte> bytes = CommandCodec.Encode(new OperationCommand(Operation.Nested(transaction)));
 
-        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryRead(bytes, MachineFormat.Newest, out _));
+        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryDecode(bytes, MachineFormat.Newest, out _));
     }
 
     [Fact]
@@ -112,7 +112,7 @@ public sealed class CommandCodecTests
         head.CopyTo(bytes, 0);
 
         long before = GC.GetAllocatedBytesForCurrentThread();
-        OperationStatus status = CommandCodec.TryRead(bytes, MachineFormat.Newest, out _);
+        OperationStatus status = CommandCodec.TryDecode(bytes, MachineFormat.Newest, out _);
 
         Assert.Equal(OperationStatus.InvalidData, status);
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 64 * 1024);

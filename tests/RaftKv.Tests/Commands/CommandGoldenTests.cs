@@ -35,7 +35,7 @@ public sealed class CommandGoldenTests
     {
         StringBuilder text = new();
         foreach (StoreCommand command in Samples)
-            text.Append(Convert.ToHexString(CommandCodec.Write(command).Span)).Append('\n');
+            text.Append(Convert.ToHexString(CommandCodec.Encode(command).Span)).Append('\n');
         if (Environment.GetEnvironmentVariable("RAFTKV_REWRITE") == "1")
             File.WriteAllText(GoldenPath(), text.ToString());
         Assert.Equal(File.ReadAllText(GoldenPath()), text.ToString());
@@ -48,7 +48,7 @@ public sealed class CommandGoldenTests
         Assert.Equal(Samples.Length, golden.Length);
         for (int i = 0; i < golden.Length; i++)
         {
-            Assert.Equal(OperationStatus.Done, CommandCodec.TryRead(Convert.FromHexString(golden[i]), format: 1, out StoreCommand? read));
+            Assert.Equal(OperationStatus.Done, CommandCodec.TryDecode(Convert.FromHexString(golden[i]), activeFormat: 1, out StoreCommand? read));
             Assert.Equal(Text.Of(Samples[i]), Text.Of(read!));
         }
     }

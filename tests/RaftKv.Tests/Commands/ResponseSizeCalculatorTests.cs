@@ -141,7 +141,7 @@ public sealed class ResponseSizeCalculatorTests : IDisposable
     private CollectedResults Apply(int format, bool isAwaited, params Operation[] operations)
     {
         Command[] batch = [.. operations.Select(operation => new Command(
-            new LogPosition(new Term(1), new LogIndex(++_index)), CommandCodec.Write(new OperationCommand(operation)), format))];
+            new LogPosition(new Term(1), new LogIndex(++_index)), CommandCodec.Encode(new OperationCommand(operation)), format))];
         CollectedResults results = new(batch.Length, isAwaited);
         _machine.Apply(batch, results);
         return results;

@@ -16,7 +16,7 @@ public sealed class ResultCodecTests
     {
         StoreResult result = Result(random);
 
-        Assert.Equal(OperationStatus.Done, ResultCodec.TryRead(ResultCodec.Write(result), out StoreResult read));
+        Assert.Equal(OperationStatus.Done, ResultCodec.TryDecode(ResultCodec.Encode(result), out StoreResult read));
 
         Assert.Equal(Text.Of(result), Text.Of(read));
     });
@@ -24,9 +24,9 @@ public sealed class ResultCodecTests
     [Fact]
     public void Every_truncated_result_is_rejected() => Rounds.Run(200, random =>
     {
-        ReadOnlyMemory<byte> bytes = ResultCodec.Write(Result(random));
+        ReadOnlyMemory<byte> bytes = ResultCodec.Encode(Result(random));
         for (int length = 0; length < bytes.Length; length++)
-            Assert.Equal(OperationStatus.InvalidData, ResultCodec.TryRead(bytes[..length], out _));
+            Assert.Equal(OperationStatus.InvalidData, ResultCodec.TryDecode(bytes[..length], out _));
     });
 
     [Fact]
@@ -34,7 +34,7 @@ public sealed class ResultCodecTests
         Prop.ForAll<byte[]>(noise =>
         {
             byte[] bytes = [ResultCodec.Version, 1, .. noise];
-            OperationStatus status = ResultCodec.TryRead(bytes, out StoreResult result);
+            OperationStatus status = ResultCodec.TryDecode(bytes, out StoreResult result);
             return (status == OperationStatus.Done) == (result.Status != default);
         }).Check(Seeds.ForProperty(Seeds.QuickRounds(5000)));
 
@@ -43,7 +43,7 @@ public sealed class ResultCodecTests
         Status = (StoreCommandStatus)random.Range(1, 5),
         Revision = random.Next(long.MaxValue),
         CompactedRevision = random.Next(1000),
-        RequestedRevision = random.Next(1000) - 500,
+        RejectionDetail = random.Next(1000) - 500,
         Operation = random.Chance(0.2) ? null : Operation(random, 3),
     };
 

@@ -38,12 +38,12 @@ public sealed class SecondFormatTests
     {
         ClusterClockReading clock = new(new ClusterTime(4, 5), [(new NodeId(6), 7)]);
 
-        ReadOnlyMemory<byte> bytes = CommandCodec.Write(new RecordLeaseTimesCommand(9, [new LeaseRemainingTime(1, 2, 3)], clock));
+        ReadOnlyMemory<byte> bytes = CommandCodec.Encode(new RecordLeaseTimesCommand(9, [new LeaseRemainingTime(1, 2, 3)], clock));
 
         Assert.Equal([6, 16, 9, 1, 1, 0, 0, 0, 0, 0, 0, 0, 2, 3, 4, 5, 1, 6, 7], bytes.ToArray());
-        Assert.Equal(OperationStatus.Done, CommandCodec.TryRead(bytes, MachineFormat.Sixth, out StoreCommand? read));
-        Assert.Equal(bytes.ToArray(), CommandCodec.Write(read!).ToArray());
-        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryRead(bytes, MachineFormat.Fifth, out _));
+        Assert.Equal(OperationStatus.Done, CommandCodec.TryDecode(bytes, MachineFormat.Sixth, out StoreCommand? read));
+        Assert.Equal(bytes.ToArray(), CommandCodec.Encode(read!).ToArray());
+        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryDecode(bytes, MachineFormat.Fifth, out _));
     }
 
     [Fact]
@@ -51,24 +51,24 @@ public sealed class SecondFormatTests
     {
         foreach (StoreCommand command in _commands)
         {
-            ReadOnlyMemory<byte> bytes = CommandCodec.Write(command);
+            ReadOnlyMemory<byte> bytes = CommandCodec.Encode(command);
 
             Assert.Equal(MachineFormat.Second, bytes.Span[0]);
-            Assert.Equal(OperationStatus.Done, CommandCodec.TryRead(bytes, MachineFormat.Second, out StoreCommand? read));
-            Assert.Equal(bytes.ToArray(), CommandCodec.Write(read!).ToArray());
-            Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryRead(bytes, MachineFormat.First, out _));
+            Assert.Equal(OperationStatus.Done, CommandCodec.TryDecode(bytes, MachineFormat.Second, out StoreCommand? read));
+            Assert.Equal(bytes.ToArray(), CommandCodec.Encode(read!).ToArray());
+            Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryDecode(bytes, MachineFormat.First, out _));
         }
     }
 
     [Fact]
     public void Decoding_truncated_or_corrupt_bytes_never_throws() => Rounds.Run(2000, random =>
     {
-        byte[] bytes = CommandCodec.Write(_commands[random.Next(_commands.Length)]).ToArray();
+        byte[] bytes = CommandCodec.Encode(_commands[random.Next(_commands.Length)]).ToArray();
         int length = random.Next(bytes.Length);
-        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryRead(bytes.AsMemory(0, length), MachineFormat.Second, out _));
+        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryDecode(bytes.AsMemory(0, length), MachineFormat.Second, out _));
 
         bytes[random.Next(bytes.Length)] ^= (byte)(1 << random.Next(8));
-        if (CommandCodec.TryRead(bytes, MachineFormat.Second, out StoreCommand? command) == OperationStatus.Done)
-            Assert.Equal(OperationStatus.Done, CommandCodec.TryRead(CommandCodec.Write(command!), MachineFormat.Second, out _));
+        if (CommandCodec.TryDecode(bytes, MachineFormat.Second, out StoreCommand? command) == OperationStatus.Done)
+            Assert.Equal(OperationStatus.Done, CommandCodec.TryDecode(CommandCodec.Encode(command!), MachineFormat.Second, out _));
     });
 }

@@ -27,7 +27,7 @@ public sealed class KeyCreationOrderIndexTests
             {
                 Command command = new(
                     new LogPosition(new Term(1), new LogIndex(++position)),
-                    CommandCodec.Write(Draw(random, machine.Store.Revision)), MachineFormat.Fourth);
+                    CommandCodec.Encode(Draw(random, machine.Store.Revision)), MachineFormat.Fourth);
                 machine.Apply([command], new CollectedResults(1));
             }
             using MvccReadTransaction newer = machine.Store.BeginRead();
@@ -71,7 +71,7 @@ public sealed class KeyCreationOrderIndexTests
                 : (RangeResult)(await store.TransactAsync(Transaction.Always(Operation.Range(Queue, newest)))).Results[0];
 
             Assert.Equal($"q/new{waiter}", found.Items[0].KeyText);
-            Assert.Equal(length + (2 * (waiter + 1)), store.Reader.CreationIndex.VisitedKeyAndChangeCount);
+            Assert.Equal(length + (2 * (waiter + 1)), store.Reader.CreationOrderIndex.VisitedKeyAndChangeCount);
         }
     }
 

@@ -68,10 +68,10 @@ public sealed class QueueDelayTests
     {
         QueueItemIndex index = new();
         for (int i = 0; index.DelayedItems.Count == i; i++)
-            index.Set(new DelayedItem($"{i}", Start.AddSeconds(i)));
+            index.AddOrReplace(new DelayedItem($"{i}", Start.AddSeconds(i)));
         while (index.DelayedItems.Count > 1)
             index.Remove(index.DelayedItems.Min!.Id);
-        index.Set(new DelayedItem("latest", Start.AddYears(1)));
+        index.AddOrReplace(new DelayedItem("latest", Start.AddYears(1)));
         Assert.False(index.IsNextDelayedItemEvicted);
 
         index.Remove(index.DelayedItems.Min!.Id);

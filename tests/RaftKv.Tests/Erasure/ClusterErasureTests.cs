@@ -75,7 +75,7 @@ public sealed class ClusterErasureTests
         long revision = Run(Store.EraseAsync()).Revision;
         _world.Cluster.Run(1_000_000);
 
-        _world.Run(Leader.Requests!.ProposeAsync(CommandCodec.Write(new EraseCommand(ErasureStep.Working, revision, Follower.Id.Value))));
+        _world.Run(Leader.Requests!.ProposeAsync(CommandCodec.Encode(new EraseCommand(ErasureStep.Working, revision, Follower.Id.Value))));
         _world.Cluster.Run(1_000_000);
 
         Assert.True(Status().IsComplete);
@@ -135,7 +135,7 @@ public sealed class ClusterErasureTests
         SimulatedNode learner = OpenWithLearner();
         _world.Run(Store.Records.ChangeAsync(
             [.. Enumerable.Range(100, FormerMemberRecordCleaner.RecordCountMax + 10).Select(
-                static id => FormerMemberRecords.CreateAddChange(new NodeId(id), address: null))]));
+                static id => FormerMemberRecords.CreateRecordChange(new NodeId(id), address: null))]));
 
         Leave(learner);
         _world.Cluster.Run(2_000_000);

@@ -238,7 +238,7 @@ public sealed class FullStoreTests
     // Simulated members have configured IDs, so they cannot get the default from Peers.
     private void UseDefaultHistoryLimit()
     {
-        RecordChange limit = Store.HistoryMonitor.Policy.CreateObjectsLimitRecord(usedBytes: 0)!;
+        RecordChange limit = Store.HistoryMonitor.Policy.CreateDefaultHistoryLimitRecord(usedBytes: 0)!;
         _world.Run(Store.Records.ChangeAsync([limit]));
     }
 

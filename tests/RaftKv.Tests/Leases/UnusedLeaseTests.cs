@@ -79,11 +79,11 @@ public sealed class UnusedLeaseTests
         using MvccWriteTransaction batch = store.BeginWrite();
         StoredLeaseTable leases = new(batch);
         long[] ids = [TtlLeaseIdRange.MapIntoRange(1), TtlLeaseIdRange.MapIntoRange(2)];
-        Assert.All(ids, id => Assert.True(leases.TryGrant(id, timeToLive: 1000, grantIndex: 1)));
+        Assert.All(ids, id => Assert.True(leases.TryGrant(id, timeToLiveMillis: 1000, grantLogIndex: 1)));
         batch.Put("k"u8, "v"u8, ids[0]);
 
         leases.ApplyRemainingTimes(new RecordLeaseTimesCommand(
-            1, [.. ids.Select(static id => new LeaseRemainingTime(id, 1, LeaseRemainingTime.UnusedLeaseMarker))]), index: 2);
+            1, [.. ids.Select(static id => new LeaseRemainingTime(id, 1, LeaseRemainingTime.UnusedLeaseMarker))]), logIndex: 2);
 
         Assert.Equal([true, false], ids.Select(leases.Exists));
         Assert.NotNull(batch.Get("k"u8));

@@ -40,7 +40,7 @@ public sealed class ApplyMemoryTests : IDisposable
                 heap.Inspect();
             return false;
         }
-        _machine.Settings = new() { HasCloseTimedOut = SampleHeap };
+        _machine.ApplyOptions = new() { HasCloseTimedOut = SampleHeap };
 
         Apply(how == "revoke" ? new RevokeLeaseCommand(Lease) : new OperationCommand(Operation.Delete(KeyRange.All)));
         Apply(Put("one more", 1));
@@ -88,7 +88,7 @@ public sealed class ApplyMemoryTests : IDisposable
     public void A_batch_applies_all_commands_but_builds_responses_only_up_to_its_size_limit()
     {
         Apply(Put("k", Megabyte));
-        _machine.Settings = new() { ResponseBytesMax = 3 * Megabyte };
+        _machine.ApplyOptions = new() { ResponseBytesMax = 3 * Megabyte };
         PutOptions withPrevious = new() { ReturnPrevious = true };
         StoreCommand put = new OperationCommand(Operation.Put("k"u8.ToArray(), new byte[Megabyte], withPrevious));
 
@@ -114,7 +114,7 @@ public sealed class ApplyMemoryTests : IDisposable
         CollectedResults results = new(commands.Length);
         _machine.Apply(
             [.. commands.Select(command =>
-                new Command(new LogPosition(new Term(1), new LogIndex(++_index)), CommandCodec.Write(command), MachineFormat.Newest))],
+                new Command(new LogPosition(new Term(1), new LogIndex(++_index)), CommandCodec.Encode(command), MachineFormat.Newest))],
             results);
         return results;
     }

@@ -110,7 +110,7 @@ public sealed class HistoryBytesTests
             "the bound is known");
         Assert.Equal(isBounded, await store.Records.GetAsync(PredatesPeers) is null);
 
-        await store.Records.ChangeAsync([store.HistoryMonitor.Policy.CreateObjectsLimitRecord(usedBytes: 0)!]);
+        await store.Records.ChangeAsync([store.HistoryMonitor.Policy.CreateDefaultHistoryLimitRecord(usedBytes: 0)!]);
         await Until.True(
             () => store.HistoryMonitor.Policy.ReadLimitBytes() == 256 * Megabyte, "an object or an integration has bounded the small store");
     }

@@ -14,7 +14,7 @@ namespace RaftKv.Tests.Limits;
 public sealed class TransientKeysTests
 {
     private static readonly StoreCommand Declaration = new UpdateRecordsCommand(
-        [TransientValueRuleRecords.CreateAddChange("c/"u8.ToArray(), new byte[1])]);
+        [TransientValueRuleRecords.CreateRecordChange("c/"u8.ToArray(), new byte[1])]);
 
     [Theory]
     [InlineData(MachineFormat.Third, 3000)]
@@ -74,7 +74,7 @@ public sealed class TransientKeysTests
     private static uint Hash(KeyValueStateMachine machine)
     {
         using MvccReadTransaction view = machine.Store.BeginRead();
-        Assert.Equal(RevisionStatus.Ok, view.TryHash(0, TransientValueRuleRecords.Read(view), out uint hash));
+        Assert.Equal(RevisionStatus.Ok, view.TryHash(0, TransientValueRuleRecords.ReadAll(view), out uint hash));
         return hash;
     }
 
@@ -92,7 +92,7 @@ public sealed class TransientKeysTests
     private static void Apply(KeyValueStateMachine machine, List<StoreCommand> log, int format, int batchMax, SplittableRandom random)
     {
         Command[] entries =
-            [.. log.Select((command, i) => new Command(new LogPosition(new Term(1), new LogIndex(i + 1)), CommandCodec.Write(command), format))];
+            [.. log.Select((command, i) => new Command(new LogPosition(new Term(1), new LogIndex(i + 1)), CommandCodec.Encode(command), format))];
         for (int at = 0, count; at < entries.Length; at += count)
         {
             count = Math.Min(1 + random.Next(batchMax), entries.Length - at);

@@ -230,7 +230,7 @@ public sealed class ObjectOutcomeTests
     }
 
     private static Transaction Entry(byte[] key, Posting command) => Transaction.Always(
-        Operation.Put(key, new ObjectLogEntry { Commands = [Old.WriteCommand(command)] }.Write(key, isTransient: false)),
+        Operation.Put(key, new ObjectLogEntry { Commands = [Old.WriteCommand(command)] }.Encode(key, isTransient: false)),
         Operation.Put(Keys.EntryCounterKey.Start, default));
 
     private static ValueTask<int> PostAsync(ReplicatedObject<Journal> replica, int id, PostingKind kind = PostingKind.Valid) =>

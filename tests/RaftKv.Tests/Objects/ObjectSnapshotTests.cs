@@ -62,9 +62,9 @@ public sealed class ObjectSnapshotTests
         for (int i = 0; i < 4; i++)
             await bank.ExecuteAsync(new Note("early"));
         await bank.SnapshotAsync();
-        long snapshot = ObjectSnapshotHeader.Read((await member.Store.GetAsync(Keys.SnapshotHeaderKey.Start))!).CheckpointRevision;
+        long snapshot = ObjectSnapshotHeader.Decode((await member.Store.GetAsync(Keys.SnapshotHeaderKey.Start))!).CheckpointRevision;
         byte[] key = Keys.EntryKey(seenRevision: 3, id: 1);
-        ReadOnlyMemory<byte> late = new ObjectLogEntry { Commands = ["""Note {"Text":"late"}"""u8.ToArray()] }.Write(key, isTransient: true);
+        ReadOnlyMemory<byte> late = new ObjectLogEntry { Commands = ["""Note {"Text":"late"}"""u8.ToArray()] }.Encode(key, isTransient: true);
         await member.Store.TransactAsync(Transaction.Always(Operation.Put(key, late), Operation.Put(Keys.EntryCounterKey.Start, default)));
 
         await new ObjectSnapshotWriter(member.Store.ObjectHostServices, Keys).TruncateLogAsync(snapshot);
@@ -109,8 +109,8 @@ public sealed class ObjectSnapshotTests
                 return member.Store.HistoryMonitor.BytesMax == 256 << 20;
             },
             "the bound holds once the store is large");
-        Assert.Null(member.Store.HistoryMonitor.Policy.CreateObjectsLimitRecord(usedBytes: 64 << 20));
-        Assert.Null(keeping.HistoryMonitor.Policy.CreateObjectsLimitRecord(usedBytes: 0));
+        Assert.Null(member.Store.HistoryMonitor.Policy.CreateDefaultHistoryLimitRecord(usedBytes: 64 << 20));
+        Assert.Null(keeping.HistoryMonitor.Policy.CreateDefaultHistoryLimitRecord(usedBytes: 0));
     }
 
     [Fact]
@@ -243,6 +243,6 @@ public sealed class ObjectSnapshotTests
     {
         await bank.SnapshotAsync();
         await new ObjectSnapshotWriter(store.ObjectHostServices, Keys).TruncateLogAsync(
-            ObjectSnapshotHeader.Read((await store.GetAsync(Keys.SnapshotHeaderKey.Start))!).CheckpointRevision);
+            ObjectSnapshotHeader.Decode((await store.GetAsync(Keys.SnapshotHeaderKey.Start))!).CheckpointRevision);
     }
 }

@@ -216,10 +216,10 @@ public sealed class ReplicatedObjectTests
         Assert.Equal("raftkv/objects/bank/e00000000001a000008000000000ff", Encoding.UTF8.GetString(keys.EntryKey(26, 255)));
         Assert.Equal("raftkv/objects/bank/s00000000001a00000002", Encoding.UTF8.GetString(keys.ChunkKey(26, 2)));
         Assert.Equal(
-            "0101F8B4366501026162", Convert.ToHexString(new ObjectLogEntry { Commands = ["ab"u8.ToArray()] }.Write("k"u8, isTransient: true).Span));
+            "0101F8B4366501026162", Convert.ToHexString(new ObjectLogEntry { Commands = ["ab"u8.ToArray()] }.Encode("k"u8, isTransient: true).Span));
         Assert.Equal(
             "01006A71B8B6000500000000000000",
-            Convert.ToHexString(new ObjectLogEntry { Commands = [], PreviousCheckpointRevision = 5 }.Write("k"u8, isTransient: false).Span));
+            Convert.ToHexString(new ObjectLogEntry { Commands = [], PreviousCheckpointRevision = 5 }.Encode("k"u8, isTransient: false).Span));
         Assert.Equal(
             "0100E556256005000000000000000300000000000000AC020107",
             Convert.ToHexString(new ObjectSnapshotHeader
@@ -228,7 +228,7 @@ public sealed class ReplicatedObjectTests
                 EntryCount = 3,
                 StateLength = 300,
                 StateHash = new byte[] { 7 },
-            }.Write("k"u8).Span));
+            }.Encode("k"u8).Span));
     }
 
     internal static ReplicatedObject<Bank> Open(KeyValueStore store) => store.OpenObject<Bank, BankJson>("bank");

@@ -137,7 +137,7 @@ public sealed class SessionTests : IDisposable
     private StoreResult Apply(Operation operation, WriteDeduplicationStamp stamp, int format = MachineFormat.Second)
     {
         OperationCommand command = new(operation);
-        ReadOnlyMemory<byte> payload = CommandCodec.Write(command, stamp);
+        ReadOnlyMemory<byte> payload = CommandCodec.Encode(command, stamp);
         CollectedResults results = new(1);
         _machine.Apply([new Command(new LogPosition(new Term(1), new LogIndex(++_index)), payload, format)], results);
         return results[0];

@@ -15,7 +15,7 @@ internal sealed class CollectedResults(int count, bool isAwaited = true) : IComm
 
     public void Set(int index, ReadOnlyMemory<byte> result)
     {
-        Assert.Equal(OperationStatus.Done, ResultCodec.TryRead(result, out StoreResult read));
+        Assert.Equal(OperationStatus.Done, ResultCodec.TryDecode(result, out StoreResult read));
         _results[index] = read;
     }
 }

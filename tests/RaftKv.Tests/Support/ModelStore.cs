@@ -175,5 +175,5 @@ internal sealed class ModelStore
         new() { Status = StoreCommandStatus.Applied, Revision = Revision, CompactedRevision = Compacted, Operation = result };
 
     private StoreResult Refuse(StoreCommandStatus status, long requested) =>
-        new() { Status = status, Revision = Revision, CompactedRevision = Compacted, RequestedRevision = requested };
+        new() { Status = status, Revision = Revision, CompactedRevision = Compacted, RejectionDetail = requested };
 }

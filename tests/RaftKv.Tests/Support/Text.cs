@@ -15,7 +15,7 @@ internal static class Text
     };
 
     public static string Of(StoreResult result) =>
-        $"{result.Status} at {result.Revision} from {result.CompactedRevision} asked {result.RequestedRevision}: " +
+        $"{result.Status} at {result.Revision} from {result.CompactedRevision} asked {result.RejectionDetail}: " +
         (result.Operation is null ? "nothing" : Of(result.Operation));
 
     public static string Of(OperationResult result) => result switch

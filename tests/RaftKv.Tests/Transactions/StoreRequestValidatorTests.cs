@@ -136,9 +136,9 @@ public sealed class StoreRequestValidatorTests
     [Fact]
     public void A_request_over_the_limit_is_rejected_with_its_size_and_the_limit()
     {
-        Rules.CheckSize(3 * 512 * 1024);
+        Rules.CheckRequestSize(3 * 512 * 1024);
 
-        InvalidRequestException refusal = Assert.Throws<InvalidRequestException>(() => Rules.CheckSize((3 * 512 * 1024) + 1));
+        InvalidRequestException refusal = Assert.Throws<InvalidRequestException>(() => Rules.CheckRequestSize((3 * 512 * 1024) + 1));
 
         Assert.Equal("The request has 1572865 bytes, the limit is 1572864 (option RequestBytesMax).", refusal.Message);
     }

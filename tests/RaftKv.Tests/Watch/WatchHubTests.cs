@@ -97,7 +97,7 @@ public sealed class WatchHubTests
             if (random.Chance(0.3))
                 index.Remove(waiting[random.Next(waiting.Count)]);
         }
-        waiting.RemoveAll(watcher => watcher.ListNode.List is null);
+        waiting.RemoveAll(watcher => watcher.WaitListNode.List is null);
 
         for (int revision = 1; revision < 10; revision++)
         {

@@ -18,8 +18,8 @@ internal sealed class ConfigFileReader
     // The file's sections, each with the prefix that turns its keys into flag names.
     private static readonly Dictionary<string, string> FlagPrefixBySection = new()
     {
-        [MisspelledSettingDetector.ClientSection] = "",
-        [MisspelledSettingDetector.PeerSection] = "peer-",
+        [MisspelledSettingDetector.ClientSecuritySection] = "",
+        [MisspelledSettingDetector.PeerSecuritySection] = "peer-",
         ["socket-options"] = "socket-",
         ["discovery-config"] = "discovery-",
         ["discovery-client"] = "discovery-",
@@ -38,22 +38,22 @@ internal sealed class ConfigFileReader
     };
 
     private readonly string _path;
-    private readonly FlagValues _values;
+    private readonly FlagValues _flags;
 
     // A value is a Scalar, a list of values, or a dictionary of them.
     private readonly Dictionary<AnchorName, object> _valuesByYamlAnchor = [];
 
-    private ConfigFileReader(string path) => (_path, _values) = (path, new FlagValues { ConfigFilePath = path });
+    private ConfigFileReader(string path) => (_path, _flags) = (path, new FlagValues { ConfigFilePath = path });
 
     /// <exception cref="SettingsException">The file cannot be read, or a value has the wrong type.</exception>
     public static FlagValues Read(string path)
     {
-        ConfigFileReader file = new(path);
-        file.ApplyToFlags(section: null, file.Load());
-        return file._values;
+        ConfigFileReader reader = new(path);
+        reader.ApplyToFlags(section: null, reader.LoadFirstDocument());
+        return reader._flags;
     }
 
-    private Dictionary<string, object> Load()
+    private Dictionary<string, object> LoadFirstDocument()
     {
         try
         {
@@ -63,14 +63,14 @@ internal sealed class ConfigFileReader
             Dictionary<string, object>? settings = null;
             while (parser.TryConsume<DocumentStart>(out _))
             {
-                object document = Parse(parser, 0);
+                object document = ParseNode(parser, 0);
                 parser.Consume<DocumentEnd>();
                 if (document is Scalar scalar && IsNull(scalar))
                     continue;
                 foreach (string key in settings is not null && document is Dictionary<string, object> laterDocument
                     ? [.. laterDocument.Keys]
                     : Array.Empty<string>())
-                    _values.IgnoredSettings.Add((key, "only the file's first document is used"));
+                    _flags.IgnoredSettings.Add((key, "only the file's first document is used"));
                 settings ??= document as Dictionary<string, object>
                     ?? throw new SettingsException($"{_path} holds no settings; write them as name: value");
             }
@@ -96,7 +96,7 @@ internal sealed class ConfigFileReader
     }
 
     // Parses by hand, because YamlDotNet's document model rejects duplicate keys and does not support merge keys.
-    private object Parse(IParser parser, int depth)
+    private object ParseNode(IParser parser, int depth)
     {
         if (parser.TryConsume<AnchorAlias>(out AnchorAlias? alias))
             return _valuesByYamlAnchor.GetValueOrDefault(alias.Value)
@@ -119,7 +119,7 @@ internal sealed class ConfigFileReader
     {
         List<object> items = [];
         while (!parser.TryConsume<SequenceEnd>(out _))
-            items.Add(Parse(parser, depth));
+            items.Add(ParseNode(parser, depth));
         return items;
     }
 
@@ -130,9 +130,9 @@ internal sealed class ConfigFileReader
         while (!parser.TryConsume<MappingEnd>(out _))
         {
             Mark position = parser.Current!.Start;
-            string key = (Parse(parser, depth) as Scalar)?.Value.Trim().ToLowerInvariant()
+            string key = (ParseNode(parser, depth) as Scalar)?.Value.Trim().ToLowerInvariant()
                 ?? throw new YamlException(position, position, "a key is not text; does the file contain an unexpanded {{ }} template?");
-            object value = Parse(parser, depth);
+            object value = ParseNode(parser, depth);
             if (IsSecuritySection(key) && settings.GetValueOrDefault(key) is Dictionary<string, object> && !inheritedKeys.Remove(key))
                 throw new YamlException(position, position, $"{key} appears twice, so its first value would be ignored; merge them");
             if (key != "<<")
@@ -147,7 +147,7 @@ internal sealed class ConfigFileReader
     }
 
     private static bool IsSecuritySection(string? section) =>
-        section is MisspelledSettingDetector.ClientSection or MisspelledSettingDetector.PeerSection;
+        section is MisspelledSettingDetector.ClientSecuritySection or MisspelledSettingDetector.PeerSecuritySection;
 
     private void ApplyToFlags(string? section, Dictionary<string, object> settings)
     {
@@ -155,14 +155,14 @@ internal sealed class ConfigFileReader
         foreach ((string key, object value) in settings)
         {
             // Old etcd sample files repeat the prefix inside the peer section, as in peer-client-cert-auth.
-            string fullName = section == MisspelledSettingDetector.PeerSection && key.StartsWith(prefix, StringComparison.Ordinal)
+            string fullName = section == MisspelledSettingDetector.PeerSecuritySection && key.StartsWith(prefix, StringComparison.Ordinal)
                 ? key
                 : prefix + key;
             string name = FlagAliases.GetValueOrDefault(fullName, fullName);
             if (value is Scalar scalar && IsNull(scalar))
             {
                 if (scalar.Value.Length > 0)
-                    _values.YamlNullLiteralsByFlag[name] = scalar.Value;
+                    _flags.YamlNullLiteralsByFlag[name] = scalar.Value;
             }
             else if (FlagPrefixBySection.ContainsKey(name))
             {
@@ -172,7 +172,7 @@ internal sealed class ConfigFileReader
             else if (FlagTable.FlagsByName.TryGetValue(name, out FlagDefinition? flag))
             {
                 // etcd ignored keys with a repeated prefix, so such a key must not override the same key without the prefix.
-                if (section != MisspelledSettingDetector.PeerSection || fullName != key || !settings.ContainsKey(key[prefix.Length..]))
+                if (section != MisspelledSettingDetector.PeerSecuritySection || fullName != key || !settings.ContainsKey(key[prefix.Length..]))
                     ApplyToFlags(flag, name, value);
             }
             else if (IsSecuritySection(section) && value is not Scalar { Value: "" })
@@ -181,7 +181,7 @@ internal sealed class ConfigFileReader
             }
             else
             {
-                _values.IgnoredSettings.Add((name, "unrecognized key of the configuration file"));
+                _flags.IgnoredSettings.Add((name, "unrecognized key of the configuration file"));
             }
         }
     }
@@ -207,7 +207,7 @@ internal sealed class ConfigFileReader
         // one-member cluster.
         if (text.Length == 0 && name != "initial-cluster")
             return;
-        if (_values.SetOrGetError(flag, text) is { } error)
+        if (_flags.SetOrGetError(flag, text) is { } error)
             throw new SettingsException($"{_path}: invalid value \"{UrlRedactor.RedactAllUrls(text)}\" for {name}: {error}");
     }
 

@@ -126,14 +126,14 @@ internal static class FlagTable
 
     private static IEnumerable<FlagDefinition> IgnoredStorageFlags()
     {
-        const string LogReason = "checkpoints and log truncation are triggered by size";
+        const string LogTruncationReason = "checkpoints and log truncation are triggered by size";
         const string DatabaseReason = "the store has no memory map or batch settings";
         const string SpaceReason = "compaction and space reclamation run incrementally, in the background";
         const string HashCheckReason = "members always compare their states";
         return
         [
-            .. CreateFlags(FlagKind.Number, LogReason, "snapshot-count", "max-snapshots", "max-wals", "wal-file-size"),
-            .. WithExperimentalAlias([.. CreateFlags(FlagKind.Number, LogReason, "snapshot-catchup-entries")]),
+            .. CreateFlags(FlagKind.Number, LogTruncationReason, "snapshot-count", "max-snapshots", "max-wals", "wal-file-size"),
+            .. WithExperimentalAlias([.. CreateFlags(FlagKind.Number, LogTruncationReason, "snapshot-catchup-entries")]),
             .. CreateFlags(FlagKind.Number, DatabaseReason, "backend-batch-limit"),
             .. CreateFlags(FlagKind.Duration, DatabaseReason, "backend-batch-interval"),
             .. CreateFlags(FlagKind.Text, DatabaseReason, "backend-bbolt-freelist-type"),
@@ -185,6 +185,6 @@ internal static class FlagTable
     private static IEnumerable<FlagDefinition> WithExperimentalAlias(params FlagDefinition[] flags) =>
         flags.Select(flag => flag with { HasExperimentalAlias = true });
 
-    private static IEnumerable<FlagDefinition> CreateFlags(FlagKind kind, string help, params string[] names) =>
-        names.Select(name => new FlagDefinition(name, kind, "", help));
+    private static IEnumerable<FlagDefinition> CreateFlags(FlagKind kind, string ignoreReason, params string[] names) =>
+        names.Select(name => new FlagDefinition(name, kind, "", ignoreReason));
 }

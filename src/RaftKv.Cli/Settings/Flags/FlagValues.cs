@@ -15,7 +15,7 @@ internal sealed class FlagValues
     public Dictionary<string, string> YamlNullLiteralsByFlag { get; } = [];
 
     /// <exception cref="SettingsException">The text is not a valid time.</exception>
-    public static DateTimeOffset? ParseTime(string flag, string? text) =>
+    public static DateTimeOffset? ParseTimestamp(string flag, string? text) =>
         text is null ? null
         : TimestampParser.Parse(text)
             ?? throw new SettingsException($"{flag} is \"{SecretRedactor.Redact(text)}\", but must be {TimestampParser.ExpectedFormat}");

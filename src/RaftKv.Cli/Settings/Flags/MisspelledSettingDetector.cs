@@ -8,8 +8,8 @@ namespace RaftKv.Cli.Settings;
 /// </summary>
 internal static class MisspelledSettingDetector
 {
-    public const string ClientSection = "client-transport-security";
-    public const string PeerSection = "peer-transport-security";
+    public const string ClientSecuritySection = "client-transport-security";
+    public const string PeerSecuritySection = "peer-transport-security";
 
     // Shorter names, such as cors, are one letter away from unrelated words.
     private const int CheckedNameLengthMin = 7;
@@ -17,15 +17,16 @@ internal static class MisspelledSettingDetector
     /// <exception cref="SettingsException">An ignored key or variable closely resembles such a setting, and that setting is not set.</exception>
     public static void ThrowIfMisspelled(FlagValues values)
     {
-        IEnumerable<string> flags = FlagTable.SecurityFlags().Select(flag => flag.Name).Concat(FlagTable.FlagsByName.Keys.Where(IsBackupFlag));
-        string[] names = [.. flags.Where(name => !values.IsSet(name)), ClientSection, PeerSection];
+        IEnumerable<string> sensitiveFlagNames = FlagTable.SecurityFlags().Select(flag => flag.Name).Concat(
+            FlagTable.FlagsByName.Keys.Where(IsBackupOrRestoreFlag));
+        string[] candidateNames = [.. sensitiveFlagNames.Where(name => !values.IsSet(name)), ClientSecuritySection, PeerSecuritySection];
         foreach ((string ignoredName, string reason) in values.IgnoredSettings)
         {
             string normalizedName = NormalizeSettingName(ignoredName);
-            if (Array.Find(names, name => IsWithinOneTypo(normalizedName, Normalize(name))) is { } intendedName)
+            if (Array.Find(candidateNames, name => IsWithinOneTypo(normalizedName, Normalize(name))) is { } intendedName)
             {
                 throw new SettingsException($"{ignoredName} would be ignored ({reason}), but looks like a "
-                    + $"{(IsBackupFlag(intendedName) ? "backup" : "security")} setting; "
+                    + $"{(IsBackupOrRestoreFlag(intendedName) ? "backup" : "security")} setting; "
                     + $"write {(IsEnvironmentVariableName(ignoredName) ? FlagDefinition.ToEnvironmentVariableName(intendedName) : intendedName)}, "
                     + "or remove it");
             }
@@ -61,18 +62,19 @@ internal static class MisspelledSettingDetector
 
     private static string NormalizeSettingName(string name) => Normalize(IsEnvironmentVariableName(name) ? name.Split('_', 2)[1] : name);
 
-    private static bool IsBackupFlag(string name) => name.Split('-')[0] is "backup" or "restore";
+    private static bool IsBackupOrRestoreFlag(string name) => name.Split('-')[0] is "backup" or "restore";
 
     private static string Normalize(string name) => string.Concat(name.Where(char.IsLetterOrDigit)).ToUpperInvariant();
 
     // Whether the names differ by at most one added, missing or wrong letter, or by two swapped letters.
-    private static bool IsWithinOneTypo(string actualName, string name)
+    private static bool IsWithinOneTypo(string actualName, string expectedName)
     {
-        int commonPrefixLength = actualName.AsSpan().CommonPrefixLength(name);
-        (string left, string right) = (actualName[commonPrefixLength..], name[commonPrefixLength..]);
-        while (left.Length > 0 && right.Length > 0 && left[^1] == right[^1])
-            (left, right) = (left[..^1], right[..^1]);
-        return name.Length >= CheckedNameLengthMin
-            && ((left.Length <= 1 && right.Length <= 1) || (left is [var first, var second] && right == $"{second}{first}"));
+        int commonPrefixLength = actualName.AsSpan().CommonPrefixLength(expectedName);
+        (string actualRemainder, string expectedRemainder) = (actualName[commonPrefixLength..], expectedName[commonPrefixLength..]);
+        while (actualRemainder.Length > 0 && expectedRemainder.Length > 0 && actualRemainder[^1] == expectedRemainder[^1])
+            (actualRemainder, expectedRemainder) = (actualRemainder[..^1], expectedRemainder[..^1]);
+        return expectedName.Length >= CheckedNameLengthMin
+            && ((actualRemainder.Length <= 1 && expectedRemainder.Length <= 1)
+                || (actualRemainder is [var first, var second] && expectedRemainder == $"{second}{first}"));
     }
 }

@@ -19,19 +19,19 @@ internal static class OptionsFlagBinder<[DynamicallyAccessedMembers(DynamicallyA
 
     /// <summary>Sets the options from their flags.</summary>
     /// <exception cref="SettingsException">A time is invalid.</exception>
-    public static T Apply(T options, FlagValues values)
+    public static T Apply(T options, FlagValues flags)
     {
         foreach (SettingDescriptor descriptor in Descriptors)
         {
             string flag = descriptor.Attribute.CommandLineFlag!;
             descriptor.Property.SetValue(options, descriptor.Type.Name switch
             {
-                nameof(Boolean) => values.GetBool(flag),
-                nameof(Int32) => (int)Math.Clamp(values.GetNumber(flag), 0, int.MaxValue),
-                nameof(Int64) => values.GetNumber(flag),
-                nameof(TimeSpan) => values.GetDuration(flag),
-                nameof(DateTimeOffset) => FlagValues.ParseTime($"--{flag}", values.GetTextOrNull(flag)),
-                _ => (object?)values.GetTextOrNull(flag),
+                nameof(Boolean) => flags.GetBool(flag),
+                nameof(Int32) => (int)Math.Clamp(flags.GetNumber(flag), 0, int.MaxValue),
+                nameof(Int64) => flags.GetNumber(flag),
+                nameof(TimeSpan) => flags.GetDuration(flag),
+                nameof(DateTimeOffset) => FlagValues.ParseTimestamp($"--{flag}", flags.GetTextOrNull(flag)),
+                _ => (object?)flags.GetTextOrNull(flag),
             });
         }
         return options;

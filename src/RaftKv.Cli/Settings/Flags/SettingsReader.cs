@@ -15,7 +15,7 @@ internal static class SettingsReader
         string[] extraArgs = ReadCommandLine(args, values);
         if (extraArgs.Length > 0)
             throw new SettingsException($"'{SecretRedactor.Redact(extraArgs[0])}' is not a valid flag");
-        if ((values.GetTextOrNull("config-file") ?? ReadVariable(environment, "ETCD_CONFIG_FILE")) is not { Length: > 0 } file)
+        if ((values.GetTextOrNull("config-file") ?? ReadVariable(environment, "ETCD_CONFIG_FILE")) is not { Length: > 0 } configFilePath)
         {
             ReadEnvironment(environment, values);
             RecordMisprefixedVariables(environment, values);
@@ -23,7 +23,7 @@ internal static class SettingsReader
             MisspelledSettingDetector.ThrowIfBackupKeyIgnored(values, environment);
             return values;
         }
-        FlagValues fileValues = ConfigFileReader.Read(file);
+        FlagValues fileValues = ConfigFileReader.Read(configFilePath);
         RecordMisprefixedVariables(environment, fileValues);
         MisspelledSettingDetector.ThrowIfMisspelled(fileValues);
         foreach (string name in FlagTable.FlagsByName.Keys.Where(name => name != "config-file"))
@@ -44,42 +44,42 @@ internal static class SettingsReader
             string arg = args[index];
             if (arg.Length < 2 || arg[0] != '-')
                 return args[index..];
-            string text = arg.StartsWith("--", StringComparison.Ordinal) ? arg[2..] : arg[1..];
-            if (text.Length == 0)
+            string argWithoutDashes = arg.StartsWith("--", StringComparison.Ordinal) ? arg[2..] : arg[1..];
+            if (argWithoutDashes.Length == 0)
                 return args[(index + 1)..];
-            string[] parts = text.Split('=', 2);
-            if (!FlagTable.FlagsByName.TryGetValue(parts[0], out FlagDefinition? flag))
-                throw new UsageException($"flag provided but not defined: -{parts[0]}");
-            string? value = parts.Length > 1 ? parts[1] : flag.Kind is FlagKind.Switch or FlagKind.Ignored ? "true" : null;
+            string[] nameAndValue = argWithoutDashes.Split('=', 2);
+            if (!FlagTable.FlagsByName.TryGetValue(nameAndValue[0], out FlagDefinition? flag))
+                throw new UsageException($"flag provided but not defined: -{nameAndValue[0]}");
+            string? value = nameAndValue.Length > 1 ? nameAndValue[1] : flag.Kind is FlagKind.Switch or FlagKind.Ignored ? "true" : null;
             // Never take a known flag as the value. That would silently swallow the next flag after an empty shell variable.
-            if (value is null && ++index < args.Length && !IsFlag(args[index]))
+            if (value is null && ++index < args.Length && !IsKnownFlag(args[index]))
                 value = args[index];
             if (value is null)
-                throw new UsageException($"flag needs an argument: -{parts[0]}");
+                throw new UsageException($"flag needs an argument: -{nameAndValue[0]}");
             if (values.SetOrGetError(flag, value) is { } error)
             {
                 throw new UsageException(flag.Kind == FlagKind.Switch
-                    ? $"invalid boolean value \"{SecretRedactor.Redact(value)}\" for -{parts[0]}: {error}"
-                    : $"invalid value \"{SecretRedactor.Redact(value)}\" for flag -{parts[0]}: {error}");
+                    ? $"invalid boolean value \"{SecretRedactor.Redact(value)}\" for -{nameAndValue[0]}: {error}"
+                    : $"invalid value \"{SecretRedactor.Redact(value)}\" for flag -{nameAndValue[0]}: {error}");
             }
         }
         return [];
     }
 
-    private static bool IsFlag(string arg) =>
+    private static bool IsKnownFlag(string arg) =>
         arg.StartsWith("--", StringComparison.Ordinal) && FlagTable.FlagsByName.ContainsKey(arg[2..].Split('=')[0]);
 
     private static void ReadEnvironment(IDictionary environment, FlagValues values)
     {
-        Dictionary<string, FlagDefinition> flags = FlagTable.FlagsByName.ToDictionary(
+        Dictionary<string, FlagDefinition> flagsByVariableName = FlagTable.FlagsByName.ToDictionary(
             pair => FlagDefinition.ToEnvironmentVariableName(pair.Key), pair => pair.Value);
-        HashSet<FlagDefinition> commandLineFlags = [.. flags.Values.Where(flag => values.IsSet(flag.Name))];
+        HashSet<FlagDefinition> commandLineFlags = [.. flagsByVariableName.Values.Where(flag => values.IsSet(flag.Name))];
         foreach (string name in environment.Keys.OfType<string>().Where(name => name.StartsWith("ETCD_", StringComparison.Ordinal)).Order())
         {
             string value = ReadVariable(environment, name);
             if (value.Length == 0)
                 continue;
-            if (!flags.TryGetValue(name, out FlagDefinition? flag))
+            if (!flagsByVariableName.TryGetValue(name, out FlagDefinition? flag))
             {
                 values.IgnoredSettings.Add((name, "unrecognized environment variable"));
             }
@@ -100,11 +100,11 @@ internal static class SettingsReader
     // here.
     private static void RecordMisprefixedVariables(IDictionary environment, FlagValues values)
     {
-        HashSet<string> variables = [.. FlagTable.FlagsByName.Keys.Select(FlagDefinition.ToEnvironmentVariableName)];
+        HashSet<string> knownVariableNames = [.. FlagTable.FlagsByName.Keys.Select(FlagDefinition.ToEnvironmentVariableName)];
         foreach (string name in environment.Keys.OfType<string>().Where(name => ReadVariable(environment, name).Length > 0).Order())
         {
             if (name.ToUpperInvariant().Split('_', StringSplitOptions.RemoveEmptyEntries) is ["RAFTKV", .. var words]
-                && variables.Contains(FlagDefinition.ToEnvironmentVariableName(string.Join('-', words))))
+                && knownVariableNames.Contains(FlagDefinition.ToEnvironmentVariableName(string.Join('-', words))))
             {
                 values.IgnoredSettings.Add((name, "the server's variables begin with ETCD_"));
             }

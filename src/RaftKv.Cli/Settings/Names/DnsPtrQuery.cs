@@ -63,9 +63,9 @@ internal static class DnsPtrQuery
             socket.ConnectAsync(server, timeout.Token).AsTask().GetAwaiter().GetResult();
         using NetworkStream stream = new(socket);
         stream.Write([0, (byte)query.Length, .. query]);
-        byte[] length = new byte[2];
-        stream.ReadExactly(length);
-        byte[] response = new byte[ReadUInt16(length, 0)];
+        byte[] lengthPrefix = new byte[2];
+        stream.ReadExactly(lengthPrefix);
+        byte[] response = new byte[ReadUInt16(lengthPrefix, 0)];
         stream.ReadExactly(response);
         return response;
     }

@@ -20,15 +20,17 @@ internal static class ReverseDnsResolver
     /// <summary>Returns the names without a trailing dot. The enumeration is lazy, so later sources are queried only if needed.</summary>
     public static IEnumerable<string> GetNames(IPAddress address)
     {
-        string[] hostsFileNames = [.. ReadEntries(HostsFilePath).Where(entry => address.Equals(Parse(entry[0]))).SelectMany(entry => entry[1..])];
+        string[] hostsFileNames =
+            [.. ReadFieldsOfLines(HostsFilePath).Where(fields => address.Equals(ParseAddressOrNull(fields[0]))).SelectMany(fields => fields[1..])];
         foreach (string name in hostsFileNames)
             yield return name.TrimEnd('.');
         // As in Go's resolver, an entry in the hosts file overrides DNS.
         if (hostsFileNames.Length > 0)
             yield break;
-        if (QuerySystemResolver(address) is { } platformName)
-            yield return platformName.TrimEnd('.');
-        IEnumerable<IPAddress> servers = ReadEntries(ResolvConfPath).Where(entry => entry[0] == "nameserver").Select(entry => Parse(entry[1]))
+        if (QuerySystemResolver(address) is { } systemResolvedName)
+            yield return systemResolvedName.TrimEnd('.');
+        IEnumerable<IPAddress> servers = ReadFieldsOfLines(ResolvConfPath).Where(fields => fields[0] == "nameserver").Select(
+            fields => ParseAddressOrNull(fields[1]))
             .OfType<IPAddress>().Take(NameServersMax);
         IEnumerable<IReadOnlyList<string>> responses = servers.Select(server => DnsPtrQuery.Resolve(new(server, DnsPort), address, Timeout));
         foreach (string name in responses.FirstOrDefault(names => names.Count > 0) ?? [])
@@ -48,8 +50,8 @@ internal static class ReverseDnsResolver
         }
     }
 
-    private static IPAddress? Parse(string text) => IPAddress.TryParse(text, out IPAddress? address) ? address : null;
+    private static IPAddress? ParseAddressOrNull(string text) => IPAddress.TryParse(text, out IPAddress? address) ? address : null;
 
-    private static IEnumerable<string[]> ReadEntries(string file) => (File.Exists(file) ? File.ReadAllLines(file) : [])
-        .Select(line => line.Split('#')[0].Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries)).Where(entry => entry.Length > 1);
+    private static IEnumerable<string[]> ReadFieldsOfLines(string file) => (File.Exists(file) ? File.ReadAllLines(file) : [])
+        .Select(line => line.Split('#')[0].Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries)).Where(fields => fields.Length > 1);
 }

@@ -92,37 +92,37 @@ internal sealed class EtcdCertificateValidator
     {
         X509Certificate2 certificate = peer.Certificates[0];
         if (!(peer.WasDialed ? VerifiesServerHost : VerifiesClientHost)
-            || certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault() is not { } names)
+            || certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault() is not { } alternativeNames)
         {
             return null;
         }
-        string[] hosts = [.. names.EnumerateDnsNames()];
-        string[] hostsAndAddresses = [.. hosts, .. names.EnumerateIPAddresses().Select(address => address.ToString())];
-        bool matches = hostsAndAddresses.Length == 0 || peer.Address switch
+        string[] hosts = [.. alternativeNames.EnumerateDnsNames()];
+        string[] hostsAndAddresses = [.. hosts, .. alternativeNames.EnumerateIPAddresses().Select(address => address.ToString())];
+        bool matchesPeerAddress = hostsAndAddresses.Length == 0 || peer.Address switch
         {
             DnsEndPoint dnsEndPoint => MatchesHost(certificate, dnsEndPoint.Host),
             IPEndPoint { Address: var address } => MatchesAddress(certificate, hosts, address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address),
             _ => false,
         };
         string peerHost = (peer.Address as DnsEndPoint)?.Host ?? $"{(peer.Address as IPEndPoint)?.Address}";
-        return matches ? null : $"its certificate is for {string.Join(", ", hostsAndAddresses)}, not for {peerHost}";
+        return matchesPeerAddress ? null : $"its certificate is for {string.Join(", ", hostsAndAddresses)}, not for {peerHost}";
     }
 
     // The reverse lookup comes last. It is the only way to match a wildcard name.
     private static bool MatchesAddress(X509Certificate2 certificate, string[] hosts, IPAddress address) =>
         MatchesHost(certificate, address.ToString())
-        || hosts.Any(host => !host.StartsWith('*') && TryDnsCheck(() => Dns.GetHostAddresses(host).Contains(address)))
+        || hosts.Any(host => !host.StartsWith('*') && CheckIgnoringDnsErrors(() => Dns.GetHostAddresses(host).Contains(address)))
         || (hosts.Length > 0 && ReverseDnsResolver.GetNames(address).Any(name => hosts.Any(host => MatchesHostPattern(host, name))));
 
     // As in etcd, a wildcard covers any number of labels here: *.etcd.svc covers etcd-0.peers.etcd.svc.
-    private static bool MatchesHostPattern(string host, string name) => host.StartsWith("*.", StringComparison.Ordinal)
-        ? name.EndsWith(host[1..], StringComparison.OrdinalIgnoreCase)
-        : name.Equals(host, StringComparison.OrdinalIgnoreCase);
+    private static bool MatchesHostPattern(string pattern, string name) => pattern.StartsWith("*.", StringComparison.Ordinal)
+        ? name.EndsWith(pattern[1..], StringComparison.OrdinalIgnoreCase)
+        : name.Equals(pattern, StringComparison.OrdinalIgnoreCase);
 
     private static bool MatchesHost(X509Certificate2 certificate, string host) =>
         certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false);
 
-    private static bool TryDnsCheck(Func<bool> check)
+    private static bool CheckIgnoringDnsErrors(Func<bool> check)
     {
         try
         {

@@ -11,26 +11,26 @@ internal static class SelfSignedCertificateFiles
     private const int ValidityYearsMax = 1000;
 
     /// <returns>The paths of both files.</returns>
-    public static (string Certificate, string Key) GetOrCreate(string folder, string[] urls, long years)
+    public static (string Certificate, string Key) GetOrCreate(string folder, string[] urls, long validityYears)
     {
-        if (years is < 1 or > ValidityYearsMax)
-            throw new SettingsException($"--self-signed-cert-validity is {years}, but must be 1 to {ValidityYearsMax} years");
+        if (validityYears is < 1 or > ValidityYearsMax)
+            throw new SettingsException($"--self-signed-cert-validity is {validityYears}, but must be 1 to {ValidityYearsMax} years");
         (string Certificate, string Key) files = (Path.Combine(folder, "cert.pem"), Path.Combine(folder, "key.pem"));
         if (File.Exists(files.Certificate) && File.Exists(files.Key))
             return files;
-        SubjectAlternativeNameBuilder names = new();
+        SubjectAlternativeNameBuilder alternativeNames = new();
         foreach (string host in urls.Select(url => new Uri(url).IdnHost).Distinct())
         {
             if (IPAddress.TryParse(host, out IPAddress? address))
-                names.AddIpAddress(address);
+                alternativeNames.AddIpAddress(address);
             else
-                names.AddDnsName(host);
+                alternativeNames.AddDnsName(host);
         }
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         CertificateRequest request = new("O=etcd", key, HashAlgorithmName.SHA256);
-        request.CertificateExtensions.Add(names.Build());
+        request.CertificateExtensions.Add(alternativeNames.Build());
         DateTimeOffset now = TimeProvider.System.GetUtcNow();
-        using X509Certificate2 certificate = request.CreateSelfSigned(now.AddHours(-1), now.AddYears((int)years));
+        using X509Certificate2 certificate = request.CreateSelfSigned(now.AddHours(-1), now.AddYears((int)validityYears));
         OwnerOnlyFiles.CreateDirectory(folder);
         // Write the certificate last, so that a crash never leaves a certificate next to the wrong key.
         RetryingFileOperations.Delete(files.Certificate);

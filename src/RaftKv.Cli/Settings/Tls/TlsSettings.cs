@@ -17,19 +17,19 @@ internal sealed class TlsSettings
     private static readonly string[] PeerRestrictionFlags =
         ["peer-client-cert-auth", "peer-crl-file", "peer-cert-allowed-hostname", "peer-cert-allowed-cn"];
 
-    private readonly FlagValues _values;
+    private readonly FlagValues _flags;
     private readonly string _dataDirectory;
-    private readonly TlsVersionsAndCiphers _algorithms;
+    private readonly TlsVersionsAndCiphers _versionsAndCiphers;
 
     /// <exception cref="SettingsException">The flags contradict each other.</exception>
-    public TlsSettings(FlagValues values, string dataDirectory)
+    public TlsSettings(FlagValues flags, string dataDirectory)
     {
-        (_values, _dataDirectory, _algorithms) = (values, dataDirectory, TlsVersionsAndCiphers.Read(values));
+        (_flags, _dataDirectory, _versionsAndCiphers) = (flags, dataDirectory, TlsVersionsAndCiphers.FromFlags(flags));
         ValidateFlags(ClientFlagPrefix, ClientRestrictionFlags);
         ValidateFlags(PeerFlagPrefix, PeerRestrictionFlags);
-        if (CertificateFiles(PeerFlagPrefix) is not null && values.GetTextOrNull("peer-trusted-ca-file") is null)
+        if (CertificateFiles(PeerFlagPrefix) is not null && flags.GetTextOrNull("peer-trusted-ca-file") is null)
             throw new SettingsException("--peer-trusted-ca-file is missing: members need it to verify each other's certificates");
-        if (values.GetTextOrNull("peer-client-cert-file") is null != values.GetTextOrNull("peer-client-key-file") is null)
+        if (flags.GetTextOrNull("peer-client-cert-file") is null != flags.GetTextOrNull("peer-client-key-file") is null)
             throw new SettingsException("--peer-client-cert-file and --peer-client-key-file must both be present or both absent");
     }
 
@@ -41,21 +41,21 @@ internal sealed class TlsSettings
     /// <summary>The certificates for clients; null when they are served without TLS.</summary>
     public EtcdTls? CreateTlsForClients()
     {
-        if (SecureUrls(ClientFlagPrefix).Length == 0)
+        if (SecureListenUrls(ClientFlagPrefix).Length == 0)
             return null;
-        (string certificate, string key) = CertificateFiles(ClientFlagPrefix) ?? GetOrCreateSelfSignedFiles(ClientFlagPrefix, "client");
-        EtcdCertificateValidator validator = new(_values.GetTextOrNull("client-crl-file"))
+        (string certificateFile, string keyFile) = CertificateFiles(ClientFlagPrefix) ?? GetOrCreateSelfSignedFiles(ClientFlagPrefix, "client");
+        EtcdCertificateValidator validator = new(_flags.GetTextOrNull("client-crl-file"))
         {
-            AllowedHosts = _values.GetList("client-cert-allowed-hostname"),
-            AllowedCommonNames = _values.GetList("client-cert-allowed-cn"),
+            AllowedHosts = _flags.GetList("client-cert-allowed-hostname"),
+            AllowedCommonNames = _flags.GetList("client-cert-allowed-cn"),
         };
         // As in etcd, a trusted CA file alone makes client certificates mandatory.
         return new EtcdTls
         {
-            CertificateFile = certificate,
-            KeyFile = key,
+            CertificateFile = certificateFile,
+            KeyFile = keyFile,
             TrustedRootsFile = TrustedCaFile(ClientFlagPrefix),
-            Policy = _algorithms.CreatePolicy(validator),
+            Policy = _versionsAndCiphers.CreatePolicy(validator),
         };
     }
 
@@ -66,66 +66,68 @@ internal sealed class TlsSettings
     public ICertificateSource? CreatePeerCertificateSource(PeerUrlResolver urlResolver, ILogger logger)
     {
         // Check that the files exist, because configuration templates often name them even when TLS is off.
-        bool canDial = CertificateFiles(PeerFlagPrefix) is var (certificate, key)
-            ? File.Exists(certificate) && File.Exists(key) && File.Exists(TrustedCaFile(PeerFlagPrefix))
-            : _values.GetBool("peer-auto-tls");
-        if (SecureUrls(PeerFlagPrefix).Length == 0 && !canDial)
+        bool canDialWithTls = CertificateFiles(PeerFlagPrefix) is var (certificateFile, keyFile)
+            ? File.Exists(certificateFile) && File.Exists(keyFile) && File.Exists(TrustedCaFile(PeerFlagPrefix))
+            : _flags.GetBool("peer-auto-tls");
+        if (SecureListenUrls(PeerFlagPrefix).Length == 0 && !canDialWithTls)
             return null;
         string? trustedCaFile = TrustedCaFile(PeerFlagPrefix);
         PemCertificateSource CreateSource((string Certificate, string Key) pair) =>
             new(pair.Certificate, pair.Key, trustedCaFile ?? pair.Certificate, null, logger) { AcceptsUnnamed = true };
 
-        EtcdCertificateValidator validator = new(_values.GetTextOrNull("peer-crl-file"))
+        EtcdCertificateValidator validator = new(_flags.GetTextOrNull("peer-crl-file"))
         {
-            AllowedHosts = _values.GetList("peer-cert-allowed-hostname"),
-            AllowedCommonNames = _values.GetList("peer-cert-allowed-cn"),
+            AllowedHosts = _flags.GetList("peer-cert-allowed-hostname"),
+            AllowedCommonNames = _flags.GetList("peer-cert-allowed-cn"),
             VerifiesServerHost = trustedCaFile is not null,
             VerifiesClientHost = trustedCaFile is not null
-                && !_values.GetBool("experimental-peer-skip-client-san-verification") && !_values.GetBool("peer-skip-client-san-verification"),
+                && !_flags.GetBool("experimental-peer-skip-client-san-verification") && !_flags.GetBool("peer-skip-client-san-verification"),
         };
         PemCertificateSource listeningSource = CreateSource(CertificateFiles(PeerFlagPrefix) ?? GetOrCreateSelfSignedFiles(PeerFlagPrefix, "peer"));
         PemCertificateSource dialingSource = CertificateFiles("peer-client-") is { } files ? CreateSource(files) : listeningSource;
         return new PeerCertificateSource(
-            listeningSource, dialingSource, _algorithms.CreatePolicy(validator), TrustsAnybody: trustedCaFile is null, urlResolver);
+            listeningSource, dialingSource, _versionsAndCiphers.CreatePolicy(validator), TrustsAnybody: trustedCaFile is null, urlResolver);
     }
 
     private void ValidateFlags(string flagPrefix, params string[] flagsNeedingCa)
     {
-        if (SecureUrls(flagPrefix) is not [var firstUrl, ..])
+        if (SecureListenUrls(flagPrefix) is not [var firstUrl, ..])
             return;
-        if (CertificateFiles(flagPrefix) is null && !_values.GetBool($"{flagPrefix}auto-tls"))
+        if (CertificateFiles(flagPrefix) is null && !_flags.GetBool($"{flagPrefix}auto-tls"))
             throw new SettingsException($"cannot listen on TLS for {new Uri(firstUrl).Authority}: KeyFile and CertFile are not presented");
         // Fail if there is no CA. Otherwise the server would admit every client although it was configured to verify them.
         if (TrustedCaFile(flagPrefix) is null && flagsNeedingCa.FirstOrDefault(IsEnabled) is { } flag)
             throw new SettingsException($"--{flag} needs --{flagPrefix}trusted-ca-file, with the CA certificates to verify against");
     }
 
-    private IEnumerable<(string, string)> FindIgnoredRestrictions(string listeners, string[] restrictions) =>
-        from url in _values.GetUrls(listeners).Where(url => !EtcdUrlParser.IsSecure(url))
-        from flag in restrictions.Where(IsEnabled)
+    private IEnumerable<(string, string)> FindIgnoredRestrictions(string listenUrlsFlag, string[] restrictionFlags) =>
+        from url in _flags.GetUrls(listenUrlsFlag).Where(url => !EtcdUrlParser.IsSecure(url))
+        from flag in restrictionFlags.Where(IsEnabled)
         select ($"--{flag}", $"{url} has no TLS, so no certificate is checked there");
 
     private bool IsEnabled(string flag) =>
-        FlagTable.FlagsByName[flag].Kind == FlagKind.Switch ? _values.GetBool(flag) : _values.GetText(flag).Length > 0;
+        FlagTable.FlagsByName[flag].Kind == FlagKind.Switch ? _flags.GetBool(flag) : _flags.GetText(flag).Length > 0;
 
-    private string[] SecureUrls(string flagPrefix)
+    private string[] SecureListenUrls(string flagPrefix)
     {
         string[] flags = flagPrefix == PeerFlagPrefix
             ? ["listen-peer-urls"]
             : ["listen-client-urls", "listen-client-http-urls", "listen-metrics-urls"];
-        return [.. flags.SelectMany(_values.GetUrls).Where(EtcdUrlParser.IsSecure)];
+        return [.. flags.SelectMany(_flags.GetUrls).Where(EtcdUrlParser.IsSecure)];
     }
 
-    private string? TrustedCaFile(string flagPrefix) => _values.GetTextOrNull($"{flagPrefix}trusted-ca-file");
+    private string? TrustedCaFile(string flagPrefix) => _flags.GetTextOrNull($"{flagPrefix}trusted-ca-file");
 
     private (string Certificate, string Key)? CertificateFiles(string prefix) =>
-        _values.GetTextOrNull($"{prefix}cert-file") is { } certificate && _values.GetTextOrNull($"{prefix}key-file") is { } key
-            ? (certificate, key)
+        _flags.GetTextOrNull($"{prefix}cert-file") is { } certificateFile && _flags.GetTextOrNull($"{prefix}key-file") is { } keyFile
+            ? (certificateFile, keyFile)
             : null;
 
     private (string Certificate, string Key) GetOrCreateSelfSignedFiles(string flagPrefix, string folder) => SelfSignedCertificateFiles.GetOrCreate(
-        Path.Combine(_dataDirectory, "fixtures", folder), flagPrefix == PeerFlagPrefix ? _values.GetUrls("listen-peer-urls") : SecureUrls(flagPrefix),
-        _values.GetNumber("self-signed-cert-validity"));
+        Path.Combine(_dataDirectory, "fixtures", folder), flagPrefix == PeerFlagPrefix
+            ? _flags.GetUrls("listen-peer-urls")
+            : SecureListenUrls(flagPrefix),
+        _flags.GetNumber("self-signed-cert-validity"));
 
     private sealed record PeerCertificateSource(
         PemCertificateSource ListeningSource, PemCertificateSource DialingSource, TlsPolicy Policy, bool TrustsAnybody, PeerUrlResolver UrlResolver)

@@ -12,15 +12,15 @@ internal sealed record TlsVersionsAndCiphers(SslProtocols Protocols, CipherSuite
         [TlsCipherSuite.TLS_AES_128_GCM_SHA256, TlsCipherSuite.TLS_AES_256_GCM_SHA384, TlsCipherSuite.TLS_CHACHA20_POLY1305_SHA256];
 
     /// <exception cref="SettingsException">A version or cipher suite is unknown, or the flags contradict each other.</exception>
-    public static TlsVersionsAndCiphers Read(FlagValues values)
+    public static TlsVersionsAndCiphers FromFlags(FlagValues flags)
     {
-        (string minText, string maxText) = (values.GetText("tls-min-version"), values.GetText("tls-max-version"));
+        (string minText, string maxText) = (flags.GetText("tls-min-version"), flags.GetText("tls-max-version"));
         (SslProtocols min, SslProtocols max) = (ParseVersion(minText) ?? SslProtocols.Tls12, ParseVersion(maxText) ?? SslProtocols.Tls13);
         if (min > max)
             throw new SettingsException($"min version ({minText}) is greater than max version ({maxText})");
         // On a platform without TLS 1.3, requesting it fails every connection. SslProtocols.None lets the system choose.
         SslProtocols protocols = min == max || OperatingSystem.IsLinux() ? min | max : SslProtocols.None;
-        TlsCipherSuite[] suites = [.. values.GetList("cipher-suites").Select(ParseCipherSuite)];
+        TlsCipherSuite[] suites = [.. flags.GetList("cipher-suites").Select(ParseCipherSuite)];
         if (suites.Length == 0)
             return new TlsVersionsAndCiphers(protocols, null);
         if (min == SslProtocols.Tls13)

@@ -28,7 +28,7 @@ internal sealed class LocalDigestVerifier(NodeDriverOptions options, ITransport 
     /// <summary>Whether consecutive slices that cover the whole state have matched.</summary>
     public bool HasWholeStateMatched { get; private set; }
 
-    public void Add(AttestedInput localDigest, NodeId leader, long nowTick)
+    public void RecordAndSendToLeader(AttestedInput localDigest, NodeId leader, long nowTick)
     {
         _digests.Add(localDigest);
         if (_digests.Count > RetainedDigestsMax)

@@ -27,7 +27,7 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
     // Three fields: the start of the next slice, the log entry of the last slice, and whether other entries were appended during this pass.
     private ReadOnlyMemory<byte> _nextSliceStart;
     private LogIndex _lastSliceLogIndex;
-    private bool _hasNewEntries;
+    private bool _hasLogGrownDuringPass;
     private bool _isComparisonPassRunning;
 
     private bool _passLacksMajorityDigest;
@@ -76,11 +76,11 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
         if (round == _rounds[^1])
         {
             _awaitsLocalDigest = false;
-            _hasNewEntries |= !localDigest.From.IsEmpty && localDigest.Position.Index != _lastSliceLogIndex.Next;
+            _hasLogGrownDuringPass |= !localDigest.From.IsEmpty && localDigest.Position.Index != _lastSliceLogIndex.Next;
             (_nextSliceStart, _lastSliceLogIndex) = (localDigest.Next, localDigest.Position.Index);
             bool isPassComplete = _nextSliceStart.IsEmpty;
-            _isComparisonPassRunning = !isPassComplete || _hasNewEntries;
-            _hasNewEntries &= !isPassComplete;
+            _isComparisonPassRunning = !isPassComplete || _hasLogGrownDuringPass;
+            _hasLogGrownDuringPass &= !isPassComplete;
         }
         RecordDigest(options.Self, localDigest.Digest, round);
         return round.MajorityDigest;
@@ -88,15 +88,15 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
 
     /// <summary>Records another member's digest.</summary>
     /// <returns>The majority's digest if this one completed the majority; otherwise empty.</returns>
-    public ReadOnlyMemory<byte> RecordDigest(NodeId from, SliceNotice notice)
+    public ReadOnlyMemory<byte> RecordDigest(NodeId from, SliceNotice peerDigest)
     {
         long incarnation = _configuration.IncarnationOf(from);
         bool isEligible = _configuration.IsMember(from) && !_configuration.IsWitness(from)
-            && (incarnation == 0 || incarnation == notice.Incarnation);
-        if (_term == Term.Zero || !isEligible || FindRound(notice.Position) is not { } round)
+            && (incarnation == 0 || incarnation == peerDigest.Incarnation);
+        if (_term == Term.Zero || !isEligible || FindRound(peerDigest.Position) is not { } round)
             return default;
         bool hadMajority = !round.MajorityDigest.IsEmpty;
-        RecordDigest(from, notice.Digest, round);
+        RecordDigest(from, peerDigest.Digest, round);
         if (hadMajority)
             SendMajorityDigest(from, round);
         return hadMajority ? default : round.MajorityDigest;
@@ -126,7 +126,7 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
 
     private void BeginTerm(Term term, long nowTick)
     {
-        (_term, _nextRoundTick, _awaitsLocalDigest, _nextSliceStart, _lastSliceLogIndex, _hasNewEntries, _isComparisonPassRunning) =
+        (_term, _nextRoundTick, _awaitsLocalDigest, _nextSliceStart, _lastSliceLogIndex, _hasLogGrownDuringPass, _isComparisonPassRunning) =
             (term, nowTick + options.AttestationTicks, false, default, LogIndex.Zero, false, false);
         _rounds.Clear();
     }

@@ -10,14 +10,14 @@ namespace RaftKv.Node.Driver;
 internal sealed class StateDivergenceDetector
 {
     private readonly DriverContext _context;
-    private readonly StateDigestCoordinator _roundCoordinator;
+    private readonly StateDigestCoordinator _digestCoordinator;
     private readonly LocalDigestVerifier _digestVerifier;
     private int _rebuildsSinceLastMatch;
 
     public StateDivergenceDetector(DriverContext context, Configuration initialConfiguration)
     {
         _context = context;
-        _roundCoordinator = new StateDigestCoordinator(context.Options, context.Transport, context.Observer);
+        _digestCoordinator = new StateDigestCoordinator(context.Options, context.Transport, context.Observer);
         _digestVerifier = new LocalDigestVerifier(context.Options, context.Transport);
         _rebuildsSinceLastMatch = context.Options.Rebuilds;
         SetConfiguration(initialConfiguration);
@@ -33,17 +33,17 @@ internal sealed class StateDivergenceDetector
     public bool IsStateDivergedOrCorrupt => DivergedSlice is not null || CorruptionError is not null;
 
     /// <summary>Whether this member is the leader and has found that the states differ, with no majority for any of them.</summary>
-    public bool StatesDifferWithoutMajority => _roundCoordinator.StatesDifferWithoutMajority;
+    public bool StatesDifferWithoutMajority => _digestCoordinator.StatesDifferWithoutMajority;
 
     /// <summary>The number of rebuilds since the whole state last matched the majority's.</summary>
     public int RebuildsSinceLastMatch => _rebuildsSinceLastMatch;
 
-    public void SetConfiguration(Configuration configuration) => _roundCoordinator.SetConfiguration(configuration);
+    public void SetConfiguration(Configuration configuration) => _digestCoordinator.SetConfiguration(configuration);
 
     public void Tick(LogFormat activeFormat)
     {
         DriverState state = _context.State;
-        _roundCoordinator.Tick(state.CurrentTick, _context.Core, state.AppliedIndex, activeFormat);
+        _digestCoordinator.Tick(state.CurrentTick, _context.Core, state.AppliedIndex, activeFormat);
         _digestVerifier.Tick(_context.Core.Leader, state.CurrentTick);
     }
 
@@ -52,15 +52,17 @@ internal sealed class StateDivergenceDetector
     {
         if (localDigest.Damage is { } damage)
             _context.Observer.StateDamaged(localDigest.Position, damage);
-        _digestVerifier.Add(localDigest, _context.State.Leader, _context.State.CurrentTick);
-        CompareWithMajority(localDigest.Position, _roundCoordinator.RecordLocalDigest(localDigest));
+        _digestVerifier.RecordAndSendToLeader(localDigest, _context.State.Leader, _context.State.CurrentTick);
+        CompareWithMajority(localDigest.Position, _digestCoordinator.RecordLocalDigest(localDigest));
     }
 
     /// <summary>Handles a digest or a verdict from another member.</summary>
-    public void OnPeerDigest(NodeId from, AttestationNotice notice)
+    public void OnPeerDigest(NodeId from, AttestationNotice digestMessage)
     {
-        ReadOnlyMemory<byte> majorityDigest = notice is SliceNotice slice ? _roundCoordinator.RecordDigest(from, slice) : notice.Digest;
-        CompareWithMajority(notice.Position, majorityDigest);
+        ReadOnlyMemory<byte> majorityDigest = digestMessage is SliceNotice slice
+            ? _digestCoordinator.RecordDigest(from, slice)
+            : digestMessage.Digest;
+        CompareWithMajority(digestMessage.Position, majorityDigest);
     }
 
     /// <summary>Called after a snapshot has replaced the local state.</summary>
@@ -88,11 +90,11 @@ internal sealed class StateDivergenceDetector
     /// <summary>Describes a slice by its start, in hexadecimal.</summary>
     public static string DescribeSlice(AttestedInput slice)
     {
-        const int bytesMax = 32;
+        const int shownBytesMax = 32;
         ReadOnlySpan<byte> sliceStart = slice.From.Span;
         string startText = sliceStart.IsEmpty
             ? "at the beginning"
-            : $"at {Convert.ToHexStringLower(sliceStart[..Math.Min(bytesMax, sliceStart.Length)])}";
+            : $"at {Convert.ToHexStringLower(sliceStart[..Math.Min(shownBytesMax, sliceStart.Length)])}";
         return slice.Damage is { } damage ? $"{startText} ({damage})" : startText;
     }
 }

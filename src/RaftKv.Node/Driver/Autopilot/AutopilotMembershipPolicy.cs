@@ -12,41 +12,42 @@ internal static class AutopilotMembershipPolicy
 {
     /// <summary>Returns the most urgent step, or null if nothing is to be done.</summary>
     /// <param name="members">All members, ordered by ID. The configuration must not be joint.</param>
-    /// <param name="rules">The target number of voters and the timeouts.</param>
-    public static MembershipDecision? Decide(IReadOnlyList<MemberHealth> members, AutopilotSettings rules)
+    /// <param name="settings">The target number of voters and the timeouts.</param>
+    public static MembershipDecision? Decide(IReadOnlyList<MemberHealth> members, AutopilotSettings settings)
     {
         // Without a quorum a change cannot be committed, and would only obstruct a recovery.
         if (!IsQuorum(members, member => !member.IsUnreachable))
             return null;
-        return ReplaceFailedVoter(members, rules) ?? PromoteLearners(members, rules)
-            ?? DemoteSurplusVoter(members, rules) ?? RemoveGoneLearners(members, rules) ?? StepDownIfDraining(members)
-            ?? RebalanceVoterPlacement(members) ?? RebalanceToSurviveZoneLoss(members, rules);
+        return ReplaceFailedVoter(members, settings) ?? PromoteLearners(members, settings)
+            ?? DemoteSurplusVoter(members, settings) ?? RemoveStoppedOrDeadLearners(members, settings) ?? StepDownIfDraining(members)
+            ?? RebalanceVoterPlacement(members) ?? RebalanceToSurviveZoneLoss(members, settings);
     }
 
     /// <summary>
     /// Whether the cluster needs another voter. A learner is then promoted once it has been fit for long enough and any failing voter has timed out.
     /// </summary>
-    public static bool NeedsAnotherVoter(IReadOnlyList<MemberHealth> members, AutopilotSettings rules)
+    public static bool NeedsAnotherVoter(IReadOnlyList<MemberHealth> members, AutopilotSettings settings)
     {
-        MemberHealth[] projectedMembers =
+        MemberHealth[] membersAfterTimeouts =
             [.. members.Select(member => member.IsUnreachable || member.IsBehind ? member with { UnreachableTicks = long.MaxValue } : member)];
-        AutopilotSettings immediateRules = rules with { PromoteAfterTicks = 0 };
-        return (ReplaceFailedVoter(projectedMembers, immediateRules) ?? PromoteLearners(projectedMembers, immediateRules)) is not null;
+        AutopilotSettings settingsWithoutDelay = settings with { PromoteAfterTicks = 0 };
+        return (ReplaceFailedVoter(membersAfterTimeouts, settingsWithoutDelay)
+            ?? PromoteLearners(membersAfterTimeouts, settingsWithoutDelay)) is not null;
     }
 
     /// <summary>
     /// Whether a stopping voter will be demoted if it waits, because there is a surplus voter or a reachable learner to replace it.
     /// </summary>
-    public static bool CanReplaceVoterSoon(IReadOnlyList<MemberHealth> members, AutopilotSettings rules) =>
-        members.Count(member => member.HasVote) > rules.TargetVoterCount
+    public static bool CanReplaceVoterSoon(IReadOnlyList<MemberHealth> members, AutopilotSettings settings) =>
+        members.Count(member => member.HasVote) > settings.TargetVoterCount
         || members.Any(member => member is { Kind: MemberKind.Learner, IsUnreachable: false, IsStopping: false });
 
     /// <summary>
     /// Whether a voter could ever be demoted: there is a surplus voter, or a learner that is not stopping, even if that learner is slow or
     /// unreachable.
     /// </summary>
-    public static bool CanEverReplaceVoter(IReadOnlyList<MemberHealth> members, AutopilotSettings rules) =>
-        members.Count(member => member.HasVote) > rules.TargetVoterCount || members.Any(member => member is { HasVote: false, IsStopping: false });
+    public static bool CanEverReplaceVoter(IReadOnlyList<MemberHealth> members, AutopilotSettings settings) =>
+        members.Count(member => member.HasVote) > settings.TargetVoterCount || members.Any(member => member is { HasVote: false, IsStopping: false });
 
     /// <summary>Whether the voters that respond, have caught up and are not stopping are a quorum.</summary>
     public static bool HasHealthyQuorum(IReadOnlyList<MemberHealth> members) => IsQuorum(members, member => member.TicksEligibleAsVoter is not null);
@@ -59,27 +60,27 @@ internal static class AutopilotMembershipPolicy
         members.Any(member => member is { HasVote: false, IsStopping: true, IsDraining: false });
 
     private static bool IsQuorum(IReadOnlyList<MemberHealth> members, Func<MemberHealth, bool> isAvailable) =>
-        !QuorumLossDiagnosis.IsLost(members.Count(member => member.HasVote), members.Count(member => member.HasVote && isAvailable(member)));
+        !QuorumLossDiagnosis.IsQuorumLost(members.Count(member => member.HasVote), members.Count(member => member.HasVote && isAvailable(member)));
 
     // Replaces a voter that is dead, cannot write or is stopping. A stopping voter may return soon, so the other failed voters are replaced first.
     // The leader is replaced last.
-    private static MembershipDecision? ReplaceFailedVoter(IReadOnlyList<MemberHealth> members, AutopilotSettings rules)
+    private static MembershipDecision? ReplaceFailedVoter(IReadOnlyList<MemberHealth> members, AutopilotSettings settings)
     {
-        bool hasSurplusVoters = members.Count(member => member.HasVote) > rules.TargetVoterCount;
+        bool hasSurplusVoters = members.Count(member => member.HasVote) > settings.TargetVoterCount;
         IEnumerable<MemberHealth> failedVoters = members
             .Where(member => member.Kind == MemberKind.Voter
-                && (member.IsStopping || member.UnreachableTicks >= rules.ReplaceAfterTicks || member.BehindTicks >= rules.ReplaceAfterTicks))
+                && (member.IsStopping || member.UnreachableTicks >= settings.ReplaceAfterTicks || member.BehindTicks >= settings.ReplaceAfterTicks))
             .OrderBy(member => member.IsLeader).ThenBy(member => member.IsStopping);
         foreach (MemberHealth voter in failedVoters)
         {
             MemberHealth? successor = hasSurplusVoters
                 ? null
-                : PromotableLearners(members, voter.IsStopping ? 0 : rules.PromoteAfterTicks, excluded: voter).FirstOrDefault();
+                : PromotableLearners(members, voter.IsStopping ? 0 : settings.PromoteAfterTicks, outgoingVoter: voter).FirstOrDefault();
             if ((successor is null && !hasSurplusVoters) || (voter.IsLeader && HasStoppingLearner(members)))
                 continue;
 
             // Delay promoting a higher ordinal. If a StatefulSet scales to zero, that pod stops moments later, and low ordinals must stay voters.
-            if (voter.IsStopping && successor?.PodOrdinal > voter.PodOrdinal && voter.StoppingTicks < rules.PromoteAfterTicks)
+            if (voter.IsStopping && successor?.PodOrdinal > voter.PodOrdinal && voter.StoppingTicks < settings.PromoteAfterTicks)
                 continue;
             if (voter.IsLeader && ChooseNextLeader(members) is { } nextLeader)
                 return new($"Leadership moves to member {nextLeader.Id}, because leader {voter.Id} is shutting down.")
@@ -98,12 +99,12 @@ internal static class AutopilotMembershipPolicy
 
     // Adds voters, but only to reach an odd number. An even number tolerates no more failures than the odd number below it. With two voters, neither
     // could be restarted.
-    private static MembershipDecision? PromoteLearners(IReadOnlyList<MemberHealth> members, AutopilotSettings rules)
+    private static MembershipDecision? PromoteLearners(IReadOnlyList<MemberHealth> members, AutopilotSettings settings)
     {
         int voterCount = members.Count(member => member.HasVote);
-        int promotionCount = Math.Min(rules.TargetVoterCount - voterCount, voterCount % 2 == 0 ? 1 : 2);
+        int promotionCount = Math.Min(settings.TargetVoterCount - voterCount, voterCount % 2 == 0 ? 1 : 2);
         List<NodeId> promotedLearners = [];
-        while (promotedLearners.Count < promotionCount && PromotableLearners(members, rules.PromoteAfterTicks).FirstOrDefault() is { } successor)
+        while (promotedLearners.Count < promotionCount && PromotableLearners(members, settings.PromoteAfterTicks).FirstOrDefault() is { } successor)
         {
             promotedLearners.Add(successor.Id);
             members = [.. members.Select(member => member == successor ? successor with { Kind = MemberKind.Voter } : member)];
@@ -111,7 +112,7 @@ internal static class AutopilotMembershipPolicy
         return promotionCount > 0 && promotedLearners.Count == promotionCount
             ? new(
                 $"Promoting {MemberListFormatter.Format(promotedLearners)}, "
-                    + $"because Voters is {rules.TargetVoterCount} and the cluster has {voterCount}.")
+                    + $"because Voters is {settings.TargetVoterCount} and the cluster has {voterCount}.")
             {
                 MembersToPromote = promotedLearners,
             }
@@ -120,22 +121,22 @@ internal static class AutopilotMembershipPolicy
 
     // Demotes a surplus voter, but only if the number of voters is even. With an odd number that would lower the fault tolerance, so the demotion
     // waits until a voter stops or dies.
-    private static MembershipDecision? DemoteSurplusVoter(IReadOnlyList<MemberHealth> members, AutopilotSettings rules)
+    private static MembershipDecision? DemoteSurplusVoter(IReadOnlyList<MemberHealth> members, AutopilotSettings settings)
     {
         int voterCount = members.Count(member => member.HasVote);
-        if (voterCount <= rules.TargetVoterCount || voterCount % 2 != 0)
+        if (voterCount <= settings.TargetVoterCount || voterCount % 2 != 0)
             return null;
         MemberHealth? voter = members.Where(member => member is { Kind: MemberKind.Voter, IsLeader: false })
             .OrderBy(member => member.IsHealthy).ThenByDescending(member => CountVotersInZone(members, member.Zone)).FirstOrDefault();
         return voter is null
             ? null
-            : new($"Member {voter.Id} becomes a learner, because Voters is {rules.TargetVoterCount} and the cluster has {voterCount}.")
+            : new($"Member {voter.Id} becomes a learner, because Voters is {settings.TargetVoterCount} and the cluster has {voterCount}.")
             {
                 MembersToDemote = [voter.Id],
             };
     }
 
-    private static MembershipDecision? RemoveGoneLearners(IReadOnlyList<MemberHealth> members, AutopilotSettings rules)
+    private static MembershipDecision? RemoveStoppedOrDeadLearners(IReadOnlyList<MemberHealth> members, AutopilotSettings settings)
     {
         NodeId[] stoppedLearners = [.. members.Where(member => member is { HasVote: false, MayExit: true } or
             { HasVote: false, IsStopping: true, IsUnreachable: true }).Select(member => member.Id)];
@@ -145,7 +146,7 @@ internal static class AutopilotMembershipPolicy
                 MembersToRemove = stoppedLearners,
             };
         NodeId[] deadLearners =
-            [.. members.Where(member => !member.HasVote && member.UnreachableTicks >= rules.RemoveAfterTicks).Select(member => member.Id)];
+            [.. members.Where(member => !member.HasVote && member.UnreachableTicks >= settings.RemoveAfterTicks).Select(member => member.Id)];
         return deadLearners.Length > 0
             ? new($"Removing {MemberListFormatter.Format(deadLearners)}, because no response arrived within RemoveMemberAfter.")
             {
@@ -173,7 +174,7 @@ internal static class AutopilotMembershipPolicy
 
     // A bootstrap or a rollout can leave a quorum in one zone, and then no learner is proven yet. So a single swap that ends this state may promote
     // a learner that is about as old as that zone's youngest voter, or that succeeds a voter of its own zone. If it crashes, a quorum remains.
-    private static MembershipDecision? RebalanceToSurviveZoneLoss(IReadOnlyList<MemberHealth> members, AutopilotSettings rules)
+    private static MembershipDecision? RebalanceToSurviveZoneLoss(IReadOnlyList<MemberHealth> members, AutopilotSettings settings)
     {
         MemberHealth[] voters = [.. members.Where(member => member.HasVote)];
         int failuresTolerated = (voters.Length - 1) / 2;
@@ -182,7 +183,7 @@ internal static class AutopilotMembershipPolicy
         if (majorityZoneVoters.Length != failuresTolerated + 1 || voters.Any(member => member.TicksEligibleAsVoter is null || member.Zone is null))
             return null;
         MemberHealth? voter = majorityZoneVoters.FirstOrDefault(member => member is { Kind: MemberKind.Voter, IsLeader: false });
-        MemberHealth? successor = PromotableLearners(members, rules.PromoteAfterTicks).FirstOrDefault(
+        MemberHealth? successor = PromotableLearners(members, settings.PromoteAfterTicks).FirstOrDefault(
             learner => learner is { Zone: not null, HasCrashedRecently: false }
             && CountVotersInZone(members, learner.Zone) < failuresTolerated
             && (learner.IsInZoneWithStoppedVoter || 2 * learner.TicksEligibleAcrossTerms > majorityZoneVoters[0].LeaderContactTicks));
@@ -210,7 +211,7 @@ internal static class AutopilotMembershipPolicy
     {
         foreach (MemberHealth voter in members.Where(member => member.Kind == MemberKind.Voter).OrderByDescending(member => member.PodOrdinal))
         {
-            MemberHealth? successor = StablePromotableLearners(members, excluded: voter).FirstOrDefault(
+            MemberHealth? successor = StablePromotableLearners(members, outgoingVoter: voter).FirstOrDefault(
                 learner => learner.PodOrdinal < voter.PodOrdinal
                 && (learner.Zone == voter.Zone || CountVotersInZone(members, learner.Zone) < CountVotersInZone(members, voter.Zone)));
             if (successor is null)
@@ -234,15 +235,15 @@ internal static class AutopilotMembershipPolicy
     // The learners that can be promoted, best first: those that have not crashed, then by fewest voters in the zone, then proven, then lowest
     // ordinal, then fit for longest.
     private static IEnumerable<MemberHealth> PromotableLearners(
-        IReadOnlyList<MemberHealth> members, long eligibleTicksMin, MemberHealth? excluded = null) => members
+        IReadOnlyList<MemberHealth> members, long eligibleTicksMin, MemberHealth? outgoingVoter = null) => members
         .Where(member => member.Kind == MemberKind.Learner && member.TicksEligibleAsVoter >= eligibleTicksMin)
         .OrderBy(member => member.HasCrashedRecently)
-        .ThenBy(member => CountVotersInZone(members, member.Zone) - (excluded is not null && excluded.Zone == member.Zone ? 1 : 0))
+        .ThenBy(member => CountVotersInZone(members, member.Zone) - (outgoingVoter is not null && outgoingVoter.Zone == member.Zone ? 1 : 0))
         .ThenByDescending(member => member.IsStablyEligibleAsVoter).ThenBy(member => member.PodOrdinal ?? int.MaxValue)
         .ThenByDescending(member => member.TicksEligibleAsVoter);
 
-    private static IEnumerable<MemberHealth> StablePromotableLearners(IReadOnlyList<MemberHealth> members, MemberHealth? excluded = null) =>
-        PromotableLearners(members, eligibleTicksMin: 0, excluded).Where(member => member.IsStablyEligibleAsVoter);
+    private static IEnumerable<MemberHealth> StablePromotableLearners(IReadOnlyList<MemberHealth> members, MemberHealth? outgoingVoter = null) =>
+        PromotableLearners(members, eligibleTicksMin: 0, outgoingVoter).Where(member => member.IsStablyEligibleAsVoter);
 
     private static int CountVotersInZone(IReadOnlyList<MemberHealth> members, string? zone) =>
         members.Count(member => member.HasVote && member.Zone == zone);

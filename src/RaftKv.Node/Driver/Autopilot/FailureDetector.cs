@@ -27,11 +27,11 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
 
     // The zones in which a long-running voter has recently shut down, each with its number of voters before that.
     private readonly Dictionary<string, (int Voters, long Tick)> _zonesWithStoppedVoter = [];
-    private long? _firstTick;
+    private long? _firstAssessmentTick;
 
-    // The commit index of one to two election timeouts ago. A member below it counts as behind. _nextCaughtUpThreshold holds its replacement.
-    private LogIndex _caughtUpThreshold = commitIndex;
-    private (long Tick, LogIndex Commit) _nextCaughtUpThreshold = (0, commitIndex);
+    // The commit index of one to two election timeouts ago. A member below it counts as behind. _nextCaughtUpIndexMin holds its replacement.
+    private LogIndex _caughtUpIndexMin = commitIndex;
+    private (long Tick, LogIndex Commit) _nextCaughtUpIndexMin = (0, commitIndex);
 
     private long StableAfterTicks => (long)StableAfterElectionTimeouts * options.ElectionTicks;
 
@@ -45,7 +45,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     {
         if (LatestReportOf(member) is { } previousReport && previousReport.SessionId != report.SessionId)
         {
-            Forget(member);
+            ForgetMember(member);
             if (!previousReport.IsShuttingDown)
                 _crashedMembers.Add(member);
         }
@@ -60,12 +60,12 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     public MemberHealth[] AssessMembers(RaftStatus status, long nowTick)
     {
         Configuration configuration = status.Configuration;
-        _firstTick ??= nowTick;
-        if (nowTick - _nextCaughtUpThreshold.Tick >= options.ElectionTicks)
-            (_caughtUpThreshold, _nextCaughtUpThreshold) = (_nextCaughtUpThreshold.Commit, (nowTick, status.Commit));
+        _firstAssessmentTick ??= nowTick;
+        if (nowTick - _nextCaughtUpIndexMin.Tick >= options.ElectionTicks)
+            (_caughtUpIndexMin, _nextCaughtUpIndexMin) = (_nextCaughtUpIndexMin.Commit, (nowTick, status.Commit));
         foreach (NodeId removedMember in _reports.Keys.Union(_behindSinceTick.Keys).Except(configuration.Members()).ToArray())
         {
-            Forget(removedMember);
+            ForgetMember(removedMember);
             // Unlike the other records, these survive the member's restart: a voter that restarts before it has caught up is still failing.
             _behindSinceTick.Remove(removedMember);
             _crashedMembers.Remove(removedMember);
@@ -98,7 +98,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     {
         if (eligibleTicks is null)
             _stableTicksBeforeTerm.Remove(member);
-        else if (eligibleTicks == 0 && nowTick - _firstTick <= FailoverElectionTimeouts * options.ElectionTicks)
+        else if (eligibleTicks == 0 && nowTick - _firstAssessmentTick <= FailoverElectionTimeouts * options.ElectionTicks)
             _stableTicksBeforeTerm[member] = uptimeTicks;
         return (eligibleTicks ?? 0) + _stableTicksBeforeTerm.GetValueOrDefault(member);
     }
@@ -106,11 +106,11 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     private MemberHealth AssessMember(PeerStatus peer, Configuration configuration, long nowTick)
     {
         MemberStatusReport? report = LatestReportOf(peer.Peer);
-        bool isBehind = peer.HasAnswered && (peer.State == PeerState.Snapshot || peer.Match < _caughtUpThreshold);
-        bool isEligible = peer.HasAnswered && peer.SilentTicks < options.ElectionTicks && !isBehind && peer.Match > LogIndex.Zero
+        bool isBehind = peer.HasAnswered && (peer.State == PeerState.Snapshot || peer.Match < _caughtUpIndexMin);
+        bool isEligibleAsVoter = peer.HasAnswered && peer.SilentTicks < options.ElectionTicks && !isBehind && peer.Match > LogIndex.Zero
             && report is { IsShuttingDown: false } && configuration.IncarnationOf(peer.Peer) != 0
             && peer.Formats?.Covers(configuration.Format) == true;
-        long? eligibleTicks = TrackConditionTicks(_eligibleSinceTick, peer.Peer, isEligible, nowTick);
+        long? eligibleTicks = TrackConditionTicks(_eligibleSinceTick, peer.Peer, isEligibleAsVoter, nowTick);
         long uptimeTicks = (long)(report?.UptimeInElectionTimeouts ?? 0) * options.ElectionTicks;
         long stableTicks = UpdateStableTicks(peer.Peer, eligibleTicks, uptimeTicks, nowTick);
         if (stableTicks >= StableAfterTicks)
@@ -152,7 +152,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
 
     private static int ShutdownPhase(MemberStatusReport? report) => report is { IsDraining: true } ? 1 : report is { IsStopping: true } ? 2 : 0;
 
-    private void Forget(NodeId member)
+    private void ForgetMember(NodeId member)
     {
         _reports.Remove(member);
         _eligibleSinceTick.Remove(member);

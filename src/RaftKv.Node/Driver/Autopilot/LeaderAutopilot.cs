@@ -13,9 +13,9 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
     private const int ResendAfterElectionTimeouts = 5;
 
     private readonly NodeDriverOptions _options = context.Options;
-    private readonly FailureDetector _detector = new(context.Options, context.Core.Commit);
+    private readonly FailureDetector _failureDetector = new(context.Options, context.Core.Commit);
     private readonly Dictionary<NodeId, (LeaderHealthReport Report, long Tick)> _sentReports = [];
-    private readonly AutopilotSettings? _rules = context.Options.Voters == 0 ? null : new AutopilotSettings(
+    private readonly AutopilotSettings? _settings = context.Options.Voters == 0 ? null : new AutopilotSettings(
         context.Options.Voters, PromoteAfterTicks: context.Options.ElectionTicks, context.Options.ReplaceVoterTicks,
         context.Options.RemoveMemberTicks);
 
@@ -30,7 +30,7 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
     /// <summary>Records a member's report. The response is sent after the next assessment.</summary>
     public void RecordReport(NodeId member, MemberStatusReport report)
     {
-        _detector.RecordReport(member, report);
+        _failureDetector.RecordReport(member, report);
         _sentReports.Remove(member);
         if (report.IsShuttingDown)
             context.Core.Wake();
@@ -40,18 +40,18 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
     public void Tick(MemberStatusReport localReport)
     {
         // With manual membership, assess only twice per election timeout, because a host may lead thousands of groups.
-        if (_rules is null && _health is not null && context.State.CurrentTick < _nextAssessmentTick)
+        if (_settings is null && _health is not null && context.State.CurrentTick < _nextAssessmentTick)
             return;
         _nextAssessmentTick = context.State.CurrentTick + _options.ElectionTicks / 2;
-        _detector.RecordReport(_options.Self, localReport);
+        _failureDetector.RecordReport(_options.Self, localReport);
         RaftStatus status = context.Core.Status;
-        MemberHealth[] members = _detector.AssessMembers(status, context.State.CurrentTick);
+        MemberHealth[] members = _failureDetector.AssessMembers(status, context.State.CurrentTick);
         bool isConfigStable = status.Commit >= status.ConfigurationIndex && !status.Configuration.IsJoint;
         UpdateHealth(members, status);
         SendReports(members, status.Configuration, isConfigStable);
-        if (_rules is not null && isConfigStable && leadershipTransfer.CurrentAttemptTarget == NodeId.None
-            && AutopilotMembershipPolicy.Decide(members, _rules) is { } decision)
-            Execute(decision, status.Configuration);
+        if (_settings is not null && isConfigStable && leadershipTransfer.CurrentAttemptTarget == NodeId.None
+            && AutopilotMembershipPolicy.Decide(members, _settings) is { } decision)
+            ExecuteDecision(decision, status.Configuration);
     }
 
     private void UpdateHealth(MemberHealth[] members, RaftStatus status)
@@ -71,36 +71,38 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
     {
         foreach (NodeId removedMember in _sentReports.Keys.Where(member => !configuration.IsMember(member)).ToArray())
             _sentReports.Remove(removedMember);
-        bool hasVoterVacancy = _rules is not null && (configuration.IsJoint || AutopilotMembershipPolicy.NeedsAnotherVoter(members, _rules));
-        bool hasNoReplacementVoter = _rules is not null && !configuration.IsJoint && !AutopilotMembershipPolicy.CanEverReplaceVoter(members, _rules);
-        bool isQuorumSafe = _rules is not null && isConfigStable && AutopilotMembershipPolicy.HasHealthyQuorum(members);
-        bool areVotersFinal = _rules is null
-            || (isConfigStable && (hasNoReplacementVoter || (isQuorumSafe && !AutopilotMembershipPolicy.CanReplaceVoterSoon(members, _rules))));
+        bool hasVoterVacancy = _settings is not null && (configuration.IsJoint || AutopilotMembershipPolicy.NeedsAnotherVoter(members, _settings));
+        bool hasNoReplacementVoter = _settings is not null && !configuration.IsJoint
+            && !AutopilotMembershipPolicy.CanEverReplaceVoter(members, _settings);
+        bool hasHealthyQuorum = _settings is not null && isConfigStable && AutopilotMembershipPolicy.HasHealthyQuorum(members);
+        bool isNoVoterChangeExpected = _settings is null
+            || (isConfigStable
+                && (hasNoReplacementVoter || (hasHealthyQuorum && !AutopilotMembershipPolicy.CanReplaceVoterSoon(members, _settings))));
         bool isLeaderLeaving = members.Any(member => member is { IsLeader: true, IsStopping: true })
             && members.Any(member => member.TicksEligibleAsVoter is not null);
         Configuration committedConfiguration = context.Core.ConfigurationAt(context.Core.Commit);
         foreach (MemberHealth member in members)
         {
             bool mayExit = member is { IsStopping: true, IsDraining: false }
-                && (areVotersFinal || (!member.HasVote && !committedConfiguration.IsVoter(member.Id)));
-            mayExit &= !member.IsLeader || _rules is null || !AutopilotMembershipPolicy.HasStoppingLearner(members);
-            bool isSpareLearner = _rules is null || (member is { HasVote: false, TicksEligibleAsVoter: not null } && !hasVoterVacancy);
-            LeaderHealthReport report = new(Term, _detector.LatestReportOf(member.Id)?.SessionId ?? 0, mayExit, isSpareLearner, _health)
+                && (isNoVoterChangeExpected || (!member.HasVote && !committedConfiguration.IsVoter(member.Id)));
+            mayExit &= !member.IsLeader || _settings is null || !AutopilotMembershipPolicy.HasStoppingLearner(members);
+            bool isSpareLearner = _settings is null || (member is { HasVote: false, TicksEligibleAsVoter: not null } && !hasVoterVacancy);
+            LeaderHealthReport report = new(Term, _failureDetector.LatestReportOf(member.Id)?.SessionId ?? 0, mayExit, isSpareLearner, _health)
             {
-                HasQuorumWithoutMember = member.IsStopping && isQuorumSafe,
+                HasQuorumWithoutMember = member.IsStopping && hasHealthyQuorum,
                 HasNoReplacementVoter = hasNoReplacementVoter,
                 IsLeaderLeaving = isLeaderLeaving,
             };
             if (member.IsLeader)
                 ReportToSelf = report;
             else
-                Send(member.Id, report);
+                SendReportIfDue(member.Id, report);
             if (mayExit)
-                _detector.MarkAllowedToExit(member.Id);
+                _failureDetector.MarkAllowedToExit(member.Id);
         }
     }
 
-    private void Send(NodeId member, LeaderHealthReport report)
+    private void SendReportIfDue(NodeId member, LeaderHealthReport report)
     {
         if (_sentReports.TryGetValue(member, out (LeaderHealthReport Report, long Tick) lastSent) && lastSent.Report == report
             && context.State.CurrentTick - lastSent.Tick < ResendAfterElectionTimeouts * _options.ElectionTicks)
@@ -112,7 +114,7 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
     }
 
     // If the core rejects the decision, the next tick decides again.
-    private void Execute(MembershipDecision decision, Configuration configuration)
+    private void ExecuteDecision(MembershipDecision decision, Configuration configuration)
     {
         if (!decision.MembersToRemove.All(member => TryProposeRemovalRecord(member, configuration)))
             return;

@@ -96,19 +96,19 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
     public void OnReport(NodeId from, ReadOnlySpan<byte> bytes)
     {
         if (MemberStatusReport.Decode(bytes) is { } memberReport)
-            GetLeaderAutopilot()?.RecordReport(from, memberReport);
+            GetOrCreateLeaderAutopilot()?.RecordReport(from, memberReport);
         else if (LeaderHealthReport.Decode(bytes) is { } leaderReport && from == context.Core.Leader && leaderReport.Term == context.Core.Term)
-            ApplyReport(leaderReport);
+            ApplyLeaderReport(leaderReport);
     }
 
     public void Tick()
     {
         if (context.State.IsQuiesced)
             return;
-        if (GetLeaderAutopilot() is { } leaderAutopilot)
+        if (GetOrCreateLeaderAutopilot() is { } leaderAutopilot)
         {
             leaderAutopilot.Tick(LocalReport);
-            ApplyReport(leaderAutopilot.ReportToSelf);
+            ApplyLeaderReport(leaderAutopilot.ReportToSelf);
             return;
         }
 
@@ -116,10 +116,10 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
         // later. With manual membership, report only to get the cluster's health in response.
         bool isUrgent = HasAutomaticMembership && (ReportForThisSession is null || _isStopping || _isDraining);
         if (isUrgent || (context.State.CurrentTick % _options.ElectionTicks == 0 && (HasAutomaticMembership || Health is null)))
-            SendReport();
+            SendReportToLeader();
     }
 
-    private LeaderAutopilot? GetLeaderAutopilot() => _leaderAutopilot = context.Core.Role != Role.Leader ? null
+    private LeaderAutopilot? GetOrCreateLeaderAutopilot() => _leaderAutopilot = context.Core.Role != Role.Leader ? null
         : _leaderAutopilot?.Term == context.Core.Term ? _leaderAutopilot
         : new LeaderAutopilot(context, leadershipTransfer);
 
@@ -127,10 +127,10 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
     {
         phaseFlag = true;
         context.Core.Wake();
-        SendReport();
+        SendReportToLeader();
     }
 
-    private void ApplyReport(LeaderHealthReport? report)
+    private void ApplyLeaderReport(LeaderHealthReport? report)
     {
         _lastLeaderReport = report;
         _leaderContactPeriod = (LeaderContactStartTick, context.State.CurrentTick);
@@ -139,7 +139,7 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
             _leavingLearners = report.HasNoReplacementVoter ? LatestConfiguration.Learners.ToArray() : null;
     }
 
-    private void SendReport()
+    private void SendReportToLeader()
     {
         if (context.Core.Leader != NodeId.None && context.Core.Leader != _options.Self)
             context.Transport.SendDatagram(context.Core.Leader, ReportHeardInput.DatagramChannelOf(_options.Group), LocalReport.Encode());

@@ -35,11 +35,11 @@ public sealed class EnvelopePool
     }
 
     /// <summary>Returns a buffer of at least the given size, or null if the size is too large to pool.</summary>
-    internal byte[]? Rent(int bytes)
+    internal byte[]? Rent(int lengthMin)
     {
-        if (bytes > BufferBytesMax)
+        if (lengthMin > BufferBytesMax)
             return null;
-        int sizeClass = (bytes - 1) / SizeClassStepBytes;
+        int sizeClass = (lengthMin - 1) / SizeClassStepBytes;
         lock (_lock)
         {
             if (_freeBySizeClass[sizeClass] is { Count: > 0 } freeBuffers)
@@ -52,16 +52,16 @@ public sealed class EnvelopePool
     }
 
     /// <summary>Returns a buffer that is no longer in use.</summary>
-    internal void Return(byte[] memory)
+    internal void Return(byte[] buffer)
     {
         if (_overwritesOnReturn)
-            memory.AsSpan().Fill(0xDB);
+            buffer.AsSpan().Fill(0xDB);
         lock (_lock)
         {
-            if (_pooledBytes + memory.Length > _pooledBytesMax)
+            if (_pooledBytes + buffer.Length > _pooledBytesMax)
                 return;
-            _pooledBytes += memory.Length;
-            (_freeBySizeClass[memory.Length / SizeClassStepBytes - 1] ??= new Stack<byte[]>()).Push(memory);
+            _pooledBytes += buffer.Length;
+            (_freeBySizeClass[buffer.Length / SizeClassStepBytes - 1] ??= new Stack<byte[]>()).Push(buffer);
         }
     }
 }

@@ -17,13 +17,13 @@ internal sealed class ConfigurationCommitNotifier
     {
         (_onCommitted, _core) = (options.MembersCommitted ?? (static _ => { }), core);
         if (initialStatus.Commit > LogIndex.Zero)
-            Notify(initialStatus.Commit);
+            ReportConfigurationAt(initialStatus.Commit);
         if (initialStatus.ConfigurationIndex > initialStatus.Commit)
             _uncommittedConfigIndex = initialStatus.ConfigurationIndex;
     }
 
     /// <summary>Called when a new configuration takes effect.</summary>
-    public void OnConfigurationChanged(ConfigurationChanged changed) => _uncommittedConfigIndex = changed.Index;
+    public void OnConfigurationChanged(ConfigurationChanged change) => _uncommittedConfigIndex = change.Index;
 
     /// <summary>Reports the current configuration if it has just been committed.</summary>
     public void NotifyIfCommitted()
@@ -31,11 +31,11 @@ internal sealed class ConfigurationCommitNotifier
         if (_uncommittedConfigIndex is not { } pendingIndex || _core.Commit < pendingIndex)
             return;
         _uncommittedConfigIndex = null;
-        Notify(_core.Commit);
+        ReportConfigurationAt(_core.Commit);
     }
 
     // Reports nothing for an empty configuration, which a node has while it waits to be added or readmitted.
-    private void Notify(LogIndex commitIndex)
+    private void ReportConfigurationAt(LogIndex commitIndex)
     {
         Configuration committedConfiguration = _core.ConfigurationAt(commitIndex);
         if (!committedConfiguration.Voters.IsEmpty)

@@ -25,37 +25,37 @@ internal sealed class DuplicateBootstrapGuard
     private static readonly LogIndex FirstEntryIndex = new(1);
 
     private readonly DriverContext _context;
-    private readonly Configuration _initialMembers;
+    private readonly Configuration _initialConfiguration;
     private readonly SortedSet<NodeId> _membersYetToRespond = [];
     private readonly SortedSet<NodeId> _unreachableMembers = [];
     private readonly SortedSet<NodeId> _membersWithEmptyLog = [];
 
     // The members that have the group's data, each with an index that is committed there.
     private readonly SortedDictionary<NodeId, LogIndex> _membersWithData = [];
-    private NodeId[] _blockingMembers = [];
-    private LogIndex _requiredIndex;
-    private bool _isDone;
+    private NodeId[] _awaitedMembers = [];
+    private LogIndex _candidateLogIndexMin;
+    private bool _isGuardLifted;
 
     public DuplicateBootstrapGuard(DriverContext context, RaftStatus initialStatus)
     {
-        (_context, _initialMembers) = (context, initialStatus.Configuration);
-        _isDone = initialStatus.Last.Index != LogIndex.Zero || !_initialMembers.IsVoter(initialStatus.Self);
-        if (_isDone)
+        (_context, _initialConfiguration) = (context, initialStatus.Configuration);
+        _isGuardLifted = initialStatus.Last.Index != LogIndex.Zero || !_initialConfiguration.IsVoter(initialStatus.Self);
+        if (_isGuardLifted)
             return;
-        _membersYetToRespond.UnionWith(_initialMembers.Members().Where(member => member != initialStatus.Self));
-        UpdateRequiredIndex();
+        _membersYetToRespond.UnionWith(_initialConfiguration.Members().Where(member => member != initialStatus.Self));
+        UpdateCandidateLogIndexMin();
     }
 
     /// <summary>Why this member does not bootstrap, and the remedy. Null if nothing prevents it.</summary>
-    public string? BlockedReason { get; private set; }
+    public string? BootstrapBlockedReason { get; private set; }
 
     /// <summary>Handles another node's membership notice.</summary>
     public void OnAnnouncement(NodeId from, MemberNotice announcement)
     {
-        if (_isDone)
+        if (_isGuardLifted)
             return;
         _membersYetToRespond.Remove(from);
-        if (announcement.Index == LogIndex.Zero && _initialMembers.IsVoter(from))
+        if (announcement.Index == LogIndex.Zero && _initialConfiguration.IsVoter(from))
             _membersWithEmptyLog.Add(from);
         else
             _membersWithEmptyLog.Remove(from);
@@ -64,7 +64,7 @@ internal sealed class DuplicateBootstrapGuard
             _membersWithData.Remove(from);
         else if (announcement.IsCommitted || !announcement.Configuration.Incarnations.IsEmpty)
             MarkHasData(from, announcement.IsCommitted ? announcement.Index : FirstEntryIndex);
-        UpdateRequiredIndex();
+        UpdateCandidateLogIndexMin();
     }
 
     /// <summary>Records that a member is unreachable.</summary>
@@ -76,24 +76,24 @@ internal sealed class DuplicateBootstrapGuard
 
     public void Tick()
     {
-        if (_isDone)
+        if (_isGuardLifted)
             return;
         (RaftCore core, NodeDriverOptions options) = (_context.Core, _context.Options);
         bool isAdmitted = options.Incarnation != 0 && core.ConfigurationAt(core.Commit).IncarnationOf(options.Self) == options.Incarnation;
-        _isDone = isAdmitted || (core.Commit > LogIndex.Zero && core.Commit >= _requiredIndex);
-        if (_isDone)
+        _isGuardLifted = isAdmitted || (core.Commit > LogIndex.Zero && core.Commit >= _candidateLogIndexMin);
+        if (_isGuardLifted)
         {
             _membersWithData.Clear();
             _membersYetToRespond.Clear();
         }
-        UpdateRequiredIndex();
+        UpdateCandidateLogIndexMin();
 
         // Keep announcing the empty log, so that members that start later learn that this member has no data.
-        bool shouldAnnounce = _blockingMembers.Length > 0 || (_membersWithData.Count > 0 && _context.State.CurrentTick % options.ElectionTicks == 0);
+        bool shouldAnnounce = _awaitedMembers.Length > 0 || (_membersWithData.Count > 0 && _context.State.CurrentTick % options.ElectionTicks == 0);
         if (!shouldAnnounce || core.Leader != NodeId.None || core.Status.Last.Index != LogIndex.Zero)
             return;
-        MemberNotice emptyLogAnnouncement = new(options.Group, LogIndex.Zero, IsCommitted: true, _initialMembers);
-        foreach (NodeId member in _initialMembers.Members().Where(member => member != options.Self))
+        MemberNotice emptyLogAnnouncement = new(options.Group, LogIndex.Zero, IsCommitted: true, _initialConfiguration);
+        foreach (NodeId member in _initialConfiguration.Members().Where(member => member != options.Self))
             _context.Transport.SendMembers(member, emptyLogAnnouncement);
     }
 
@@ -107,25 +107,25 @@ internal sealed class DuplicateBootstrapGuard
     private void MarkHasData(NodeId member, LogIndex commitIndex) =>
         _membersWithData[member] = LogIndex.Max(_membersWithData.GetValueOrDefault(member), commitIndex);
 
-    private void UpdateRequiredIndex()
+    private void UpdateCandidateLogIndexMin()
     {
         // Check who is awaited before collecting who has data. A handshake updates the two in the opposite order, so no member is missed.
-        _blockingMembers = [.. _membersYetToRespond.Where(IsStillWaitingFor)];
-        foreach (NodeId memberWithData in _isDone ? [] : _context.Options.TakeMembersWithData?.Invoke() ?? [])
+        _awaitedMembers = [.. _membersYetToRespond.Where(IsStillWaitingFor)];
+        foreach (NodeId memberWithData in _isGuardLifted ? [] : _context.Options.TakeMembersWithData?.Invoke() ?? [])
             MarkHasData(memberWithData, FirstEntryIndex);
-        LogIndex requiredIndex = _membersWithData.Count > 0
+        LogIndex candidateLogIndexMin = _membersWithData.Count > 0
             ? _membersWithData.Values.Max()
-            : _blockingMembers.Length > 0 ? FirstEntryIndex : LogIndex.Zero;
-        if (requiredIndex != _requiredIndex)
-            _context.Core.RequireLog(_requiredIndex = requiredIndex);
-        BlockedReason = _membersWithData.Count > 0
+            : _awaitedMembers.Length > 0 ? FirstEntryIndex : LogIndex.Zero;
+        if (candidateLogIndexMin != _candidateLogIndexMin)
+            _context.Core.RequireLog(_candidateLogIndexMin = candidateLogIndexMin);
+        BootstrapBlockedReason = _membersWithData.Count > 0
             ? DescribeMembersWithData()
-            : _blockingMembers.Length > 0 && HasWaited(ResponseWaitElectionTimeouts) ? DescribeAwaitedMembers() : null;
+            : _awaitedMembers.Length > 0 && HasWaited(ResponseWaitElectionTimeouts) ? DescribeAwaitedMembers() : null;
     }
 
     private string DescribeAwaitedMembers() =>
         $"Member {_context.Options.Self} started with an empty data directory and does not bootstrap a cluster yet, because one may exist at "
-        + $"{MemberListFormatter.Format(_blockingMembers)}, where connections are accepted but get no response. "
+        + $"{MemberListFormatter.Format(_awaitedMembers)}, where connections are accepted but get no response. "
         + $"It waits for up to {LongWaitElectionTimeouts} election timeouts.";
 
     private string DescribeMembersWithData()
@@ -135,7 +135,8 @@ internal sealed class DuplicateBootstrapGuard
         string message =
             $"Member {_context.Options.Self} started with an empty data directory and does not bootstrap a cluster, because {memberList} "
             + $"{verb} one. It waits for a leader of that cluster. If that cluster has removed it, add it as a new member.";
-        bool isQuorumLost = QuorumLossDiagnosis.IsLost(_initialMembers.Voters.Length, _initialMembers.Voters.Length - 1 - _membersWithEmptyLog.Count);
+        bool isQuorumLost = QuorumLossDiagnosis.IsQuorumLost(
+            _initialConfiguration.Voters.Length, _initialConfiguration.Voters.Length - 1 - _membersWithEmptyLog.Count);
         return isQuorumLost || HasWaited(LongWaitElectionTimeouts)
             ? $"{message} If a quorum of the voters has lost its data permanently, no leader can be elected: "
                 + $"{QuorumLossDiagnosis.RecoveryAdvice(survivorText)}"

@@ -48,15 +48,15 @@ internal sealed class LogFormatTracker
     }
 
     /// <summary>Called when a new configuration takes effect.</summary>
-    public void OnConfigurationChanged(ConfigurationChanged changed)
+    public void OnConfigurationChanged(ConfigurationChanged change)
     {
         // Later configurations repeat the raised format, so keep the index of the first. If that entry is overwritten, the core first reports a
         // change back to the configuration before it.
-        LogFormat format = changed.Configuration.Format;
+        LogFormat format = change.Configuration.Format;
         if (format == ActiveFormat)
             _uncommittedFormat = null;
         else if (_uncommittedFormat?.Format != format)
-            _uncommittedFormat = (changed.Index, format);
+            _uncommittedFormat = (change.Index, format);
     }
 
     /// <summary>Passes the peers' supported formats to the core when they change.</summary>

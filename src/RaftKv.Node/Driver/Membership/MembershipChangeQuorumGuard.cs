@@ -18,45 +18,48 @@ internal sealed class MembershipChangeQuorumGuard(DriverContext context)
 
     /// <summary>Whether the change may be appended now. If not, it is either rejected or checked again at the next tick.</summary>
     /// <param name="request">The request.</param>
-    /// <param name="members">The configuration in effect, which is committed and not joint.</param>
+    /// <param name="configuration">The configuration in effect, which is committed and not joint.</param>
     /// <param name="refusal">Why the change is rejected, or null while responses are awaited.</param>
-    public bool AllowsChange(MembershipInput request, Configuration members, out RaftKvException? refusal)
+    public bool AllowsChange(MembershipInput request, Configuration configuration, out RaftKvException? refusal)
     {
         refusal = request.Change.RequiresCaughtUpLearner ? FindLearnerBehindError(request.Change.Node) : null;
         if (refusal is not null)
             return false;
         if (request.Change.IsForced
-            || Changer.EnterJoint(members, autoLeave: true, request.Change.ToMemberChanges(), out Configuration nextMembers) != ChangeError.None
-            || nextMembers.Voters.SequenceEqual(members.Voters))
+            || Changer.EnterJoint(
+                configuration, autoLeave: true, request.Change.ToMemberChanges(), out Configuration nextConfiguration) != ChangeError.None
+            || nextConfiguration.Voters.SequenceEqual(configuration.Voters))
         {
             return true;
         }
         context.Core.Wake();
         (long startTick, LogIndex startCommitIndex) = request.QuorumCheckStart ??= (context.State.CurrentTick, context.Core.Commit);
         long waitedTicks = context.State.CurrentTick - startTick;
-        PeerStatus[] voters = [.. context.Core.Status.Peers.Where(peer => members.IsVoter(peer.Peer))];
+        PeerStatus[] voters = [.. context.Core.Status.Peers.Where(peer => configuration.IsVoter(peer.Peer))];
         NodeId[] unconfirmedVoters =
             [.. voters.Where(peer => !peer.HasAnswered || peer.SilentTicks >= waitedTicks || peer.Match < startCommitIndex)
                 .Select(peer => peer.Peer)];
-        if (HasMajority(nextMembers, members, unconfirmedVoters))
+        if (HasQuorumAfterChange(nextConfiguration, configuration, unconfirmedVoters))
             return true;
         NodeId[] unavailableVoters = waitedTicks >= _voterResponseTimeoutTicks
             ? unconfirmedVoters
             : [.. voters.Where(peer => peer.SilentTicks >= _voterResponseTimeoutTicks).Select(peer => peer.Peer)];
-        if (!HasMajority(nextMembers, members, unavailableVoters))
+        if (!HasQuorumAfterChange(nextConfiguration, configuration, unavailableVoters))
         {
             refusal = CreateError(
                 RaftKvError.UnhealthyCluster,
                 $"Refused in an unhealthy cluster: with {MemberListFormatter.Format(unavailableVoters)} unreachable or lagging, "
-                + $"the voters after this change ({string.Join(", ", nextMembers.Voters.ToArray())}) would have no quorum. "
+                + $"the voters after this change ({string.Join(", ", nextConfiguration.Voters.ToArray())}) would have no quorum. "
                 + "Start or remove those members first, or force the change.");
         }
         return false;
     }
 
     // A new witness votes immediately, but cannot respond before it is a member. It is assumed to start if all other voters respond.
-    private static bool HasMajority(Configuration nextMembers, Configuration members, NodeId[] unconfirmedVoters) => unconfirmedVoters.Length == 0
-        || 2 * nextMembers.Voters.ToArray().Count(voter => members.IsVoter(voter) && !unconfirmedVoters.Contains(voter)) > nextMembers.Voters.Length;
+    private static bool HasQuorumAfterChange(Configuration nextConfiguration, Configuration configuration, NodeId[] unconfirmedVoters) =>
+        unconfirmedVoters.Length == 0
+        || 2 * nextConfiguration.Voters.ToArray()
+            .Count(voter => configuration.IsVoter(voter) && !unconfirmedVoters.Contains(voter)) > nextConfiguration.Voters.Length;
 
     // As in etcd, a learner counts as caught up when it has 90% of the log.
     private RaftKvException? FindLearnerBehindError(NodeId learner)

@@ -16,7 +16,7 @@ namespace RaftKv.Node.Driver;
 internal sealed class MembershipManager(DriverContext context, RaftStatus initialStatus)
 {
     // Bounds the memory that a sender with many node IDs can use. Nodes beyond the limit are notified later.
-    private const int NotifiedNodesMax = 64;
+    private const int NodesToNotifyMax = 64;
 
     // Ticks between membership queries while no leader is known.
     private const int LeaderlessQueryIntervalTicks = 10;
@@ -24,7 +24,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     private readonly NodeDriverOptions _options = context.Options;
     private readonly ConfigurationCommitNotifier _commitNotifier = new(context.Options, initialStatus, context.Core);
     private readonly MembershipChangeQuorumGuard _quorumGuard = new(context);
-    private readonly RequestDeadlineQueue _requests = new(context.Options.RequestTicks);
+    private readonly RequestDeadlineQueue _requestDeadlines = new(context.Options.RequestTicks);
     private readonly List<MembershipInput> _pendingChanges = [];
     private readonly SortedSet<NodeId> _nodesToNotify = [];
     private LogIndex _configurationIndex = initialStatus.ConfigurationIndex;
@@ -50,7 +50,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     public LogIndex ConfigurationIndex => _configurationIndex;
 
     /// <summary>The number of pending change requests.</summary>
-    public int PendingRequestCount => _requests.Count;
+    public int PendingRequestCount => _requestDeadlines.Count;
 
     /// <summary>Whether the local configuration records this member with the given incarnation.</summary>
     public bool IsIncarnationRecorded(long incarnation) => incarnation != 0 && Configuration.IncarnationOf(_options.Self) == incarnation;
@@ -59,11 +59,11 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     public bool IsConfigurationCommitted(LogIndex commitIndex) => commitIndex >= _configurationIndex;
 
     /// <summary>Called when a new configuration takes effect.</summary>
-    public void OnConfigurationChanged(ConfigurationChanged changed)
+    public void OnConfigurationChanged(ConfigurationChanged change)
     {
-        (_configurationIndex, Configuration) = (changed.Index, changed.Configuration);
-        FormatTracker.OnConfigurationChanged(changed);
-        _commitNotifier.OnConfigurationChanged(changed);
+        (_configurationIndex, Configuration) = (change.Index, change.Configuration);
+        FormatTracker.OnConfigurationChanged(change);
+        _commitNotifier.OnConfigurationChanged(change);
     }
 
     /// <summary>Reports a newly committed format or configuration.</summary>
@@ -73,14 +73,14 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         _commitNotifier.NotifyIfCommitted();
     }
 
-    public void Add(MembershipInput request, long nowTick, RaftCore core)
+    public void AddChangeRequest(MembershipInput request, long nowTick, RaftCore core)
     {
-        if (core.Role != Role.Leader && !IsInEffect(request, core))
+        if (core.Role != Role.Leader && !IsChangeCommitted(request, core))
         {
             request.Fail(CreateError(RaftKvError.NotLeader, $"Member {_options.Self} is not the leader.", WriteOutcome.NotApplied, core.Leader));
             return;
         }
-        _requests.Add(request, nowTick);
+        _requestDeadlines.Add(request, nowTick);
         _pendingChanges.Add(request);
         _lastCheckedRaftState = default;
     }
@@ -120,14 +120,14 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         WipedVoters.OnAnnouncement(from, announcement, Configuration);
         if (announcement.Index < _configurationIndex || (announcement.Index == _configurationIndex && !announcement.IsCommitted))
             QueueAnnouncement(from);
-        bool isRemoved = announcement.Excludes(_options.Self) && IsSelfRemovedBy(announcement.Index, announcement.Configuration)
+        bool isRemoved = announcement.IsCommittedWithout(_options.Self) && IsSelfRemovedBy(announcement.Index, announcement.Configuration)
             && (announcement.Index > _configurationIndex || !Configuration.IsMember(_options.Self));
         if (!isRemoved)
             return false;
         foreach (MembershipInput request in _pendingChanges)
         {
             if (request.Change.IsInEffect(announcement.Configuration, initialStatus.Formats.Max))
-                Succeed(request);
+                CompleteRequest(request);
         }
         return true;
     }
@@ -139,7 +139,8 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     public bool ShouldReportNotAdmitted(MemberNotice announcement)
     {
         bool shouldReport = _options.Voters == 0
-            && !_hasReportedNotAdmitted && _admittedAtIndex is null && Configuration.IsMember(_options.Self) && announcement.Excludes(_options.Self);
+            && !_hasReportedNotAdmitted && _admittedAtIndex is null && Configuration.IsMember(_options.Self)
+            && announcement.IsCommittedWithout(_options.Self);
         _hasReportedNotAdmitted |= shouldReport;
         return shouldReport;
     }
@@ -153,10 +154,10 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
 
     public void Tick(long nowTick, RaftCore core, Transport.ITransport transport)
     {
-        while (_requests.PeekExpired(nowTick) is MembershipInput request)
+        while (_requestDeadlines.PeekExpired(nowTick) is MembershipInput request)
         {
             WriteOutcome outcome = request.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
-            Fail(request, RaftKvError.Timeout, "The membership was not changed before the deadline.", outcome, core.Leader);
+            FailRequest(request, RaftKvError.Timeout, "The membership was not changed before the deadline.", outcome, core.Leader);
         }
         _pendingChanges.RemoveAll(static request => request.IsCompleted);
         // Check pending requests on every tick, because the end of a leadership transfer and the voters' responses do not change
@@ -186,15 +187,15 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     /// <summary>Fails all pending requests, because the node is stopping.</summary>
     public void FailPendingRequests(RaftKvException reason)
     {
-        while (_requests.First is MembershipInput request)
+        while (_requestDeadlines.First is MembershipInput request)
         {
             WriteOutcome outcome = request.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
-            Fail(request, reason.Error, reason.Message, outcome, NodeId.None, reason.InnerException);
+            FailRequest(request, reason.Error, reason.Message, outcome, NodeId.None, reason.InnerException);
         }
         _pendingChanges.Clear();
     }
 
-    private bool IsInEffect(MembershipInput request, RaftCore core) =>
+    private bool IsChangeCommitted(MembershipInput request, RaftCore core) =>
         IsConfigurationCommitted(core.Commit) && request.Change.IsInEffect(Configuration, initialStatus.Formats.Max);
 
     private void AdvanceRequest(MembershipInput request, RaftCore core)
@@ -202,34 +203,34 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         if (request.Change.IsInEffect(Configuration, initialStatus.Formats.Max))
         {
             if (IsConfigurationCommitted(core.Commit))
-                Succeed(request);
+                CompleteRequest(request);
         }
         else if (core.Role == Role.Leader)
-            Propose(request, core);
+            ProposeChange(request, core);
         else if (!request.WasAppended)
-            Fail(request, RaftKvError.NotLeader, $"Member {_options.Self} is no longer the leader.", WriteOutcome.NotApplied, core.Leader);
+            FailRequest(request, RaftKvError.NotLeader, $"Member {_options.Self} is no longer the leader.", WriteOutcome.NotApplied, core.Leader);
     }
 
     private void QueueAnnouncement(NodeId node)
     {
-        if (_nodesToNotify.Count < NotifiedNodesMax)
+        if (_nodesToNotify.Count < NodesToNotifyMax)
             _nodesToNotify.Add(node);
     }
 
-    private void Succeed(MembershipInput request)
+    private void CompleteRequest(MembershipInput request)
     {
-        _requests.Complete(request);
+        _requestDeadlines.Complete(request);
         request.Succeed();
     }
 
-    private void Propose(MembershipInput request, RaftCore core)
+    private void ProposeChange(MembershipInput request, RaftCore core)
     {
-        string? conflict = request.Change.IsFormatActivation
+        string? rejectionReason = request.Change.IsFormatActivation
             ? DescribeUnsupportedFormat(core.Status)
             : request.Change.FindRejectionReason(Configuration);
-        if (conflict is not null)
+        if (rejectionReason is not null)
         {
-            Refuse(request, conflict, core);
+            RejectRequest(request, rejectionReason, core);
             return;
         }
         if (!request.Change.IsFormatActivation && !MayProposeNow(request, core))
@@ -238,7 +239,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
             request.Change.IsFormatActivation ? core.RaiseFormat() : core.ChangeMembership(request.Change.ToMemberChanges(), request.Change.Mode);
         request.WasAppended |= result.Status == ChangeStatus.Appended;
         if (result.Status == ChangeStatus.Refused)
-            Refuse(request, Describe(result.Error), core);
+            RejectRequest(request, DescribeChangeError(result.Error), core);
     }
 
     // A change waits until the previous one has finished, and is then checked against the resulting voters.
@@ -252,7 +253,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         if (_quorumGuard.AllowsChange(request, Configuration, out RaftKvException? refusal))
             return true;
         if (refusal is not null)
-            Fail(request, refusal.Error, refusal.Message, request.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied, core.Leader);
+            FailRequest(request, refusal.Error, refusal.Message, request.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied, core.Leader);
         return false;
     }
 
@@ -270,10 +271,10 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         return null;
     }
 
-    private void Refuse(MembershipInput request, string reason, RaftCore core) =>
-        Fail(request, RaftKvError.MembershipRefused, reason, WriteOutcome.NotApplied, core.Leader);
+    private void RejectRequest(MembershipInput request, string reason, RaftCore core) =>
+        FailRequest(request, RaftKvError.MembershipRefused, reason, WriteOutcome.NotApplied, core.Leader);
 
-    private static string Describe(ChangeError error) => error switch
+    private static string DescribeChangeError(ChangeError error) => error switch
     {
         ChangeError.NoVoterLeft => "The change would leave no voter that stores data.",
         ChangeError.InvalidMember => "A member ID must be 1 or more.",
@@ -286,10 +287,10 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         _ => $"The membership change is invalid: {error}.",
     };
 
-    private void Fail(
+    private void FailRequest(
         MembershipInput request, RaftKvError error, string message, WriteOutcome outcome, NodeId leader, Exception? inner = null)
     {
-        _requests.Complete(request);
+        _requestDeadlines.Complete(request);
         request.Fail(CreateError(error, message, outcome, leader, inner));
     }
 

@@ -12,22 +12,22 @@ internal sealed class StartupElectionTrigger(DriverContext context, Term startTe
     // The members' ticks are not aligned, so a single tick would not separate two campaigns.
     private const int CampaignStaggerTicks = 2;
 
-    private bool _isDone = !context.Options.CampaignsAtStartup;
+    private bool _isDisarmed = !context.Options.CampaignsAtStartup;
     private int _allVotersConnectedTicks;
 
     public void Tick()
     {
-        if (_isDone)
+        if (_isDisarmed)
             return;
         RaftStatus status = context.Core.Status;
         // A bootstrap raises the term to that of its entry. Any other new term means that an election has begun.
         bool hasElectionBegun = context.Core.Term > startTerm && context.Core.Term > status.Last.Term;
-        _isDone = hasElectionBegun || status.Leader != NodeId.None || _allVotersConnectedTicks >= context.Options.ElectionTicks;
+        _isDisarmed = hasElectionBegun || status.Leader != NodeId.None || _allVotersConnectedTicks >= context.Options.ElectionTicks;
         NodeId[] voters = [.. status.Configuration.Members().Where(status.Configuration.IsVoter).Order()];
-        int rank = Array.IndexOf(voters, status.Self);
-        if (_isDone || rank < 0 || !voters.All(voter => voter == status.Self || context.Transport.PeerFormats.ContainsKey(voter)))
+        int ownVoterIndex = Array.IndexOf(voters, status.Self);
+        if (_isDisarmed || ownVoterIndex < 0 || !voters.All(voter => voter == status.Self || context.Transport.PeerFormats.ContainsKey(voter)))
             return;
-        if (_allVotersConnectedTicks++ % (CampaignStaggerTicks * voters.Length) == CampaignStaggerTicks * rank)
+        if (_allVotersConnectedTicks++ % (CampaignStaggerTicks * voters.Length) == CampaignStaggerTicks * ownVoterIndex)
             context.Core.Campaign();
     }
 }

@@ -10,9 +10,9 @@ internal sealed class WipedVoterTracker
     private readonly SortedSet<NodeId> _wipedVoters = [];
 
     /// <summary>Handles another node's membership notice.</summary>
-    public void OnAnnouncement(NodeId from, MemberNotice announcement, Configuration members)
+    public void OnAnnouncement(NodeId from, MemberNotice announcement, Configuration configuration)
     {
-        if (announcement.Index == LogIndex.Zero && members.IncarnationOf(from) != 0)
+        if (announcement.Index == LogIndex.Zero && configuration.IncarnationOf(from) != 0)
             _wipedVoters.Add(from);
         else
             _wipedVoters.Remove(from);
@@ -22,13 +22,13 @@ internal sealed class WipedVoterTracker
     public void Clear() => _wipedVoters.Clear();
 
     /// <summary>Returns a description of the quorum loss and its remedy, or null if a quorum remains.</summary>
-    public string? DescribeQuorumLoss(Configuration members)
+    public string? DescribeQuorumLoss(Configuration configuration)
     {
         if (_wipedVoters.Count == 0)
             return null;
-        NodeId[] survivors = [.. members.Voters.ToArray().Where(voter => !_wipedVoters.Contains(voter))];
+        NodeId[] survivors = [.. configuration.Voters.ToArray().Where(voter => !_wipedVoters.Contains(voter))];
         string survivorText = survivors is [var soleSurvivor] ? $"member {soleSurvivor}" : "the survivor with the newest log";
-        return !QuorumLossDiagnosis.IsLost(members.Voters.Length, survivors.Length)
+        return !QuorumLossDiagnosis.IsQuorumLost(configuration.Voters.Length, survivors.Length)
             ? null
             : $"The data of {MemberListFormatter.Format(_wipedVoters)} is gone, so there is no quorum. Restore that data, or "
                 + $"{QuorumLossDiagnosis.RecoveryAdvice(survivorText)}";

@@ -45,14 +45,14 @@ internal abstract class LogOrStateRepairTask(int electionTicks, NodeId leader)
     }
 
     /// <summary>Handles another member's log repair message.</summary>
-    public abstract void OnPeerMessage(NodeId from, RepairNotice notice);
+    public abstract void OnPeerMessage(NodeId from, RepairNotice message);
 
     /// <summary>Handles another node's membership notice. It may show that this member was removed, in which case no member will help it.</summary>
-    public abstract void OnPeerMessage(NodeId from, MemberNotice notice);
+    public abstract void OnPeerMessage(NodeId from, MemberNotice message);
 
     /// <summary>Handles a response from the log, the state machine or the transport.</summary>
     /// <returns>Whether the input belonged to this task.</returns>
-    public abstract bool Handle(NodeInput input);
+    public abstract bool TryHandleInput(NodeInput input);
 
     /// <summary>Called when the node stops.</summary>
     public virtual void Stop()

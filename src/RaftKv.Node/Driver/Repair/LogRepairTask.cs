@@ -19,7 +19,7 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
     : LogOrStateRepairTask(context.Options.ElectionTicks, leader: default)
 {
     // Ticks between retries of a repair request, and between repeated notices.
-    private const int RetryTicks = 5;
+    private const int RetryIntervalTicks = 5;
 
     // In election timeouts: how long a member retries without progress, and how long a leader must have led. A leader that has lost its quorum steps
     // down within two.
@@ -31,9 +31,9 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
     private readonly SortedSet<NodeId> _peersWithoutEntries = [];
     private readonly SortedList<NodeId, (long Since, long ReceivedAt)> _peersWithLostLogs = [];
     private GroupDamage _damage = context.Options.Damage;
-    private long _lastRequestTick = -RetryTicks;
+    private long _lastRequestTick = -RetryIntervalTicks;
     private long _lastProgressTick;
-    private int _peerCursor;
+    private int _sourcePeerIndex;
     private bool _isWritingRepair;
     private bool _hasTriedLogRelease;
 
@@ -56,15 +56,15 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
             _isWritingRepair = true;
             context.LogSink.BeginAnew(_options.MachineDurable);
         }
-        else if (TicksSinceStart - _lastRequestTick >= RetryTicks)
+        else if (TicksSinceStart - _lastRequestTick >= RetryIntervalTicks)
         {
             RequestEntries(useNextPeer: true);
         }
     }
 
-    public override void OnPeerMessage(NodeId from, RepairNotice notice)
+    public override void OnPeerMessage(NodeId from, RepairNotice message)
     {
-        switch (notice)
+        switch (message)
         {
             case RepairAsk request:
                 context.LogSink.Serve(from, request);
@@ -74,7 +74,7 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
                 break;
             case RepairWait:
                 bool isPeerStillWaiting = _peersWithLostLogs.TryGetValue(from, out (long Since, long ReceivedAt) lossReportTicks)
-                    && TicksSinceStart - lossReportTicks.ReceivedAt <= 2 * RetryTicks;
+                    && TicksSinceStart - lossReportTicks.ReceivedAt <= 2 * RetryIntervalTicks;
                 _peersWithLostLogs[from] = (isPeerStillWaiting ? lossReportTicks.Since : TicksSinceStart, TicksSinceStart);
                 break;
             default:
@@ -86,14 +86,14 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
     /// Detects this member's removal. The notice is ignored while a leader is in contact, because its sender may not know of this member's admission
     /// yet. A notice with index zero proves nothing, because it lists only the initial members.
     /// </summary>
-    public override void OnPeerMessage(NodeId from, MemberNotice notice)
+    public override void OnPeerMessage(NodeId from, MemberNotice message)
     {
-        bool isRemoved = notice.Excludes(_options.Self) && notice.Index > LogIndex.Zero && notice.Index >= _damage.ConfigurationsThrough;
+        bool isRemoved = message.IsCommittedWithout(_options.Self) && message.Index > LogIndex.Zero && message.Index >= _damage.ConfigurationsThrough;
         if (isRemoved && RecentLeader.Node == NodeId.None && _options.Voters == 0)
             StopReason = NodeErrorFactory.RemovedFromCluster(_options.Self);
     }
 
-    public override bool Handle(NodeInput input)
+    public override bool TryHandleInput(NodeInput input)
     {
         if (input is not RepairDoneInput repairDone)
             return false;
@@ -134,8 +134,8 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
         if (_peers.Length == 0)
             return;
         if (useNextPeer)
-            _peerCursor = (_peerCursor + 1) % _peers.Length;
-        context.Transport.SendRepair(_peers[_peerCursor], new RepairAsk(_options.Group, _damage.Holes[0]));
+            _sourcePeerIndex = (_sourcePeerIndex + 1) % _peers.Length;
+        context.Transport.SendRepair(_peers[_sourcePeerIndex], new RepairAsk(_options.Group, _damage.Holes[0]));
     }
 
     private void AnnounceLogLoss()
@@ -146,7 +146,7 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
         foreach ((NodeId node, (long firstReportTick, long lastContactTick)) in _peersWithLostLogs)
         {
             // Count a peer's log as lost only if the peer keeps reporting the loss. A single notice may be a delayed one from before its repair.
-            if (TicksSinceStart - lastContactTick <= 2 * RetryTicks
+            if (TicksSinceStart - lastContactTick <= 2 * RetryIntervalTicks
                 && lastContactTick - firstReportTick >= StableLeaderElectionTimeouts * _options.ElectionTicks)
                 membersWithLostLogs.Add(node);
         }
@@ -169,7 +169,7 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
             (_hasTriedLogRelease, _isWritingRepair) = (true, true);
             context.LogSink.ReleaseDamage(_options.MachineDurable);
         }
-        else if (_peers[_peerCursor] == from && _peersWithoutEntries.Count < _peers.Length)
+        else if (_peers[_sourcePeerIndex] == from && _peersWithoutEntries.Count < _peers.Length)
         {
             RequestEntries(useNextPeer: true);
         }
@@ -180,9 +180,9 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
         LogPosition previousPosition = new(Term.Zero, hole.First.Previous);
         foreach (Entry entry in entries)
         {
-            bool isLast = entry.Index == hole.Anchor.Index;
+            bool isAnchorEntry = entry.Index == hole.Anchor.Index;
             if (entry.Index != previousPosition.Index.Next || entry.Index > hole.Last || entry.Term < previousPosition.Term
-                || entry.Term > hole.Anchor.Term || (isLast && entry.Term != hole.Anchor.Term))
+                || entry.Term > hole.Anchor.Term || (isAnchorEntry && entry.Term != hole.Anchor.Term))
             {
                 return false;
             }

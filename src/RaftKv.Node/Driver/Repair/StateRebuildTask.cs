@@ -32,7 +32,7 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
     private LogPosition _snapshotPositionMin;
     private LogPosition _snapshotPosition;
     private Configuration _snapshotConfiguration = Configuration.Empty;
-    private bool _hasBegun;
+    private bool _hasRebuildBegun;
     private bool _isFetchingSnapshot;
     private bool _isInstallingSnapshot;
     private long? _nextFetchTick;
@@ -41,11 +41,11 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
     /// The core is paused during the rebuild. Its last known leader is tried first, because the leader has the majority's state.
     /// </param>
     /// <param name="membership">Provides the other members that store data, and detects this member's removal.</param>
-    /// <param name="lastFetchNumber">The number of the previous fetch.</param>
-    public StateRebuildTask(DriverContext context, MembershipManager membership, long lastFetchNumber)
+    /// <param name="lastFetchId">The number of the previous fetch.</param>
+    public StateRebuildTask(DriverContext context, MembershipManager membership, long lastFetchId)
         : base(context.Options.ElectionTicks, context.Core.Leader)
     {
-        (_context, _options, _fetchId) = (context, context.Options, lastFetchNumber);
+        (_context, _options, _fetchId) = (context, context.Options, lastFetchId);
         (_membership, _isConfigurationCommitted) = (membership, membership.IsConfigurationCommitted(context.Core.Commit));
         _knowsMembers = membership.Configuration.Members().Length > 0;
         (_configurationIndex, _snapshotSources) = (membership.ConfigurationIndex, SnapshotSourcesIn(membership.Configuration));
@@ -54,30 +54,30 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
     public override RaftKvException RequestRejectionError => NodeErrorFactory.RebuildingState();
 
     /// <summary>Marks the state as untrusted, which starts the rebuild. Idempotent.</summary>
-    public void Begin()
+    public void BeginRebuild()
     {
-        if (_hasBegun)
+        if (_hasRebuildBegun)
             return;
-        _hasBegun = true;
+        _hasRebuildBegun = true;
         _context.LogSink.Distrust();
     }
 
     // Only the state is untrusted, so the log can still serve other members' repairs.
-    public override void OnPeerMessage(NodeId from, RepairNotice notice)
+    public override void OnPeerMessage(NodeId from, RepairNotice message)
     {
-        if (notice is RepairAsk request && !_isInstallingSnapshot)
+        if (message is RepairAsk request && !_isInstallingSnapshot)
             _context.LogSink.Serve(from, request);
     }
 
-    public override void OnPeerMessage(NodeId from, MemberNotice notice)
+    public override void OnPeerMessage(NodeId from, MemberNotice message)
     {
-        if (_membership.OnAnnouncement(from, notice))
+        if (_membership.OnAnnouncement(from, message))
             StopReason = NodeErrorFactory.RemovedFromCluster(_options.Self);
-        else if (notice.Index > _configurationIndex || from == RecentLeader.Node)
-            UpdateSnapshotSources(notice);
+        else if (message.Index > _configurationIndex || from == RecentLeader.Node)
+            UpdateSnapshotSources(message);
     }
 
-    public override bool Handle(NodeInput input)
+    public override bool TryHandleInput(NodeInput input)
     {
         switch (input)
         {
@@ -86,9 +86,9 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
                 _nextFetchTick = TicksSinceStart + _options.ElectionTicks;
                 FetchIfDue();
                 return true;
-            case StateInput state:
-                if (state.Fetch == _fetchId && _isFetchingSnapshot)
-                    Handle(state);
+            case StateInput fetchEvent:
+                if (fetchEvent.Fetch == _fetchId && _isFetchingSnapshot)
+                    Handle(fetchEvent);
                 return true;
             case InstallBegunInput:
                 _context.ApplySink.Install(_snapshotPosition, _snapshotConfiguration.Format, hasState: true);
@@ -115,26 +115,26 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
     // The first tick starts the rebuild if nothing else has.
     protected override void AdvanceRepair()
     {
-        Begin();
+        BeginRebuild();
         FetchIfDue();
         _membership.SendAnnouncements(TicksSinceStart, RecentLeader.Node, _isConfigurationCommitted, _context.Transport);
     }
 
     // Takes new snapshot sources from a notice. The local log does not advance during a rebuild, and all members that it lists may be replaced.
-    private void UpdateSnapshotSources(MemberNotice notice)
+    private void UpdateSnapshotSources(MemberNotice announcement)
     {
-        if (SnapshotSourcesIn(notice.Configuration) is not { Length: > 0 } sources)
+        if (SnapshotSourcesIn(announcement.Configuration) is not { Length: > 0 } sources)
             return;
-        (_knowsMembers, _configurationIndex, _snapshotSources) = (true, notice.Index, sources);
-        _options.MembersChanged?.Invoke(notice.Configuration);
+        (_knowsMembers, _configurationIndex, _snapshotSources) = (true, announcement.Index, sources);
+        _options.MembersChanged?.Invoke(announcement.Configuration);
     }
 
-    private NodeId[] SnapshotSourcesIn(Configuration members) =>
-        [.. members.Members().Where(member => member != _options.Self && !members.IsWitness(member))];
+    private NodeId[] SnapshotSourcesIn(Configuration configuration) =>
+        [.. configuration.Members().Where(member => member != _options.Self && !configuration.IsWitness(member))];
 
-    private void Handle(StateInput state)
+    private void Handle(StateInput fetchEvent)
     {
-        switch (state)
+        switch (fetchEvent)
         {
             // Detect a removal before installing: afterwards, the member would no longer know that it had ever belonged to the group.
             case StateFetchedInput { Description: var fetchedSnapshot }
@@ -169,8 +169,8 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
                 return;
             _snapshotSources = [RecentLeader.Node];
         }
-        bool canFetchNow = _fetchAttemptCount == 0 && (_snapshotSources.Length == 0 || RecentLeader.Node != NodeId.None);
-        if (_nextFetchTick is { } nextFetchTick && (TicksSinceStart >= nextFetchTick || canFetchNow))
+        bool canStartFirstFetchEarly = _fetchAttemptCount == 0 && (_snapshotSources.Length == 0 || RecentLeader.Node != NodeId.None);
+        if (_nextFetchTick is { } nextFetchTick && (TicksSinceStart >= nextFetchTick || canStartFirstFetchEarly))
             FetchSnapshot();
     }
 
@@ -218,7 +218,7 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
         // Send the leader this member's configuration. If that is outdated, the response lists other sources, in case the leader's state is damaged.
         if (RecentLeader.Node == NodeId.None)
             return;
-        MemberNotice notice = new(_options.Group, _membership.ConfigurationIndex, IsCommitted: false, _membership.Configuration);
-        _context.Transport.SendMembers(RecentLeader.Node, notice);
+        MemberNotice announcement = new(_options.Group, _membership.ConfigurationIndex, IsCommitted: false, _membership.Configuration);
+        _context.Transport.SendMembers(RecentLeader.Node, announcement);
     }
 }

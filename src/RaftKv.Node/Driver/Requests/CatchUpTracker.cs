@@ -29,7 +29,7 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
     public bool HasLostLeader => LeaderlessTicks >= context.Options.ElectionTicks;
 
     /// <summary>Whether no leader has made contact for longer than an election takes.</summary>
-    public bool IsLeaderlessBeyondElection => LeaderlessTicks > 2 * context.Options.ElectionTicks;
+    public bool IsLeaderElectionOverdue => LeaderlessTicks > 2 * context.Options.ElectionTicks;
 
     public void OnMessage(Message message)
     {
@@ -60,7 +60,7 @@ internal sealed class CatchUpTracker(DriverContext context, PendingReads reads)
     }
 
     /// <summary>Checks whether the state machine has reached the leader's read index, and requests one if needed.</summary>
-    public void CheckCaughtUp()
+    public void UpdateIsCaughtUp()
     {
         if (IsCaughtUp)
             return;

@@ -50,9 +50,9 @@ internal sealed class CommandBufferRecycler
         }
         if (lastReturnedReadyNumber < _readyNumberAtWindowStart)
             return;
-        long bytesMax = BufferRoundingFactor * (core.HeldBytes + core.UnwrittenBytes);
+        long trackedBytesMax = BufferRoundingFactor * (core.HeldBytes + core.UnwrittenBytes);
         while (_buffers.TryPeek(out TrackedBuffer buffer) && buffer.Index < _firstInMemoryIndex
-            && (buffer.Index <= appliedIndex || _trackedBytes > bytesMax))
+            && (buffer.Index <= appliedIndex || _trackedBytes > trackedBytesMax))
         {
             _buffers.Dequeue();
             _trackedBytes -= buffer.Memory.Length;

@@ -22,9 +22,9 @@ internal sealed class LeadershipTransferManager(NodeDriverOptions options)
 
     public void Add(TransferInput request, long nowTick, RaftCore core)
     {
-        if (Validate(request.Target, core) is { } refusal)
+        if (FindRejectionError(request.Target, core) is { } rejectionError)
         {
-            request.Fail(refusal);
+            request.Fail(rejectionError);
             return;
         }
         _requests.Add(request, nowTick);
@@ -63,7 +63,7 @@ internal sealed class LeadershipTransferManager(NodeDriverOptions options)
     /// Transfers leadership for a stopping member. Returns true if the member was a follower, another member leads, there is no successor, or the
     /// quorum is lost. The loss of the quorum is detected within two election timeouts.
     /// </summary>
-    public bool TryTransferBeforeStop(RaftCore core)
+    public bool TryFinishTransferBeforeStop(RaftCore core)
     {
         if (core.Role == Role.Leader)
         {
@@ -75,12 +75,12 @@ internal sealed class LeadershipTransferManager(NodeDriverOptions options)
             return false;
         }
         // An election is running in a later term, and may need this member's vote.
-        bool isElecting = _attemptTerm != Term.Zero && core.Term > _attemptTerm && core.Leader == NodeId.None;
-        return !isElecting;
+        bool isElectionInProgress = _attemptTerm != Term.Zero && core.Term > _attemptTerm && core.Leader == NodeId.None;
+        return !isElectionInProgress;
     }
 
     /// <summary>Called when the attempt has failed and this member remains the leader.</summary>
-    public void OnAborted() => CurrentAttemptTarget = NodeId.None;
+    public void OnAttemptAborted() => CurrentAttemptTarget = NodeId.None;
 
     /// <summary>
     /// Completes the requests if another member leads. This member led when they were made, so that leader has a later term (Raft 5.2).
@@ -106,7 +106,7 @@ internal sealed class LeadershipTransferManager(NodeDriverOptions options)
             Fail(request, reason.Error, reason.Message, NodeId.None, reason.InnerException);
     }
 
-    private RaftKvException? Validate(NodeId? target, RaftCore core)
+    private RaftKvException? FindRejectionError(NodeId? target, RaftCore core)
     {
         if (core.Role != Role.Leader)
             return CreateError(RaftKvError.NotLeader, $"Member {options.Self} is not the leader.", core.Leader);

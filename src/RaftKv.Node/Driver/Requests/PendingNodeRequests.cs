@@ -48,7 +48,7 @@ internal sealed class PendingNodeRequests(DriverContext context)
         FailAllIfWitness();
         Proposals.SubmitUnsent(_core);
         Reads.SubmitUnsent(_core);
-        CatchUpTracker.CheckCaughtUp();
+        CatchUpTracker.UpdateIsCaughtUp();
     }
 
     /// <summary>Marks the requests that wait for a leader for a retry, because one may be known now.</summary>

@@ -26,7 +26,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     private readonly Queue<(LogPosition Position, ProposalInput Proposal)> _uncommittedProposals = new();
 
     // Proposals that were forwarded and had no response when the leader was lost. If the same leader returns, they are forwarded again.
-    private readonly List<long> _requestIdsAwaitingResponse = [];
+    private readonly List<long> _requestIdsToForwardAgain = [];
     private List<ProposalInput> _unsentProposals = [];
     private List<ProposalInput> _proposalsBeingSent = [];
     private long _lastRequestId;
@@ -50,8 +50,8 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     /// <summary>Hands unsent proposals to the core, in batches.</summary>
     public void SubmitUnsent(RaftCore core)
     {
-        if (_requestIdsAwaitingResponse.Count > 0 && core.Leader != NodeId.None)
-            ResendPending(core);
+        if (_requestIdsToForwardAgain.Count > 0 && core.Leader != NodeId.None)
+            ResendForwardedProposals(core);
         if (_unsentProposals.Count == 0 || _isWaitingForLeader)
             return;
         (_proposalsBeingSent, _unsentProposals) = (_unsentProposals, _proposalsBeingSent);
@@ -60,7 +60,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         {
             int batchEnd = FillBatch(batchStart);
             if (_batch.Count > 0)
-                Propose(core, batchStart, batchEnd);
+                ProposeBatch(core, batchStart, batchEnd);
             batchStart = batchEnd;
         }
         _proposalsBeingSent.Clear();
@@ -68,7 +68,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     }
 
     /// <summary>Handles the response to a forwarded proposal.</summary>
-    public void OnResponse(ProposalResult response, RaftCore core)
+    public void OnForwardResponse(ProposalResult response, RaftCore core)
     {
         if (!_sentByRequestId.TryGetValue(response.RequestId, out ProposalInput? proposal))
             return;
@@ -95,7 +95,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
             case ProposeStatus.Unknown when core.Term == proposal.LastSentInTerm:
                 proposal.WasForwardedTwice = true;
                 if (core.Propose(proposal.RequestId, proposal.Envelope).Status == ProposeStatus.NoLeader)
-                    _requestIdsAwaitingResponse.Add(proposal.RequestId);
+                    _requestIdsToForwardAgain.Add(proposal.RequestId);
                 break;
             default:
                 break;
@@ -119,21 +119,21 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         }
     }
 
-    public void OnApplied(AppliedInput applied)
+    public void OnApplied(AppliedInput appliedInput)
     {
-        for (int i = 0; i < applied.Results.Count; i++)
+        for (int i = 0; i < appliedInput.Results.Count; i++)
         {
-            ProposalAnswer response = applied.Results[i];
+            ProposalAnswer response = appliedInput.Results[i];
             if (_sentByRequestId.Remove(response.RequestId, out ProposalInput? proposal))
             {
                 _requests.Complete(proposal);
                 proposal.Succeed(response.Result);
             }
         }
-        (applied.Results as ProposalResultList)?.ReturnToPool();
-        if (applied.Through.Term > _appliedTerm)
+        (appliedInput.Results as ProposalResultList)?.ReturnToPool();
+        if (appliedInput.Through.Term > _appliedTerm)
         {
-            _appliedTerm = applied.Through.Term;
+            _appliedTerm = appliedInput.Through.Term;
             RequeueOverwritten();
         }
     }
@@ -168,11 +168,11 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     }
 
     /// <inheritdoc cref="CommandBufferRecycler.ReturnUnreferenced"/>
-    public void RecycleCommandBuffers(RaftCore core, InFlightReadyTracker readyTracker, LogIndex applied) =>
-        _bufferRecycler.ReturnUnreferenced(core, readyTracker.LastReadyNumber, readyTracker.LastReturnedReadyNumber, applied);
+    public void RecycleCommandBuffers(RaftCore core, InFlightReadyTracker inFlightReadies, LogIndex appliedIndex) =>
+        _bufferRecycler.ReturnUnreferenced(core, inFlightReadies.LastReadyNumber, inFlightReadies.LastReturnedReadyNumber, appliedIndex);
 
     /// <summary>Fails the proposals that no leader has accepted. They are in no log.</summary>
-    public void RefuseUnsent(RaftKvException refusal)
+    public void RejectUnsent(RaftKvException refusal)
     {
         foreach (ProposalInput proposal in _unsentProposals)
         {
@@ -195,21 +195,21 @@ internal sealed class PendingProposals(NodeDriverOptions options)
 
     private static bool IsSent(ProposalInput proposal) => proposal.LastSentInTerm != Term.Zero;
 
-    private void ResendPending(RaftCore core)
+    private void ResendForwardedProposals(RaftCore core)
     {
-        foreach (long requestId in _requestIdsAwaitingResponse)
+        foreach (long requestId in _requestIdsToForwardAgain)
         {
             if (_sentByRequestId.TryGetValue(requestId, out ProposalInput? proposal) && proposal.LastSentInTerm == core.Term)
                 core.Propose(requestId, proposal.Envelope);
         }
-        _requestIdsAwaitingResponse.Clear();
+        _requestIdsToForwardAgain.Clear();
     }
 
     // Fills the batch from the given list index, skipping completed proposals, and returns the index after the batch.
     private int FillBatch(int nextIndex)
     {
         _batch.Clear();
-        for (int bytes = 0; nextIndex < _proposalsBeingSent.Count && _batch.Count < BatchProposalsMax && bytes < BatchBytesMax; nextIndex++)
+        for (int batchBytes = 0; nextIndex < _proposalsBeingSent.Count && _batch.Count < BatchProposalsMax && batchBytes < BatchBytesMax; nextIndex++)
         {
             ProposalInput proposal = _proposalsBeingSent[nextIndex];
             if (proposal.IsCompleted)
@@ -217,18 +217,18 @@ internal sealed class PendingProposals(NodeDriverOptions options)
             proposal.RequestId = ++_lastRequestId;
             CommandEnvelopeCodec.WriteHeader(proposal.Envelope.Span, options.Self, options.Session, proposal.RequestId);
             _batch.Add(new Proposal(proposal.RequestId, proposal.Envelope));
-            bytes += proposal.EnvelopeBytes;
+            batchBytes += proposal.EnvelopeBytes;
         }
         return nextIndex;
     }
 
-    private void Propose(RaftCore core, int start, int end)
+    private void ProposeBatch(RaftCore core, int batchStart, int batchEnd)
     {
         ProposeResult result = core.Propose(CollectionsMarshal.AsSpan(_batch));
         // Use the core's current term, which is at least the batch's. A later term only delays detecting that the batch was lost.
         Term term = core.Term;
         LogIndex index = result.Position.Index;
-        for (int i = start; i < end; i++)
+        for (int i = batchStart; i < batchEnd; i++)
         {
             ProposalInput proposal = _proposalsBeingSent[i];
             if (proposal.IsCompleted)

@@ -55,7 +55,7 @@ internal sealed class PendingReads(NodeDriverOptions options)
         if (result.Outcome == ReadOutcome.Confirmed)
         {
             if (appliedIndex >= result.Index)
-                Succeed(reads);
+                CompleteReads(reads);
             else
                 _readsAwaitingApply.Enqueue(reads, result.Index.Value);
             return;
@@ -68,10 +68,10 @@ internal sealed class PendingReads(NodeDriverOptions options)
 
     public void OnApplied(LogIndex appliedIndex)
     {
-        while (_readsAwaitingApply.TryPeek(out List<ReadInput>? reads, out long index) && index <= appliedIndex.Value)
+        while (_readsAwaitingApply.TryPeek(out List<ReadInput>? reads, out long readIndex) && readIndex <= appliedIndex.Value)
         {
             _readsAwaitingApply.Dequeue();
-            Succeed(reads);
+            CompleteReads(reads);
         }
     }
 
@@ -89,7 +89,7 @@ internal sealed class PendingReads(NodeDriverOptions options)
     }
 
     /// <summary>Fails the reads that have not been submitted to a leader.</summary>
-    public void RefuseUnsent(RaftKvException refusal)
+    public void RejectUnsent(RaftKvException refusal)
     {
         foreach (ReadInput read in _unsentReads)
         {
@@ -109,7 +109,7 @@ internal sealed class PendingReads(NodeDriverOptions options)
         _readsAwaitingApply.Clear();
     }
 
-    private void Succeed(List<ReadInput> reads)
+    private void CompleteReads(List<ReadInput> reads)
     {
         foreach (ReadInput read in reads)
         {

@@ -25,10 +25,10 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     private Term _termLedAtLastTick;
 
     // The commit index when another member last finished draining. The last backup must include it.
-    private LogIndex _commitIndexAtLastDrain;
+    private LogIndex _commitIndexAtLastPeerDrain;
 
     // Whether this member was the leader when it began to close, with no other member still draining. Its last backup is then the cluster's last.
-    private bool _isLastLeader;
+    private bool _isFinalLeader;
 
     /// <summary>Whether the layer above may save its last backup and stop the member. It does that only once.</summary>
     public bool MayBackUpAndStop { get; private set; }
@@ -37,7 +37,8 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     public bool RefusesRequests => _isApplicationDrained && _drainStartTick is not null && !IsLeader;
 
     /// <summary>Whether the last leader has finished and every voter is shutting down, so that the leadership need not move.</summary>
-    public bool IsComplete => HasLastLeaderFinished && _phaseTracker.Peers.Where(Members.IsVoter).All(_phaseTracker.IsShuttingDown);
+    public bool IsClusterShutdownComplete =>
+        HasFinalLeaderFinished && _phaseTracker.Peers.Where(CurrentConfiguration.IsVoter).All(_phaseTracker.IsShuttingDown);
 
     /// <summary>Whether all other members are shutting down too, so that no learner can replace this member as a voter.</summary>
     public bool AreAllPeersStopping =>
@@ -52,7 +53,7 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
             if (_drainStartTick is null || NowTick >= _gracePeriodEndTick + (_options.StopTicks / 2) || !IsNeededForQuorum)
                 return false;
             return (NowTick < _gracePeriodEndTick && (AwaitsMoreAnnouncements || DrainingPeers.Any()))
-                || (IsLeader ? AwaitsLastBackup : AwaitsLeader);
+                || (IsLeader ? AwaitsFinalBackup : AwaitsLeaderShutdown);
         }
     }
 
@@ -60,15 +61,16 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
 
     private bool IsLeader => context.Core.Role == Role.Leader;
 
-    private Configuration Members => membership.Configuration;
+    private Configuration CurrentConfiguration => membership.Configuration;
 
     private IEnumerable<NodeId> DrainingPeers => _phaseTracker.PeersInPhase(ShutdownPhase.Draining);
 
-    private bool HasLastLeaderFinished =>
+    private bool HasFinalLeaderFinished =>
         _phaseTracker.LocalPhase == ShutdownPhase.Finished || _phaseTracker.PeersInPhase(ShutdownPhase.Finished).Any();
 
-    private bool IsNeededForQuorum => Members.IsVoter(_options.Self) && _phaseTracker.Peers.Any()
-        && !(HasRunningQuorum(Members.Voters) && (!Members.IsJoint || HasRunningQuorum(Members.VotersOutgoing)));
+    private bool IsNeededForQuorum => CurrentConfiguration.IsVoter(_options.Self) && _phaseTracker.Peers.Any()
+        && !(HasRunningQuorum(CurrentConfiguration.Voters)
+        && (!CurrentConfiguration.IsJoint || HasRunningQuorum(CurrentConfiguration.VotersOutgoing)));
 
     // Whether to wait for further shutdown notices, because replicas that are stopped together get their signals moments apart. A member that stops
     // alone waits only briefly for responses: members that are down, or of an earlier release, never respond.
@@ -79,20 +81,21 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     // Whether the leader must stay for the last backup. If it closed too early, it stays until a successor can take over the backup. Otherwise it
     // waits until no transfer is in progress, it has led for a tick (so that the layer above has noticed), and it has applied the drained members'
     // writes.
-    private bool AwaitsLastBackup => MayBackUpAndStop
-        ? !_isLastLeader && MostUpToDateOpenVoter != NodeId.None
+    private bool AwaitsFinalBackup => MayBackUpAndStop
+        ? !_isFinalLeader && BestLeadershipSuccessor != NodeId.None
         : !_isStopRequested
             && (requests.LeadershipTransfers.CurrentAttemptTarget != NodeId.None || _termLedAtLastTick != context.Core.Term
-                || context.State.AppliedIndex < _commitIndexAtLastDrain);
+                || context.State.AppliedIndex < _commitIndexAtLastPeerDrain);
 
-    private bool AwaitsLeader => !HasLastLeaderFinished && !requests.CatchUpTracker.IsLeaderlessBeyondElection
+    private bool AwaitsLeaderShutdown => !HasFinalLeaderFinished && !requests.CatchUpTracker.IsLeaderElectionOverdue
         && (context.Core.Leader == NodeId.None
             ? _phaseTracker.Peers.Any(_phaseTracker.IsShuttingDown)
             : _phaseTracker.IsShuttingDown(context.Core.Leader));
 
     // The most up-to-date voter that has not closed.
-    private NodeId MostUpToDateOpenVoter => context.Core.Status.Peers
-        .Where(peer => Members.IsVoter(peer.Peer) && !Members.IsWitness(peer.Peer) && _phaseTracker.PhaseOf(peer.Peer) < ShutdownPhase.Closed)
+    private NodeId BestLeadershipSuccessor => context.Core.Status.Peers
+        .Where(peer => CurrentConfiguration.IsVoter(peer.Peer) && !CurrentConfiguration.IsWitness(peer.Peer)
+            && _phaseTracker.PhaseOf(peer.Peer) < ShutdownPhase.Closed)
         .OrderByDescending(static peer => peer.Match).Select(static peer => peer.Peer).FirstOrDefault(NodeId.None);
 
     /// <inheritdoc cref="ApplicationDrainStartedInput"/>
@@ -114,8 +117,8 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     public void OnAnnouncement(NodeId from, ShutdownAnnouncement announcement)
     {
         if (announcement.Phase > ShutdownPhase.Draining && _phaseTracker.PhaseOf(from) != announcement.Phase)
-            _commitIndexAtLastDrain = context.Core.Commit;
-        _phaseTracker.OnAnnouncement(from, announcement, response: _isStopRequested ? ShutdownPhase.Closed : ShutdownPhase.Running);
+            _commitIndexAtLastPeerDrain = context.Core.Commit;
+        _phaseTracker.OnAnnouncement(from, announcement, responsePhase: _isStopRequested ? ShutdownPhase.Closed : ShutdownPhase.Running);
     }
 
     public void Tick()
@@ -134,27 +137,27 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
         }
 
         if (MustKeepRunning)
-            StayForQuorum();
+            KeepRunningForQuorum();
         else if (!MayBackUpAndStop || _isStopRequested)
-            (MayBackUpAndStop, _isLastLeader) = (true, _isLastLeader || (IsLeader && IsNeededForQuorum));
+            (MayBackUpAndStop, _isFinalLeader) = (true, _isFinalLeader || (IsLeader && IsNeededForQuorum));
         if (_phaseTracker.LocalPhase != ShutdownPhase.Draining || IsLeader || requests.Proposals.Count == 0)
             _phaseTracker.Announce(PhaseAfterDrain());
     }
 
     private ShutdownPhase PhaseAfterDrain() => !MayBackUpAndStop ? ShutdownPhase.Drained
-        : !_isLastLeader ? ShutdownPhase.Closed
+        : !_isFinalLeader ? ShutdownPhase.Closed
         : _isStopRequested ? ShutdownPhase.Finished
         : ShutdownPhase.Drained;
 
-    private void StayForQuorum()
+    private void KeepRunningForQuorum()
     {
-        _isLastLeader &= !DrainingPeers.Any() && (IsLeader || _phaseTracker.LocalPhase == ShutdownPhase.Finished);
-        if (MayBackUpAndStop && _isStopRequested && !_isLastLeader && IsLeader && requests.LeadershipTransfers.CurrentAttemptTarget == NodeId.None)
-            requests.LeadershipTransfers.AttemptTransfer(context.Core, MostUpToDateOpenVoter);
+        _isFinalLeader &= !DrainingPeers.Any() && (IsLeader || _phaseTracker.LocalPhase == ShutdownPhase.Finished);
+        if (MayBackUpAndStop && _isStopRequested && !_isFinalLeader && IsLeader && requests.LeadershipTransfers.CurrentAttemptTarget == NodeId.None)
+            requests.LeadershipTransfers.AttemptTransfer(context.Core, BestLeadershipSuccessor);
         if (_hasLoggedQuorumWait || AwaitsMoreAnnouncements || !DrainingPeers.Any())
             return;
         _hasLoggedQuorumWait = true;
-        context.Observer.StayingForQuorum(MemberListFormatter.Format(DrainingPeers));
+        context.Observer.StopDelayedForQuorum(MemberListFormatter.Format(DrainingPeers));
     }
 
     private bool HasRunningQuorum(ReadOnlySpan<NodeId> voters) =>

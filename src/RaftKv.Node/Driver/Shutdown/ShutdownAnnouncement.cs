@@ -25,13 +25,13 @@ internal readonly struct ShutdownAnnouncement(long session, ShutdownPhase phase,
 
     public byte[] Encode()
     {
-        int count = Math.Min(StoppingPeers.Length, PeersMax);
-        byte[] bytes = new byte[count == 0 ? HeaderBytes : OffsetOfPeer(count)];
+        int peerCount = Math.Min(StoppingPeers.Length, PeersMax);
+        byte[] bytes = new byte[peerCount == 0 ? HeaderBytes : OffsetOfPeer(peerCount)];
         (bytes[0], bytes[1]) = (KindByte, (byte)Phase);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), SessionId);
-        if (count > 0)
-            BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(HeaderBytes), (ushort)count);
-        for (int i = 0; i < count; i++)
+        if (peerCount > 0)
+            BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(HeaderBytes), (ushort)peerCount);
+        for (int i = 0; i < peerCount; i++)
             BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(OffsetOfPeer(i)), StoppingPeers[i].Value);
         return bytes;
     }
@@ -41,11 +41,11 @@ internal readonly struct ShutdownAnnouncement(long session, ShutdownPhase phase,
     {
         if (bytes is not [KindByte, <= (byte)ShutdownPhase.Finished, ..] || bytes.Length < HeaderBytes)
             return null;
-        int count = bytes.Length < PeersOffset ? 0 : BinaryPrimitives.ReadUInt16LittleEndian(bytes[HeaderBytes..]);
-        if (count > 0 && bytes.Length < OffsetOfPeer(count))
+        int peerCount = bytes.Length < PeersOffset ? 0 : BinaryPrimitives.ReadUInt16LittleEndian(bytes[HeaderBytes..]);
+        if (peerCount > 0 && bytes.Length < OffsetOfPeer(peerCount))
             return null;
-        NodeId[] peers = new NodeId[count];
-        for (int i = 0; i < count; i++)
+        NodeId[] peers = new NodeId[peerCount];
+        for (int i = 0; i < peerCount; i++)
             peers[i] = new NodeId(BinaryPrimitives.ReadInt64LittleEndian(bytes[OffsetOfPeer(i)..]));
         return new ShutdownAnnouncement(BinaryPrimitives.ReadInt64LittleEndian(bytes[2..]), (ShutdownPhase)bytes[1], peers);
     }

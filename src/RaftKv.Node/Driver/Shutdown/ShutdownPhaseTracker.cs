@@ -54,16 +54,16 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
         }
 
         // Learners are connected only to voters.
-        Configuration members = membership.Configuration;
-        byte[] notice = EncodeAnnouncement(LocalPhase);
-        foreach (NodeId member in Peers.Where(member => members.IsVoter(member) || members.IsVoter(_options.Self)))
-            Send(member, notice);
+        Configuration configuration = membership.Configuration;
+        byte[] encodedAnnouncement = EncodeAnnouncement(LocalPhase);
+        foreach (NodeId member in Peers.Where(member => configuration.IsVoter(member) || configuration.IsVoter(_options.Self)))
+            Send(member, encodedAnnouncement);
     }
 
     /// <param name="from">The sender.</param>
     /// <param name="announcement">The sender's phase.</param>
-    /// <param name="response">The phase to respond with, unless this member has announced a shutdown of its own.</param>
-    public void OnAnnouncement(NodeId from, ShutdownAnnouncement announcement, ShutdownPhase response)
+    /// <param name="responsePhase">The phase to respond with, unless this member has announced a shutdown of its own.</param>
+    public void OnAnnouncement(NodeId from, ShutdownAnnouncement announcement, ShutdownPhase responsePhase)
     {
         if (!membership.Configuration.IsMember(from))
             return;
@@ -74,7 +74,7 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
             return;
         _lastAnnouncementByPeer[from] = (announcement, context.State.CurrentTick);
         if (LocalPhase == ShutdownPhase.Running && announcement.Phase is ShutdownPhase.Draining or ShutdownPhase.Drained)
-            Send(from, EncodeAnnouncement(response));
+            Send(from, EncodeAnnouncement(responsePhase));
     }
 
     // Forgets old notices, because a member that exited well before this member's shutdown may have restarted since.
@@ -92,5 +92,6 @@ internal sealed class ShutdownPhaseTracker(DriverContext context, MembershipMana
     private byte[] EncodeAnnouncement(ShutdownPhase phase) =>
         new ShutdownAnnouncement(_options.Session, phase, Peers.Where(IsShuttingDown).ToArray()).Encode();
 
-    private void Send(NodeId to, byte[] notice) => context.Transport.SendDatagram(to, ReportHeardInput.DatagramChannelOf(_options.Group), notice);
+    private void Send(NodeId to, byte[] encodedAnnouncement) =>
+        context.Transport.SendDatagram(to, ReportHeardInput.DatagramChannelOf(_options.Group), encodedAnnouncement);
 }

@@ -22,7 +22,7 @@ internal sealed class LogRetentionPolicy
     private readonly int _unresponsiveTicksMax;
     private readonly long _lowSpaceRetainedBytes;
     private readonly Func<bool>? _isNearSpaceShortage;
-    private readonly Func<LogIndex>? _getErasedThroughIndex;
+    private readonly Func<LogIndex>? _getErasureReleaseIndex;
 
     // One index for every ReleaseBytesMin bytes of unreleased entries.
     private readonly Queue<LogIndex> _releaseBoundaries = [];
@@ -38,7 +38,7 @@ internal sealed class LogRetentionPolicy
     private LogIndex _releasedThrough;
     private bool _isReleasingLogPrefix;
     private long _bytesSinceReleaseBoundary;
-    private long _lastTickWithSpace;
+    private long _lastTickWithEnoughSpace;
 
     public LogRetentionPolicy(NodeDriverOptions options, RaftStatus initialStatus, Func<IReadOnlyList<PeerStatus>> getFollowers)
     {
@@ -53,7 +53,7 @@ internal sealed class LogRetentionPolicy
         _tailForResponsiveFollowers = new LogTailStartEstimator(initialStatus.Applied, options.LogBytesKeptMax);
         (_getFollowers, _unresponsiveTicksMax) = (getFollowers, options.ElectionTicks);
         (_isNearSpaceShortage, _lowSpaceRetainedBytes) = (options.IsNearSpaceShortage, options.LogBytesKeptWhenLowOnSpace);
-        _getErasedThroughIndex = options.GetErasedThroughIndex;
+        _getErasureReleaseIndex = options.GetErasureReleaseIndex;
         _tailRetainedOnLowSpace = new LogTailStartEstimator(initialStatus.Applied, Math.Min(options.LogBytesKeptMax, _lowSpaceRetainedBytes));
         OutgoingSnapshots = new OutgoingSnapshotTracker(options);
         SetConfiguration(initialStatus.Configuration);
@@ -112,22 +112,22 @@ internal sealed class LogRetentionPolicy
         _isOutsideConfiguration = !_hasAutomaticMembership && !configuration.IsMember(_self);
     }
 
-    public void OnReleased(LogIndex through)
+    public void OnReleased(LogIndex throughIndex)
     {
-        _releasedThrough = LogIndex.Max(_releasedThrough, through);
+        _releasedThrough = LogIndex.Max(_releasedThrough, throughIndex);
         _isReleasingLogPrefix = false;
         while (_releaseBoundaries.TryPeek(out LogIndex boundary) && boundary <= _releasedThrough)
             _releaseBoundaries.Dequeue();
     }
 
     /// <summary>Called after a snapshot has replaced the log up to an entry.</summary>
-    public void OnSnapshotInstalled(LogIndex through)
+    public void OnSnapshotInstalled(LogIndex throughIndex)
     {
-        _releasedThrough = through;
+        _releasedThrough = throughIndex;
         _isReleasingLogPrefix = false;
-        _retainedTail.Reset(through);
-        _tailRetainedOnLowSpace.Reset(through);
-        _tailForResponsiveFollowers.Reset(through);
+        _retainedTail.Reset(throughIndex);
+        _tailRetainedOnLowSpace.Reset(throughIndex);
+        _tailForResponsiveFollowers.Reset(throughIndex);
         _releaseBoundaries.Clear();
     }
 
@@ -139,7 +139,7 @@ internal sealed class LogRetentionPolicy
     {
         bool isShortOfSpace = _isShortOfSpace?.Invoke() == true;
         if (!isShortOfSpace)
-            _lastTickWithSpace = nowTick;
+            _lastTickWithEnoughSpace = nowTick;
         // Without snapshots, a replica that joins automatically needs the whole log.
         if (_isReleasingLogPrefix || (_hasAutomaticMembership && !_supportsSnapshots))
             return null;
@@ -149,21 +149,22 @@ internal sealed class LogRetentionPolicy
         LogIndex releaseThroughIndex = DurablyAppliedIndex(appliedIndex);
         // The limit applies to entries kept for other members, in addition to those that the local state machine needs. If the disk stays short of
         // space, none are kept for others. Puts are rejected meanwhile, so the running members have caught up.
-        bool retainsNoTail = nowTick - _lastTickWithSpace > _spaceShortageTicksMax;
-        bool isLowOnSpace = isShortOfSpace || _isNearSpaceShortage?.Invoke() == true;
+        bool retainsNoTail = nowTick - _lastTickWithEnoughSpace > _spaceShortageTicksMax;
+        bool isInOrNearSpaceShortage = isShortOfSpace || _isNearSpaceShortage?.Invoke() == true;
         LogIndex firstRetainedIndex = !_supportsSnapshots ? LogIndex.Zero
             : retainsNoTail ? releaseThroughIndex
-            : isLowOnSpace ? _tailRetainedOnLowSpace.TailStartIndex
+            : isInOrNearSpaceShortage ? _tailRetainedOnLowSpace.TailStartIndex
             : ExtendForResponsiveFollowers(_retainedTail.TailStartIndex);
-        LogIndex erasedThroughIndex = _getErasedThroughIndex?.Invoke() ?? LogIndex.Zero;
-        firstRetainedIndex = LogIndex.Max(firstRetainedIndex, erasedThroughIndex);
-        OutgoingSnapshots.CancelOlderThanErasure(erasedThroughIndex);
+        LogIndex erasureReleaseIndex = _getErasureReleaseIndex?.Invoke() ?? LogIndex.Zero;
+        firstRetainedIndex = LogIndex.Max(firstRetainedIndex, erasureReleaseIndex);
+        OutgoingSnapshots.CancelOlderThanErasure(erasureReleaseIndex);
         if (LowestPeerAppliedIndex() is { } lowestPeerAppliedIndex)
             releaseThroughIndex = LogIndex.Min(releaseThroughIndex, LogIndex.Max(lowestPeerAppliedIndex, firstRetainedIndex));
         releaseThroughIndex = OutgoingSnapshots.LimitLogRelease(
-            releaseThroughIndex, spareBytes: retainsNoTail ? ReleaseBytesMin : isLowOnSpace ? _lowSpaceRetainedBytes : null, nowTick);
+            releaseThroughIndex, spareBytes: retainsNoTail ? ReleaseBytesMin : isInOrNearSpaceShortage ? _lowSpaceRetainedBytes : null, nowTick);
         bool freesEnoughBytes = _releaseBoundaries.TryPeek(out LogIndex boundary) && boundary <= releaseThroughIndex;
-        if (releaseThroughIndex.Value - _releasedThrough.Value < (isLowOnSpace || freesEnoughBytes || _releasedThrough < erasedThroughIndex
+        if (releaseThroughIndex.Value - _releasedThrough.Value < (isInOrNearSpaceShortage || freesEnoughBytes
+            || _releasedThrough < erasureReleaseIndex
             ? 1
             : _releaseEntriesMin))
             return null;
@@ -175,14 +176,14 @@ internal sealed class LogRetentionPolicy
     // follower's pending writes. So the leader keeps the entries that a responsive follower has not acknowledged, up to the cost of a snapshot.
     private LogIndex ExtendForResponsiveFollowers(LogIndex firstRetainedIndex)
     {
-        LogIndex oldest = _tailForResponsiveFollowers.TailStartIndex;
+        LogIndex retainedIndexMin = _tailForResponsiveFollowers.TailStartIndex;
         // Reading the followers' status allocates, so skip it when it cannot matter.
-        if (oldest >= firstRetainedIndex || LowestPeerAppliedIndex() >= firstRetainedIndex)
+        if (retainedIndexMin >= firstRetainedIndex || LowestPeerAppliedIndex() >= firstRetainedIndex)
             return firstRetainedIndex;
         foreach (PeerStatus follower in _getFollowers())
         {
             if (follower.SilentTicks <= _unresponsiveTicksMax)
-                firstRetainedIndex = LogIndex.Min(firstRetainedIndex, LogIndex.Max(follower.Match, oldest));
+                firstRetainedIndex = LogIndex.Min(firstRetainedIndex, LogIndex.Max(follower.Match, retainedIndexMin));
         }
         return firstRetainedIndex;
     }

@@ -29,32 +29,33 @@ internal sealed class OutgoingSnapshotTracker(NodeDriverOptions options)
 
     public void OnOpened(StateOpenedInput snapshot, long nowTick) => _trackedSnapshots.Add(new TrackedSnapshot(snapshot, nowTick, _appliedBytes));
 
-    public void OnClosed(LogIndex through, long nowTick)
+    public void OnClosed(LogIndex snapshotIndex, long nowTick)
     {
         if (_trackedSnapshots.Find(
-            sent =>
-                sent is { RetainLogUntilTick: null, Snapshot.IsOpen: false } && sent.Snapshot.Position.Index == through) is not { } closedSnapshot)
+            trackedSnapshot =>
+                trackedSnapshot is { RetainLogUntilTick: null, Snapshot.IsOpen: false }
+                    && trackedSnapshot.Snapshot.Position.Index == snapshotIndex) is not { } closedSnapshot)
             return;
         closedSnapshot.RetainLogUntilTick = nowTick + RetainLogAfterSendTicks;
         SnapshotCostInLogBytes = Math.Max(SnapshotCostInLogBytes, Math.Max(closedSnapshot.Snapshot.BytesSent, SnapshotCostInLogBytesMin));
     }
 
     /// <summary>Stops keeping the log for completed transfers once every member, and so the receiver, has applied entries beyond them.</summary>
-    public void OnAppliedByAllPeers(LogIndex applied)
+    public void OnAppliedByAllPeers(LogIndex appliedIndex)
     {
         for (int i = _trackedSnapshots.Count - 1; i >= 0; i--)
         {
-            if (_trackedSnapshots[i].RetainLogUntilTick is not null && _trackedSnapshots[i].Snapshot.Position.Index < applied)
+            if (_trackedSnapshots[i].RetainLogUntilTick is not null && _trackedSnapshots[i].Snapshot.Position.Index < appliedIndex)
                 _trackedSnapshots.RemoveAt(i);
         }
     }
 
     /// <summary>Cancels the transfers of snapshots before an erased entry. They hold erased data, and could delay the erasure.</summary>
-    public void CancelOlderThanErasure(LogIndex erasedThroughIndex)
+    public void CancelOlderThanErasure(LogIndex erasureReleaseIndex)
     {
         for (int i = _trackedSnapshots.Count - 1; i >= 0; i--)
         {
-            if (_trackedSnapshots[i].Snapshot.Position.Index >= erasedThroughIndex)
+            if (_trackedSnapshots[i].Snapshot.Position.Index >= erasureReleaseIndex)
                 continue;
             _trackedSnapshots[i].Snapshot.Cancel("the transfer was cancelled, because its snapshot is older than an erasure");
             _trackedSnapshots.RemoveAt(i);
@@ -62,10 +63,10 @@ internal sealed class OutgoingSnapshotTracker(NodeDriverOptions options)
     }
 
     /// <summary>Cancels the transfers that retain too much log, and returns how far the remaining transfers allow the log to be released.</summary>
-    /// <param name="through">How far the log could be released without any transfer.</param>
+    /// <param name="releaseThroughIndex">How far the log could be released without any transfer.</param>
     /// <param name="spareBytes">How many bytes the disk can spare for the transfers, or null if it has plenty of space.</param>
     /// <param name="nowTick">The current tick.</param>
-    public LogIndex LimitLogRelease(LogIndex through, long? spareBytes, long nowTick)
+    public LogIndex LimitLogRelease(LogIndex releaseThroughIndex, long? spareBytes, long nowTick)
     {
         for (int i = _trackedSnapshots.Count - 1; i >= 0; i--)
         {
@@ -74,18 +75,18 @@ internal sealed class OutgoingSnapshotTracker(NodeDriverOptions options)
             // Allow two election timeouts for connecting, during which even a fast transfer sends nothing.
             bool isTooSlow = nowTick - trackedSnapshot.OpenedTick > 2 * options.ElectionTicks
                 && retainedBytes > Math.Max(options.LogBytesKeptMax, trackedSnapshot.Snapshot.BytesSent);
-            bool isTooCostly = isTooSlow || retainedBytes > spareBytes;
-            if (isTooCostly)
+            bool retainsTooMuchLog = isTooSlow || retainedBytes > spareBytes;
+            if (retainsTooMuchLog)
             {
                 trackedSnapshot.Snapshot.Cancel($"the transfer was cancelled, because {retainedBytes} bytes of log had to be kept for it. "
                     + "The link is too slow for the rate of writes, or the sender is low on disk space");
             }
-            if (isTooCostly || trackedSnapshot.RetainLogUntilTick <= nowTick)
+            if (retainsTooMuchLog || trackedSnapshot.RetainLogUntilTick <= nowTick)
                 _trackedSnapshots.RemoveAt(i);
             else
-                through = LogIndex.Min(through, trackedSnapshot.Snapshot.Position.Index);
+                releaseThroughIndex = LogIndex.Min(releaseThroughIndex, trackedSnapshot.Snapshot.Position.Index);
         }
-        return through;
+        return releaseThroughIndex;
     }
 
     private sealed record TrackedSnapshot(StateOpenedInput Snapshot, long OpenedTick, long AppliedBytesAtOpen)

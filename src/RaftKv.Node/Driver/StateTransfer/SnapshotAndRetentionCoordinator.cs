@@ -12,7 +12,7 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
 {
     private readonly LogRetentionPolicy _retention = new(context.Options, initialStatus, () => context.Core.Status.Peers);
     private readonly SnapshotInstaller _installer = new(context);
-    private readonly AppliedIndexAnnouncer _announcer = new(context.Transport, context.Options.Group);
+    private readonly AppliedIndexAnnouncer _appliedIndexAnnouncer = new(context.Transport, context.Options.Group);
 
     /// <summary>Whether a snapshot is being installed, so that the core is paused.</summary>
     public bool IsInstalling => _installer.IsInstalling;
@@ -38,11 +38,11 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
 
     public void Tick()
     {
-        DriverState state = context.State;
-        _announcer.Tick(state.CurrentTick, _retention.DurablyAppliedIndex(state.AppliedIndex));
-        if (_retention.TryBeginRelease(state.AppliedIndex, state.CurrentTick) is not { } releaseThroughIndex)
+        DriverState driverState = context.State;
+        _appliedIndexAnnouncer.Tick(driverState.CurrentTick, _retention.DurablyAppliedIndex(driverState.AppliedIndex));
+        if (_retention.TryBeginRelease(driverState.AppliedIndex, driverState.CurrentTick) is not { } releaseThroughIndex)
             return;
-        Invariant.Check(releaseThroughIndex <= _retention.DurablyAppliedIndex(state.AppliedIndex) && !IsInstalling);
+        Invariant.Check(releaseThroughIndex <= _retention.DurablyAppliedIndex(driverState.AppliedIndex) && !IsInstalling);
         context.LogSink.Release(releaseThroughIndex);
     }
 
@@ -54,15 +54,15 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
             case CheckpointedInput checkpointedInput:
                 _retention.OnCheckpointed(checkpointedInput.Durable.Index);
                 break;
-            case PeerAppliedInput peer:
-                _retention.OnPeerApplied(peer.Peer, peer.Applied);
+            case PeerAppliedInput peerInput:
+                _retention.OnPeerApplied(peerInput.Peer, peerInput.Applied);
                 break;
             case ReleasedInput releasedInput:
                 context.Core.Compacted(releasedInput.Base);
                 _retention.OnReleased(releasedInput.Base.Index);
                 break;
-            case StateInput state:
-                _installer.Handle(state);
+            case StateInput fetchEvent:
+                _installer.HandleFetchEvent(fetchEvent);
                 break;
             case InstallBegunInput:
                 _installer.OnInstallRecordedInLog();
@@ -94,7 +94,7 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
     }
 
     /// <summary>Abandons any fetch in progress.</summary>
-    public void AbandonSnapshotFetch() => _installer.Stop();
+    public void AbandonSnapshotFetch() => _installer.AbandonFetch();
 
     private void HandleSnapshotOpened(StateOpenedInput openedSnapshot)
     {

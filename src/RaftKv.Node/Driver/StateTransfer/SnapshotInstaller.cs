@@ -26,8 +26,8 @@ internal sealed class SnapshotInstaller(DriverContext context)
 
     // The leader that offered the snapshot being fetched, and the snapshot's last entry once it is known.
     private (NodeId Leader, LogIndex Through) _currentFetch;
-    private LogPosition _position;
-    private Configuration _configuration = Configuration.Empty;
+    private LogPosition _snapshotPosition;
+    private Configuration _snapshotConfiguration = Configuration.Empty;
 
     /// <summary>The number of the last fetch.</summary>
     public long LastFetchId => _fetchId;
@@ -60,7 +60,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
             OnFetchFailed("the state machine does not support snapshots, and the log no longer has the entries that it needs");
     }
 
-    public void Handle(StateInput input)
+    public void HandleFetchEvent(StateInput input)
     {
         if (input.Fetch != _fetchId || !_isFetching)
             return;
@@ -87,7 +87,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
     {
         Invariant.Check(IsInstalling && !_isInstallRecordedInLog);
         _isInstallRecordedInLog = true;
-        context.ApplySink.Install(_position, _configuration.Format, _snapshotHasState);
+        context.ApplySink.Install(_snapshotPosition, _snapshotConfiguration.Format, _snapshotHasState);
     }
 
     public void OnMachineInstalled()
@@ -103,12 +103,12 @@ internal sealed class SnapshotInstaller(DriverContext context)
     {
         Invariant.Check(IsInstalling && !_isInstallRecordedInLog);
         (IsInstalling, _fetchFailureCount) = (false, 0);
-        _core.SnapshotInstalled(_position, _configuration);
-        context.Observer.Installed(_position);
-        return _position;
+        _core.SnapshotInstalled(_snapshotPosition, _snapshotConfiguration);
+        context.Observer.Installed(_snapshotPosition);
+        return _snapshotPosition;
     }
 
-    public void Stop()
+    public void AbandonFetch()
     {
         if (_isFetching)
             context.Transport.StopFetching(context.Options.Group);
@@ -119,7 +119,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
     {
         if (!_core.ShouldInstallSnapshot(position))
             return;
-        (_position, _configuration, _snapshotHasState, IsInstalling) = (position, configuration, hasState, true);
+        (_snapshotPosition, _snapshotConfiguration, _snapshotHasState, IsInstalling) = (position, configuration, hasState, true);
         context.LogSink.BeginInstall(position, configuration);
     }
 

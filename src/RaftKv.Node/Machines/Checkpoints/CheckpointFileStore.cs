@@ -11,27 +11,27 @@ namespace RaftKv.Node;
 internal sealed class CheckpointFileStore
 {
     private const string FileName = "checkpoint";
-    private const string WriteTempFileName = "checkpoint.new";
-    private const string ReceiveTempFileName = "checkpoint.received";
+    private const string NewCheckpointFileName = "checkpoint.new";
+    private const string ReceivedCheckpointFileName = "checkpoint.received";
 
     private readonly Action<CheckpointReader> _loadState;
-    private volatile bool _isIntact;
+    private volatile bool _isCheckpointIntact;
 
     /// <summary>Opens a directory, and loads its checkpoint if there is one.</summary>
     /// <param name="directory">The directory.</param>
-    /// <param name="load">Replaces the state. It is called only for a file that has been verified.</param>
-    public CheckpointFileStore(IStorageDirectory directory, Action<CheckpointReader> load)
+    /// <param name="loadState">Replaces the state. It is called only for a file that has been verified.</param>
+    public CheckpointFileStore(IStorageDirectory directory, Action<CheckpointReader> loadState)
     {
-        (Directory, _loadState) = (directory, load);
-        Delete(WriteTempFileName);
-        Delete(ReceiveTempFileName);
+        (Directory, _loadState) = (directory, loadState);
+        DeleteIfExists(NewCheckpointFileName);
+        DeleteIfExists(ReceivedCheckpointFileName);
         if (!directory.Exists(FileName))
             return;
         // A killed process may have left the rename unflushed, and the log is about to be released up to this checkpoint.
         directory.Flush();
         using IStorageFile file = directory.Open(FileName);
         CheckpointReader.Verify(file);
-        (DurablePosition, SizeBytes, _isIntact) = (Load(file), file.Length, true);
+        (DurablePosition, SizeBytes, _isCheckpointIntact) = (Load(file), file.Length, true);
     }
 
     public IStorageDirectory Directory { get; }
@@ -43,24 +43,24 @@ internal sealed class CheckpointFileStore
     public long SizeBytes { get; private set; }
 
     /// <summary>Whether there is a checkpoint, and no transfer has failed to read it.</summary>
-    public bool HasReadableCheckpoint => _isIntact && Directory.Exists(FileName);
+    public bool HasReadableCheckpoint => _isCheckpointIntact && Directory.Exists(FileName);
 
     /// <exception cref="StorageFullException">The disk is full. The previous checkpoint is intact.</exception>
-    public void Write(CheckpointHeader header, Action<Stream> save)
+    public void Write(CheckpointHeader header, Action<Stream> saveState)
     {
         long bytes;
         try
         {
-            using IStorageFile file = AtomicFileWriter.CreateTemporary(Directory, WriteTempFileName);
-            bytes = CheckpointFileWriter.Write(file, header, save);
+            using IStorageFile file = AtomicFileWriter.CreateTemporary(Directory, NewCheckpointFileName);
+            bytes = CheckpointFileWriter.Write(file, header, saveState);
         }
         catch (StorageFullException)
         {
             // The log needs the space.
-            Delete(WriteTempFileName);
+            DeleteIfExists(NewCheckpointFileName);
             throw;
         }
-        CommitTempFile(WriteTempFileName, header.Position, bytes);
+        CommitTempFile(NewCheckpointFileName, header.Position, bytes);
     }
 
     public IMachineSnapshot OpenSnapshot() => new CheckpointSnapshot(this, Directory.Open(FileName), DurablePosition, SizeBytes);
@@ -74,22 +74,22 @@ internal sealed class CheckpointFileStore
         return reader.Header.Position;
     }
 
-    private void CommitTempFile(string tempFileName, LogPosition position, long bytes)
+    private void CommitTempFile(string tempFileName, LogPosition position, long sizeBytes)
     {
         AtomicFileWriter.RenameDurably(Directory, tempFileName, FileName, overwrite: true);
-        (DurablePosition, SizeBytes, _isIntact) = (position, bytes, true);
+        (DurablePosition, SizeBytes, _isCheckpointIntact) = (position, sizeBytes, true);
     }
 
-    private void Delete(string name)
+    private void DeleteIfExists(string name)
     {
         if (Directory.Exists(name))
             Directory.Delete(name);
     }
 
     // Checks the bytes while it sends them. If they are damaged, the next snapshot is saved from memory again.
-    private sealed class CheckpointSnapshot(CheckpointFileStore files, IStorageFile file, LogPosition position, long length) : IMachineSnapshot
+    private sealed class CheckpointSnapshot(CheckpointFileStore fileStore, IStorageFile file, LogPosition position, long length) : IMachineSnapshot
     {
-        private long _verifiedBytes;
+        private long _checksummedBytes;
         private uint _checksum;
 
         public LogPosition Position => position;
@@ -103,16 +103,16 @@ internal sealed class CheckpointFileStore
             {
                 file.ReadExactly(offset, chunk);
                 long endOffset = Math.Min(offset + chunk.Length, length - CheckpointHeader.ChecksumBytes);
-                if (endOffset > _verifiedBytes)
-                    (_checksum, _verifiedBytes) =
-                        (Crc32C.Compute(_checksum, chunk[(int)(_verifiedBytes - offset)..(int)(endOffset - offset)]), endOffset);
+                if (endOffset > _checksummedBytes)
+                    (_checksum, _checksummedBytes) =
+                        (Crc32C.Compute(_checksum, chunk[(int)(_checksummedBytes - offset)..(int)(endOffset - offset)]), endOffset);
                 if (offset + chunk.Length == length)
-                    CheckpointReader.RequireChecksum(file, _checksum);
+                    CheckpointReader.VerifyStoredChecksum(file, _checksum);
                 return chunk.Length;
             }
             catch (StorageException)
             {
-                files._isIntact = false;
+                fileStore._isCheckpointIntact = false;
                 throw;
             }
         }
@@ -120,14 +120,14 @@ internal sealed class CheckpointFileStore
         public void Dispose() => file.Dispose();
     }
 
-    private sealed class CheckpointReceiver(CheckpointFileStore files) : IMachineReceiver
+    private sealed class CheckpointReceiver(CheckpointFileStore fileStore) : IMachineReceiver
     {
         private IStorageFile? _file;
 
         public void Begin(long? length)
         {
             Dispose();
-            _file = AtomicFileWriter.CreateTemporary(files.Directory, ReceiveTempFileName);
+            _file = AtomicFileWriter.CreateTemporary(fileStore.Directory, ReceivedCheckpointFileName);
         }
 
         public void Write(long offset, ReadOnlySpan<byte> bytes) => _file!.Write(offset, bytes);
@@ -141,9 +141,9 @@ internal sealed class CheckpointFileStore
         // Loads before it renames, so that a state that this build cannot load does not replace the checkpoint that it can.
         public void Install()
         {
-            (LogPosition position, long bytes) = (files.Load(_file!), _file!.Length);
+            (LogPosition position, long sizeBytes) = (fileStore.Load(_file!), _file!.Length);
             Dispose();
-            files.CommitTempFile(ReceiveTempFileName, position, bytes);
+            fileStore.CommitTempFile(ReceivedCheckpointFileName, position, sizeBytes);
         }
 
         public void Dispose()

@@ -9,7 +9,7 @@ internal sealed class CheckpointFileWriter : CheckpointStream
     private readonly IStorageFile _file;
     private readonly byte[] _buffer = new byte[BufferBytes];
     private int _bufferedBytes = CheckpointHeader.SizeBytes;
-    private long _offset;
+    private long _fileOffset;
     private uint _checksum;
 
     private CheckpointFileWriter(IStorageFile file) => _file = file;
@@ -17,13 +17,13 @@ internal sealed class CheckpointFileWriter : CheckpointStream
     public override bool CanWrite => true;
 
     /// <summary>Writes and flushes a whole checkpoint, and returns its size.</summary>
-    public static long Write(IStorageFile file, CheckpointHeader header, Action<Stream> save)
+    public static long Write(IStorageFile file, CheckpointHeader header, Action<Stream> saveState)
     {
         using CheckpointFileWriter writer = new(file);
-        header.Write(writer._buffer);
+        header.EncodeInto(writer._buffer);
         try
         {
-            save(writer);
+            saveState(writer);
         }
         finally
         {
@@ -35,7 +35,7 @@ internal sealed class CheckpointFileWriter : CheckpointStream
         writer.Write(checksum);
         writer.FillOrFlushBuffer();
         file.Flush();
-        return writer._offset;
+        return writer._fileOffset;
     }
 
     public override void WriteByte(byte value) => Write(new ReadOnlySpan<byte>(in value));
@@ -55,8 +55,8 @@ internal sealed class CheckpointFileWriter : CheckpointStream
 
     protected override void FillOrFlushBufferCore()
     {
-        _file.Write(_offset, _buffer.AsSpan(0, _bufferedBytes));
+        _file.Write(_fileOffset, _buffer.AsSpan(0, _bufferedBytes));
         _checksum = Crc32C.Compute(_checksum, _buffer.AsSpan(0, _bufferedBytes));
-        (_offset, _bufferedBytes) = (_offset + _bufferedBytes, 0);
+        (_fileOffset, _bufferedBytes) = (_fileOffset + _bufferedBytes, 0);
     }
 }

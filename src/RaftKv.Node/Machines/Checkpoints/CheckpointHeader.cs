@@ -16,7 +16,7 @@ internal readonly record struct CheckpointHeader(LogPosition Position, int Machi
     private static ReadOnlySpan<byte> Magic => "RKVSTATE"u8;
 
     /// <summary>Returns null if the bytes are not a header.</summary>
-    public static CheckpointHeader? Read(ReadOnlySpan<byte> bytes)
+    public static CheckpointHeader? Decode(ReadOnlySpan<byte> bytes)
     {
         (long term, long index) = (BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]), BinaryPrimitives.ReadInt64LittleEndian(bytes[24..]));
         if (!bytes.StartsWith(Magic) || term < 0 || index < 0)
@@ -27,7 +27,7 @@ internal readonly record struct CheckpointHeader(LogPosition Position, int Machi
             BinaryPrimitives.ReadInt32LittleEndian(bytes[8..]));
     }
 
-    public void Write(Span<byte> bytes)
+    public void EncodeInto(Span<byte> bytes)
     {
         Magic.CopyTo(bytes);
         BinaryPrimitives.WriteInt32LittleEndian(bytes[8..], FileVersion);

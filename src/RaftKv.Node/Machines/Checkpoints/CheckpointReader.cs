@@ -8,20 +8,20 @@ namespace RaftKv.Node;
 internal sealed class CheckpointReader : CheckpointStream
 {
     private readonly IStorageFile _file;
-    private readonly long _endOffset;
+    private readonly long _stateEndOffset;
     private readonly byte[] _buffer = new byte[BufferBytes];
     private ReadOnlyMemory<byte> _unreadBytes;
-    private long _offset;
+    private long _fileOffset;
     private uint _checksum;
 
     /// <exception cref="StorageCorruptException">The file does not begin with a header.</exception>
     public CheckpointReader(IStorageFile file)
     {
-        (_file, _endOffset) = (file, file.Length - CheckpointHeader.ChecksumBytes);
-        if (_endOffset < CheckpointHeader.SizeBytes)
+        (_file, _stateEndOffset) = (file, file.Length - CheckpointHeader.ChecksumBytes);
+        if (_stateEndOffset < CheckpointHeader.SizeBytes)
             throw new StorageCorruptException(file.Name, file.Length, "the checkpoint is truncated");
         FillOrFlushBuffer();
-        Header = CheckpointHeader.Read(_unreadBytes.Span) ?? throw new StorageCorruptException(file.Name, 0, "the checkpoint's header is damaged");
+        Header = CheckpointHeader.Decode(_unreadBytes.Span) ?? throw new StorageCorruptException(file.Name, 0, "the checkpoint's header is damaged");
         _unreadBytes = _unreadBytes[CheckpointHeader.SizeBytes..];
     }
 
@@ -38,7 +38,7 @@ internal sealed class CheckpointReader : CheckpointStream
     }
 
     /// <summary>Compares the checksum at the end of a file with that of the bytes before it.</summary>
-    public static void RequireChecksum(IStorageFile file, uint computedChecksum)
+    public static void VerifyStoredChecksum(IStorageFile file, uint computedChecksum)
     {
         Span<byte> storedChecksum = stackalloc byte[CheckpointHeader.ChecksumBytes];
         file.ReadExactly(file.Length - storedChecksum.Length, storedChecksum);
@@ -51,9 +51,9 @@ internal sealed class CheckpointReader : CheckpointStream
     /// <exception cref="StorageIoException">The file has a later version, or the device failed.</exception>
     public void Verify()
     {
-        while (_offset < _endOffset)
+        while (_fileOffset < _stateEndOffset)
             FillOrFlushBuffer();
-        RequireChecksum(_file, _checksum);
+        VerifyStoredChecksum(_file, _checksum);
         if (Header.FileVersion != CheckpointHeader.CurrentFileVersion)
             throw new StorageIoException($"The checkpoint {_file.Name} has version {Header.FileVersion}, which needs a later version of RaftKv.");
     }
@@ -68,7 +68,7 @@ internal sealed class CheckpointReader : CheckpointStream
     public override int Read(Span<byte> buffer)
     {
         int totalBytesRead = 0;
-        while (totalBytesRead < buffer.Length && (!_unreadBytes.IsEmpty || _offset < _endOffset))
+        while (totalBytesRead < buffer.Length && (!_unreadBytes.IsEmpty || _fileOffset < _stateEndOffset))
         {
             if (_unreadBytes.IsEmpty)
                 FillOrFlushBuffer();
@@ -82,9 +82,9 @@ internal sealed class CheckpointReader : CheckpointStream
 
     protected override void FillOrFlushBufferCore()
     {
-        Memory<byte> chunk = _buffer.AsMemory(0, (int)Math.Min(BufferBytes, _endOffset - _offset));
-        _file.ReadExactly(_offset, chunk.Span);
+        Memory<byte> chunk = _buffer.AsMemory(0, (int)Math.Min(BufferBytes, _stateEndOffset - _fileOffset));
+        _file.ReadExactly(_fileOffset, chunk.Span);
         _checksum = Crc32C.Compute(_checksum, chunk.Span);
-        (_unreadBytes, _offset) = (chunk, _offset + chunk.Length);
+        (_unreadBytes, _fileOffset) = (chunk, _fileOffset + chunk.Length);
     }
 }

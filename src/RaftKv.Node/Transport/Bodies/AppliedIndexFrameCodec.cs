@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The body of <see cref="FrameKind.Progress"/>: for each group, its ID and its applied index, 8 bytes each.</summary>
+/// <summary>The body of <see cref="FrameKind.AppliedIndexes"/>: for each group, its ID and its applied index, 8 bytes each.</summary>
 internal static class AppliedIndexFrameCodec
 {
     private const int BytesPerGroup = 16;
@@ -13,16 +13,16 @@ internal static class AppliedIndexFrameCodec
         frames.BeginFrame();
         foreach ((GroupId group, LogIndex appliedIndex) in appliedIndexes)
         {
-            Span<byte> item = frames.GetSpan(BytesPerGroup);
-            BinaryPrimitives.WriteInt64LittleEndian(item, group.Value);
-            BinaryPrimitives.WriteInt64LittleEndian(item[8..], appliedIndex.Value);
+            Span<byte> destination = frames.GetSpan(BytesPerGroup);
+            BinaryPrimitives.WriteInt64LittleEndian(destination, group.Value);
+            BinaryPrimitives.WriteInt64LittleEndian(destination[8..], appliedIndex.Value);
             frames.Advance(BytesPerGroup);
         }
-        frames.EndFrame(FrameKind.Progress);
+        frames.EndFrame(FrameKind.AppliedIndexes);
     }
 
     /// <summary>Returns false if the body is malformed.</summary>
-    public static bool TryRead(ReadOnlySpan<byte> body, List<(GroupId Group, LogIndex Applied)> appliedIndexes)
+    public static bool TryDecode(ReadOnlySpan<byte> body, List<(GroupId Group, LogIndex Applied)> appliedIndexes)
     {
         appliedIndexes.Clear();
         if (body.Length % BytesPerGroup != 0)

@@ -6,8 +6,8 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// The body of <see cref="FrameKind.Members"/>: the group and the index (8 bytes each), a committed flag (1 byte, 0 or 1), and the configuration as
-/// encoded by <see cref="ConfigurationCodec"/>.
+/// The body of <see cref="FrameKind.ConfigurationAnnouncement"/>: the group and the index (8 bytes each), a committed flag (1 byte, 0 or 1), and the
+/// configuration as encoded by <see cref="ConfigurationCodec"/>.
 /// </summary>
 internal static class ConfigurationFrameCodec
 {
@@ -16,13 +16,13 @@ internal static class ConfigurationFrameCodec
 
     public static void AddFrame(OutgoingFrameBuffer frames, MemberNotice announcement)
     {
-        byte[] configuration = ConfigurationCodec.Encode(announcement.Configuration);
-        byte[] body = new byte[FixedFieldsBytes + configuration.Length];
+        byte[] encodedConfiguration = ConfigurationCodec.Encode(announcement.Configuration);
+        byte[] body = new byte[FixedFieldsBytes + encodedConfiguration.Length];
         BinaryPrimitives.WriteInt64LittleEndian(body, announcement.Group.Value);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), announcement.Index.Value);
         body[CommittedFlagOffset] = announcement.IsCommitted ? (byte)1 : (byte)0;
-        configuration.CopyTo(body, FixedFieldsBytes);
-        frames.AddFrame(FrameKind.Members, body);
+        encodedConfiguration.CopyTo(body, FixedFieldsBytes);
+        frames.AddFrame(FrameKind.ConfigurationAnnouncement, body);
     }
 
     /// <summary>Returns null if the body is malformed.</summary>

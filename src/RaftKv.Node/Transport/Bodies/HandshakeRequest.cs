@@ -59,7 +59,7 @@ internal sealed class HandshakeRequest
 
     public byte[] Encode()
     {
-        int identityOffset = FixedFieldsBytes + ClusterId.Length + 1 + AdvertisedAddress.Length + LogFormatRangeCodec.EncodedBytes;
+        int identityOffset = FixedFieldsBytes + ClusterId.Length + 1 + AdvertisedAddress.Length + LogFormatRangeCodec.EncodedSize;
         byte[] body = new byte[identityOffset + MemberIdentityInfo.EncodedSize(IdentityInfo)];
         BinaryPrimitives.WriteInt64LittleEndian(body, From.Value);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), To.Value);
@@ -72,8 +72,8 @@ internal sealed class HandshakeRequest
         Span<byte> bytesAfterClusterId = body.AsSpan(FixedFieldsBytes + ClusterId.Length);
         bytesAfterClusterId[0] = (byte)AdvertisedAddress.Length;
         Encoding.ASCII.GetBytes(AdvertisedAddress, bytesAfterClusterId[1..]);
-        LogFormatRangeCodec.Write(bytesAfterClusterId[(1 + AdvertisedAddress.Length)..], SupportedLogFormats);
-        MemberIdentityInfo.Write(body.AsSpan(identityOffset), IdentityInfo);
+        LogFormatRangeCodec.Encode(bytesAfterClusterId[(1 + AdvertisedAddress.Length)..], SupportedLogFormats);
+        MemberIdentityInfo.Encode(body.AsSpan(identityOffset), IdentityInfo);
         return body;
     }
 
@@ -85,32 +85,32 @@ internal sealed class HandshakeRequest
         byte[] bytes = body.ToArray();
         long senderId = BinaryPrimitives.ReadInt64LittleEndian(bytes);
         long recipientId = BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(8));
-        int clusterIdBytes = bytes[20];
+        int clusterIdLength = bytes[20];
         bool isForAnyMember = recipientId == 0
             && (ConnectionPurpose)bytes[19] is ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator;
-        if (clusterIdBytes > bytes.Length - FixedFieldsBytes || senderId < 1 || (recipientId < 1 && !isForAnyMember) || bytes[16] > bytes[17])
+        if (clusterIdLength > bytes.Length - FixedFieldsBytes || senderId < 1 || (recipientId < 1 && !isForAnyMember) || bytes[16] > bytes[17])
             return null;
-        ReadOnlySpan<byte> bytesAfterClusterId = bytes.AsSpan(FixedFieldsBytes + clusterIdBytes);
-        int addressBytes = bytesAfterClusterId.IsEmpty ? 0 : bytesAfterClusterId[0];
-        if (addressBytes > 0 && addressBytes >= bytesAfterClusterId.Length)
+        ReadOnlySpan<byte> bytesAfterClusterId = bytes.AsSpan(FixedFieldsBytes + clusterIdLength);
+        int addressLength = bytesAfterClusterId.IsEmpty ? 0 : bytesAfterClusterId[0];
+        if (addressLength > 0 && addressLength >= bytesAfterClusterId.Length)
             return null;
-        ReadOnlySpan<byte> bytesAfterAddress = bytesAfterClusterId.IsEmpty ? bytesAfterClusterId : bytesAfterClusterId[(1 + addressBytes)..];
-        if (LogFormatRangeCodec.Read(bytesAfterAddress) is not { } formats)
+        ReadOnlySpan<byte> bytesAfterAddress = bytesAfterClusterId.IsEmpty ? bytesAfterClusterId : bytesAfterClusterId[(1 + addressLength)..];
+        if (LogFormatRangeCodec.Decode(bytesAfterAddress) is not { } logFormats)
             return null;
-        if (!MemberIdentityInfo.TryRead(bytesAfterAddress.IsEmpty ? bytesAfterAddress : bytesAfterAddress[LogFormatRangeCodec.EncodedBytes..],
+        if (!MemberIdentityInfo.TryDecode(bytesAfterAddress.IsEmpty ? bytesAfterAddress : bytesAfterAddress[LogFormatRangeCodec.EncodedSize..],
             out MemberIdentityInfo? identityInfo))
             return null;
         return new HandshakeRequest
         {
-            ClusterId = Encoding.ASCII.GetString(bytes.AsSpan(FixedFieldsBytes, clusterIdBytes)),
+            ClusterId = Encoding.ASCII.GetString(bytes.AsSpan(FixedFieldsBytes, clusterIdLength)),
             From = new NodeId(senderId),
             To = new NodeId(recipientId),
             WireVersionMin = bytes[16],
             WireVersionMax = bytes[17],
             FeatureFlags = bytes[18],
             Purpose = (ConnectionPurpose)bytes[19],
-            AdvertisedAddress = addressBytes == 0 ? "" : Encoding.ASCII.GetString(bytesAfterClusterId.Slice(1, addressBytes)),
-            SupportedLogFormats = formats,
+            AdvertisedAddress = addressLength == 0 ? "" : Encoding.ASCII.GetString(bytesAfterClusterId.Slice(1, addressLength)),
+            SupportedLogFormats = logFormats,
             IdentityInfo = identityInfo,
         };
     }

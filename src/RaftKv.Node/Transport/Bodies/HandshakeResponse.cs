@@ -18,10 +18,10 @@ internal readonly record struct HandshakeResponse(
 
     public byte[] Encode()
     {
-        byte[] body = new byte[FixedFieldsBytes + LogFormatRangeCodec.EncodedBytes + MemberIdentityInfo.EncodedSize(IdentityInfo)];
+        byte[] body = new byte[FixedFieldsBytes + LogFormatRangeCodec.EncodedSize + MemberIdentityInfo.EncodedSize(IdentityInfo)];
         (body[0], body[1]) = (WireVersion, FeatureFlags);
-        LogFormatRangeCodec.Write(body.AsSpan(FixedFieldsBytes), SupportedLogFormats);
-        MemberIdentityInfo.Write(body.AsSpan(FixedFieldsBytes + LogFormatRangeCodec.EncodedBytes), IdentityInfo);
+        LogFormatRangeCodec.Encode(body.AsSpan(FixedFieldsBytes), SupportedLogFormats);
+        MemberIdentityInfo.Encode(body.AsSpan(FixedFieldsBytes + LogFormatRangeCodec.EncodedSize), IdentityInfo);
         return body;
     }
 
@@ -31,9 +31,9 @@ internal readonly record struct HandshakeResponse(
         if (body.Length < FixedFieldsBytes || body[0] is < WireFormat.VersionMin or > WireFormat.VersionMax)
             return null;
         ReadOnlySpan<byte> remainingBytes = body[FixedFieldsBytes..];
-        return LogFormatRangeCodec.Read(remainingBytes) is { } formats
-            && MemberIdentityInfo.TryRead(
-                remainingBytes.IsEmpty ? remainingBytes : remainingBytes[LogFormatRangeCodec.EncodedBytes..], out MemberIdentityInfo? info)
+        return LogFormatRangeCodec.Decode(remainingBytes) is { } formats
+            && MemberIdentityInfo.TryDecode(
+                remainingBytes.IsEmpty ? remainingBytes : remainingBytes[LogFormatRangeCodec.EncodedSize..], out MemberIdentityInfo? info)
                 ? new HandshakeResponse(body[0], body[1], formats, info)
                 : null;
     }

@@ -9,9 +9,9 @@ namespace RaftKv.Node.Transport;
 /// </summary>
 internal static class LogFormatRangeCodec
 {
-    public const int EncodedBytes = 4 * sizeof(ushort);
+    public const int EncodedSize = 4 * sizeof(ushort);
 
-    public static void Write(Span<byte> destination, LogFormatRange formats)
+    public static void Encode(Span<byte> destination, LogFormatRange formats)
     {
         BinaryPrimitives.WriteUInt16LittleEndian(destination, (ushort)formats.Min.Library);
         BinaryPrimitives.WriteUInt16LittleEndian(destination[2..], (ushort)formats.Min.Machine);
@@ -20,11 +20,11 @@ internal static class LogFormatRangeCodec
     }
 
     /// <summary>Reads the field from the rest of a body. Returns null if it is not a valid range.</summary>
-    public static LogFormatRange? Read(ReadOnlySpan<byte> source)
+    public static LogFormatRange? Decode(ReadOnlySpan<byte> source)
     {
         if (source.IsEmpty)
             return LogFormatRange.First;
-        if (source.Length < EncodedBytes)
+        if (source.Length < EncodedSize)
             return null;
         LogFormatRange formats = new(
             new LogFormat(BinaryPrimitives.ReadUInt16LittleEndian(source), BinaryPrimitives.ReadUInt16LittleEndian(source[2..])),

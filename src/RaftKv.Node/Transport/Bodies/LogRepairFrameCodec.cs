@@ -64,8 +64,8 @@ internal static class LogRepairFrameCodec
     {
         int length = EntryHeaderBytes + entry.Payload.Length;
         Span<byte> bytes = frames.GetSpan(length);
-        LogPositionCodec.Write(bytes, entry.Position);
-        bytes[LogPositionCodec.EncodedBytes] = (byte)entry.Kind;
+        LogPositionCodec.Encode(bytes, entry.Position);
+        bytes[LogPositionCodec.EncodedSize] = (byte)entry.Kind;
         BinaryPrimitives.WriteInt32LittleEndian(bytes[17..], entry.Payload.Length);
         entry.Payload.Span.CopyTo(bytes[EntryHeaderBytes..]);
         frames.Advance(length);
@@ -75,14 +75,14 @@ internal static class LogRepairFrameCodec
     {
         BinaryPrimitives.WriteInt64LittleEndian(bytes, hole.First.Value);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[8..], hole.Last.Value);
-        LogPositionCodec.Write(bytes[16..], hole.Anchor);
+        LogPositionCodec.Encode(bytes[16..], hole.Anchor);
     }
 
     private static LogHole? ReadMissingRange(ReadOnlySpan<byte> bytes)
     {
         long firstIndex = BinaryPrimitives.ReadInt64LittleEndian(bytes);
         long lastIndex = BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]);
-        if (firstIndex < 1 || lastIndex < firstIndex || LogPositionCodec.Read(bytes[16..]) is not { } anchor)
+        if (firstIndex < 1 || lastIndex < firstIndex || LogPositionCodec.Decode(bytes[16..]) is not { } anchor)
             return null;
         bool isAnchorValid = anchor.Index.Value >= lastIndex && anchor.Index.Value - lastIndex <= 1;
         return isAnchorValid ? new LogHole(new LogIndex(firstIndex), new LogIndex(lastIndex), anchor) : null;
@@ -93,9 +93,9 @@ internal static class LogRepairFrameCodec
         entries = [];
         while (!bytes.IsEmpty)
         {
-            if (bytes.Length < EntryHeaderBytes || LogPositionCodec.Read(bytes) is not { } position)
+            if (bytes.Length < EntryHeaderBytes || LogPositionCodec.Decode(bytes) is not { } position)
                 return false;
-            EntryKind kind = (EntryKind)bytes[LogPositionCodec.EncodedBytes];
+            EntryKind kind = (EntryKind)bytes[LogPositionCodec.EncodedSize];
             int length = BinaryPrimitives.ReadInt32LittleEndian(bytes[17..]);
             bytes = bytes[EntryHeaderBytes..];
             if (!Enum.IsDefined(kind) || length < 0 || length > bytes.Length)

@@ -23,31 +23,31 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
     {
         frames.BeginFrame();
         int length = EncodedSize(info);
-        Write(frames.GetSpan(length), info);
+        Encode(frames.GetSpan(length), info);
         frames.Advance(length);
         frames.EndFrame(FrameKind.IdentityUpdate);
     }
 
     public static int EncodedSize(MemberIdentityInfo? info) => info is null ? 0 : FixedFieldsBytes + info.Groups.Count * BytesPerGroup;
 
-    public static void Write(Span<byte> destination, MemberIdentityInfo? info)
+    public static void Encode(Span<byte> destination, MemberIdentityInfo? info)
     {
         if (info is null)
             return;
         BinaryPrimitives.WriteInt64LittleEndian(destination, info.ProcessInstanceId);
         destination[sizeof(long)] = checked((byte)info.Groups.Count);
         destination = destination[FixedFieldsBytes..];
-        foreach (GroupIdentityInfo group in info.Groups)
+        foreach (GroupIdentityInfo groupInfo in info.Groups)
         {
-            BinaryPrimitives.WriteInt64LittleEndian(destination, group.Group.Value);
-            BinaryPrimitives.WriteInt64LittleEndian(destination[8..], group.Identity);
-            BinaryPrimitives.WriteInt64LittleEndian(destination[16..], group.Incarnation);
+            BinaryPrimitives.WriteInt64LittleEndian(destination, groupInfo.Group.Value);
+            BinaryPrimitives.WriteInt64LittleEndian(destination[8..], groupInfo.Identity);
+            BinaryPrimitives.WriteInt64LittleEndian(destination[16..], groupInfo.Incarnation);
             destination = destination[BytesPerGroup..];
         }
     }
 
     /// <summary>Reads the statement that follows the formats, or null if there is none. Returns false if it is truncated.</summary>
-    public static bool TryRead(ReadOnlySpan<byte> source, out MemberIdentityInfo? info)
+    public static bool TryDecode(ReadOnlySpan<byte> source, out MemberIdentityInfo? info)
     {
         info = null;
         if (source.IsEmpty)
@@ -57,11 +57,11 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
         GroupIdentityInfo[] groups = new GroupIdentityInfo[source[sizeof(long)]];
         for (int i = 0; i < groups.Length; i++)
         {
-            ReadOnlySpan<byte> group = source[(FixedFieldsBytes + i * BytesPerGroup)..];
+            ReadOnlySpan<byte> encodedGroup = source[(FixedFieldsBytes + i * BytesPerGroup)..];
             groups[i] = new GroupIdentityInfo(
-                new GroupId(BinaryPrimitives.ReadInt64LittleEndian(group)),
-                BinaryPrimitives.ReadInt64LittleEndian(group[8..]),
-                BinaryPrimitives.ReadInt64LittleEndian(group[16..]));
+                new GroupId(BinaryPrimitives.ReadInt64LittleEndian(encodedGroup)),
+                BinaryPrimitives.ReadInt64LittleEndian(encodedGroup[8..]),
+                BinaryPrimitives.ReadInt64LittleEndian(encodedGroup[16..]));
         }
         info = new MemberIdentityInfo(BinaryPrimitives.ReadInt64LittleEndian(source), groups);
         return true;

@@ -28,10 +28,11 @@ internal static class CertificateUtilities
     {
         X509Certificate2Collection chain = [];
         chain.ImportFromPemFile(certificatePath);
-        if (chain.Count > 0 && _unsupportedKeyAlgorithms.TryGetValue(chain[0].PublicKey.Oid.Value ?? "", out string? kind))
+        if (chain.Count > 0 && _unsupportedKeyAlgorithms.TryGetValue(chain[0].PublicKey.Oid.Value ?? "", out string? keyAlgorithm))
         {
             throw new CryptographicException(
-                $"{certificatePath} has an {kind} key, which .NET does not support for TLS; reissue the certificate with an ECDSA or RSA key");
+                $"{certificatePath} has an {keyAlgorithm} key, which .NET does not support for TLS; "
+                    + "reissue the certificate with an ECDSA or RSA key");
         }
         try
         {
@@ -46,11 +47,11 @@ internal static class CertificateUtilities
     /// <summary>
     /// Creates the TLS options for a client of the etcd API. The client also sends its intermediates, so the server needs only the root.
     /// </summary>
-    /// <param name="trustedPath">The certificates that the server's must chain to, or null for the system's roots.</param>
+    /// <param name="trustedRootsPath">The certificates that the server's must chain to, or null for the system's roots.</param>
     /// <param name="certificatePath">The client's certificate, or null for none.</param>
     /// <param name="keyPath">The certificate's key, or null if it is in the same file.</param>
     /// <inheritdoc cref="ReadCertificateWithKey"/>
-    public static SslClientAuthenticationOptions CreateClientTlsOptions(string? trustedPath, string? certificatePath, string? keyPath)
+    public static SslClientAuthenticationOptions CreateClientTlsOptions(string? trustedRootsPath, string? certificatePath, string? keyPath)
     {
         SslClientAuthenticationOptions tlsOptions = new();
         if (certificatePath is not null)
@@ -59,9 +60,9 @@ internal static class CertificateUtilities
                 certificatePath, keyPath ?? certificatePath);
             tlsOptions.ClientCertificateContext = SslStreamCertificateContext.Create(certificate, intermediates, offline: true);
         }
-        if (trustedPath is null)
+        if (trustedRootsPath is null)
             return tlsOptions;
-        tlsOptions.CertificateChainPolicy = CreateTrustPolicy(ReadRoots(trustedPath));
+        tlsOptions.CertificateChainPolicy = CreateTrustPolicy(ReadRootCertificates(trustedRootsPath));
         // A server that omits its intermediates may provide a URL for them in its certificate.
         tlsOptions.CertificateChainPolicy.DisableCertificateDownloads = false;
         tlsOptions.RemoteCertificateValidationCallback = static (_, peerCertificate, chain, errors) =>
@@ -74,7 +75,7 @@ internal static class CertificateUtilities
     }
 
     /// <exception cref="CryptographicException">The file contains no certificate.</exception>
-    public static X509Certificate2Collection ReadRoots(string path)
+    public static X509Certificate2Collection ReadRootCertificates(string path)
     {
         X509Certificate2Collection roots = [];
         roots.ImportFromPemFile(path);
@@ -104,13 +105,13 @@ internal static class CertificateUtilities
             return "it presented no certificate";
         if (!errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors))
             return null;
-        X509ChainStatusFlags flags = chain is null ? X509ChainStatusFlags.PartialChain : ChainErrors(chain);
+        X509ChainStatusFlags flags = chain is null ? X509ChainStatusFlags.PartialChain : GetChainErrors(chain);
         return flags == X509ChainStatusFlags.NoError ? null : DescribeChainErrors(peerCertificate, flags);
     }
 
     // .NET trusts a chain only if it ends in a root, but users also configure an intermediate CA as trusted. Errors above the trusted certificate are
     // ignored.
-    private static X509ChainStatusFlags ChainErrors(X509Chain chain)
+    private static X509ChainStatusFlags GetChainErrors(X509Chain chain)
     {
         const X509ChainStatusFlags MissingRootFlags = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
         X509ChainStatusFlags flags = X509ChainStatusFlags.NoError;

@@ -29,7 +29,7 @@ internal sealed class ConnectionTrustMonitor
     {
         VerifiedCertificateChain[] openConnectionChains = [.. _closeActions.Keys];
         foreach (VerifiedCertificateChain verifiedChain in openConnectionChains.Where(
-            item => item.TrustAnchor is { } anchor && !Contains(item.IsOutbound ? outboundRoots : inboundRoots, anchor)))
+            item => item.TrustAnchor is { } anchor && !ContainsCertificate(item.IsOutbound ? outboundRoots : inboundRoots, anchor)))
             CloseConnection(verifiedChain, "its certificate authority is no longer trusted");
         // This comes last, because it throws if the revocation list is unreadable.
         foreach (string serial in policy.FindRevokedSerials?.Invoke(openConnectionChains.SelectMany(static item => item.SerialNumbers).Distinct())
@@ -46,17 +46,17 @@ internal sealed class ConnectionTrustMonitor
             close(reason);
     }
 
-    private static bool Contains(X509Certificate2Collection trusted, byte[] certificate) =>
-        trusted.Any(item => item.RawDataMemory.Span.SequenceEqual(certificate));
+    private static bool ContainsCertificate(X509Certificate2Collection trustedCertificates, byte[] certificate) =>
+        trustedCertificates.Any(item => item.RawDataMemory.Span.SequenceEqual(certificate));
 
     /// <summary>What the verification of one connection relied on. It copies from the chain, which is disposed of after the handshake.</summary>
-    internal sealed class VerifiedCertificateChain(X509Chain chain, bool wasDialed, bool needsAnchor)
+    internal sealed class VerifiedCertificateChain(X509Chain chain, bool wasDialed, bool requiresTrustAnchor)
     {
         public bool IsOutbound => wasDialed;
 
         /// <summary>The trusted certificate at which the chain was accepted, or null if any issuer is accepted.</summary>
         public byte[]? TrustAnchor { get; } = chain.ChainElements.Select(static element => element.Certificate.RawData)
-            .FirstOrDefault(certificate => needsAnchor && Contains(chain.ChainPolicy.CustomTrustStore, certificate));
+            .FirstOrDefault(certificate => requiresTrustAnchor && ContainsCertificate(chain.ChainPolicy.CustomTrustStore, certificate));
 
         /// <summary>The serial numbers that a revocation list can contain: those of all certificates except the root.</summary>
         public string[] SerialNumbers { get; } =

@@ -106,7 +106,7 @@ public sealed class PemCertificateSource : ICertificateSource
     {
         (X509Certificate2 certificate, X509Certificate2Collection intermediates) =
             CertificateUtilities.ReadCertificateWithKey(_certificatePath, _keyPath);
-        return CreateCertificates(certificate, intermediates, CertificateUtilities.ReadRoots(_rootsPath));
+        return CreateCertificates(certificate, intermediates, CertificateUtilities.ReadRootCertificates(_rootsPath));
     }
 
     private TransportCertificates CreateCertificates(

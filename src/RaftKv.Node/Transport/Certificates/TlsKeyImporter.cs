@@ -23,30 +23,30 @@ internal static class TlsKeyImporter
     {
         if (!OperatingSystem.IsWindows() || !HasEphemeralKey(certificate))
             return certificate;
-        return _importedCopyByOriginal.GetValue(certificate, static original => Import(original, Load));
+        return _importedCopyByOriginal.GetValue(certificate, static original => ImportIntoKeyStore(original, LoadPkcs12));
     }
 
     /// <summary>Imports into the user's key store, or the machine's if no user profile is loaded, as on App Service and in some IIS pools.</summary>
-    internal static X509Certificate2 Import(X509Certificate2 certificate, Func<byte[], X509KeyStorageFlags, X509Certificate2> load)
+    internal static X509Certificate2 ImportIntoKeyStore(X509Certificate2 certificate, Func<byte[], X509KeyStorageFlags, X509Certificate2> load)
     {
         byte[] pkcs12Bytes = certificate.Export(X509ContentType.Pkcs12);
         try
         {
             return load(pkcs12Bytes, X509KeyStorageFlags.UserKeySet);
         }
-        catch (CryptographicException userError)
+        catch (CryptographicException userStoreError)
         {
             try
             {
                 return load(pkcs12Bytes, X509KeyStorageFlags.MachineKeySet);
             }
-            catch (CryptographicException machineError)
+            catch (CryptographicException machineStoreError)
             {
                 throw new CryptographicException(
-                    $"Windows cannot import the key of {certificate.Subject} into the user's key store ({userError.Message}) or the machine's "
-                    + $"({machineError.Message}). Load the user profile: WEBSITE_LOAD_USER_PROFILE=1 on App Service, "
+                    $"Windows cannot import the key of {certificate.Subject} into the user's key store ({userStoreError.Message}) or the machine's "
+                    + $"({machineStoreError.Message}). Load the user profile: WEBSITE_LOAD_USER_PROFILE=1 on App Service, "
                     + "or \"Load User Profile\" in IIS.",
-                    machineError);
+                    machineStoreError);
             }
         }
         finally
@@ -55,7 +55,7 @@ internal static class TlsKeyImporter
         }
     }
 
-    private static X509Certificate2 Load(byte[] pkcs12Bytes, X509KeyStorageFlags storageFlags)
+    private static X509Certificate2 LoadPkcs12(byte[] pkcs12Bytes, X509KeyStorageFlags storageFlags)
     {
         X509Certificate2 copy = X509CertificateLoader.LoadPkcs12(pkcs12Bytes, null, storageFlags);
         _certificatesToDisposeOnExit.Value.Add(copy, null);

@@ -10,8 +10,8 @@ namespace RaftKv.Node.Transport;
 /// the node.
 /// </summary>
 internal sealed class ConnectionAcceptor(
-    TcpTransportOptions options, WorkerPool threads, ITransportReceiver receiver, IInboundConnectionHandler server,
-    DuplicateMemberDetector duplicateCheck,
+    TcpTransportOptions options, WorkerPool workerPool, ITransportReceiver receiver, IInboundConnectionHandler connectionHandler,
+    DuplicateMemberDetector duplicateDetector,
     Func<NodeId, bool> isPeer)
 {
     /// <summary>How many connections may wait to be accepted.</summary>
@@ -36,7 +36,7 @@ internal sealed class ConnectionAcceptor(
     private readonly List<(NodeId Peer, ConnectionPurpose Purpose, PeerConnection Connection)> _establishedConnections = [];
 
     /// <summary>Accepts connections until the transport stops. Each connection gets a thread.</summary>
-    public void Run(CancellationToken stopping)
+    public void RunAcceptLoop(CancellationToken stopping)
     {
         while (!stopping.IsCancellationRequested)
         {
@@ -118,22 +118,22 @@ internal sealed class ConnectionAcceptor(
     }
 
     // Counts the connection as half open before it gets a thread. Otherwise a flood could use any number of descriptors while the threads start.
-    private void StartHandshake(PeerConnection connection, EndPoint listener, CancellationToken stopping)
+    private void StartHandshake(PeerConnection connection, EndPoint listenAddress, CancellationToken stopping)
     {
-        LinkedListNode<PeerConnection> entry = AddHandshakingConnection(connection);
-        threads.Enqueue(() => Serve(entry, listener, stopping));
+        LinkedListNode<PeerConnection> handshakingEntry = AddHandshakingConnection(connection);
+        workerPool.Enqueue(() => Serve(handshakingEntry, listenAddress, stopping));
     }
 
-    private void Serve(LinkedListNode<PeerConnection> entry, EndPoint listener, CancellationToken stopping)
+    private void Serve(LinkedListNode<PeerConnection> handshakingEntry, EndPoint listenAddress, CancellationToken stopping)
     {
-        PeerConnection connection = entry.Value;
+        PeerConnection connection = handshakingEntry.Value;
         string remoteAddress = connection.RemoteAddress?.ToString() ?? "an unknown address";
         string refusal;
         try
         {
             using CancellationTokenRegistration cancelRegistration =
                 stopping.UnsafeRegister(static state => ((PeerConnection)state!).Close("this member is stopping"), connection);
-            refusal = Serve(connection, ReadHello(entry, listener), remoteAddress, stopping);
+            refusal = Serve(connection, ReadHello(handshakingEntry, listenAddress), remoteAddress, stopping);
         }
         catch (Exception e)
         {
@@ -158,9 +158,9 @@ internal sealed class ConnectionAcceptor(
     {
         if (connection.HasSentRefusal)
         {
-            LinkedListNode<PeerConnection> entry = AddHandshakingConnection(connection);
+            LinkedListNode<PeerConnection> handshakingEntry = AddHandshakingConnection(connection);
             connection.LingerBeforeClose();
-            RemoveHandshakingConnection(entry);
+            RemoveHandshakingConnection(handshakingEntry);
         }
 
         connection.Dispose();
@@ -177,7 +177,7 @@ internal sealed class ConnectionAcceptor(
             ? null
             : TlsHandshake.ValidateCertificateUris(connection, options, hello.Purpose == ConnectionPurpose.Operator ? NodeId.None : hello.From);
         refusal ??= HandshakeRefusal.Of(certificateUriError) ?? HandshakeRequestReader.Validate(hello!, options, isPeer);
-        refusal ??= duplicateCheck.RefuseIfDuplicate(hello!, remoteAddress, stopping);
+        refusal ??= duplicateDetector.RefuseIfDuplicate(hello!, remoteAddress, stopping);
         if (connection.CanSend)
             RespondToHello(connection, hello, refusal);
         if (hello is not null && certificateUriError is null && HandshakeRequestReader.AddressOfUnknownPeer(hello, options, isPeer) is { } address)
@@ -188,16 +188,16 @@ internal sealed class ConnectionAcceptor(
         NodeId peer = hello!.From;
         if (hello.Purpose == ConnectionPurpose.Presence)
         {
-            duplicateCheck.AwaitDuplicateReport(connection, hello);
+            duplicateDetector.WaitForDuplicateReport(connection, hello);
             return "";
         }
         // These dialers may not be members, so their connections are not tracked as established.
         if (hello.Purpose is ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator)
-            return server.Serve(connection, hello.Purpose, peer, remoteAddress, stopping);
+            return connectionHandler.Serve(connection, hello.Purpose, peer, remoteAddress, stopping);
         TrackEstablishedConnection(peer, hello.Purpose, connection);
         try
         {
-            return server.Serve(connection, hello.Purpose, peer, remoteAddress, stopping);
+            return connectionHandler.Serve(connection, hello.Purpose, peer, remoteAddress, stopping);
         }
         finally
         {
@@ -206,15 +206,15 @@ internal sealed class ConnectionAcceptor(
         }
     }
 
-    private (HandshakeRequest? Hello, HandshakeRefusal? Refused) ReadHello(LinkedListNode<PeerConnection> entry, EndPoint listener)
+    private (HandshakeRequest? Hello, HandshakeRefusal? Refused) ReadHello(LinkedListNode<PeerConnection> handshakingEntry, EndPoint listenAddress)
     {
-        PeerConnection connection = entry.Value;
+        PeerConnection connection = handshakingEntry.Value;
         try
         {
             using ConnectionDeadlineTimer deadline = new(
                 options.Clock, connection, options.HandshakeTimeout, "it did not complete the handshake in time");
             deadline.Start();
-            if (_tlsHandshake.SecureInbound(connection, listener) is { } tlsRefusal)
+            if (_tlsHandshake.SecureInbound(connection, listenAddress) is { } tlsRefusal)
                 return (null, tlsRefusal);
             if (_secretHandshake.AuthenticateAsAcceptor(connection) is { } refusal)
                 return (null, refusal);
@@ -222,16 +222,16 @@ internal sealed class ConnectionAcceptor(
         }
         finally
         {
-            RemoveHandshakingConnection(entry);
+            RemoveHandshakingConnection(handshakingEntry);
         }
     }
 
-    private void RemoveHandshakingConnection(LinkedListNode<PeerConnection> entry)
+    private void RemoveHandshakingConnection(LinkedListNode<PeerConnection> handshakingEntry)
     {
         lock (_lock)
         {
-            if (entry.List is not null)
-                _handshakingConnections.Remove(entry);
+            if (handshakingEntry.List is not null)
+                _handshakingConnections.Remove(handshakingEntry);
         }
     }
 

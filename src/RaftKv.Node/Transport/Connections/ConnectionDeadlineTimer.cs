@@ -7,10 +7,10 @@ internal sealed class ConnectionDeadlineTimer : IDisposable
     private readonly ITimer _timer;
 
     /// <summary>Creates a deadline that is not running yet.</summary>
-    public ConnectionDeadlineTimer(TimeProvider time, PeerConnection connection, TimeSpan timeout, string reason)
+    public ConnectionDeadlineTimer(TimeProvider clock, PeerConnection connection, TimeSpan timeout, string closeReason)
     {
         _timeout = timeout;
-        _timer = time.CreateTimer(_ => connection.Close(reason), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _timer = clock.CreateTimer(_ => connection.Close(closeReason), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>Whether the timer is running.</summary>

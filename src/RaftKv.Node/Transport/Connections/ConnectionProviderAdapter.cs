@@ -14,12 +14,13 @@ internal static class ConnectionProviderAdapter
     public static PeerConnection Accept(IConnectionProvider provider, CancellationToken token) =>
         WaitForConnection(() => provider.AcceptAsync(token), null, token);
 
-    private static PeerConnection WaitForConnection(Func<ValueTask<MemberConnection>> open, EndPoint? dialedAddress, CancellationToken token)
+    private static PeerConnection WaitForConnection(
+        Func<ValueTask<MemberConnection>> openConnection, EndPoint? dialedAddress, CancellationToken token)
     {
         Task<PeerConnection> openTask = Task.Run(
             async () =>
             {
-                MemberConnection providedConnection = await open().ConfigureAwait(false)
+                MemberConnection providedConnection = await openConnection().ConfigureAwait(false)
                     ?? throw new IOException("The connection provider returned null instead of a stream.");
                 return new PeerConnection(new CustomConnectionStream(providedConnection.Stream), providedConnection.RemoteAddress
                     ?? dialedAddress, providedConnection.OwnAddress);

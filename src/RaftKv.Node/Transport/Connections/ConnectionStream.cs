@@ -39,9 +39,9 @@ internal abstract class ConnectionStream : Stream
     public override long Position { get => throw new NotSupportedException(); set => throw new NotSupportedException(); }
 
     /// <summary>Waits for bytes without consuming them. Returns 0 if the peer closes first.</summary>
-    public int Peek(Span<byte> buffer) => Receive(buffer, peeks: true);
+    public int Peek(Span<byte> buffer) => Receive(buffer, isPeek: true);
 
-    public override int Read(Span<byte> buffer) => buffer.IsEmpty ? 0 : Receive(buffer, peeks: false);
+    public override int Read(Span<byte> buffer) => buffer.IsEmpty ? 0 : Receive(buffer, isPeek: false);
 
     public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
 
@@ -92,7 +92,7 @@ internal abstract class ConnectionStream : Stream
     protected abstract void WaitUntilWritable();
 
     /// <summary>Waits for bytes for at most <see cref="PollTimeout"/>. Returns null on a timeout, and 0 if the peer has closed.</summary>
-    protected abstract int? TryReceive(Span<byte> buffer, bool peeks);
+    protected abstract int? TryReceive(Span<byte> buffer, bool isPeek);
 
     private void SendAll(ReadOnlySpan<byte> bytes)
     {
@@ -105,11 +105,11 @@ internal abstract class ConnectionStream : Stream
         }
     }
 
-    private int Receive(Span<byte> buffer, bool peeks)
+    private int Receive(Span<byte> buffer, bool isPeek)
     {
         while (true)
         {
-            int? count = TryReceive(buffer, peeks);
+            int? count = TryReceive(buffer, isPeek);
             Volatile.Write(ref _idlePollCount, count is null ? _idlePollCount + 1 : 0);
             if (count == 0)
                 return 0;

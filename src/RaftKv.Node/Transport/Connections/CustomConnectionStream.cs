@@ -36,7 +36,7 @@ internal sealed class CustomConnectionStream(Stream stream) : ConnectionStream
         lock (_lock)
         {
             if (_isAborted)
-                throw AbortedError();
+                throw CreateAbortedException();
             int acceptedBytes = Math.Min(bytes.Length, SendQueueBytesMax - _queuedBytes.WrittenCount);
             _queuedBytes.Write(bytes[..acceptedBytes]);
             _writeTask ??= Task.Run(SendQueuedAsync);
@@ -68,35 +68,35 @@ internal sealed class CustomConnectionStream(Stream stream) : ConnectionStream
         }
     }
 
-    protected override int? TryReceive(Span<byte> buffer, bool peeks)
+    protected override int? TryReceive(Span<byte> buffer, bool isPeek)
     {
         if (_unreadBytes.IsEmpty)
         {
             try
             {
                 _abortCancellation.Token.ThrowIfCancellationRequested();
-                _readTask ??= Task.Run(ReceiveAsync);
+                _readTask ??= Task.Run(FillReadBufferAsync);
                 if (!_readTask.Wait(PollTimeout, _abortCancellation.Token))
                     return null;
                 _abortCancellation.Token.ThrowIfCancellationRequested();
             }
             catch (OperationCanceledException)
             {
-                throw AbortedError();
+                throw CreateAbortedException();
             }
             _unreadBytes = _readBuffer.AsMemory(0, _readTask.Result);
             _readTask = null;
         }
         int count = Math.Min(buffer.Length, _unreadBytes.Length);
         _unreadBytes.Span[..count].CopyTo(buffer);
-        if (!peeks)
+        if (!isPeek)
             _unreadBytes = _unreadBytes[count..];
         return count;
     }
 
-    private IOException AbortedError() => new(FailureReason ?? "the connection is closed");
+    private IOException CreateAbortedException() => new(FailureReason ?? "the connection is closed");
 
-    private async Task<int> ReceiveAsync()
+    private async Task<int> FillReadBufferAsync()
     {
         try
         {
@@ -107,7 +107,7 @@ internal sealed class CustomConnectionStream(Stream stream) : ConnectionStream
         }
         catch (Exception e)
         {
-            Fail(e);
+            AbortWithError(e);
             return 0;
         }
     }
@@ -124,7 +124,7 @@ internal sealed class CustomConnectionStream(Stream stream) : ConnectionStream
         }
         catch (Exception e)
         {
-            Fail(e);
+            AbortWithError(e);
         }
     }
 
@@ -141,7 +141,7 @@ internal sealed class CustomConnectionStream(Stream stream) : ConnectionStream
         }
     }
 
-    private void Fail(Exception error)
+    private void AbortWithError(Exception error)
     {
         lock (_lock)
         {

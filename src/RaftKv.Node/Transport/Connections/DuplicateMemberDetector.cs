@@ -20,27 +20,28 @@ internal sealed class DuplicateMemberDetector(
     TcpTransportOptions options, PeerConnector connector, Func<NodeId, (EndPoint Address, long Run)?> findPeer)
 {
     /// <summary>Returns why a dialer is not the member that it claims to be, or null if it may be.</summary>
-    public HandshakeRefusal? RefuseIfDuplicate(HandshakeRequest hello, string remote, CancellationToken stopping)
+    public HandshakeRefusal? RefuseIfDuplicate(HandshakeRequest hello, string remoteAddress, CancellationToken stopping)
     {
         bool needsCheck = hello.Purpose is ConnectionPurpose.Messages or ConnectionPurpose.Snapshot;
-        if (!needsCheck || hello.IdentityInfo is not { } claimedIdentity || findPeer(hello.From) is not ({ } address, var knownInstanceId)
+        if (!needsCheck || hello.IdentityInfo is not { } claimedIdentity || findPeer(hello.From) is not ({ } recordedAddress, var knownInstanceId)
             || knownInstanceId == claimedIdentity.ProcessInstanceId)
             return null;
-        bool hasOtherAddress = options.DiscoveryHandler is not null && hello.AdvertisedAddress != MemberEndPoint.Format(address);
-        if (knownInstanceId == 0 && !hasOtherAddress)
+        bool advertisesDifferentAddress = options.DiscoveryHandler is not null && hello.AdvertisedAddress != MemberEndPoint.Format(recordedAddress);
+        if (knownInstanceId == 0 && !advertisesDifferentAddress)
             return null;
-        HandshakeRefusal? refusalIfUnconfirmed = hasOtherAddress
-            ? new($"member {hello.From} is known at {address}, and this process does not respond there; it is accepted at another address once "
+        HandshakeRefusal? refusalIfUnconfirmed = advertisesDifferentAddress
+            ? new(
+                $"member {hello.From} is known at {recordedAddress}, and this process does not respond there; it is accepted at another address once "
                 + "its own discovery (Peers) leads to this cluster", HandshakeRefusalCode.NotAPeer)
             : null;
 
         // Use half the timeout, because the dialer is waiting for its own handshake meanwhile.
-        using CancellationTokenSource timeout = new(options.HandshakeTimeout / 2, options.Clock);
-        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
+        using CancellationTokenSource timeoutSource = new(options.HandshakeTimeout / 2, options.Clock);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeoutSource.Token, stopping);
         try
         {
             (PeerConnection? connection, _) = connector.Connect(
-                hello.From, address, ConnectionPurpose.Presence, linkedCancellation.Token, claimedAddress: remote);
+                hello.From, recordedAddress, ConnectionPurpose.Presence, linkedCancellation.Token, claimedAddress: remoteAddress);
             using PeerConnection? ownedConnection = connection;
             if (connection?.PeerIdentity is not { } existingIdentity)
                 return refusalIfUnconfirmed;
@@ -52,8 +53,9 @@ internal sealed class DuplicateMemberDetector(
             connection.Send(frames.WrittenMemory.Span);
 
             // Do not change the beginning of this text: release 4ad1ca47 matches on it.
-            return new($"two processes say that they are member {hello.From}, one at {address} and one that connects from "
-                + $"{ConnectionLogger.HostOf(remote)}; {IdentityConflictDetector.DuplicateMemberAdvice}", HandshakeRefusalCode.DuplicateMember);
+            return new($"two processes say that they are member {hello.From}, one at {recordedAddress} and one that connects from "
+                + $"{ConnectionLogger.HostOf(remoteAddress)}; {IdentityConflictDetector.DuplicateMemberAdvice}",
+                HandshakeRefusalCode.DuplicateMember);
         }
         catch (Exception e) when (e is IOException or SocketException or OperationCanceledException && !stopping.IsCancellationRequested)
         {
@@ -64,9 +66,9 @@ internal sealed class DuplicateMemberDetector(
     /// <summary>
     /// After another member's presence check, waits for its report of a duplicate. None is sent if this process has merely restarted.
     /// </summary>
-    public void AwaitDuplicateReport(PeerConnection connection, HandshakeRequest hello)
+    public void WaitForDuplicateReport(PeerConnection connection, HandshakeRequest hello)
     {
-        using ConnectionDeadlineTimer timeout = new ConnectionDeadlineTimer(
+        using ConnectionDeadlineTimer deadlineTimer = new ConnectionDeadlineTimer(
             options.Clock, connection, options.HandshakeTimeout, "the duplicate check timed out").Start();
         FrameReadStatus status = FrameReader.Read(connection, connection.Format, HandshakeRequest.BodyBytesMax, out FrameKind kind, out _);
         if ((status, kind) == (FrameReadStatus.Done, FrameKind.IdentityUpdate))

@@ -21,7 +21,7 @@ internal static class FrameReader
     }
 
     /// <summary>Describes what is wrong with a frame, for the log and for the peer.</summary>
-    public static string Describe(FrameReadStatus status) => status switch
+    public static string DescribeFailure(FrameReadStatus status) => status switch
     {
         FrameReadStatus.NotAFrame => "it does not speak this protocol",
         FrameReadStatus.UnknownVersion => "it speaks another version of this protocol",

@@ -23,7 +23,7 @@ internal sealed record HandshakeRefusal(string Text, HandshakeRefusalCode Code =
     public string TextWithoutPrefix => WasSentByPeer ? Text[PeerRefusalTextPrefix.Length..] : Text;
 
     /// <summary>Creates the refusal for a frame that could not be read.</summary>
-    public static HandshakeRefusal Of(FrameReadStatus status) => new(FrameReader.Describe(status), status switch
+    public static HandshakeRefusal Of(FrameReadStatus status) => new(FrameReader.DescribeFailure(status), status switch
     {
         FrameReadStatus.WrongCluster => HandshakeRefusalCode.WrongCluster,
         FrameReadStatus.Malformed => HandshakeRefusalCode.Malformed,
@@ -57,7 +57,7 @@ internal sealed record HandshakeRefusal(string Text, HandshakeRefusalCode Code =
 
     /// <summary>Decodes a refusal's text for the log. Control characters are replaced, so that an untrusted peer cannot forge log lines.</summary>
     public static string DecodeText(byte[] body) =>
-        PeerRefusalTextPrefix + string.Concat(Encoding.UTF8.GetString(body).Select(letter => char.IsControl(letter) ? ' ' : letter));
+        PeerRefusalTextPrefix + string.Concat(Encoding.UTF8.GetString(body).Select(character => char.IsControl(character) ? ' ' : character));
 
     /// <summary>Reads the rest of a handshake's refusal, whose first frame has arrived.</summary>
     /// <param name="connection">The connection.</param>

@@ -70,14 +70,14 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
     /// <summary>Whether bytes that <see cref="TrySend"/> accepted are still buffered. <see cref="Send"/> sends them first.</summary>
     public bool HasUnsentBytes => _rawStream.HasUnsentBytes;
 
-    private Stream Stream => _tlsStream ?? (Stream)_rawStream;
+    private Stream ActiveStream => _tlsStream ?? (Stream)_rawStream;
 
     /// <summary>Creates a connection over a socket. The port is the one that this member listens on, or 0 if it does not listen.</summary>
-    public static PeerConnection FromSocket(Socket socket, int port)
+    public static PeerConnection FromSocket(Socket socket, int listenPort)
     {
         // A member that listens on all interfaces is reachable at this connection's local address.
         IPAddress? localIp = (socket.LocalEndPoint as IPEndPoint)?.Address;
-        IPEndPoint? localAddress = localIp is null ? null : new(localIp.IsIPv4MappedToIPv6 ? localIp.MapToIPv4() : localIp, port);
+        IPEndPoint? localAddress = localIp is null ? null : new(localIp.IsIPv4MappedToIPv6 ? localIp.MapToIPv4() : localIp, listenPort);
         return new PeerConnection(new SocketStream(socket), socket.RemoteEndPoint, localAddress);
     }
 
@@ -93,7 +93,7 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
     public void EnableTcpKeepalive(TimeSpan idleTimeout) => _rawStream.EnableTcpKeepalive(idleTimeout);
 
     /// <summary>Waits for the first byte without consuming it. Returns null if the peer closes first.</summary>
-    public byte? Peek()
+    public byte? PeekFirstByte()
     {
         Span<byte> firstByte = stackalloc byte[1];
         int count = _rawStream.Peek(firstByte);
@@ -107,7 +107,7 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
         int count;
         try
         {
-            count = Stream.Read(_receiveBuffer.GetFreeSpan());
+            count = ActiveStream.Read(_receiveBuffer.GetFreeSpan());
         }
         catch (Exception e) when (CloseReason is { } reason)
         {
@@ -151,7 +151,7 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
         {
             _rawStream.Flush();
             if (!bytes.IsEmpty)
-                Stream.Write(bytes);
+                ActiveStream.Write(bytes);
         }
         catch (Exception e) when (CloseReason is { } reason)
         {

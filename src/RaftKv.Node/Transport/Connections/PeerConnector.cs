@@ -41,7 +41,7 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
         {
             _secretHandshake.PrecomputeKey(settings.UsesPreviousSecret);
             (PeerConnection? connection, HandshakeRefusal? refusal) = ConnectOnce(address, settings, token);
-            SetAwaitingResponse(settings, refusal?.Code is HandshakeRefusalCode.NoResponse or HandshakeRefusalCode.ProofWithheld);
+            SetHandshakePending(settings, refusal?.Code is HandshakeRefusalCode.NoResponse or HandshakeRefusalCode.ProofWithheld);
             if (refusal?.Code == HandshakeRefusalCode.TlsRequired && _tlsHandshake.HasCredentials && !settings.UsesTls)
                 settings = settings with { UsesTls = true };
             else if (refusal?.Code == HandshakeRefusalCode.WrongSecret && _secretHandshake.HasPreviousSecret && !settings.UsesPreviousSecret)
@@ -55,8 +55,8 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
     public bool IsResponding(NodeId peer, EndPoint address, CancellationToken token)
     {
-        using CancellationTokenSource timeout = new(options.SilenceTimeout, options.Clock);
-        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, token);
+        using CancellationTokenSource timeoutSource = new(options.SilenceTimeout, options.Clock);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeoutSource.Token, token);
         try
         {
             (PeerConnection? connection, HandshakeRefusal? refusal) = TryConnect(peer, address, ConnectionPurpose.Presence, linkedCancellation.Token);
@@ -72,16 +72,16 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
     private (PeerConnection? Connection, HandshakeRefusal? Refusal) ConnectOnce(EndPoint address, HandshakeSettings settings, CancellationToken token)
     {
         PeerConnection? connection = null;
-        bool isAccepted = false;
-        CancellationToken timeout = default;
+        bool wasConnectionAccepted = false;
+        CancellationToken timeoutToken = default;
         try
         {
             // The timeout is for the peer. With a small CPU limit, this process's own initialization could use it up.
             if (settings.UsesTls || _tlsHandshake.IsTlsRequiredFor(address))
                 SelfSignedTlsHandshake.WarmUp();
-            using CancellationTokenSource timer = new(options.HandshakeTimeout, options.Clock);
-            timeout = timer.Token;
-            using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout, token);
+            using CancellationTokenSource timeoutSource = new(options.HandshakeTimeout, options.Clock);
+            timeoutToken = timeoutSource.Token;
+            using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeoutToken, token);
             (connection, EndPoint dialedAddress) = Dial(address, OnAccepted, linkedCancellation.Token);
             OnAccepted();
             using CancellationTokenRegistration cancelRegistration = linkedCancellation.Token.UnsafeRegister(
@@ -111,20 +111,20 @@ internal sealed class PeerConnector(TcpTransportOptions options, Func<string> ge
             connection?.Dispose();
             token.ThrowIfCancellationRequested();
             string reason = connection?.CloseReason ?? (e is OperationCanceledException ? TimeoutReason : e.GetBaseException().Message);
-            bool hasTimedOut = isAccepted && timeout.IsCancellationRequested;
+            bool hasTimedOut = wasConnectionAccepted && timeoutToken.IsCancellationRequested;
             return (null, new HandshakeRefusal(reason, hasTimedOut ? HandshakeRefusalCode.NoResponse : HandshakeRefusalCode.Other)
             {
                 IsPortClosed = e.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused },
             });
         }
 
-        void OnAccepted() => SetAwaitingResponse(settings, isAccepted = true);
+        void OnAccepted() => SetHandshakePending(settings, wasConnectionAccepted = true);
     }
 
-    private void SetAwaitingResponse(HandshakeSettings settings, bool isAwaiting)
+    private void SetHandshakePending(HandshakeSettings settings, bool isPending)
     {
         if (settings.Purpose == ConnectionPurpose.Messages)
-            options.IdentityTracker?.SetHandshakePending(settings.Peer, isAwaiting);
+            options.IdentityTracker?.SetHandshakePending(settings.Peer, isPending);
     }
 
     private (PeerConnection Connection, EndPoint Dialed) Dial(EndPoint address, Action onAccepted, CancellationToken token)

@@ -14,16 +14,16 @@ namespace RaftKv.Node.Transport;
 internal static class SelfSignedTlsHandshake
 {
     // The key never leaves the process.
-    private static readonly Lazy<SslStreamCertificateContext> _certificate = new(CreateCertificate, LazyThreadSafetyMode.PublicationOnly);
+    private static readonly Lazy<SslStreamCertificateContext> _certificateContext = new(CreateCertificate, LazyThreadSafetyMode.PublicationOnly);
 
     /// <summary>Initializes the platform's certificate handling, which costs a third of a second of CPU time once in each process.</summary>
     /// <remarks>On Linux, the first certificate chain loads the system's roots, even if it does not trust them.</remarks>
-    public static void WarmUp() => _ = _certificate.Value;
+    public static void WarmUp() => _ = _certificateContext.Value;
 
     /// <exception cref="AuthenticationException">The handshake failed.</exception>
     public static void AuthenticateAsServer(PeerConnection connection, SslProtocols protocols)
     {
-        SslStreamCertificateContext context = _certificate.Value;
+        SslStreamCertificateContext context = _certificateContext.Value;
         connection.BeginTls().AuthenticateAsServer(new SslServerAuthenticationOptions
         {
             ServerCertificateContext = context,
@@ -45,7 +45,7 @@ internal static class SelfSignedTlsHandshake
             AllowTlsResume = false,
             // This policy does not fetch URLs from the untrusted certificate.
             CertificateChainPolicy = CertificateUtilities.CreateTrustPolicy([]),
-            RemoteCertificateValidationCallback = static (_, presented, _, _) => presented is not null,
+            RemoteCertificateValidationCallback = static (_, serverCertificate, _, _) => serverCertificate is not null,
         });
         connection.ChannelBinding = tls.RemoteCertificate!.GetCertHash(HashAlgorithmName.SHA256);
     }

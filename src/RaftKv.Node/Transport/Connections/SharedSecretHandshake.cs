@@ -49,18 +49,19 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
         if (_currentAndPreviousKeys.Length == 0)
             return null;
         if (!TryReadNonceOrProof(connection, out byte[] peerNonce))
-            return ReadRefusal(connection, ProofMissingRefusal, shouldWait: false);
+            return ReadRefusal(connection, ProofMissingRefusal, waitsForFrame: false);
         byte[] localNonce = CreateNonce();
-        Send(connection, localNonce);
+        SendNonceOrProof(connection, localNonce);
         byte[] transcript = [.. peerNonce, .. localNonce, .. connection.ChannelBinding];
         bool usesPbkdf2 = peerNonce.AsSpan().EndsWith(Pbkdf2Marker);
-        IEnumerable<byte[]> keys = _currentAndPreviousKeys.SelectMany(key => usesPbkdf2 ? [key.DerivedKey] : SecretLineEndingVariants.Of(key.RawKey));
-        if (!TryReadNonceOrProof(connection, out byte[] proof))
+        IEnumerable<byte[]> acceptedKeys = _currentAndPreviousKeys.SelectMany(
+            key => usesPbkdf2 ? [key.DerivedKey] : SecretLineEndingVariants.Of(key.RawKey));
+        if (!TryReadNonceOrProof(connection, out byte[] peerProof))
             return ProofMissingRefusal;
-        if (keys.FirstOrDefault(key => VerifyProof(proof, key, DialerProofLabel, transcript)) is not { } matchedKey)
+        if (acceptedKeys.FirstOrDefault(key => VerifyProof(peerProof, key, DialerProofLabel, transcript)) is not { } matchedKey)
             return new HandshakeRefusal(WrongSecretText, HandshakeRefusalCode.WrongSecret);
         connection.UsedLegacySecretProof = !usesPbkdf2;
-        Send(connection, ComputeProof(matchedKey, AcceptorProofLabel, transcript));
+        SendNonceOrProof(connection, ComputeProof(matchedKey, AcceptorProofLabel, transcript));
         return null;
     }
 
@@ -70,9 +71,9 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
         if (_currentAndPreviousKeys.Length == 0)
             return null;
         byte[] localNonce = CreateNonce();
-        Send(connection, localNonce);
+        SendNonceOrProof(connection, localNonce);
         if (!TryReadNonceOrProof(connection, out byte[] peerNonce))
-            return ReadRefusal(connection, SecretNotRequestedRefusal, shouldWait: true);
+            return ReadRefusal(connection, SecretNotRequestedRefusal, waitsForFrame: true);
         bool usesPbkdf2 = peerNonce.AsSpan().EndsWith(Pbkdf2Marker);
         if (!usesPbkdf2 && !options.LegacyAuthentication.MaySendLegacyProof(purpose))
             return LegacyProofWithheldRefusal;
@@ -80,29 +81,29 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
             ? _currentAndPreviousKeys[usePreviousSecret ? 1 : 0].DerivedKey
             : _currentAndPreviousKeys[usePreviousSecret ? 1 : 0].RawKey;
         byte[] transcript = [.. localNonce, .. peerNonce, .. connection.ChannelBinding];
-        Send(connection, ComputeProof(key, DialerProofLabel, transcript));
-        if (!TryReadNonceOrProof(connection, out byte[] proof))
-            return ReadRefusal(connection, ProofMissingRefusal, shouldWait: true);
+        SendNonceOrProof(connection, ComputeProof(key, DialerProofLabel, transcript));
+        if (!TryReadNonceOrProof(connection, out byte[] peerProof))
+            return ReadRefusal(connection, ProofMissingRefusal, waitsForFrame: true);
         connection.UsedLegacySecretProof = !usesPbkdf2;
-        return VerifyProof(proof, key, AcceptorProofLabel, transcript)
+        return VerifyProof(peerProof, key, AcceptorProofLabel, transcript)
             ? null
             : new HandshakeRefusal(WrongSecretText, HandshakeRefusalCode.WrongSecret);
     }
 
     private static byte[] CreateNonce() => [.. RandomNumberGenerator.GetBytes(NonceOrProofBytes - Pbkdf2Marker.Length), .. Pbkdf2Marker];
 
-    private HandshakeRefusal ReadRefusal(PeerConnection connection, HandshakeRefusal fallback, bool shouldWait)
+    private HandshakeRefusal ReadRefusal(PeerConnection connection, HandshakeRefusal fallback, bool waitsForFrame)
     {
-        if (!shouldWait && connection.ReceiveBuffer.UnreadBytes.Length < PeerFrameCodec.HeaderBytes)
+        if (!waitsForFrame && connection.ReceiveBuffer.UnreadBytes.Length < PeerFrameCodec.HeaderBytes)
             return fallback;
         WireFormat handshakeFormat = WireFormat.ForHandshake(options.ClusterId);
         FrameReadStatus status = FrameReader.Read(connection, handshakeFormat, HandshakeRequest.BodyBytesMax, out FrameKind kind, out byte[] body);
         return status != FrameReadStatus.Done || kind != FrameKind.Refusal ? fallback
-            : shouldWait ? HandshakeRefusal.Receive(connection, handshakeFormat, body, options.Self, NodeId.None)
+            : waitsForFrame ? HandshakeRefusal.Receive(connection, handshakeFormat, body, options.Self, NodeId.None)
             : new HandshakeRefusal(HandshakeRefusal.DecodeText(body));
     }
 
-    private static void Send(PeerConnection connection, ReadOnlySpan<byte> nonceOrProof) => connection.Send([.. Magic, .. nonceOrProof]);
+    private static void SendNonceOrProof(PeerConnection connection, ReadOnlySpan<byte> nonceOrProof) => connection.Send([.. Magic, .. nonceOrProof]);
 
     // Returns false if the connection closes or other data arrives. That data is not consumed.
     private static bool TryReadNonceOrProof(PeerConnection connection, out byte[] nonceOrProof)
@@ -125,8 +126,8 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
         }
     }
 
-    private static bool VerifyProof(byte[] proof, byte[] key, ReadOnlySpan<byte> roleLabel, byte[] transcript) =>
-        CryptographicOperations.FixedTimeEquals(proof, ComputeProof(key, roleLabel, transcript));
+    private static bool VerifyProof(byte[] peerProof, byte[] key, ReadOnlySpan<byte> roleLabel, byte[] transcript) =>
+        CryptographicOperations.FixedTimeEquals(peerProof, ComputeProof(key, roleLabel, transcript));
 
     private static byte[] ComputeProof(byte[] key, ReadOnlySpan<byte> roleLabel, byte[] transcript) =>
         HMACSHA256.HashData(key, (byte[])[.. roleLabel, .. transcript]);

@@ -10,7 +10,7 @@ namespace RaftKv.Node.Transport;
 /// An address that drops packets does not delay the others, because the next one is tried in parallel (RFC 8305). While none responds, the name is
 /// resolved again every second, because its host may have moved. A new attempt is started too, because the kernel retransmits less and less often.
 /// </remarks>
-internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
+internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolveHost)
 {
     private const int CachedHostNamesMax = 256;
 
@@ -22,7 +22,7 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
     private readonly ConcurrentDictionary<DnsEndPoint, IPEndPoint> _lastReachedEndPointByHost = [];
 
     public SocketDialer()
-        : this(static name => Dns.GetHostAddresses(name.Host, name.AddressFamily))
+        : this(static dnsEndPoint => Dns.GetHostAddresses(dnsEndPoint.Host, dnsEndPoint.AddressFamily))
     {
     }
 
@@ -42,22 +42,22 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
             foreach (EndPoint address in addresses)
             {
                 if (dnsLookupTasks.GetValueOrDefault(address) is { IsCompleted: true } dnsLookupTask && dnsLookupTasks.Remove(address))
-                    attempts.Add(address, ResolvedEndPoints(dnsLookupTask, address, attempts));
+                    attempts.Add(address, GetResolvedEndPoints(dnsLookupTask, address, attempts));
             }
-            if (attempts.Poll() is var (socket, connectedTarget))
+            if (attempts.PollForConnectedSocket() is var (socket, connectedTarget))
             {
                 CacheResolvedAddress(connectedTarget);
                 return (socket, connectedTarget.Address);
             }
             if (attempts.AreExhausted && dnsLookupTasks.Count == 0)
-                throw attempts.Failure;
+                throw attempts.LastFailure;
             if (Clock.GetElapsedTime(lastRefreshAt) < DnsRefreshInterval)
                 continue;
             lastRefreshAt = Clock.GetTimestamp();
             foreach (EndPoint address in addresses)
             {
                 if (dnsLookupTasks.ContainsKey(address))
-                    attempts.Add(address, CachedEndPoints(address));
+                    attempts.Add(address, GetCachedEndPoints(address));
                 else
                     dnsLookupTasks.Add(address, StartDnsLookup(address));
             }
@@ -67,17 +67,17 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
     // A DNS lookup cannot be cancelled, so a slow one is abandoned on its own thread.
     private Task<IPEndPoint[]> StartDnsLookup(EndPoint address)
     {
-        if (address is not DnsEndPoint name)
+        if (address is not DnsEndPoint dnsEndPoint)
             return Task.FromResult<IPEndPoint[]>([(IPEndPoint)address]);
         Task<IPEndPoint[]> dnsLookupTask =
             DedicatedThreadContext.RunOnNewThreadAsync(
-                "RaftKv name", () => Array.ConvertAll(resolve(name), found => new IPEndPoint(found, name.Port)));
+                "RaftKv name", () => Array.ConvertAll(resolveHost(dnsEndPoint), ipAddress => new IPEndPoint(ipAddress, dnsEndPoint.Port)));
         dnsLookupTask.ContinueWith(
             static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
         return dnsLookupTask;
     }
 
-    private IPEndPoint[] ResolvedEndPoints(Task<IPEndPoint[]> dnsLookupTask, EndPoint address, ParallelConnectAttempts attempts)
+    private IPEndPoint[] GetResolvedEndPoints(Task<IPEndPoint[]> dnsLookupTask, EndPoint address, ParallelConnectAttempts attempts)
     {
         try
         {
@@ -85,21 +85,21 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
         }
         catch (SocketException e)
         {
-            attempts.Failure = e;
-            return e.SocketErrorCode == SocketError.TryAgain ? CachedEndPoints(address) : [];
+            attempts.LastFailure = e;
+            return e.SocketErrorCode == SocketError.TryAgain ? GetCachedEndPoints(address) : [];
         }
     }
 
-    private IPEndPoint[] CachedEndPoints(EndPoint address) =>
-        address is DnsEndPoint name && _lastReachedEndPointByHost.TryGetValue(name, out IPEndPoint? endPoint) ? [endPoint] : [];
+    private IPEndPoint[] GetCachedEndPoints(EndPoint address) =>
+        address is DnsEndPoint dnsEndPoint && _lastReachedEndPointByHost.TryGetValue(dnsEndPoint, out IPEndPoint? endPoint) ? [endPoint] : [];
 
     private void CacheResolvedAddress(DialTarget reachedTarget)
     {
-        if (reachedTarget.Address is not DnsEndPoint name)
+        if (reachedTarget.Address is not DnsEndPoint dnsEndPoint)
             return;
         if (_lastReachedEndPointByHost.Count >= CachedHostNamesMax)
             _lastReachedEndPointByHost.Clear();
-        _lastReachedEndPointByHost[name] = reachedTarget.ResolvedEndPoint;
+        _lastReachedEndPointByHost[dnsEndPoint] = reachedTarget.ResolvedEndPoint;
     }
 
     private sealed record DialTarget(EndPoint Address, IPEndPoint ResolvedEndPoint);
@@ -113,7 +113,7 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
 
         public bool AreExhausted => _waitingTargets.Count == 0 && _connectingSockets.Count == 0;
 
-        public SocketException Failure { get; set; } = new((int)SocketError.HostNotFound);
+        public SocketException LastFailure { get; set; } = new((int)SocketError.HostNotFound);
 
         public void Add(EndPoint address, IPEndPoint[] endPoints)
         {
@@ -123,7 +123,7 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
         }
 
         // Starts the next attempt if it is due, and waits briefly. The caller owns a returned socket.
-        public (Socket, DialTarget)? Poll()
+        public (Socket, DialTarget)? PollForConnectedSocket()
         {
             while ((_connectingSockets.Count == 0 || Clock.GetElapsedTime(_lastAttemptStartedAt) >= NextAttemptDelay)
                 && _waitingTargets.TryDequeue(out DialTarget? nextTarget))
@@ -138,7 +138,7 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
                 _connectingSockets.Remove(socket, out DialTarget? target);
                 if (error == 0)
                     return (socket, target!);
-                Failure = new SocketException(error);
+                LastFailure = new SocketException(error);
                 socket.Dispose();
             }
             return null;
@@ -162,7 +162,7 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolve)
             {
                 if (socket is null || e.SocketErrorCode is not (SocketError.WouldBlock or SocketError.InProgress))
                 {
-                    Failure = e;
+                    LastFailure = e;
                     socket?.Dispose();
                     return;
                 }

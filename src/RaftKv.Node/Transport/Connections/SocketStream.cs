@@ -34,7 +34,7 @@ internal sealed class SocketStream : ConnectionStream
             _socket.Shutdown(SocketShutdown.Send);
             for ((int waitCount, int readCount) = (0, 0); waitCount < CloseDrainWaitsMax && readCount < CloseDrainReadsMax; readCount++)
             {
-                int? count = TryReceive(discardBuffer, peeks: false);
+                int? count = TryReceive(discardBuffer, isPeek: false);
                 if (count == 0)
                     return;
                 waitCount += count is null ? 1 : 0;
@@ -50,10 +50,10 @@ internal sealed class SocketStream : ConnectionStream
 
     protected override void WaitUntilWritable() => _socket.Poll(PollTimeout, SelectMode.SelectWrite);
 
-    protected override int? TryReceive(Span<byte> buffer, bool peeks)
+    protected override int? TryReceive(Span<byte> buffer, bool isPeek)
     {
         _socket.Poll(PollTimeout, SelectMode.SelectRead);
-        int count = _socket.Receive(buffer, peeks ? SocketFlags.Peek : SocketFlags.None, out SocketError error);
+        int count = _socket.Receive(buffer, isPeek ? SocketFlags.Peek : SocketFlags.None, out SocketError error);
         return error == SocketError.Success ? count : error == SocketError.WouldBlock ? null : throw new SocketException((int)error);
     }
 }

@@ -18,7 +18,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     private const byte TlsHandshakeRecordType = 22;
 
     // On a platform without TLS 1.3, requesting it fails every connection. Members still negotiate TLS 1.3 if both support it.
-    private static readonly SslProtocols _protocols =
+    private static readonly SslProtocols _defaultProtocols =
         OperatingSystem.IsMacOS() || (OperatingSystem.IsWindows() && !OperatingSystem.IsWindowsVersionAtLeast(10, 0, 20348))
             ? SslProtocols.Tls12
             : SslProtocols.Tls12 | SslProtocols.Tls13;
@@ -30,31 +30,32 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     public bool IsTlsRequiredFor(EndPoint address) => options.Certificates?.RequiresTlsTo(address) ?? options.RequiresSelfSignedTls;
 
     /// <summary>Secures an accepted connection if it begins with a TLS handshake. Returns the reason to reject it, or null.</summary>
-    public HandshakeRefusal? SecureInbound(PeerConnection connection, EndPoint listener)
+    public HandshakeRefusal? SecureInbound(PeerConnection connection, EndPoint listenAddress)
     {
         if (!HasCredentials)
             return null;
-        byte? firstByte = connection.Peek();
+        byte? firstByte = connection.PeekFirstByte();
         if (firstByte != TlsHandshakeRecordType)
         {
-            bool isTlsRequired = options.Certificates?.RequiresTlsAt(listener) ?? options.RequiresSelfSignedTls;
+            bool isTlsRequired = options.Certificates?.RequiresTlsAt(listenAddress) ?? options.RequiresSelfSignedTls;
             return !isTlsRequired ? null
                 : firstByte is null ? HandshakeRefusal.Of(FrameReadStatus.NeedMore)
                 : new HandshakeRefusal("it does not speak TLS", HandshakeRefusalCode.TlsRequired);
         }
-        if (options.Certificates is not { } source)
-            return TryHandshake(() => SelfSignedTlsHandshake.AuthenticateAsServer(connection, _protocols));
-        if (TryLoadCertificates(source.Current, out string? certificateError) is not var (context, policy, acceptsMissingMemberUri))
+        if (options.Certificates is not { } certificateSource)
+            return TryHandshake(() => SelfSignedTlsHandshake.AuthenticateAsServer(connection, _defaultProtocols));
+        if (TryLoadCertificates(
+            certificateSource.Current, out string? certificateError) is not var (certificateContext, chainPolicy, acceptsMissingMemberUri))
             return HandshakeRefusal.Of(certificateError);
-        CertificateValidator validator = new(source, connection.RemoteAddress, wasDialed: false);
+        CertificateValidator validator = new(certificateSource, connection.RemoteAddress, wasDialed: false);
         SslServerAuthenticationOptions tlsOptions = new()
         {
-            ServerCertificateContext = context,
+            ServerCertificateContext = certificateContext,
             ClientCertificateRequired = true,
-            EnabledSslProtocols = ProtocolsOrDefault(source.Policy),
-            CipherSuitesPolicy = source.Policy.CipherSuites,
+            EnabledSslProtocols = ProtocolsOrDefault(certificateSource.Policy),
+            CipherSuitesPolicy = certificateSource.Policy.CipherSuites,
             AllowRenegotiation = false,
-            CertificateChainPolicy = policy,
+            CertificateChainPolicy = chainPolicy,
             RemoteCertificateValidationCallback = validator.Validate,
             AllowTlsResume = false,
         };
@@ -64,18 +65,19 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     /// <summary>Secures an outgoing connection to a given member, or to any member. Returns why that failed, or null.</summary>
     public HandshakeRefusal? SecureOutbound(PeerConnection connection, NodeId peer, EndPoint address)
     {
-        if (options.Certificates is not { } source)
-            return TryHandshake(() => SelfSignedTlsHandshake.AuthenticateAsClient(connection, _protocols));
-        if (TryLoadCertificates(source.CurrentForDialing, out string? certificateError) is not var (context, policy, acceptsMissingMemberUri))
+        if (options.Certificates is not { } certificateSource)
+            return TryHandshake(() => SelfSignedTlsHandshake.AuthenticateAsClient(connection, _defaultProtocols));
+        if (TryLoadCertificates(
+            certificateSource.CurrentForDialing, out string? certificateError) is not var (certificateContext, chainPolicy, acceptsMissingMemberUri))
             return HandshakeRefusal.Of(certificateError);
-        CertificateValidator validator = new(source, address, wasDialed: true);
+        CertificateValidator validator = new(certificateSource, address, wasDialed: true);
         SslClientAuthenticationOptions tlsOptions = new()
         {
-            ClientCertificateContext = context,
-            EnabledSslProtocols = ProtocolsOrDefault(source.Policy),
-            CipherSuitesPolicy = source.Policy.CipherSuites,
+            ClientCertificateContext = certificateContext,
+            EnabledSslProtocols = ProtocolsOrDefault(certificateSource.Policy),
+            CipherSuitesPolicy = certificateSource.Policy.CipherSuites,
             AllowRenegotiation = false,
-            CertificateChainPolicy = policy,
+            CertificateChainPolicy = chainPolicy,
             RemoteCertificateValidationCallback = validator.Validate,
             AllowTlsResume = false,
         };
@@ -96,14 +98,14 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         if (member == NodeId.None || options.DiscoveryHandler is not null)
         {
             string clusterUri = TransportCertificates.UriOfCluster(clusterId);
-            return certificateUris.Any(name => name.StartsWith(clusterUri, StringComparison.Ordinal))
+            return certificateUris.Any(uri => uri.StartsWith(clusterUri, StringComparison.Ordinal))
                 ? null
                 : $"its certificate names {certificateUrisText}, not a member of {clusterUri}";
         }
         return $"its certificate names {certificateUrisText}, not {TransportCertificates.UriOf(clusterId, member)}";
     }
 
-    private static SslProtocols ProtocolsOrDefault(TlsPolicy policy) => policy.Protocols == SslProtocols.None ? _protocols : policy.Protocols;
+    private static SslProtocols ProtocolsOrDefault(TlsPolicy policy) => policy.Protocols == SslProtocols.None ? _defaultProtocols : policy.Protocols;
 
     private HandshakeRefusal? Authenticate(
         PeerConnection connection, CertificateValidator validator, bool acceptsMissingMemberUri, Action<SslStream> authenticate)
@@ -136,17 +138,17 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
 
     // Returns this member's certificate and trust policy, or null with a reason.
     private (SslStreamCertificateContext Context, X509ChainPolicy Policy, bool AcceptsUnnamed)? TryLoadCertificates(
-        Func<TransportCertificates> current, out string? reason)
+        Func<TransportCertificates> getCertificates, out string? reason)
     {
         try
         {
-            TransportCertificates certificates = current();
-            X509ChainPolicy policy = CertificateUtilities.CreateTrustPolicy(certificates.TrustedRoots);
-            policy.VerificationTime = options.Time.GetUtcNow().LocalDateTime;
+            TransportCertificates certificates = getCertificates();
+            X509ChainPolicy chainPolicy = CertificateUtilities.CreateTrustPolicy(certificates.TrustedRoots);
+            chainPolicy.VerificationTime = options.Time.GetUtcNow().LocalDateTime;
             reason = null;
-            SslStreamCertificateContext context =
+            SslStreamCertificateContext certificateContext =
                 SslStreamCertificateContext.Create(TlsKeyImporter.EnsureUsable(certificates.Certificate), certificates.Intermediates, offline: true);
-            return (context, policy, certificates.AcceptsUnnamed);
+            return (certificateContext, chainPolicy, certificates.AcceptsUnnamed);
         }
         catch (Exception e)
         {
@@ -183,7 +185,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     }
 
     // The result of checking the peer's certificate. Host names are checked only by a custom policy.
-    private sealed class CertificateValidator(ICertificateSource source, EndPoint? address, bool wasDialed)
+    private sealed class CertificateValidator(ICertificateSource certificateSource, EndPoint? address, bool wasDialed)
     {
         public string? RejectionReason { get; private set; } = "its certificate was not verified";
 
@@ -191,10 +193,11 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
 
         public bool Validate(object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
         {
-            RejectionReason = CertificateUtilities.FindTrustError(certificate, chain, source.TrustsAnybody ? SslPolicyErrors.None : errors)
-                ?? source.Policy.Refuses?.Invoke(new TlsPeer(chain!, address, wasDialed));
+            RejectionReason = CertificateUtilities.FindTrustError(certificate, chain, certificateSource.TrustsAnybody ? SslPolicyErrors.None : errors)
+                ?? certificateSource.Policy.Refuses?.Invoke(new TlsPeer(chain!, address, wasDialed));
             if (RejectionReason is null)
-                VerifiedChain = new ConnectionTrustMonitor.VerifiedCertificateChain(chain!, wasDialed, needsAnchor: !source.TrustsAnybody);
+                VerifiedChain = new ConnectionTrustMonitor.VerifiedCertificateChain(
+                    chain!, wasDialed, requiresTrustAnchor: !certificateSource.TrustsAnybody);
             // On Linux, rejecting here would close the connection without a reason. So let the handshake finish, and then send only the reason.
             return true;
         }

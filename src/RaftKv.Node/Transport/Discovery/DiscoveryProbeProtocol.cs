@@ -22,8 +22,8 @@ internal sealed class DiscoveryProbeProtocol(TcpTransportOptions options, PeerCo
             using PeerConnection ownedConnection = connection;
             using CancellationTokenRegistration cancelRegistration = token.UnsafeRegister(
                 static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
-            string localAddress = Send(connection, request);
-            (PeerDiscoveryReport? response, string failure) = Read(connection);
+            string localAddress = SendReport(connection, request);
+            (PeerDiscoveryReport? response, string failure) = ReceiveReport(connection);
             return (response, response is null ? failure : localAddress);
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException or OperationCanceledException)
@@ -35,37 +35,38 @@ internal sealed class DiscoveryProbeProtocol(TcpTransportOptions options, PeerCo
     /// <summary>Responds to a probe. Returns why the connection was closed, or an empty string if it ended normally.</summary>
     public string ServeProbe(PeerConnection connection)
     {
-        (PeerDiscoveryReport? request, string failure) = Read(connection);
+        (PeerDiscoveryReport? request, string failure) = ReceiveReport(connection);
         if (request is null)
             return failure;
         if (options.DiscoveryHandler!.RespondToProbe(request, GetAdvertisedAddress(connection)) is { } response)
-            Send(connection, response);
+            SendReport(connection, response);
         return "";
     }
 
-    private string Send(PeerConnection connection, PeerDiscoveryReport report)
+    private string SendReport(PeerConnection connection, PeerDiscoveryReport report)
     {
         string localAddress = GetAdvertisedAddress(connection);
         OutgoingFrameBuffer frames = new(connection.Format);
-        frames.AddFrame(FrameKind.PeerReport, PeerDiscoveryReportCodec.Encode(
+        frames.AddFrame(FrameKind.DiscoveryReport, PeerDiscoveryReportCodec.Encode(
             report with { AdvertisedAddress = report.AdvertisedAddress.Length > 0 ? report.AdvertisedAddress : localAddress }));
         connection.Send(frames.WrittenMemory.Span);
         return localAddress;
     }
 
-    private (PeerDiscoveryReport? Report, string Failure) Read(PeerConnection connection)
+    private (PeerDiscoveryReport? Report, string Failure) ReceiveReport(PeerConnection connection)
     {
-        using ConnectionDeadlineTimer timeout = new ConnectionDeadlineTimer(
+        using ConnectionDeadlineTimer deadlineTimer = new ConnectionDeadlineTimer(
             options.Clock, connection, options.HandshakeTimeout, TimeoutReason).Start();
         FrameReadStatus status = FrameReader.Read(
             connection, connection.Format, PeerDiscoveryReportCodec.ReportBytesMax, out FrameKind kind, out byte[] body);
         return (status, kind) switch
         {
-            (FrameReadStatus.Done, FrameKind.PeerReport) when PeerDiscoveryReportCodec.Decode(body) is { AdvertisedAddress.Length: > 0 } report =>
+            (FrameReadStatus.Done, FrameKind.DiscoveryReport)
+                when PeerDiscoveryReportCodec.Decode(body) is { AdvertisedAddress.Length: > 0 } report =>
                 (report, ""),
             (FrameReadStatus.Done, FrameKind.Refusal) => (null, HandshakeRefusal.DecodeText(body)),
-            (FrameReadStatus.Done, _) => (null, FrameReader.Describe(FrameReadStatus.Malformed)),
-            _ => (null, FrameReader.Describe(status)),
+            (FrameReadStatus.Done, _) => (null, FrameReader.DescribeFailure(FrameReadStatus.Malformed)),
+            _ => (null, FrameReader.DescribeFailure(status)),
         };
     }
 

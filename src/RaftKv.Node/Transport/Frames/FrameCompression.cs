@@ -25,11 +25,11 @@ internal static class FrameCompression
         int maxLength = body.Length - body.Length / 8 - LengthPrefixBytes;
         if (maxLength <= 0)
             return 0;
-        int length = Lz4BlockCodec.Instance.Compress(body, destination.Slice(LengthPrefixBytes, maxLength));
-        if (length == 0)
+        int compressedLength = Lz4BlockCodec.Instance.Compress(body, destination.Slice(LengthPrefixBytes, maxLength));
+        if (compressedLength == 0)
             return 0;
         BinaryPrimitives.WriteUInt32LittleEndian(destination, (uint)body.Length);
-        return LengthPrefixBytes + length;
+        return LengthPrefixBytes + compressedLength;
     }
 
     /// <summary>Decompresses a body. Returns false if it is malformed or too long.</summary>

@@ -16,7 +16,7 @@ internal enum FrameKind : byte
     Messages = 4,
 
     /// <summary>How far the sender has durably applied the logs of some groups.</summary>
-    Progress = 5,
+    AppliedIndexes = 5,
 
     /// <summary>Requests a group's snapshot.</summary>
     SnapshotRequest = 6,
@@ -31,10 +31,10 @@ internal enum FrameKind : byte
     SnapshotEnd = 9,
 
     /// <summary>Confirms that the snapshot has arrived, so that the sender can close it.</summary>
-    SnapshotDone = 10,
+    SnapshotAcknowledgement = 10,
 
     /// <summary>A group's configuration.</summary>
-    Members = 11,
+    ConfigurationAnnouncement = 11,
 
     /// <summary>Requests a membership change.</summary>
     MembershipRequest = 12,
@@ -46,7 +46,7 @@ internal enum FrameKind : byte
     Repair = 14,
 
     /// <summary>A member's or the majority's digest of a slice of a group's state. Sent only if both sides support it.</summary>
-    Attestation = 15,
+    ConsistencyCheck = 15,
 
     /// <summary>A datagram between the layers above two nodes. Sent only if both sides support it.</summary>
     Datagram = 16,
@@ -58,7 +58,7 @@ internal enum FrameKind : byte
     Keepalive = 18,
 
     /// <summary>A node's report in a discovery probe.</summary>
-    PeerReport = 24,
+    DiscoveryReport = 24,
 
     /// <summary>A message between an operator and the layer above a node. The node first sends an empty one to admit the operator.</summary>
     OperatorMessage = 25,

@@ -55,12 +55,12 @@ internal sealed class OutgoingFrameBuffer(WireFormat format = default) : IBuffer
     /// <summary>Adds a message to the open frame, with a 4-byte length prefix.</summary>
     public void AddMessage(Message message)
     {
-        int start = _writtenCount;
+        int lengthPrefixOffset = _writtenCount;
         EnsureFreeCapacity(sizeof(uint));
         _writtenCount += sizeof(uint);
         MessageCodec.Write(message, this);
-        BinaryPrimitives.WriteUInt32LittleEndian(_bytes.AsSpan(start), (uint)(_writtenCount - start - sizeof(uint)));
-        TotalMessageBytes += _writtenCount - start;
+        BinaryPrimitives.WriteUInt32LittleEndian(_bytes.AsSpan(lengthPrefixOffset), (uint)(_writtenCount - lengthPrefixOffset - sizeof(uint)));
+        TotalMessageBytes += _writtenCount - lengthPrefixOffset;
     }
 
     /// <summary>Returns a message's size including its length prefix.</summary>
@@ -105,11 +105,11 @@ internal sealed class OutgoingFrameBuffer(WireFormat format = default) : IBuffer
         Span<byte> body = _bytes.AsSpan(bodyStart, _writtenCount - bodyStart);
         if (_compressionBuffer.Length < body.Length)
             _compressionBuffer = new byte[body.Length];
-        int length = FrameCompression.Compress(body, _compressionBuffer);
-        if (length == 0)
+        int compressedLength = FrameCompression.Compress(body, _compressionBuffer);
+        if (compressedLength == 0)
             return false;
-        _compressionBuffer.AsSpan(0, length).CopyTo(body);
-        _writtenCount = bodyStart + length;
+        _compressionBuffer.AsSpan(0, compressedLength).CopyTo(body);
+        _writtenCount = bodyStart + compressedLength;
         return true;
     }
 

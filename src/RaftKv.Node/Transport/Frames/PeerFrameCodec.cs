@@ -54,17 +54,17 @@ internal static class PeerFrameCodec
         FrameReadStatus status = CheckHeader(header[..availableBytes], format, bodyBytesMax);
         if (status != FrameReadStatus.Done)
             return status;
-        uint length = BinaryPrimitives.ReadUInt32LittleEndian(header[8..]);
-        if (received.Length < HeaderBytes + length)
+        uint bodyLength = BinaryPrimitives.ReadUInt32LittleEndian(header[8..]);
+        if (received.Length < HeaderBytes + bodyLength)
             return FrameReadStatus.NeedMore;
-        body = received.Slice(HeaderBytes, length);
+        body = received.Slice(HeaderBytes, bodyLength);
         uint checksum = Crc32C.Compute(header[..ChecksumOffset]);
         foreach (ReadOnlyMemory<byte> part in body)
             checksum = Crc32C.Compute(checksum, part.Span);
         if (checksum != BinaryPrimitives.ReadUInt32LittleEndian(header[ChecksumOffset..]))
             return FrameReadStatus.BadChecksum;
         kind = (FrameKind)header[3];
-        received = received.Slice(HeaderBytes + length);
+        received = received.Slice(HeaderBytes + bodyLength);
         return FrameReadStatus.Done;
     }
 

@@ -19,7 +19,7 @@ internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte F
 
     /// <summary>The optional features that this node supports.</summary>
     public const byte SupportedFeatures =
-        CompressionFlag | LogRepairFlag | AttestationFlag | DatagramsFlag | IdentityUpdatesFlag | MembershipSafetyChecksFlag | KeepaliveFlag;
+        CompressionFlag | LogRepairFlag | ConsistencyChecksFlag | DatagramsFlag | IdentityUpdatesFlag | MembershipSafetyChecksFlag | KeepaliveFlag;
 
     /// <summary>Long bodies of <see cref="FrameKind.Messages"/> and <see cref="FrameKind.Repair"/> may be compressed.</summary>
     public const byte CompressionFlag = 1;
@@ -31,7 +31,7 @@ internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte F
     public const byte LeaseReadsFlag = 128;
 
     private const byte LogRepairFlag = 2;
-    private const byte AttestationFlag = 4;
+    private const byte ConsistencyChecksFlag = 4;
     private const byte DatagramsFlag = 8;
     private const byte IdentityUpdatesFlag = 16;
     private const byte MembershipSafetyChecksFlag = 32;
@@ -42,8 +42,8 @@ internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte F
     /// <summary>Whether the other side knows <see cref="FrameKind.Repair"/>.</summary>
     public bool SupportsLogRepair => (FeatureFlags & LogRepairFlag) != 0;
 
-    /// <summary>Whether the other side knows <see cref="FrameKind.Attestation"/>.</summary>
-    public bool SupportsAttestation => (FeatureFlags & AttestationFlag) != 0;
+    /// <summary>Whether the other side knows <see cref="FrameKind.ConsistencyCheck"/>.</summary>
+    public bool SupportsConsistencyChecks => (FeatureFlags & ConsistencyChecksFlag) != 0;
 
     /// <summary>Whether the other side knows <see cref="FrameKind.Datagram"/>.</summary>
     public bool SupportsDatagrams => (FeatureFlags & DatagramsFlag) != 0;

@@ -35,7 +35,7 @@ internal sealed class HttpTunnel(Stream inner, Action onReleased) : Stream
 
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        using IoOperationScope call = BeginIoOperation(cancellationToken);
+        using IoOperationScope ioScope = BeginIoOperation(cancellationToken);
         try
         {
             return await inner.ReadAsync(buffer, _closeCancellation.Token).ConfigureAwait(false);
@@ -49,13 +49,13 @@ internal sealed class HttpTunnel(Stream inner, Action onReleased) : Stream
 
     public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        using IoOperationScope call = BeginIoOperation(cancellationToken);
+        using IoOperationScope ioScope = BeginIoOperation(cancellationToken);
         await inner.WriteAsync(buffer, _closeCancellation.Token).ConfigureAwait(false);
     }
 
     public override async Task FlushAsync(CancellationToken cancellationToken)
     {
-        using IoOperationScope call = BeginIoOperation(cancellationToken);
+        using IoOperationScope ioScope = BeginIoOperation(cancellationToken);
         await inner.FlushAsync(_closeCancellation.Token).ConfigureAwait(false);
     }
 
@@ -104,11 +104,11 @@ internal sealed class HttpTunnel(Stream inner, Action onReleased) : Stream
         onReleased();
     }
 
-    private readonly struct IoOperationScope(HttpTunnel tunnel, CancellationTokenRegistration cancellation) : IDisposable
+    private readonly struct IoOperationScope(HttpTunnel tunnel, CancellationTokenRegistration cancelRegistration) : IDisposable
     {
         public void Dispose()
         {
-            cancellation.Unregister();
+            cancelRegistration.Unregister();
             tunnel.EndIoOperation();
         }
     }

@@ -27,14 +27,14 @@ internal sealed class HttpTunnelDialer(string clusterId)
     /// <exception cref="IOException">No member is reachable through the port.</exception>
     public async Task<(Stream Stream, IPAddress Local)> DialAsync(EndPoint address, Action? onAccepted, CancellationToken token)
     {
-        HttpSchemeAndVersion? cachedVariant = _workingProtocolByAddress.GetValueOrDefault(address);
-        foreach (HttpSchemeAndVersion variant in SchemesAndVersionsToTry.OrderBy(variant => variant != cachedVariant))
+        HttpSchemeAndVersion? cachedProtocol = _workingProtocolByAddress.GetValueOrDefault(address);
+        foreach (HttpSchemeAndVersion protocol in SchemesAndVersionsToTry.OrderBy(protocol => protocol != cachedProtocol))
         {
-            if (await TryDialAsync(address, variant, onAccepted, token).ConfigureAwait(false) is not { } openedTunnel)
+            if (await TryDialAsync(address, protocol, onAccepted, token).ConfigureAwait(false) is not { } openedTunnel)
                 continue;
             if (_workingProtocolByAddress.Count >= CachedAddressesMax)
                 _workingProtocolByAddress.Clear();
-            _workingProtocolByAddress[address] = variant;
+            _workingProtocolByAddress[address] = protocol;
             return openedTunnel;
         }
         throw new IOException(
@@ -42,7 +42,8 @@ internal sealed class HttpTunnelDialer(string clusterId)
     }
 
     // Returns null if the port does not support this combination. Each stream has its own socket, so a dead socket is never reused.
-    private async Task<(Stream, IPAddress)?> TryDialAsync(EndPoint address, HttpSchemeAndVersion variant, Action? onAccepted, CancellationToken token)
+    private async Task<(Stream, IPAddress)?> TryDialAsync(
+        EndPoint address, HttpSchemeAndVersion protocol, Action? onAccepted, CancellationToken token)
     {
         Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         HttpMessageInvoker client = CreateClient(socket);
@@ -53,14 +54,14 @@ internal sealed class HttpTunnelDialer(string clusterId)
             await socket.ConnectAsync(address, token).ConfigureAwait(false);
             onAccepted?.Invoke();
             IPAddress localIp = ((IPEndPoint)socket.LocalEndPoint!).Address;
-            using HttpRequestMessage request = CreateRequest(address, variant);
+            using HttpRequestMessage request = CreateRequest(address, protocol);
             response = await client.SendAsync(request, token).ConfigureAwait(false);
             // Kestrel responds with 400 to HTTP/1.1 on an HTTP/2 port, and other servers to plain HTTP on a TLS port.
             if (response.StatusCode == HttpStatusCode.BadRequest)
                 return null;
-            if (response.StatusCode != (variant.Version == HttpVersion.Version11 ? HttpStatusCode.SwitchingProtocols : HttpStatusCode.OK))
+            if (response.StatusCode != (protocol.Version == HttpVersion.Version11 ? HttpStatusCode.SwitchingProtocols : HttpStatusCode.OK))
                 throw new IOException(Describe(response.StatusCode));
-            tunnel = new HttpTunnel(await response.Content.ReadAsStreamAsync(token).ConfigureAwait(false), Release);
+            tunnel = new HttpTunnel(await response.Content.ReadAsStreamAsync(token).ConfigureAwait(false), DisposeConnection);
             return (tunnel, localIp);
         }
         catch (Exception e) when (e is HttpRequestException or HttpIOException)
@@ -71,10 +72,10 @@ internal sealed class HttpTunnelDialer(string clusterId)
         finally
         {
             if (tunnel is null)
-                Release();
+                DisposeConnection();
         }
 
-        void Release()
+        void DisposeConnection()
         {
             response?.Dispose();
             client.Dispose();
@@ -100,13 +101,13 @@ internal sealed class HttpTunnelDialer(string clusterId)
         });
     }
 
-    private HttpRequestMessage CreateRequest(EndPoint address, HttpSchemeAndVersion variant)
+    private HttpRequestMessage CreateRequest(EndPoint address, HttpSchemeAndVersion protocol)
     {
-        bool usesUpgrade = variant.Version == HttpVersion.Version11;
-        string url = $"{variant.Scheme}://{MemberEndPoint.Format(address)}{HttpTunnel.UrlPath}";
+        bool usesUpgrade = protocol.Version == HttpVersion.Version11;
+        string url = $"{protocol.Scheme}://{MemberEndPoint.Format(address)}{HttpTunnel.UrlPath}";
         HttpRequestMessage request = new(usesUpgrade ? HttpMethod.Get : HttpMethod.Connect, url)
         {
-            Version = variant.Version,
+            Version = protocol.Version,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
         };
         request.Headers.TryAddWithoutValidation(HttpTunnel.ClusterHeader, clusterId);

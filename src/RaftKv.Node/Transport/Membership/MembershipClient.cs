@@ -16,34 +16,35 @@ internal sealed class MembershipClient(PeerConnector connector)
     /// <param name="token">Cancels the wait.</param>
     public MembershipCallResult Send(NodeId member, EndPoint address, MembershipRequest request, CancellationToken token)
     {
-        bool wasSent = false;
+        bool mayHaveBeenDelivered = false;
         try
         {
             (PeerConnection? connection, HandshakeRefusal? refusal) = connector.TryConnect(member, address, ConnectionPurpose.Membership, token);
             if (connection is null)
-                return new MembershipCallResult(null, WasSent: false, refusal!.Text) { Code = refusal.Code };
+                return new MembershipCallResult(null, MayHaveBeenDelivered: false, refusal!.Text) { RefusalCode = refusal.Code };
             using PeerConnection ownedConnection = connection;
             using CancellationTokenRegistration cancelRegistration = token.UnsafeRegister(
                 static state => ((PeerConnection)state!).Close(TimeoutReason), connection);
             OutgoingFrameBuffer frames = new(connection.Format);
             frames.AddFrame(FrameKind.MembershipRequest, request.Encode(connection.Format.SupportsMembershipSafetyChecks));
-            wasSent = true;
+            mayHaveBeenDelivered = true;
             connection.Send(frames.WrittenMemory.Span);
             FrameReadStatus status =
                 FrameReader.Read(connection, connection.Format, MembershipResponse.BodyBytesMax, out FrameKind kind, out byte[] body);
             return (status, kind) switch
             {
                 (FrameReadStatus.Done, FrameKind.MembershipResponse) when MembershipResponse.Decode(body) is { } response =>
-                    new MembershipCallResult(response, WasSent: true, ""),
+                    new MembershipCallResult(response, MayHaveBeenDelivered: true, ""),
                 (FrameReadStatus.Done, FrameKind.Refusal) =>
-                    new MembershipCallResult(null, WasSent: false, HandshakeRefusal.DecodeText(body)),
-                (FrameReadStatus.Done, _) => new MembershipCallResult(null, WasSent: true, FrameReader.Describe(FrameReadStatus.Malformed)),
-                _ => new MembershipCallResult(null, WasSent: true, FrameReader.Describe(status)),
+                    new MembershipCallResult(null, MayHaveBeenDelivered: false, HandshakeRefusal.DecodeText(body)),
+                (FrameReadStatus.Done, _) => new MembershipCallResult(
+                    null, MayHaveBeenDelivered: true, FrameReader.DescribeFailure(FrameReadStatus.Malformed)),
+                _ => new MembershipCallResult(null, MayHaveBeenDelivered: true, FrameReader.DescribeFailure(status)),
             };
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException or OperationCanceledException)
         {
-            return new MembershipCallResult(null, wasSent, token.IsCancellationRequested ? TimeoutReason : e.Message);
+            return new MembershipCallResult(null, mayHaveBeenDelivered, token.IsCancellationRequested ? TimeoutReason : e.Message);
         }
     }
 }

@@ -39,15 +39,15 @@ internal sealed class MembershipServer(TcpTransportOptions options)
         using (new ConnectionDeadlineTimer(options.Clock, connection, options.HandshakeTimeout, "it sent no request in time").Start())
             status = FrameReader.Read(connection, connection.Format, MembershipRequest.BodyBytesMax, out kind, out body);
         if (status != FrameReadStatus.Done)
-            return FrameReader.Describe(status);
+            return FrameReader.DescribeFailure(status);
         if (kind != FrameKind.MembershipRequest || MembershipRequest.Decode(body) is not { } request)
-            return FrameReader.Describe(FrameReadStatus.Malformed);
+            return FrameReader.DescribeFailure(FrameReadStatus.Malformed);
         if (!isPeer && !request.Change.IsLookupByAddress && !request.Change.IsAdditionOf(from))
             return Refuse(connection, "it is not a member, and may only request to be added itself");
         if (options.MembershipHandler is not { } handler)
             return Refuse(connection, "no group runs here");
         NodeLog.ChangeAsked(options.Logger, options.Self, request.Group, from, request.Change.ToString());
-        Task<MembershipResponse> responseTask = handler.ChangeAsync(request);
+        Task<MembershipResponse> responseTask = handler.HandleRequestAsync(request);
         responseTask.Wait(stopping);
         OutgoingFrameBuffer frames = new(connection.Format);
         frames.AddFrame(FrameKind.MembershipResponse, responseTask.Result.Encode(connection.Format.SupportsMembershipSafetyChecks));

@@ -11,14 +11,16 @@ internal sealed class OperatorConnection : IOperatorConnection
 
     private readonly PeerConnection _connection;
     private readonly OutgoingFrameBuffer _frames;
-    private readonly ConnectionDeadlineTimer _deadline;
-    private readonly CancellationTokenRegistration _cancellation;
+    private readonly ConnectionDeadlineTimer _deadlineTimer;
+    private readonly CancellationTokenRegistration _cancelRegistration;
 
-    public OperatorConnection(PeerConnection connection, string remote, TimeProvider time, TimeSpan timeout, CancellationToken cancellationToken)
+    public OperatorConnection(
+        PeerConnection connection, string remoteAddress, TimeProvider clock, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        (_connection, Remote, _frames) = (connection, remote, new OutgoingFrameBuffer(connection.Format));
-        _deadline = new ConnectionDeadlineTimer(time, connection, timeout, "it did not respond in time");
-        _cancellation = cancellationToken.UnsafeRegister(static state => ((PeerConnection)state!).Close("the request was cancelled"), connection);
+        (_connection, Remote, _frames) = (connection, remoteAddress, new OutgoingFrameBuffer(connection.Format));
+        _deadlineTimer = new ConnectionDeadlineTimer(clock, connection, timeout, "it did not respond in time");
+        _cancelRegistration = cancellationToken.UnsafeRegister(
+            static state => ((PeerConnection)state!).Close("the request was cancelled"), connection);
     }
 
     public string Remote { get; }
@@ -48,8 +50,8 @@ internal sealed class OperatorConnection : IOperatorConnection
             (FrameReadStatus.Done, FrameKind.OperatorMessage) => body,
             (FrameReadStatus.Done, FrameKind.Refusal) =>
                 throw new IOException((Refusal = HandshakeRefusal.Receive(_connection, _connection.Format, body, NodeId.None, NodeId.None)).Text),
-            (FrameReadStatus.Done, _) => throw new IOException(FrameReader.Describe(FrameReadStatus.Malformed)),
-            (var status, _) => throw new IOException(FrameReader.Describe(status)),
+            (FrameReadStatus.Done, _) => throw new IOException(FrameReader.DescribeFailure(FrameReadStatus.Malformed)),
+            (var status, _) => throw new IOException(FrameReader.DescribeFailure(status)),
         });
 
     /// <summary>Waits for the peer to close first. Over HTTP/2, closing is a reset, which may overtake the last response.</summary>
@@ -67,14 +69,14 @@ internal sealed class OperatorConnection : IOperatorConnection
 
     public void Dispose()
     {
-        _cancellation.Dispose();
-        _deadline.Dispose();
+        _cancelRegistration.Dispose();
+        _deadlineTimer.Dispose();
         _connection.Dispose();
     }
 
     private byte[] RunWithDeadline(Func<byte[]> operation)
     {
-        _deadline.Start();
+        _deadlineTimer.Start();
         try
         {
             return operation();
@@ -85,7 +87,7 @@ internal sealed class OperatorConnection : IOperatorConnection
         }
         finally
         {
-            _deadline.Stop();
+            _deadlineTimer.Stop();
         }
     }
 }

@@ -12,7 +12,7 @@ internal sealed class OperatorServer(TcpTransportOptions options)
     private int _activeConnectionCount;
 
     /// <summary>Serves one connection. Returns why it was closed, or an empty string if it ended normally.</summary>
-    public string Serve(PeerConnection connection, string remote, CancellationToken stopping)
+    public string Serve(PeerConnection connection, string remoteAddress, CancellationToken stopping)
     {
         try
         {
@@ -26,7 +26,7 @@ internal sealed class OperatorServer(TcpTransportOptions options)
                 HandshakeRefusal.Send(connection, connection.Format, refusal.Text, refusal.Code);
                 return refusal.Text;
             }
-            using OperatorConnection operatorConnection = new(connection, remote, options.Clock, MessageTimeout, stopping);
+            using OperatorConnection operatorConnection = new(connection, remoteAddress, options.Clock, MessageTimeout, stopping);
             operatorConnection.Send([]);
             handler!(operatorConnection, stopping);
             operatorConnection.WaitForPeerToClose();

@@ -25,20 +25,21 @@ internal sealed class CommitMessageCoalescer : IDisposable
 
     private readonly Lock _lock = new();
     private readonly TimeProvider _clock;
-    private readonly ITimer _timer;
+    private readonly ITimer _flushTimer;
 
     // When the last message was queued, if it carried only the commit index.
     private long? _commitOnlyMessageQueuedAt;
-    private long? _forwardedAt;
+    private long? _peerLastForwardedAt;
     private int _quickFollowUpCount;
 
     /// <summary>Creates the delay for one peer.</summary>
     /// <param name="clock">The clock.</param>
-    /// <param name="send">Sends any messages that are still waiting.</param>
-    public CommitMessageCoalescer(TimeProvider clock, Action send)
+    /// <param name="flushDelayedMessages">Sends any messages that are still waiting.</param>
+    public CommitMessageCoalescer(TimeProvider clock, Action flushDelayedMessages)
     {
         _clock = clock;
-        _timer = clock.CreateTimer(static send => ((Action)send!)(), send, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _flushTimer = clock.CreateTimer(static flushDelayedMessages =>
+            ((Action)flushDelayedMessages!)(), flushDelayedMessages, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>Records a message that was just queued, and returns whether it may wait for the next one.</summary>
@@ -55,16 +56,16 @@ internal sealed class CommitMessageCoalescer : IDisposable
                     : 0;
             }
             if (message is ProposeResponse or ReadIndexResponse)
-                _forwardedAt = now;
+                _peerLastForwardedAt = now;
             _commitOnlyMessageQueuedAt = message is Heartbeat { Round: 0, Quiesce: false } ? now : null;
             // Never delay two in a row, because the second would postpone the timer of the first.
             if (_commitOnlyMessageQueuedAt is null || previousCommitQueuedAt is not null || _quickFollowUpCount < QuickFollowUpsBeforeDelaying)
                 return false;
-            if (_forwardedAt is { } forwardedAt && _clock.GetElapsedTime(forwardedAt, now) < NoDelayAfterForwardingPeriod)
+            if (_peerLastForwardedAt is { } peerLastForwardedAt && _clock.GetElapsedTime(peerLastForwardedAt, now) < NoDelayAfterForwardingPeriod)
                 return false;
-            return _timer.Change(DelayMax, Timeout.InfiniteTimeSpan);
+            return _flushTimer.Change(DelayMax, Timeout.InfiniteTimeSpan);
         }
     }
 
-    public void Dispose() => _timer.Dispose();
+    public void Dispose() => _flushTimer.Dispose();
 }

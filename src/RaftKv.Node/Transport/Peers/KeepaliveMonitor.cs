@@ -8,7 +8,7 @@ namespace RaftKv.Node.Transport;
 /// connection's reader thread.
 /// </summary>
 /// <remarks>It uses real time regardless of the node's configured clock, because the peer does too.</remarks>
-internal sealed class KeepaliveMonitor(PeerConnection connection, TimeSpan idleTimeout, Action send)
+internal sealed class KeepaliveMonitor(PeerConnection connection, TimeSpan idleTimeout, Action sendKeepalive)
 {
     // Slightly less than one wait, so that every wait without data is followed by a keepalive.
     private static readonly TimeSpan SendInterval = 0.8 * ConnectionStream.PollTimeout;
@@ -30,6 +30,6 @@ internal sealed class KeepaliveMonitor(PeerConnection connection, TimeSpan idleT
         if (TimerThreadTimeProvider.Instance.GetElapsedTime(_lastSentAt, now) < SendInterval)
             return;
         _lastSentAt = now;
-        send();
+        sendKeepalive();
     }
 }

@@ -22,36 +22,37 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
     public FrameReadStatus Run(CancellationToken stopping)
     {
         // Without a deadline, a frame with a corrupted length or lost bytes would swallow everything that follows it.
-        using ConnectionDeadlineTimer deadline = new(options.Clock, connection, options.FrameTimeout, "a frame did not arrive completely in time");
-        KeepaliveMonitor? keepalive = connection.Format.SupportsKeepalive
+        using ConnectionDeadlineTimer frameDeadlineTimer = new(
+            options.Clock, connection, options.FrameTimeout, "a frame did not arrive completely in time");
+        KeepaliveMonitor? keepaliveMonitor = connection.Format.SupportsKeepalive
             ? new KeepaliveMonitor(connection, options.SilenceTimeout, SendKeepalive)
             : null;
-        if (keepalive is not null)
-            connection.SetReceivePollCallback(keepalive.CloseIfIdleOrSendKeepalive);
-        long bytesAtStart = 0;
+        if (keepaliveMonitor is not null)
+            connection.SetReceivePollCallback(keepaliveMonitor.CloseIfIdleOrSendKeepalive);
+        long unreadBytesAtTimerStart = 0;
         do
         {
             ReadOnlySequence<byte> unreadBytes = connection.ReceiveBuffer.UnreadBytes;
-            long length = unreadBytes.Length;
+            long lengthBeforeParsing = unreadBytes.Length;
             List<Message> messages = [];
             FrameReadStatus status = ReadFrames(ref unreadBytes, messages);
             long remainingBytes = unreadBytes.Length;
-            if (remainingBytes < length)
-                receiver.Received(peer, length - remainingBytes);
-            connection.ReceiveBuffer.Consume(length - remainingBytes);
+            if (remainingBytes < lengthBeforeParsing)
+                receiver.Received(peer, lengthBeforeParsing - remainingBytes);
+            connection.ReceiveBuffer.Consume(lengthBeforeParsing - remainingBytes);
             if (_decompressionBuffer.Length > RetainedCapacityMax)
                 _decompressionBuffer = [];
             // Stop the deadline: local processing does not count against it, and the next frame gets its own.
-            if (remainingBytes < length && deadline.IsRunning)
-                deadline.Stop();
+            if (remainingBytes < lengthBeforeParsing && frameDeadlineTimer.IsRunning)
+                frameDeadlineTimer.Stop();
             if (messages.Count > 0)
-                Deliver(messages, keepalive, stopping);
+                Deliver(messages, keepaliveMonitor, stopping);
             if (status != FrameReadStatus.NeedMore)
                 return status;
-            if (remainingBytes > 0 && (!deadline.IsRunning || HasPartialFrameProgressed(bytesAtStart)))
+            if (remainingBytes > 0 && (!frameDeadlineTimer.IsRunning || HasPartialFrameProgressed(unreadBytesAtTimerStart)))
             {
-                deadline.Start();
-                bytesAtStart = remainingBytes;
+                frameDeadlineTimer.Start();
+                unreadBytesAtTimerStart = remainingBytes;
             }
         }
         while (connection.TryReceiveMoreBytes());
@@ -60,18 +61,18 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
 
     // Bytes that contain frame headers are not progress: a frame with a damaged length is swallowing later frames, and heartbeats could feed it for
     // hours.
-    private bool HasPartialFrameProgressed(long bytesAtStart)
+    private bool HasPartialFrameProgressed(long unreadBytesAtTimerStart)
     {
-        ReadOnlySpan<byte> newBytes = connection.ReceiveBuffer.UnreadBytes.FirstSpan[(int)bytesAtStart..];
+        ReadOnlySpan<byte> newBytes = connection.ReceiveBuffer.UnreadBytes.FirstSpan[(int)unreadBytesAtTimerStart..];
         return newBytes.Length >= PartialFrameProgressBytesMin && !PeerFrameCodec.ContainsHeader(newBytes, connection.Format);
     }
 
     // Keep sending keepalives during back-pressure, so that the peer sees this member as slow and not as dead.
-    private void Deliver(List<Message> messages, KeepaliveMonitor? keepalive, CancellationToken stopping)
+    private void Deliver(List<Message> messages, KeepaliveMonitor? keepaliveMonitor, CancellationToken stopping)
     {
         Task deliveryTask = receiver.ReceiveAsync(messages, stopping).AsTask();
-        while (keepalive is not null && !deliveryTask.IsCompleted && Task.WaitAny([deliveryTask], ConnectionStream.PollTimeout) < 0)
-            keepalive.SendIfDue();
+        while (keepaliveMonitor is not null && !deliveryTask.IsCompleted && Task.WaitAny([deliveryTask], ConnectionStream.PollTimeout) < 0)
+            keepaliveMonitor.SendIfDue();
         deliveryTask.GetAwaiter().GetResult();
     }
 
@@ -101,13 +102,13 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
     private bool TryHandleFrame(FrameKind kind, ReadOnlySpan<byte> body, List<Message> messages) => kind switch
     {
         FrameKind.Messages => TryReadMessages(body, messages),
-        FrameKind.Progress => TryHandleAppliedIndexes(body),
+        FrameKind.AppliedIndexes => TryHandleAppliedIndexes(body),
         FrameKind.Messages | FrameCompression.CompressedFlag when connection.Format.SupportsCompression
             && FrameCompression.TryDecompress(body, options.BodyBytesMax, ref _decompressionBuffer, out int length) =>
             TryReadMessages(_decompressionBuffer.AsSpan(0, length), messages),
-        FrameKind.Members => TryHandleConfigurationAnnouncement(body),
+        FrameKind.ConfigurationAnnouncement => TryHandleConfigurationAnnouncement(body),
         FrameKind.Repair => TryHandleRepair(body),
-        FrameKind.Attestation => TryHandleAttestation(body),
+        FrameKind.ConsistencyCheck => TryHandleConsistencyCheck(body),
         FrameKind.Datagram => TryHandleDatagram(body),
         FrameKind.IdentityUpdate => TryHandleIdentityUpdate(body),
         FrameKind.Keepalive => true,
@@ -137,7 +138,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
 
     private bool TryHandleAppliedIndexes(ReadOnlySpan<byte> body)
     {
-        if (!AppliedIndexFrameCodec.TryRead(body, _appliedIndexes))
+        if (!AppliedIndexFrameCodec.TryDecode(body, _appliedIndexes))
             return false;
         foreach ((GroupId group, LogIndex appliedIndex) in _appliedIndexes)
             receiver.PeerApplied(peer, group, appliedIndex);
@@ -160,9 +161,9 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
         return true;
     }
 
-    private bool TryHandleAttestation(ReadOnlySpan<byte> body)
+    private bool TryHandleConsistencyCheck(ReadOnlySpan<byte> body)
     {
-        if (AttestationFrameCodec.Decode(body) is not { } message)
+        if (ConsistencyCheckFrameCodec.Decode(body) is not { } message)
             return false;
         receiver.AttestationHeard(peer, message);
         return true;
@@ -178,7 +179,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
 
     private bool TryHandleIdentityUpdate(ReadOnlySpan<byte> body)
     {
-        if (!MemberIdentityInfo.TryRead(body, out MemberIdentityInfo? identityInfo) || identityInfo is null)
+        if (!MemberIdentityInfo.TryDecode(body, out MemberIdentityInfo? identityInfo) || identityInfo is null)
             return false;
         connection.PeerIdentity = identityInfo;
         if (options.IdentityTracker?.FindClusterMismatch(peer, identityInfo) is not { } mismatch)

@@ -30,7 +30,7 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
     private readonly List<RepairNotice> _repairMessages = [];
 
     // At most one digest and one verdict for each group.
-    private readonly SortedList<(GroupId Group, bool IsVerdict), AttestationNotice> _attestations = [];
+    private readonly SortedList<(GroupId Group, bool IsVerdict), AttestationNotice> _consistencyCheckMessages = [];
     private bool _areMessagesReadyToSend;
     private bool _isIdentityUpdateDue;
     private bool _isKeepaliveDue;
@@ -58,7 +58,7 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
                 return (_areMessagesReadyToSend && _queuedFrames.Count > 0) || _groupsWithNewAppliedIndex.Count > 0
                     || _configurationAnnouncements.Count > 0
                     || _repairMessages.Count > 0
-                    || _attestations.Count > 0 || _datagrams.Count > 0 || _isIdentityUpdateDue || _isKeepaliveDue;
+                    || _consistencyCheckMessages.Count > 0 || _datagrams.Count > 0 || _isIdentityUpdateDue || _isKeepaliveDue;
             }
         }
     }
@@ -73,13 +73,13 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
     /// <summary>Queues a message, which is sent with the next item that is due. Returns false if the message was dropped.</summary>
     public bool TryAdd(Message message)
     {
-        int bytes = OutgoingFrameBuffer.EncodedSize(message);
+        int encodedSize = OutgoingFrameBuffer.EncodedSize(message);
         lock (_lock)
         {
-            if (_isClosed || !memoryLimiter.TryReserve(_queuedAndSendingBytes, bytes))
+            if (_isClosed || !memoryLimiter.TryReserve(_queuedAndSendingBytes, encodedSize))
                 return false;
-            _queuedBytes += bytes;
-            _queuedAndSendingBytes += bytes;
+            _queuedBytes += encodedSize;
+            _queuedAndSendingBytes += encodedSize;
             // The messages that were due have been sent or dropped.
             if (_queuedFrames.Count == 0)
                 _areMessagesReadyToSend = false;
@@ -114,16 +114,16 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
     {
         lock (_lock)
         {
-            _repairMessages.RemoveAll(waiting => waiting.Group == message.Group && waiting.GetType() == message.GetType());
+            _repairMessages.RemoveAll(queuedMessage => queuedMessage.Group == message.Group && queuedMessage.GetType() == message.GetType());
             _repairMessages.Add(message);
         }
     }
 
     /// <summary>Queues a digest or verdict, replacing any queued one of the same kind and group.</summary>
-    public void SetAttestation(AttestationNotice message)
+    public void SetConsistencyCheckMessage(AttestationNotice message)
     {
         lock (_lock)
-            _attestations[(message.Group, message is VerdictNotice)] = message;
+            _consistencyCheckMessages[(message.Group, message is VerdictNotice)] = message;
     }
 
     /// <summary>Queues a datagram, or drops it if the queue is full.</summary>
@@ -189,15 +189,15 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
     }
 
     /// <summary>Takes the queued digests and verdicts.</summary>
-    public AttestationNotice[] TakeAttestations()
+    public AttestationNotice[] TakeConsistencyCheckMessages()
     {
         lock (_lock)
         {
-            if (_attestations.Count == 0)
+            if (_consistencyCheckMessages.Count == 0)
                 return [];
-            AttestationNotice[] attestations = [.. _attestations.Values];
-            _attestations.Clear();
-            return attestations;
+            AttestationNotice[] messages = [.. _consistencyCheckMessages.Values];
+            _consistencyCheckMessages.Clear();
+            return messages;
         }
     }
 
@@ -254,7 +254,7 @@ internal sealed class PeerSendQueue(SendQueueMemoryLimiter memoryLimiter)
     }
 
     /// <summary>Queues all progress again for a new connection, because it may never have arrived.</summary>
-    public void ResendAppliedIndexes()
+    public void RequeueAppliedIndexes()
     {
         lock (_lock)
             _groupsWithNewAppliedIndex.UnionWith(_appliedIndexes.Keys);

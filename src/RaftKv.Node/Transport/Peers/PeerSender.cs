@@ -30,15 +30,15 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     private readonly CommitMessageCoalescer _commitCoalescer;
     private readonly Backoff _backoff;
     private readonly PeerConnector _connector;
-    private readonly WorkerPool _threads;
+    private readonly WorkerPool _workerPool;
     private readonly CancellationTokenSource _stopCancellation = new();
     private readonly AutoResetSignal _retrySignal = new();
     private readonly AutoResetSignal _drainEndedSignal = new();
     private volatile string? _unreachableReason;
     private long _unreachableSince;
     private bool _isOutageLogged;
-    private bool _wasConnected;
-    private HandshakeRefusal? _refusal;
+    private bool _hasEverConnected;
+    private HandshakeRefusal? _lastHandshakeRefusal;
     private readonly ConnectionDemandTracker _demandTracker;
 
     // Held while Flush sends. Guards the five fields below; the first is also read without the lock. While a thread drains the queue, no other thread
@@ -53,21 +53,21 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     private int _firstPendingFrameSentBytes;
 
     public PeerSender(
-        TcpTransportOptions options, NodeId peer, EndPoint address, PeerConnector connector, SendQueueMemoryLimiter budget,
+        TcpTransportOptions options, NodeId peer, EndPoint address, PeerConnector connector, SendQueueMemoryLimiter memoryLimiter,
         ITransportReceiver receiver,
-        WorkerPool threads)
+        WorkerPool workerPool)
     {
-        _threads = threads;
+        _workerPool = workerPool;
         _options = options;
         _peer = peer;
         PeerAddress = address;
         _receiver = receiver;
-        _queue = new PeerSendQueue(budget);
+        _queue = new PeerSendQueue(memoryLimiter);
         // Use real time and not the configured clock, which an application's test may never advance.
         _commitCoalescer = new CommitMessageCoalescer(TimerThreadTimeProvider.Instance, FlushDelayedMessages);
         _backoff = Backoff.ForPeerReconnects(options.Seed ^ (ulong)peer.Value);
         _connector = connector;
-        _demandTracker = new ConnectionDemandTracker(options.OnDemandConnectionIdleTimeout, options.Clock, () => threads.Enqueue(Run));
+        _demandTracker = new ConnectionDemandTracker(options.OnDemandConnectionIdleTimeout, options.Clock, () => workerPool.Enqueue(Run));
     }
 
     public EndPoint PeerAddress { get; }
@@ -129,7 +129,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
 
     public void Send(AttestationNotice message)
     {
-        _queue.SetAttestation(message);
+        _queue.SetConsistencyCheckMessage(message);
         _demandTracker.MarkNeeded();
     }
 
@@ -152,7 +152,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
                 if (_queue.QueuedBytes <= InlineSendBytesMax && TrySendWithoutBlocking(connection))
                     continue;
                 _drainingConnection = connection;
-                _threads.Enqueue(this);
+                _workerPool.Enqueue(this);
             }
             finally
             {
@@ -176,7 +176,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     public void Run()
     {
         using CancellationTokenRegistration stopRegistration = _stopCancellation.Token.UnsafeRegister(
-            static retry => ((AutoResetSignal)retry!).Set(), _retrySignal);
+            static retrySignal => ((AutoResetSignal)retrySignal!).Set(), _retrySignal);
         while (!_stopCancellation.IsCancellationRequested)
         {
             if (_demandTracker.HasIdleTimedOut)
@@ -190,7 +190,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             if (_stopCancellation.IsCancellationRequested || reason == NotNeededCloseReason)
                 continue;
             _queue.Clear();
-            if (_refusal is { IsPortClosed: true } && InboundConnections.AllowsEarlyElection)
+            if (_lastHandshakeRefusal is { IsPortClosed: true } && InboundConnections.AllowsEarlyElection)
                 _receiver.PeerGone(_peer);
             RecordOutage(reason);
             _receiver.PeerUnreachable(_peer);
@@ -199,7 +199,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             if (retryDelay <= TimeSpan.Zero)
                 continue;
             using ITimer timer = _options.Clock.CreateTimer(
-                static retry => ((AutoResetSignal)retry!).Set(), _retrySignal, retryDelay, Timeout.InfiniteTimeSpan);
+                static retrySignal => ((AutoResetSignal)retrySignal!).Set(), _retrySignal, retryDelay, Timeout.InfiniteTimeSpan);
             _retrySignal.Wait();
         }
     }
@@ -232,7 +232,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         if (reason != _unreachableReason)
             (_unreachableSince, _isOutageLogged) = (_options.Clock.GetTimestamp(), false);
         _unreachableReason = reason;
-        bool isOutageExpected = _options.DiscoveryHandler is not null && _refusal?.Code == HandshakeRefusalCode.NotAPeer
+        bool isOutageExpected = _options.DiscoveryHandler is not null && _lastHandshakeRefusal?.Code == HandshakeRefusalCode.NotAPeer
             && _options.Clock.GetElapsedTime(_unreachableSince) < _options.HandshakeTimeout;
         if (_isOutageLogged || isOutageExpected)
             return;
@@ -245,9 +245,10 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     {
         try
         {
-            (PeerConnection? connection, _refusal) = _connector.TryConnect(_peer, PeerAddress, ConnectionPurpose.Messages, _stopCancellation.Token);
+            (PeerConnection? connection, _lastHandshakeRefusal) = _connector.TryConnect(
+                _peer, PeerAddress, ConnectionPurpose.Messages, _stopCancellation.Token);
             if (connection is null)
-                return _refusal!.Text;
+                return _lastHandshakeRefusal!.Text;
             using PeerConnection ownedConnection = connection;
             using CancellationTokenRegistration registration =
                 _stopCancellation.Token.UnsafeRegister(static state => ((PeerConnection)state!).Close(NotNeededCloseReason), connection);
@@ -266,7 +267,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
 
     private void RunConnection(PeerConnection connection)
     {
-        KeepaliveMonitor? keepalive = connection.Format.SupportsKeepalive
+        KeepaliveMonitor? keepaliveMonitor = connection.Format.SupportsKeepalive
             ? new KeepaliveMonitor(connection, _options.SilenceTimeout, SendKeepalive)
             : null;
         connection.SetReceivePollCallback(() =>
@@ -274,13 +275,13 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             if (_demandTracker.HasIdleTimedOut)
                 connection.Close(NotNeededCloseReason);
             else
-                keepalive?.CloseIfIdleOrSendKeepalive();
+                keepaliveMonitor?.CloseIfIdleOrSendKeepalive();
         });
-        if (keepalive is null)
+        if (keepaliveMonitor is null)
             connection.EnableTcpKeepalive(_options.SilenceTimeout);
-        if (_wasConnected && keepalive is null)
+        if (_hasEverConnected && keepaliveMonitor is null)
             OnReconnected();
-        _wasConnected = true;
+        _hasEverConnected = true;
         OnConnected(connection);
         OnFormatsChanged();
         Flush();
@@ -330,7 +331,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
 
     private void OnConnected(PeerConnection connection)
     {
-        _queue.ResendAppliedIndexes();
+        _queue.RequeueAppliedIndexes();
         lock (_sendLock)
         {
             // Drop the broken connection's pending buffers: they are in its format, and the first may have been partly sent.
@@ -347,7 +348,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         MoveQueuedToPendingFrames();
         while (_pendingFrames.TryPeek(out OutgoingFrameBuffer? firstFrame))
         {
-            EndFrame(firstFrame, connection);
+            EndFrameIfOpen(firstFrame, connection);
             _firstPendingFrameSentBytes += connection.TrySend(firstFrame.WrittenMemory.Span[_firstPendingFrameSentBytes..]);
             if (_firstPendingFrameSentBytes < firstFrame.Length)
                 return false;
@@ -364,7 +365,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         {
             while (_pendingFrames.TryPeek(out OutgoingFrameBuffer? firstFrame))
             {
-                EndFrame(firstFrame, connection);
+                EndFrameIfOpen(firstFrame, connection);
                 connection.Send(firstFrame.WrittenMemory.Span[_firstPendingFrameSentBytes..]);
                 OnSent(firstFrame);
             }
@@ -391,10 +392,10 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             if (_controlFrames.Format.SupportsLogRepair)
                 LogRepairFrameCodec.Add(_controlFrames, message);
         }
-        foreach (AttestationNotice message in _queue.TakeAttestations())
+        foreach (AttestationNotice message in _queue.TakeConsistencyCheckMessages())
         {
-            if (_controlFrames.Format.SupportsAttestation)
-                AttestationFrameCodec.AddFrame(_controlFrames, message);
+            if (_controlFrames.Format.SupportsConsistencyChecks)
+                ConsistencyCheckFrameCodec.AddFrame(_controlFrames, message);
         }
         foreach ((GroupId group, ReadOnlyMemory<byte> datagram) in _queue.TakeDatagrams())
         {
@@ -410,7 +411,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     }
 
     // Ending a frame takes time, so it is done only just before sending.
-    private void EndFrame(OutgoingFrameBuffer frames, PeerConnection connection)
+    private void EndFrameIfOpen(OutgoingFrameBuffer frames, PeerConnection connection)
     {
         if (frames.HasOpenFrame)
             frames.EndFrame(FrameKind.Messages, connection.Format, _options.CompressFromBytes);

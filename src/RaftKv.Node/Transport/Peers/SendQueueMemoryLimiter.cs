@@ -13,16 +13,16 @@ internal sealed class SendQueueMemoryLimiter(long bytesMax)
     public long UsedBytes => Volatile.Read(ref _usedBytes);
 
     /// <summary>Sets the number of peers.</summary>
-    public void SetPeerCount(int peers) => Volatile.Write(ref _peerCount, Math.Max(1, peers));
+    public void SetPeerCount(int peerCount) => Volatile.Write(ref _peerCount, Math.Max(1, peerCount));
 
     /// <summary>Reserves bytes for a queue, unless that would exceed its share.</summary>
     /// <param name="queuedBytes">The bytes that the queue already holds.</param>
-    /// <param name="bytes">The additional bytes.</param>
-    public bool TryReserve(long queuedBytes, long bytes)
+    /// <param name="additionalBytes">The additional bytes.</param>
+    public bool TryReserve(long queuedBytes, long additionalBytes)
     {
-        if (queuedBytes > 0 && queuedBytes + bytes > bytesMax / Volatile.Read(ref _peerCount))
+        if (queuedBytes > 0 && queuedBytes + additionalBytes > bytesMax / Volatile.Read(ref _peerCount))
             return false;
-        Interlocked.Add(ref _usedBytes, bytes);
+        Interlocked.Add(ref _usedBytes, additionalBytes);
         return true;
     }
 

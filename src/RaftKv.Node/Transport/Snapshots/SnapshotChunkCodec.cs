@@ -22,12 +22,12 @@ internal static class SnapshotChunkCodec
     }
 
     /// <summary>Returns the chunk's bytes, or null if the body is malformed or is not at the expected offset.</summary>
-    public static ReadOnlySequence<byte>? DecodeIfOffsetMatches(in ReadOnlySequence<byte> body, long offset)
+    public static ReadOnlySequence<byte>? DecodeIfOffsetMatches(in ReadOnlySequence<byte> body, long expectedOffset)
     {
         if (body.Length is <= OffsetFieldBytes or > OffsetFieldBytes + ChunkBytesMax)
             return null;
         Span<byte> offsetField = stackalloc byte[OffsetFieldBytes];
         body.Slice(0, OffsetFieldBytes).CopyTo(offsetField);
-        return BinaryPrimitives.ReadInt64LittleEndian(offsetField) == offset ? body.Slice(OffsetFieldBytes) : null;
+        return BinaryPrimitives.ReadInt64LittleEndian(offsetField) == expectedOffset ? body.Slice(OffsetFieldBytes) : null;
     }
 }

@@ -6,35 +6,35 @@ namespace RaftKv.Node.Transport;
 
 /// <summary>The snapshot fetches in flight, at most one for each group.</summary>
 internal sealed class SnapshotFetchManager(
-    TcpTransportOptions options, WorkerPool threads, PeerConnector connector, Func<NodeId, EndPoint?> addressOf) : IDisposable
+    TcpTransportOptions options, WorkerPool workerPool, PeerConnector connector, Func<NodeId, EndPoint?> addressOf) : IDisposable
 {
     private readonly Lock _lock = new();
-    private readonly SortedList<GroupId, CancellationTokenSource> _cancellations = [];
-    private readonly SnapshotStallTimeoutTracker _timeouts = new(options.SnapshotStallTimeout);
+    private readonly SortedList<GroupId, CancellationTokenSource> _fetchCancellationByGroup = [];
+    private readonly SnapshotStallTimeoutTracker _stallTimeouts = new(options.SnapshotStallTimeout);
     private bool _disposed;
 
-    public void Start(GroupId group, SnapshotOrder fetchRequest, ISnapshotSink sink)
+    public void StartFetch(GroupId group, SnapshotOrder fetchRequest, ISnapshotSink sink)
     {
         lock (_lock)
         {
-            Stop(group);
+            CancelFetch(group);
             if (!_disposed)
             {
                 CancellationTokenSource cancellation = new();
-                _cancellations.Add(group, cancellation);
-                SnapshotFetcher fetcher = new(options, connector, group, fetchRequest, sink, addressOf, _timeouts);
-                threads.Enqueue(() => Run(group, fetcher, cancellation));
+                _fetchCancellationByGroup.Add(group, cancellation);
+                SnapshotFetcher fetcher = new(options, connector, group, fetchRequest, sink, addressOf, _stallTimeouts);
+                workerPool.Enqueue(() => Run(group, fetcher, cancellation));
                 return;
             }
         }
         sink.Abort("the transport has stopped");
     }
 
-    public void Stop(GroupId group)
+    public void CancelFetch(GroupId group)
     {
         lock (_lock)
         {
-            if (_cancellations.Remove(group, out CancellationTokenSource? cancellation))
+            if (_fetchCancellationByGroup.Remove(group, out CancellationTokenSource? cancellation))
                 cancellation.Cancel();
         }
     }
@@ -45,9 +45,9 @@ internal sealed class SnapshotFetchManager(
         lock (_lock)
         {
             _disposed = true;
-            foreach (CancellationTokenSource cancellation in _cancellations.Values)
+            foreach (CancellationTokenSource cancellation in _fetchCancellationByGroup.Values)
                 cancellation.Cancel();
-            _cancellations.Clear();
+            _fetchCancellationByGroup.Clear();
         }
     }
 
@@ -56,8 +56,8 @@ internal sealed class SnapshotFetchManager(
         fetcher.Run(cancellation.Token);
         lock (_lock)
         {
-            if (_cancellations.TryGetValue(group, out CancellationTokenSource? currentCancellation) && currentCancellation == cancellation)
-                _cancellations.Remove(group);
+            if (_fetchCancellationByGroup.TryGetValue(group, out CancellationTokenSource? currentCancellation) && currentCancellation == cancellation)
+                _fetchCancellationByGroup.Remove(group);
         }
     }
 }

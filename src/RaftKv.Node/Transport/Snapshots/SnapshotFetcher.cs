@@ -13,12 +13,12 @@ namespace RaftKv.Node.Transport;
 /// </summary>
 internal sealed class SnapshotFetcher(
     TcpTransportOptions options, PeerConnector connector, GroupId group, SnapshotOrder request, ISnapshotSink sink,
-    Func<NodeId, EndPoint?> addressOf, SnapshotStallTimeoutTracker timeouts)
+    Func<NodeId, EndPoint?> addressOf, SnapshotStallTimeoutTracker stallTimeouts)
 {
     private const string UnresponsiveReason = "it sends nothing and does not respond to a new connection";
 
     private readonly Backoff _backoff = Backoff.ForPeerReconnects(options.Seed ^ (ulong)group.Value);
-    private readonly TimeSpan _stallTimeout = timeouts.GetTimeout(group);
+    private readonly TimeSpan _stallTimeout = stallTimeouts.GetTimeout(group);
 
     // The part of the snapshot that the sink already has, and its checksum.
     private SnapshotHolding _receivedPrefix;
@@ -31,23 +31,23 @@ internal sealed class SnapshotFetcher(
 
     public void Run(CancellationToken stopping)
     {
-        string? reason;
+        string? failureReason;
         try
         {
-            LoadPartialSnapshot();
-            reason = FetchWithRetries(stopping);
+            ChecksumPartialSnapshot();
+            failureReason = FetchWithRetries(stopping);
         }
         catch (OperationCanceledException)
         {
-            reason = "the fetch was cancelled";
+            failureReason = "the fetch was cancelled";
         }
         catch (Exception e)
         {
             // The sink has failed. It decides for itself whether that is fatal to the node.
-            reason = e.Message;
+            failureReason = e.Message;
         }
-        if (reason is not null)
-            sink.Abort(reason);
+        if (failureReason is not null)
+            sink.Abort(failureReason);
     }
 
     // Reconnects until the snapshot is complete or the timeout expires. Returns null on success, and otherwise the reason.
@@ -56,20 +56,20 @@ internal sealed class SnapshotFetcher(
         long startedAt = _lastContactAt = _lastProgressAt = options.Clock.GetTimestamp();
         while (true)
         {
-            (bool isFinal, string? reason, bool isUnreachable) = FetchOnce(stopping);
-            if (isFinal)
-                return reason;
+            (bool endsFetch, string? failureReason, bool isUnreachable) = FetchOnce(stopping);
+            if (endsFetch)
+                return failureReason;
             stopping.ThrowIfCancellationRequested();
             if (options.Clock.GetElapsedTime(_lastProgressAt) >= _stallTimeout)
             {
-                timeouts.OnStalled(group);
-                return $"nothing was received for {_stallTimeout}: {reason}";
+                stallTimeouts.OnStalled(group);
+                return $"nothing was received for {_stallTimeout}: {failureReason}";
             }
             // A fetch from another member would start from zero, so wait for this member for as long as the transfer has already taken.
             TimeSpan timeSinceContact = options.Clock.GetElapsedTime(_lastContactAt);
             if (isUnreachable && timeSinceContact >= options.SilenceTimeout
                 && timeSinceContact >= options.Clock.GetElapsedTime(startedAt, _lastProgressAt))
-                return $"member {request.From} cannot be reached: {reason}";
+                return $"member {request.From} cannot be reached: {failureReason}";
             InterruptibleDelay.Wait(_backoff.NextDelay(), options.Clock, stopping);
         }
     }
@@ -77,23 +77,23 @@ internal sealed class SnapshotFetcher(
     private FetchAttemptResult FetchOnce(CancellationToken stopping)
     {
         if (addressOf(request.From) is not { } address)
-            return new FetchAttemptResult(IsFinal: true, $"member {request.From} is not a peer");
+            return new FetchAttemptResult(EndsFetch: true, $"member {request.From} is not a peer");
         try
         {
-            (PeerConnection? connection, string reason) = connector.Connect(request.From, address, ConnectionPurpose.Snapshot, stopping);
+            (PeerConnection? connection, string failureReason) = connector.Connect(request.From, address, ConnectionPurpose.Snapshot, stopping);
             if (connection is null)
-                return new FetchAttemptResult(IsFinal: false, reason, IsUnreachable: true);
+                return new FetchAttemptResult(EndsFetch: false, failureReason, IsUnreachable: true);
             using PeerConnection ownedConnection = connection;
             using CancellationTokenRegistration registration =
                 stopping.UnsafeRegister(static state => ((PeerConnection)state!).Close("the fetch was cancelled"), connection);
             _lastContactAt = options.Clock.GetTimestamp();
             connection.SetReceivePollCallback(CreateSenderLivenessCheck(connection, address, stopping));
-            return Receive(connection);
+            return RequestAndReceiveSnapshot(connection);
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
         {
             stopping.ThrowIfCancellationRequested();
-            return new FetchAttemptResult(IsFinal: false, e.Message, IsUnreachable: e.Message == UnresponsiveReason);
+            return new FetchAttemptResult(EndsFetch: false, e.Message, IsUnreachable: e.Message == UnresponsiveReason);
         }
     }
 
@@ -121,10 +121,10 @@ internal sealed class SnapshotFetcher(
         };
     }
 
-    private FetchAttemptResult Receive(PeerConnection connection)
+    private FetchAttemptResult RequestAndReceiveSnapshot(PeerConnection connection)
     {
-        using ConnectionDeadlineTimer deadline = new(options.Clock, connection, _stallTimeout, "it sends nothing");
-        deadline.Start();
+        using ConnectionDeadlineTimer stallTimer = new(options.Clock, connection, _stallTimeout, "it sends nothing");
+        stallTimer.Start();
         OutgoingFrameBuffer frames = new(connection.Format);
         frames.AddFrame(FrameKind.SnapshotRequest, new SnapshotRequest(group, request.AtLeast, _receivedPrefix, _runningChecksum).Encode());
         connection.Send(frames.WrittenMemory.Span);
@@ -132,21 +132,21 @@ internal sealed class SnapshotFetcher(
         do
         {
             // Time spent in the sink does not count against the sender.
-            deadline.Stop();
+            stallTimer.Stop();
             ReadOnlySequence<byte> unreadBytes = connection.ReceiveBuffer.UnreadBytes;
-            long length = unreadBytes.Length;
+            long lengthBeforeParsing = unreadBytes.Length;
             FetchAttemptResult? outcome = HandleFrames(ref unreadBytes, connection.Format);
-            connection.ReceiveBuffer.Consume(length - unreadBytes.Length);
+            connection.ReceiveBuffer.Consume(lengthBeforeParsing - unreadBytes.Length);
             if (outcome is { } result)
             {
                 if (result == FetchAttemptResult.Success)
-                    SendReceiptConfirmation(connection);
+                    SendAcknowledgement(connection);
                 return result;
             }
-            deadline.Start();
+            stallTimer.Start();
         }
         while (connection.TryReceiveMoreBytes());
-        return new FetchAttemptResult(IsFinal: false, FrameReader.Describe(FrameReadStatus.NeedMore));
+        return new FetchAttemptResult(EndsFetch: false, FrameReader.DescribeFailure(FrameReadStatus.NeedMore));
     }
 
     // Returns null if more data is needed. The sink's exceptions end the fetch, and must not be mistaken for connection errors.
@@ -159,7 +159,7 @@ internal sealed class SnapshotFetcher(
             if (status == FrameReadStatus.NeedMore)
                 return null;
             if (status != FrameReadStatus.Done)
-                return new FetchAttemptResult(IsFinal: false, FrameReader.Describe(status));
+                return new FetchAttemptResult(EndsFetch: false, FrameReader.DescribeFailure(status));
             try
             {
                 if (HandleFrame(kind, body) is { } result)
@@ -167,7 +167,7 @@ internal sealed class SnapshotFetcher(
             }
             catch (Exception e)
             {
-                return new FetchAttemptResult(IsFinal: true, e.Message);
+                return new FetchAttemptResult(EndsFetch: true, e.Message);
             }
         }
     }
@@ -187,29 +187,29 @@ internal sealed class SnapshotFetcher(
             case FrameKind.SnapshotEnd when _hasReceivedHeader && SnapshotTransferTrailer.Decode(body.ToArray()) is { } trailer:
                 return HandleTrailer(trailer);
             case FrameKind.Refusal:
-                return new FetchAttemptResult(IsFinal: true, $"member {request.From} refused: {Encoding.UTF8.GetString(body)}");
+                return new FetchAttemptResult(EndsFetch: true, $"member {request.From} refused: {Encoding.UTF8.GetString(body)}");
             default:
-                return new FetchAttemptResult(IsFinal: false, FrameReader.Describe(FrameReadStatus.Malformed));
+                return new FetchAttemptResult(EndsFetch: false, FrameReader.DescribeFailure(FrameReadStatus.Malformed));
         }
     }
 
     private FetchAttemptResult HandleTrailer(SnapshotTransferTrailer trailer)
     {
         if (trailer.Length != _receivedPrefix.Bytes || trailer.Checksum != _runningChecksum)
-            return new FetchAttemptResult(IsFinal: true, $"the checksum of the state from member {request.From} does not match");
+            return new FetchAttemptResult(EndsFetch: true, $"the checksum of the state from member {request.From} does not match");
         sink.Complete();
-        timeouts.OnCompleted(group);
+        stallTimeouts.OnCompleted(group);
         return FetchAttemptResult.Success;
     }
 
     // Lets the sender close the snapshot now instead of after a timeout.
-    private static void SendReceiptConfirmation(PeerConnection connection)
+    private static void SendAcknowledgement(PeerConnection connection)
     {
-        OutgoingFrameBuffer doneFrame = new(connection.Format);
-        doneFrame.AddFrame(FrameKind.SnapshotDone, []);
+        OutgoingFrameBuffer acknowledgementFrame = new(connection.Format);
+        acknowledgementFrame.AddFrame(FrameKind.SnapshotAcknowledgement, []);
         try
         {
-            connection.Send(doneFrame.WrittenMemory.Span);
+            connection.Send(acknowledgementFrame.WrittenMemory.Span);
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
         {
@@ -241,7 +241,7 @@ internal sealed class SnapshotFetcher(
         _backoff.Reset();
     }
 
-    private void LoadPartialSnapshot()
+    private void ChecksumPartialSnapshot()
     {
         if (sink.Held is not { } receivedPrefix)
             return;
@@ -259,8 +259,8 @@ internal sealed class SnapshotFetcher(
     }
 
     // How one connection ended: whether the fetch is over, and the reason, which is null on success.
-    private readonly record struct FetchAttemptResult(bool IsFinal, string? Reason, bool IsUnreachable = false)
+    private readonly record struct FetchAttemptResult(bool EndsFetch, string? FailureReason, bool IsUnreachable = false)
     {
-        public static FetchAttemptResult Success => new(IsFinal: true, null);
+        public static FetchAttemptResult Success => new(EndsFetch: true, null);
     }
 }

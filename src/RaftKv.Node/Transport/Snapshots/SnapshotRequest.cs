@@ -7,9 +7,10 @@ namespace RaftKv.Node.Transport;
 /// <param name="Group">The group.</param>
 /// <param name="MinimumPosition">The position that the snapshot must include.</param>
 /// <param name="ReceivedPrefix">The part that remains from an earlier attempt. Its byte count is 0 if there is none.</param>
-/// <param name="ReceivedChecksum">CRC-32C of that part.</param>
+/// <param name="ReceivedPrefixChecksum">CRC-32C of that part.</param>
 /// <remarks><code>group: 8, term: 8, index: 8, identity held: 8, bytes held: 8, checksum of them: 4</code></remarks>
-internal readonly record struct SnapshotRequest(GroupId Group, LogPosition MinimumPosition, SnapshotHolding ReceivedPrefix, uint ReceivedChecksum)
+internal readonly record struct SnapshotRequest(
+    GroupId Group, LogPosition MinimumPosition, SnapshotHolding ReceivedPrefix, uint ReceivedPrefixChecksum)
 {
     private const int BodyBytes = 44;
 
@@ -21,7 +22,7 @@ internal readonly record struct SnapshotRequest(GroupId Group, LogPosition Minim
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(16), MinimumPosition.Index.Value);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(24), ReceivedPrefix.Id);
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(32), ReceivedPrefix.Bytes);
-        BinaryPrimitives.WriteUInt32LittleEndian(body.AsSpan(40), ReceivedChecksum);
+        BinaryPrimitives.WriteUInt32LittleEndian(body.AsSpan(40), ReceivedPrefixChecksum);
         return body;
     }
 

@@ -20,48 +20,48 @@ internal sealed class SnapshotSendSession(ISnapshotReader reader) : IDisposable
     public SnapshotTransferTrailer? Trailer { get; private set; }
 
     /// <summary>Changes the owner without waiting for a read in flight.</summary>
-    public void ChangeOwner(object owner) => _owningConnection = owner;
+    public void ChangeOwner(object connection) => _owningConnection = connection;
 
     /// <summary>Returns the offset to resume from: the end of the receiver's bytes if they are a prefix of this snapshot, and otherwise 0.</summary>
-    public long GetResumeOffset(SnapshotHolding receivedPrefix, uint checksum)
+    public long GetResumeOffset(SnapshotHolding receivedPrefix, uint prefixChecksum)
     {
         if (receivedPrefix.Id != Description.Id || receivedPrefix.Bytes == 0)
             return 0;
         lock (_lock)
         {
             if (Trailer is { } trailer && trailer.Length == receivedPrefix.Bytes)
-                return trailer.Checksum == checksum ? receivedPrefix.Bytes : 0;
+                return trailer.Checksum == prefixChecksum ? receivedPrefix.Bytes : 0;
             long receivedChunkCount = receivedPrefix.Bytes / SnapshotChunkCodec.ChunkBytesMax;
             bool isChecksumKnown = receivedPrefix.Bytes % SnapshotChunkCodec.ChunkBytesMax == 0
                 && receivedChunkCount <= _runningChecksumByChunk.Count;
-            return isChecksumKnown && _runningChecksumByChunk[(int)receivedChunkCount - 1] == checksum ? receivedPrefix.Bytes : 0;
+            return isChecksumKnown && _runningChecksumByChunk[(int)receivedChunkCount - 1] == prefixChecksum ? receivedPrefix.Bytes : 0;
         }
     }
 
     /// <summary>Reads a chunk. Returns 0 at the end, and null if the caller is no longer the owner.</summary>
-    public int? Read(object owner, long offset, Span<byte> chunk)
+    public int? ReadChunk(object connection, long offset, Span<byte> chunk)
     {
         lock (_lock)
         {
-            if (_disposed || _owningConnection != owner)
+            if (_disposed || _owningConnection != connection)
                 return null;
-            int count = reader.Read(offset, chunk);
+            int bytesRead = reader.Read(offset, chunk);
             int chunkIndex = (int)(offset / SnapshotChunkCodec.ChunkBytesMax);
-            if (count > 0 && chunkIndex == _runningChecksumByChunk.Count)
-                _runningChecksumByChunk.Add(Crc32C.Compute(chunkIndex == 0 ? 0 : _runningChecksumByChunk[chunkIndex - 1], chunk[..count]));
-            if (count < chunk.Length)
+            if (bytesRead > 0 && chunkIndex == _runningChecksumByChunk.Count)
+                _runningChecksumByChunk.Add(Crc32C.Compute(chunkIndex == 0 ? 0 : _runningChecksumByChunk[chunkIndex - 1], chunk[..bytesRead]));
+            if (bytesRead < chunk.Length)
                 Trailer ??= new SnapshotTransferTrailer(
-                    offset + count, _runningChecksumByChunk.Count == 0 ? Crc32C.Compute([]) : _runningChecksumByChunk[^1]);
-            return count;
+                    offset + bytesRead, _runningChecksumByChunk.Count == 0 ? Crc32C.Compute([]) : _runningChecksumByChunk[^1]);
+            return bytesRead;
         }
     }
 
     /// <inheritdoc cref="IVerifiableSnapshot.Verify"/>
-    public void CheckLocalStateForDamage(object owner)
+    public void CheckLocalStateForDamage(object connection)
     {
         lock (_lock)
         {
-            if (!_disposed && _owningConnection == owner)
+            if (!_disposed && _owningConnection == connection)
                 (reader as IVerifiableSnapshot)?.Verify();
         }
     }

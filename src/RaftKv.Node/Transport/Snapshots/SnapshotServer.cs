@@ -12,41 +12,41 @@ internal sealed class SnapshotServer : IDisposable
     private const string StalledReason = "it did not read the state that it requested";
 
     private readonly TcpTransportOptions _options;
-    private readonly SnapshotSessionRegistry? _registry;
+    private readonly SnapshotSessionRegistry? _sessionRegistry;
     private readonly ByteRateLimiter _rateLimiter;
-    private readonly SnapshotStallTimeoutTracker _timeouts;
+    private readonly SnapshotStallTimeoutTracker _stallTimeouts;
 
     public SnapshotServer(TcpTransportOptions options)
     {
         _options = options;
-        _timeouts = new SnapshotStallTimeoutTracker(options.SnapshotStallTimeout);
+        _stallTimeouts = new SnapshotStallTimeoutTracker(options.SnapshotStallTimeout);
         _rateLimiter = new ByteRateLimiter(options.SnapshotBytesPerSecondMax, options.Clock);
         if (options.Snapshots is { } source)
-            _registry = new SnapshotSessionRegistry(source, options);
+            _sessionRegistry = new SnapshotSessionRegistry(source, options);
     }
 
     /// <summary>Serves one connection. Returns why it was closed, or an empty string if it ended normally.</summary>
     public string Serve(PeerConnection connection, NodeId peer, CancellationToken stopping)
     {
-        using ConnectionDeadlineTimer deadline = new(_options.Clock, connection, _options.SnapshotStallTimeout, StalledReason);
-        deadline.Start();
+        using ConnectionDeadlineTimer stallTimer = new(_options.Clock, connection, _options.SnapshotStallTimeout, StalledReason);
+        stallTimer.Start();
         FrameReadStatus status = FrameReader.Read(connection, connection.Format, HandshakeRequest.BodyBytesMax, out FrameKind kind, out byte[] body);
         if (status != FrameReadStatus.Done)
-            return FrameReader.Describe(status);
+            return FrameReader.DescribeFailure(status);
         if (kind != FrameKind.SnapshotRequest || SnapshotRequest.Decode(body) is not { } request)
-            return FrameReader.Describe(FrameReadStatus.Malformed);
-        deadline.Stop();
+            return FrameReader.DescribeFailure(FrameReadStatus.Malformed);
+        stallTimer.Stop();
         return Serve(connection, peer, request, stopping);
     }
 
-    public void Dispose() => _registry?.Dispose();
+    public void Dispose() => _sessionRegistry?.Dispose();
 
     private string Serve(PeerConnection connection, NodeId peer, SnapshotRequest request, CancellationToken stopping)
     {
         SnapshotSendSession? session;
         try
         {
-            session = _registry?.ResumeOrOpen(peer, request, connection);
+            session = _sessionRegistry?.ResumeOrOpen(peer, request, connection);
         }
         catch (Exception e)
         {
@@ -55,41 +55,42 @@ internal sealed class SnapshotServer : IDisposable
         }
         if (session is null)
             return Refuse(connection, $"there is no state here that includes {request.MinimumPosition}");
-        using ConnectionDeadlineTimer deadline = new(_options.Clock, connection, _timeouts.GetTimeout(request.Group), StalledReason);
+        using ConnectionDeadlineTimer stallTimer = new(_options.Clock, connection, _stallTimeouts.GetTimeout(request.Group), StalledReason);
         try
         {
-            SendSnapshot(connection, session, request, deadline, stopping);
+            SendSnapshot(connection, session, request, stallTimer, stopping);
             FrameReadStatus status = FrameReader.Read(connection, connection.Format, HandshakeRequest.BodyBytesMax, out FrameKind kind, out _);
-            if (status == FrameReadStatus.Done && kind == FrameKind.SnapshotDone)
+            if (status == FrameReadStatus.Done && kind == FrameKind.SnapshotAcknowledgement)
             {
-                _registry!.Close(peer, request.Group, connection);
-                _timeouts.OnCompleted(request.Group);
+                _sessionRegistry!.CloseSession(peer, request.Group, connection);
+                _stallTimeouts.OnCompleted(request.Group);
             }
             else if (!stopping.IsCancellationRequested)
             {
-                deadline.Stop();
+                stallTimer.Stop();
                 CheckLocalStateForDamage(session, connection);
             }
             return "";
         }
         catch (SnapshotRefusedException e)
         {
-            _registry!.Close(peer, request.Group, connection);
+            _sessionRegistry!.CloseSession(peer, request.Group, connection);
             return Refuse(connection, e.Message);
         }
         finally
         {
             if (connection.CloseReason == StalledReason)
-                _timeouts.OnStalled(request.Group);
-            _registry!.KeepForResume(peer, request.Group, connection);
+                _stallTimeouts.OnStalled(request.Group);
+            _sessionRegistry!.KeepForResume(peer, request.Group, connection);
         }
     }
 
     private void SendSnapshot(
-        PeerConnection connection, SnapshotSendSession session, SnapshotRequest request, ConnectionDeadlineTimer deadline, CancellationToken stopping)
+        PeerConnection connection, SnapshotSendSession session, SnapshotRequest request, ConnectionDeadlineTimer stallTimer,
+        CancellationToken stopping)
     {
-        long offset = session.GetResumeOffset(request.ReceivedPrefix, request.ReceivedChecksum);
-        deadline.Start();
+        long offset = session.GetResumeOffset(request.ReceivedPrefix, request.ReceivedPrefixChecksum);
+        stallTimer.Start();
         OutgoingFrameBuffer frames = new(connection.Format);
         frames.AddFrame(FrameKind.SnapshotHeader, new SnapshotTransferHeader(session.Description, offset).Encode());
         connection.Send(frames.WrittenMemory.Span);
@@ -97,33 +98,33 @@ internal sealed class SnapshotServer : IDisposable
         while (true)
         {
             // Time spent reading and throttling does not count against the receiver.
-            deadline.Stop();
-            int count = ReadChunk(session, connection, offset, frame.AsSpan(SnapshotChunkCodec.HeaderAndOffsetBytes));
-            if (count == 0)
+            stallTimer.Stop();
+            int chunkLength = ReadChunk(session, connection, offset, frame.AsSpan(SnapshotChunkCodec.HeaderAndOffsetBytes));
+            if (chunkLength == 0)
                 break;
-            if (_rateLimiter.ReserveAndGetDelay(count) is var throttleDelay && throttleDelay > TimeSpan.Zero)
+            if (_rateLimiter.ReserveAndGetDelay(chunkLength) is var throttleDelay && throttleDelay > TimeSpan.Zero)
                 InterruptibleDelay.Wait(throttleDelay, _options.Clock, stopping);
-            Span<byte> chunkFrame = frame.AsSpan(0, SnapshotChunkCodec.HeaderAndOffsetBytes + count);
+            Span<byte> chunkFrame = frame.AsSpan(0, SnapshotChunkCodec.HeaderAndOffsetBytes + chunkLength);
             SnapshotChunkCodec.WriteHeaderAndOffset(chunkFrame, offset, connection.Format);
             for (int frameOffset = 0; frameOffset < chunkFrame.Length; frameOffset += BytesPerStallTimeoutMin)
             {
-                deadline.Start();
+                stallTimer.Start();
                 connection.Send(chunkFrame[frameOffset..Math.Min(chunkFrame.Length, frameOffset + BytesPerStallTimeoutMin)]);
             }
-            offset += count;
+            offset += chunkLength;
         }
-        deadline.Start();
+        stallTimer.Start();
         frames.Clear();
         frames.AddFrame(FrameKind.SnapshotEnd, session.Trailer!.Value.Encode());
         connection.Send(frames.WrittenMemory.Span);
     }
 
     // Checks the local state for damage. Pages are sent unchecked, and the receiver closes the connection without a response if one is damaged.
-    private static void CheckLocalStateForDamage(SnapshotSendSession session, PeerConnection owner)
+    private static void CheckLocalStateForDamage(SnapshotSendSession session, PeerConnection connection)
     {
         try
         {
-            session.CheckLocalStateForDamage(owner);
+            session.CheckLocalStateForDamage(connection);
         }
         catch (Exception e)
         {
@@ -131,18 +132,18 @@ internal sealed class SnapshotServer : IDisposable
         }
     }
 
-    private static int ReadChunk(SnapshotSendSession session, PeerConnection owner, long offset, Span<byte> chunk)
+    private static int ReadChunk(SnapshotSendSession session, PeerConnection connection, long offset, Span<byte> chunk)
     {
-        int? count;
+        int? chunkLength;
         try
         {
-            count = session.Read(owner, offset, chunk);
+            chunkLength = session.ReadChunk(connection, offset, chunk);
         }
         catch (Exception e)
         {
             throw new SnapshotRefusedException(e is OperationCanceledException ? e.Message : $"its state cannot be read: {e.Message}");
         }
-        return count ?? throw new SnapshotRefusedException("another connection replaced this one");
+        return chunkLength ?? throw new SnapshotRefusedException("another connection replaced this one");
     }
 
     private static string Refuse(PeerConnection connection, string reason)

@@ -14,14 +14,14 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
     /// The caller owns it until another connection of the same member requests it.
     /// </summary>
     /// <exception cref="SnapshotRefusedException">Too many snapshots are in use, or a later connection has taken over.</exception>
-    public SnapshotSendSession? ResumeOrOpen(NodeId peer, SnapshotRequest request, object owner)
+    public SnapshotSendSession? ResumeOrOpen(NodeId peer, SnapshotRequest request, object connection)
     {
         (NodeId, GroupId) key = (peer, request.Group);
-        SnapshotSessionEntry entry = new(options.Clock.GetTimestamp()) { OwningConnection = owner };
+        SnapshotSessionEntry entry = new(options.Clock.GetTimestamp()) { OwningConnection = connection };
         SnapshotSessionEntry? previousEntry;
         lock (_gate)
         {
-            if (_entries.TryGetValue(key, out previousEntry) && TryReuseSession(previousEntry, request, owner) is { } existingSession)
+            if (_entries.TryGetValue(key, out previousEntry) && TryReuseSession(previousEntry, request, connection) is { } existingSession)
                 return existingSession;
             if (previousEntry is null)
                 EvictIdleSessionIfAtLimit(entry);
@@ -31,7 +31,7 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
         {
             previousEntry?.Dispose();
             return source.Open(request.Group, request.MinimumPosition) is { } reader
-                ? AttachSession(entry, new SnapshotSendSession(reader), owner)
+                ? AttachSession(entry, new SnapshotSendSession(reader), connection)
                 : null;
         }
         finally
@@ -39,7 +39,7 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
             lock (_gate)
             {
                 // After a failure, a connection that waits for this slot replaces it.
-                if (entry.Session is null && entry.OwningConnection == owner)
+                if (entry.Session is null && entry.OwningConnection == connection)
                     _entries.Remove(key);
                 entry.IsOpening = false;
                 Monitor.PulseAll(_gate);
@@ -48,25 +48,25 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
     }
 
     /// <summary>Keeps a snapshot open for a while after its connection has broken, unless another connection has taken it over.</summary>
-    public void KeepForResume(NodeId peer, GroupId group, object owner)
+    public void KeepForResume(NodeId peer, GroupId group, object connection)
     {
         lock (_gate)
         {
-            if (!_entries.TryGetValue((peer, group), out SnapshotSessionEntry? entry) || entry.OwningConnection != owner)
+            if (!_entries.TryGetValue((peer, group), out SnapshotSessionEntry? entry) || entry.OwningConnection != connection)
                 return;
             entry.OwningConnection = null;
             entry.ExpiryTimer?.Dispose();
             entry.ExpiryTimer = options.Clock.CreateTimer(
-                _ => Expire((peer, group), entry), null, options.SnapshotKeepTime, Timeout.InfiniteTimeSpan);
+                _ => ExpireIfUnused((peer, group), entry), null, options.SnapshotKeepTime, Timeout.InfiniteTimeSpan);
         }
     }
 
     /// <summary>Closes a snapshot whose transfer has ended.</summary>
-    public void Close(NodeId peer, GroupId group, object owner)
+    public void CloseSession(NodeId peer, GroupId group, object connection)
     {
         lock (_gate)
         {
-            if (_entries.TryGetValue((peer, group), out SnapshotSessionEntry? entry) && entry.OwningConnection == owner)
+            if (_entries.TryGetValue((peer, group), out SnapshotSessionEntry? entry) && entry.OwningConnection == connection)
                 Remove((peer, group), entry);
         }
     }
@@ -81,28 +81,28 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
         }
     }
 
-    private static void RequireOwner(SnapshotSessionEntry entry, object owner)
+    private static void RequireOwner(SnapshotSessionEntry entry, object connection)
     {
-        if (entry.OwningConnection != owner)
+        if (entry.OwningConnection != connection)
             throw new SnapshotRefusedException("another connection replaced this one");
     }
 
     // Returns the slot's snapshot if it suits the request. Only the latest connection waits for an opening, so a hung one collects no threads.
-    private SnapshotSendSession? TryReuseSession(SnapshotSessionEntry entry, SnapshotRequest request, object owner)
+    private SnapshotSendSession? TryReuseSession(SnapshotSessionEntry entry, SnapshotRequest request, object connection)
     {
         bool wasOpening = entry.IsOpening;
         entry.ExpiryTimer?.Dispose();
-        entry.OwningConnection = owner;
+        entry.OwningConnection = connection;
         Monitor.PulseAll(_gate);
-        while (entry.IsOpening && entry.OwningConnection == owner)
+        while (entry.IsOpening && entry.OwningConnection == connection)
             Monitor.Wait(_gate);
-        RequireOwner(entry, owner);
-        entry.Session?.ChangeOwner(owner);
+        RequireOwner(entry, connection);
+        entry.Session?.ChangeOwner(connection);
         return entry.Session is { Description: var existingSnapshot } session && existingSnapshot.Position >= request.MinimumPosition
             && (wasOpening || (request.ReceivedPrefix.Bytes > 0 && existingSnapshot.Id == request.ReceivedPrefix.Id)) ? session : null;
     }
 
-    private SnapshotSendSession AttachSession(SnapshotSessionEntry entry, SnapshotSendSession session, object owner)
+    private SnapshotSendSession AttachSession(SnapshotSessionEntry entry, SnapshotSendSession session, object connection)
     {
         lock (_gate)
         {
@@ -116,13 +116,13 @@ internal sealed class SnapshotSessionRegistry(ISnapshotSource source, TcpTranspo
                 throw;
             }
             entry.Session = session;
-            RequireOwner(entry, owner);
-            session.ChangeOwner(owner);
+            RequireOwner(entry, connection);
+            session.ChangeOwner(connection);
             return session;
         }
     }
 
-    private void Expire((NodeId Peer, GroupId Group) key, SnapshotSessionEntry entry)
+    private void ExpireIfUnused((NodeId Peer, GroupId Group) key, SnapshotSessionEntry entry)
     {
         lock (_gate)
         {

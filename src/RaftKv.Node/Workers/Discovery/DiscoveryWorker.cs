@@ -23,7 +23,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
     private readonly PeerDiscoveryReport? _storedBootstrapProposal;
 
     // Probes and lookups block, so each runs on a thread that exits afterwards.
-    private readonly WorkerPool _threads;
+    private readonly WorkerPool _workerPool;
     private DiscoveryDependencies? _dependencies;
 
     // Null before Start and after Stop.
@@ -42,7 +42,10 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
             ?? (listenEndPoint is null || StaticPeerSource.IsWildcard(listenEndPoint.Address) ? null : listenEndPoint);
         AdvertisedAddress = localAddress is null ? "" : MemberEndPoint.Format(localAddress);
         _resolver = new PeerResolver(options.PeerSource ?? options.ParsedPeers!, isDualStack ? null : listenEndPoint?.AddressFamily, host.Clock);
-        _threads = new WorkerPool($"RaftKv {options.ClusterId}/{options.NodeId} discovery", PeerContactTable.AddressCountMax) { IdleThreadsMax = 0 };
+        _workerPool = new WorkerPool($"RaftKv {options.ClusterId}/{options.NodeId} discovery", PeerContactTable.AddressCountMax)
+        {
+            IdleThreadsMax = 0,
+        };
         _storedBootstrapProposal = BootstrapProposalFile.Read(directory);
     }
 
@@ -105,7 +108,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
     {
         lock (_lock)
             _finder = null;
-        _ = _threads.StopAsync();
+        _ = _workerPool.StopAsync();
     }
 
     /// <inheritdoc cref="PeerFinder.OnUnknownPeerConnected"/>
@@ -121,22 +124,22 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
 
     bool IPeerFinderHost.IsConnected(NodeId peer) => _dependencies!.Transport.PeerFormats.ContainsKey(peer);
 
-    void IPeerFinderHost.StartDiscoveryLookup() => _threads.Enqueue(() =>
+    void IPeerFinderHost.StartDiscoveryLookup() => _workerPool.Enqueue(() =>
     {
         (IReadOnlyList<string> addresses, string failure) = _resolver.LookUpPeerAddresses(_dependencies!.StoppingToken);
         RunFinderUnderLock(finder => finder.OnLookupCompleted(addresses, failure));
     });
 
-    void IPeerFinderHost.SendProbe(string address, PeerDiscoveryReport request) => _threads.Enqueue(() =>
+    void IPeerFinderHost.SendProbe(string address, PeerDiscoveryReport request) => _workerPool.Enqueue(() =>
     {
-        (PeerDiscoveryReport? response, string text) = _dependencies!.Transport.ProbeProtocol.Probe(
-            EndPointOf(address), request, _dependencies.StoppingToken);
+        (PeerDiscoveryReport? response, string localAddressOrFailure) = _dependencies!.Transport.ProbeProtocol.Probe(
+            ParseEndPoint(address), request, _dependencies.StoppingToken);
         RunFinderUnderLock(finder =>
         {
             if (response is null)
-                finder.OnProbeFailed(address, text);
+                finder.OnProbeFailed(address, localAddressOrFailure);
             else
-                finder.OnProbeResponse(address, response, text);
+                finder.OnProbeResponse(address, response, localAddressOrFailure);
         });
     });
 
@@ -144,7 +147,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
 
     void IPeerFinderHost.Bootstrap(Configuration proposal) => _host.WorkThreads.Enqueue(() => _dependencies!.PostInput(new BootstrapInput(proposal)));
 
-    void IPeerFinderHost.SubmitChange(MembershipChange change) => _ = _host.WorkThreads.RunAsync(async () =>
+    void IPeerFinderHost.SubmitMembershipChange(MembershipChange change) => _ = _host.WorkThreads.RunAsync(async () =>
     {
         // A failure is safe to ignore: a replica that was not added asks again, and an unrecorded address is discovered again.
         Task changeTask = Group.ChangeMembershipAsync(change);
@@ -153,7 +156,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
     });
 
     void IPeerFinderHost.SetTransportPeers(IReadOnlyDictionary<NodeId, string> peers) =>
-        _dependencies!.Transport.UpdatePeers(peers.ToDictionary(static peer => peer.Key, static peer => EndPointOf(peer.Value)));
+        _dependencies!.Transport.UpdatePeers(peers.ToDictionary(static peer => peer.Key, static peer => ParseEndPoint(peer.Value)));
 
     void IPeerFinderHost.Log(DiscoveryLogKind kind, string message)
     {
@@ -169,7 +172,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
     void IPeerFinderHost.ReportDuplicateNodeId(PeerDiscoveryReport other) =>
         _conflictReporter.ReportDuplicateMemberId($"the other one is at {other.AdvertisedAddress}", wasFoundByProbe: true);
 
-    private static EndPoint EndPointOf(string address) =>
+    private static EndPoint ParseEndPoint(string address) =>
         MemberEndPoint.TryParse(address, out EndPoint? endPoint)
             ? endPoint
             : throw new FormatException($"'{address}' is not a valid member address.");

@@ -6,8 +6,8 @@ namespace RaftKv.Node.Workers;
 /// <summary>Queries a peer source and resolves its host names. Blocks the calling thread.</summary>
 /// <param name="source">The peer source.</param>
 /// <param name="family">The only address family that this node listens on, or null for both.</param>
-/// <param name="time">The clock.</param>
-internal sealed class PeerResolver(IPeerSource source, AddressFamily? family, TimeProvider time)
+/// <param name="clock">The clock.</param>
+internal sealed class PeerResolver(IPeerSource source, AddressFamily? family, TimeProvider clock)
 {
     private const int FailureMessageLengthMax = 500;
     private static readonly TimeSpan LookupTimeout = TimeSpan.FromSeconds(5);
@@ -19,21 +19,21 @@ internal sealed class PeerResolver(IPeerSource source, AddressFamily? family, Ti
     /// <returns>The addresses, and a description of any failure that may have left the list incomplete (empty if none).</returns>
     public (IReadOnlyList<string> Addresses, string Failure) LookUpPeerAddresses(CancellationToken stopping)
     {
-        using CancellationTokenSource timeout = new(LookupTimeout, time);
-        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
+        using CancellationTokenSource timeoutSource = new(LookupTimeout, clock);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeoutSource.Token, stopping);
         List<string> addresses = [];
         string failure = "";
         try
         {
-            foreach (EndPoint entry in QuerySource(linkedCancellation.Token))
+            foreach (EndPoint endPoint in QuerySource(linkedCancellation.Token))
             {
                 try
                 {
-                    addresses.AddRange(Resolve(entry).Select(MemberEndPoint.Format));
+                    addresses.AddRange(Resolve(endPoint).Select(MemberEndPoint.Format));
                 }
                 catch (SocketException e)
                 {
-                    failure = $"the name {((DnsEndPoint)entry).Host} cannot be resolved ({e.Message})";
+                    failure = $"the name {((DnsEndPoint)endPoint).Host} cannot be resolved ({e.Message})";
                 }
             }
         }
@@ -55,12 +55,12 @@ internal sealed class PeerResolver(IPeerSource source, AddressFamily? family, Ti
     }
 
     // Prefers one address family. A name with both IPv4 and IPv6 addresses would list each replica twice, and a replica may listen on only one.
-    private IEnumerable<IPEndPoint> Resolve(EndPoint entry)
+    private IEnumerable<IPEndPoint> Resolve(EndPoint endPoint)
     {
-        if (entry is not DnsEndPoint name)
-            return [(IPEndPoint)entry];
-        IPAddress[] resolvedAddresses = Dns.GetHostAddresses(name.Host);
+        if (endPoint is not DnsEndPoint dnsEndPoint)
+            return [(IPEndPoint)endPoint];
+        IPAddress[] resolvedAddresses = Dns.GetHostAddresses(dnsEndPoint.Host);
         IPAddress[] preferredAddresses = [.. resolvedAddresses.Where(address => address.AddressFamily == (family ?? AddressFamily.InterNetwork))];
-        return (preferredAddresses.Length > 0 ? preferredAddresses : resolvedAddresses).Select(address => new IPEndPoint(address, name.Port));
+        return (preferredAddresses.Length > 0 ? preferredAddresses : resolvedAddresses).Select(address => new IPEndPoint(address, dnsEndPoint.Port));
     }
 }

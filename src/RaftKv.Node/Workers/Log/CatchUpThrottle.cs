@@ -6,7 +6,7 @@ namespace RaftKv.Node.Workers;
 /// Throttles a leader's log reads for lagging members, so that live writes keep most of the CPU and the disk. The rate has a configured minimum, and
 /// is always several times the write rate, so that a lagging member does catch up.
 /// </summary>
-internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
+internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider clock)
 {
     /// <summary>The allowed read rate, as a multiple of the live write rate.</summary>
     public const int ReadToWriteRateRatio = 8;
@@ -14,12 +14,12 @@ internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
     private static readonly TimeSpan WriteRateWindow = TimeSpan.FromSeconds(0.5);
 
     private readonly Lock _lock = new();
-    private long _windowStart = time.GetTimestamp();
+    private long _windowStart = clock.GetTimestamp();
     private long _bytesWrittenInWindow;
     private double _bytesWrittenPerSecond;
 
     // The timestamp at which all bytes granted so far are within the rate.
-    private long _nextSendAllowedAt = time.GetTimestamp();
+    private long _nextSendAllowedAt = clock.GetTimestamp();
 
     /// <summary>Records bytes that the log has written for any group.</summary>
     public void RecordWrite(long bytes)
@@ -35,11 +35,11 @@ internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
             return TimeSpan.Zero;
         lock (_lock)
         {
-            long now = time.GetTimestamp();
+            long now = clock.GetTimestamp();
             UpdateWriteRate(now);
             double allowedBytesPerSecond = Math.Max(bytesPerSecondMin, ReadToWriteRateRatio * _bytesWrittenPerSecond);
-            _nextSendAllowedAt = Math.Max(_nextSendAllowedAt, now) + (long)(bytes / allowedBytesPerSecond * time.TimestampFrequency);
-            return time.GetElapsedTime(now, _nextSendAllowedAt);
+            _nextSendAllowedAt = Math.Max(_nextSendAllowedAt, now) + (long)(bytes / allowedBytesPerSecond * clock.TimestampFrequency);
+            return clock.GetElapsedTime(now, _nextSendAllowedAt);
         }
     }
 
@@ -47,12 +47,12 @@ internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
     public ValueTask ThrottleAsync(long bytes)
     {
         TimeSpan delay = ReserveAndGetDelay(bytes);
-        return delay > TimeSpan.Zero ? InterruptibleDelay.WaitAsync(delay, time, CancellationToken.None) : ValueTask.CompletedTask;
+        return delay > TimeSpan.Zero ? InterruptibleDelay.WaitAsync(delay, clock, CancellationToken.None) : ValueTask.CompletedTask;
     }
 
     private void UpdateWriteRate(long now)
     {
-        TimeSpan elapsed = time.GetElapsedTime(_windowStart, now);
+        TimeSpan elapsed = clock.GetElapsedTime(_windowStart, now);
         if (elapsed < WriteRateWindow)
             return;
         _bytesWrittenPerSecond = _bytesWrittenInWindow / elapsed.TotalSeconds;

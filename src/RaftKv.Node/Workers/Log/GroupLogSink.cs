@@ -12,17 +12,17 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>One group's interface to the shared log. The disk thread owns the Readys that are being written.</summary>
 internal sealed class GroupLogSink(
-    LogWriteWorker disk,
-    EntryStore store,
+    LogWriteWorker logWriteWorker,
+    EntryStore entryStore,
     ITransport transport,
     LogReadLimiter readLimiter,
-    CommitLatencyTracker timer,
+    CommitLatencyTracker commitLatencyTracker,
     NodeStatusPublisher publisher,
     Scheduler scheduler,
-    Action<NodeInput> post) : ILogSink
+    Action<NodeInput> postInput) : ILogSink
 {
     private readonly List<Ready> _readyBatch = [];
-    private readonly CatchUpReadTracker _catchUpReads = new(disk.Throttle);
+    private readonly CatchUpReadTracker _catchUpReads = new(logWriteWorker.Throttle);
     private WalBatch? _stagedBatch;
 
     /// <summary>Null outside a simulation.</summary>
@@ -31,59 +31,59 @@ internal sealed class GroupLogSink(
     public void Persist(Ready ready)
     {
         TestHooks?.BeforePersist(ready);
-        timer.OnQueuedForDisk(ready);
-        disk.EnqueueWrite(this, ready);
+        commitLatencyTracker.OnQueuedForDisk(ready);
+        logWriteWorker.EnqueueWrite(this, ready);
     }
 
-    public void Release(LogIndex through) => disk.Enqueue(this, () => post(new ReleasedInput(store.Release(through))));
+    public void Release(LogIndex through) => logWriteWorker.Enqueue(this, () => postInput(new ReleasedInput(entryStore.Release(through))));
 
-    public void BeginInstall(LogPosition position, Configuration configuration) => disk.Enqueue(this, () =>
+    public void BeginInstall(LogPosition position, Configuration configuration) => logWriteWorker.Enqueue(this, () =>
     {
-        store.Replacement.Begin(position, configuration);
-        post(new InstallBegunInput());
+        entryStore.Replacement.Begin(position, configuration);
+        postInput(new InstallBegunInput());
     });
 
-    public void EndInstall() => disk.Enqueue(this, () =>
+    public void EndInstall() => logWriteWorker.Enqueue(this, () =>
     {
-        store.Replacement.End();
-        post(new InstallEndedInput());
+        entryStore.Replacement.End();
+        postInput(new InstallEndedInput());
     });
 
-    public void Doubt() => disk.Enqueue(this, store.Repair.Doubt);
+    public void Doubt() => logWriteWorker.Enqueue(this, entryStore.Repair.Doubt);
 
-    public void Distrust() => disk.Enqueue(this, () =>
+    public void Distrust() => logWriteWorker.Enqueue(this, () =>
     {
-        store.Replacement.Distrust();
-        post(new StateDistrustedInput(store.Base));
+        entryStore.Replacement.Distrust();
+        postInput(new StateDistrustedInput(entryStore.Base));
     });
 
-    public void Trust() => disk.Enqueue(this, store.Replacement.Trust);
+    public void Trust() => logWriteWorker.Enqueue(this, entryStore.Replacement.Trust);
 
     // Runs on the disk thread, because a concurrent write could change the log between reads.
-    public void Serve(NodeId to, RepairAsk ask) => disk.Enqueue(this, () =>
+    public void Serve(NodeId to, RepairAsk ask) => logWriteWorker.Enqueue(this, () =>
     {
-        transport.SendRepair(to, store.Repair.Serve(ask));
+        transport.SendRepair(to, entryStore.Repair.Serve(ask));
         transport.Flush();
     });
 
-    public void Mend(ReadOnlyMemory<Entry> entries) => disk.Enqueue(this, () =>
+    public void Mend(ReadOnlyMemory<Entry> entries) => logWriteWorker.Enqueue(this, () =>
     {
-        store.Repair.Mend(entries.Span);
+        entryStore.Repair.Mend(entries.Span);
         publisher.OnEntriesRepaired(entries.Length);
-        post(new RepairDoneInput(store.Repair.Damage));
+        postInput(new RepairDoneInput(entryStore.Repair.Damage));
     });
 
-    public void ReleaseDamage(LogPosition machine) => disk.Enqueue(this, () =>
+    public void ReleaseDamage(LogPosition machine) => logWriteWorker.Enqueue(this, () =>
     {
-        store.Repair.TryRelease(machine);
-        post(new RepairDoneInput(store.Repair.Damage));
+        entryStore.Repair.TryRelease(machine);
+        postInput(new RepairDoneInput(entryStore.Repair.Damage));
     });
 
-    public void BeginAnew(LogPosition machine) => disk.Enqueue(this, () =>
+    public void BeginAnew(LogPosition machine) => logWriteWorker.Enqueue(this, () =>
     {
-        string damageDescription = store.Repair.Damage.Places;
-        publisher.OnLogDiscarded(damageDescription, store.Repair.BeginAnew(scheduler.NextRandom(), machine));
-        post(new RepairDoneInput(store.Repair.Damage));
+        string damageDescription = entryStore.Repair.Damage.Places;
+        publisher.OnLogDiscarded(damageDescription, entryStore.Repair.BeginAnew(scheduler.NextRandom(), machine));
+        postInput(new RepairDoneInput(entryStore.Repair.Damage));
     });
 
     // Reads use separate threads, so that they do not wait behind flushes. The core requests one range per peer and one to apply, and repeats
@@ -105,7 +105,7 @@ internal sealed class GroupLogSink(
         return _readyBatch.Count == 1;
     }
 
-    public void StageIntoWalBatch(WalBatch batch) => store.Stage(_readyBatch, _stagedBatch = batch);
+    public void StageIntoWalBatch(WalBatch batch) => entryStore.Stage(_readyBatch, _stagedBatch = batch);
 
     /// <summary>Sends the votes and acknowledgements that waited for the write to be durable.</summary>
     public void SendAfterPersist(ITransport transport)
@@ -125,37 +125,37 @@ internal sealed class GroupLogSink(
         _stagedBatch = null;
         long lastReadyNumber = _readyBatch[^1].Number;
         _readyBatch.Clear();
-        post(new PersistedInput(lastReadyNumber));
+        postInput(new PersistedInput(lastReadyNumber));
     }
 
     // A read error faults only this group.
     private async Task ReadAsync(LogRange range, bool isForPeer)
     {
         await readLimiter.AcquireReadSlotAsync(isForPeer).ConfigureAwait(true);
-        long bytes = 0;
+        long payloadBytes = 0;
         try
         {
-            ReadOnlyMemory<Entry> entries = store.Read(range with { BytesMax = Math.Min(range.BytesMax, readLimiter.BytesPerRead) });
-            bytes = BytesOf(entries.Span);
-            readLimiter.ReserveMemory(bytes);
+            ReadOnlyMemory<Entry> entries = entryStore.Read(range with { BytesMax = Math.Min(range.BytesMax, readLimiter.BytesPerRead) });
+            payloadBytes = SumPayloadBytes(entries.Span);
+            readLimiter.ReserveMemory(payloadBytes);
             if (isForPeer)
-                await _catchUpReads.ThrottleAndEndReadAsync(range.First, bytes).ConfigureAwait(true);
-            post(new LogReadInput(range, entries));
+                await _catchUpReads.ThrottleAndEndReadAsync(range.First, payloadBytes).ConfigureAwait(true);
+            postInput(new LogReadInput(range, entries));
         }
         catch (Exception e)
         {
-            post(new FaultInput(NodeErrorFactory.FromWorkerException(e)));
+            postInput(new FaultInput(NodeErrorFactory.FromWorkerException(e)));
         }
         finally
         {
-            readLimiter.ReleaseSlotAndMemory(isForPeer, bytes);
+            readLimiter.ReleaseSlotAndMemory(isForPeer, payloadBytes);
         }
     }
 
     // A leader reads entries that it has already applied only to send them to peers.
     private bool IsCatchUpReadForPeer(LogRange range) => publisher.Status is { Raft.Role: Role.Leader } status && range.First <= status.Applied;
 
-    private static long BytesOf(ReadOnlySpan<Entry> entries)
+    private static long SumPayloadBytes(ReadOnlySpan<Entry> entries)
     {
         long bytes = 0;
         foreach (Entry entry in entries)

@@ -18,15 +18,15 @@ internal sealed class LogReadLimiter
     private readonly SemaphoreSlim _peerReadSlots;
 
     /// <summary>Divides a share of the memory budget among reads.</summary>
-    /// <param name="memory">The share.</param>
+    /// <param name="memoryQuota">The share.</param>
     /// <param name="payloadBytesMax">The size of the largest entry, which one read may have to hold whole.</param>
     /// <param name="threads">The threads that read entries.</param>
-    /// <param name="processors">How many reads can run in parallel.</param>
-    public LogReadLimiter(MemoryQuota memory, int payloadBytesMax, Executor threads, int processors)
+    /// <param name="processorCount">How many reads can run in parallel.</param>
+    public LogReadLimiter(MemoryQuota memoryQuota, int payloadBytesMax, Executor threads, int processorCount)
     {
-        (_memoryQuota, Threads) = (memory, threads);
-        BytesPerRead = Math.Min(BytesPerReadMax, memory.BytesMax / 2);
-        int slotCount = (int)Math.Clamp(memory.BytesMax / 2 / Math.Max(BytesPerRead, payloadBytesMax), 1, processors);
+        (_memoryQuota, Threads) = (memoryQuota, threads);
+        BytesPerRead = Math.Min(BytesPerReadMax, memoryQuota.BytesMax / 2);
+        int slotCount = (int)Math.Clamp(memoryQuota.BytesMax / 2 / Math.Max(BytesPerRead, payloadBytesMax), 1, processorCount);
         (_applyReadSlots, _peerReadSlots) = (new SemaphoreSlim(slotCount), new SemaphoreSlim(slotCount));
     }
 

@@ -66,7 +66,7 @@ internal sealed class LogWriteWorker
         Throttle = throttle;
         _metrics = metrics;
         _transport = transport;
-        _jobs = new SerialBatchQueue<LogJob>(thread, WriteAsync, onError);
+        _jobs = new SerialBatchQueue<LogJob>(thread, ProcessJobsAsync, onError);
     }
 
     /// <summary>Throttles reads for lagging members.</summary>
@@ -85,7 +85,8 @@ internal sealed class LogWriteWorker
     }
 
     /// <summary>Queues a Ready for writing. Called by the loop, which then calls <see cref="StartQueuedWrites"/>.</summary>
-    public void EnqueueWrite(GroupLogSink group, Ready ready) => _needsScheduling |= _jobs.EnqueueWithoutScheduling(new LogJob(group, ready, null));
+    public void EnqueueWrite(GroupLogSink groupSink, Ready ready) =>
+        _needsScheduling |= _jobs.EnqueueWithoutScheduling(new LogJob(groupSink, ready, null));
 
     /// <summary>
     /// Starts writing what <see cref="EnqueueWrite"/> has queued. The loop calls it after sending the messages that do not wait for the disk. The
@@ -100,7 +101,7 @@ internal sealed class LogWriteWorker
     }
 
     /// <summary>Queues other work on a group's log, to run after all earlier jobs.</summary>
-    public void Enqueue(GroupLogSink group, Action work) => _jobs.Add(new LogJob(group, null, work));
+    public void Enqueue(GroupLogSink groupSink, Action work) => _jobs.Add(new LogJob(groupSink, null, work));
 
     /// <summary>Queues work on the whole log, to run after all earlier jobs.</summary>
     public void Enqueue(Action work) => _jobs.Add(new LogJob(null!, null, work));
@@ -109,12 +110,12 @@ internal sealed class LogWriteWorker
     public void ReserveSegmentSpace() => Enqueue(_reserveSpaceAction);
 
     /// <summary>Completes when all earlier jobs have finished, the queue has ended, or a write is waiting for disk space.</summary>
-    /// <param name="group">The group.</param>
+    /// <param name="groupSink">The group.</param>
     /// <param name="writesDoneTask">Completes only when all earlier jobs have finished.</param>
-    public Task DrainAsync(GroupLogSink group, out Task writesDoneTask)
+    public Task DrainAsync(GroupLogSink groupSink, out Task writesDoneTask)
     {
         TaskCompletionSource drainCompletion = new();
-        Enqueue(group, drainCompletion.SetResult);
+        Enqueue(groupSink, drainCompletion.SetResult);
         writesDoneTask = drainCompletion.Task;
         return Task.WhenAny(writesDoneTask, _jobs.Completion, _diskFullSignal.Task);
     }
@@ -132,20 +133,20 @@ internal sealed class LogWriteWorker
         }
     }
 
-    private async ValueTask WriteAsync(List<LogJob> jobs)
+    private async ValueTask ProcessJobsAsync(List<LogJob> jobs)
     {
-        long bytes = 0;
+        long batchBytes = 0;
         foreach (LogJob job in jobs)
         {
             if (job.Ready is not { } ready)
                 continue;
-            if (job.Group.AddToBatch(ready))
-                _groupsInBatch.Add(job.Group);
-            bytes += ready.Persist?.Bytes ?? 0;
-            if (bytes < WriteBytesMax)
+            if (job.GroupSink.AddToBatch(ready))
+                _groupsInBatch.Add(job.GroupSink);
+            batchBytes += ready.Persist?.Bytes ?? 0;
+            if (batchBytes < WriteBytesMax)
                 continue;
             await WriteReadyBatchAsync().InPlace();
-            bytes = 0;
+            batchBytes = 0;
         }
         if (_groupsInBatch.Count > 0)
             await WriteReadyBatchAsync().InPlace();
@@ -182,23 +183,23 @@ internal sealed class LogWriteWorker
     private async ValueTask WriteReadyBatchAsync()
     {
         _batch.Clear();
-        foreach (GroupLogSink group in _groupsInBatch)
-            group.StageIntoWalBatch(_batch);
+        foreach (GroupLogSink groupSink in _groupsInBatch)
+            groupSink.StageIntoWalBatch(_batch);
         long startTimestamp = _metrics.GetStartTimestamp();
         await RetryWhileDiskFullAsync(_appendAction).InPlace();
         if (!_batch.IsEmpty)
-            await _thread.WaitForFlushAsync().InPlace();
+            await _thread.WaitForSimulatedFlushAsync().InPlace();
         _slowFlushLogger.OnFlushCompleted();
         _metrics.RecordLogWrite(_batch.Bytes, startTimestamp);
         Throttle.RecordWrite(_batch.Bytes);
-        foreach (GroupLogSink group in _groupsInBatch)
-            group.SendAfterPersist(_transport);
+        foreach (GroupLogSink groupSink in _groupsInBatch)
+            groupSink.SendAfterPersist(_transport);
         _transport.Flush();
-        foreach (GroupLogSink group in _groupsInBatch)
-            group.OnWriteDurable();
+        foreach (GroupLogSink groupSink in _groupsInBatch)
+            groupSink.OnWriteDurable();
         _groupsInBatch.Clear();
     }
 
     // A Ready to write, or other work that runs after the Readys queued before it.
-    private readonly record struct LogJob(GroupLogSink Group, Ready? Ready, Action? Work);
+    private readonly record struct LogJob(GroupLogSink GroupSink, Ready? Ready, Action? Work);
 }

@@ -14,7 +14,7 @@ namespace RaftKv.Node.Workers;
 /// last command.
 /// </remarks>
 internal sealed class SharedLogCompactor(
-    WriteAheadLog log, LogWriteWorker disk, long segmentBytes, HostServices host, Func<GroupId, IHostedGroup?> findGroup)
+    WriteAheadLog log, LogWriteWorker logWriteWorker, long segmentBytes, HostServices host, Func<GroupId, IHostedGroup?> findGroup)
 {
     /// <summary>The bytes that a copy must free for each byte that it writes. The log stays within this multiple of the entries in use.</summary>
     public const int FreedToCopiedRatioMin = 4;
@@ -29,7 +29,7 @@ internal sealed class SharedLogCompactor(
     // For each group, the segment during which it was asked for a checkpoint. Owned by the log's thread, as are the next two fields.
     private readonly Dictionary<long, long> _checkpointRequestSegmentByGroup = [];
     private long _logBytesAtLastWarning;
-    private long _failedAtSegment;
+    private long _blockedAtSegmentSequence;
 
     private volatile HashSet<GroupId> _groupsBlockingCompaction = [];
     private long _checkedLayoutVersion = -1;
@@ -43,21 +43,23 @@ internal sealed class SharedLogCompactor(
     {
         if (log.BuiltInLog is { } segmentLog && segmentLog.LayoutVersion != Volatile.Read(ref _checkedLayoutVersion)
             && Interlocked.Exchange(ref _isCompactionQueued, 1) == 0)
-            disk.Enqueue(() => Compact(segmentLog));
+            logWriteWorker.Enqueue(() => Compact(segmentLog));
     }
 
     // Returns the groups that an erasure waits for, or else the fewest of the oldest groups that are worth copying.
-    private List<GroupLogDiskUsage> ChooseGroupsToCopy(List<GroupLogDiskUsage> usage)
+    private List<GroupLogDiskUsage> ChooseGroupsToCopy(List<GroupLogDiskUsage> groupUsages)
     {
-        if (usage is [{ DelaysErasure: true }, ..])
-            return usage.FindAll(static group => group.DelaysErasure);
+        if (groupUsages is [{ DelaysErasure: true }, ..])
+            return groupUsages.FindAll(static group => group.DelaysErasure);
         long bytesToCopy = 0;
-        for (int count = 1; count <= usage.Count; count++)
+        for (int groupCount = 1; groupCount <= groupUsages.Count; groupCount++)
         {
-            bytesToCopy += usage[count - 1].EntryBytes;
-            long remainingBytes = count < usage.Count ? usage[count].RetainedBytes : segmentBytes - (segmentBytes / NewestSegmentSavingsDivisor);
-            if (bytesToCopy * FreedToCopiedRatioMin <= usage[0].RetainedBytes - remainingBytes)
-                return usage[..count];
+            bytesToCopy += groupUsages[groupCount - 1].EntryBytes;
+            long retainedBytesAfterCopy = groupCount < groupUsages.Count
+                ? groupUsages[groupCount].RetainedBytes
+                : segmentBytes - (segmentBytes / NewestSegmentSavingsDivisor);
+            if (bytesToCopy * FreedToCopiedRatioMin <= groupUsages[0].RetainedBytes - retainedBytesAfterCopy)
+                return groupUsages[..groupCount];
         }
         return [];
     }
@@ -65,7 +67,7 @@ internal sealed class SharedLogCompactor(
     private void Compact(SegmentFileLogBackend segmentLog)
     {
         long layoutVersion = segmentLog.LayoutVersion;
-        bool mayHaveMoreToCompact = _failedAtSegment != segmentLog.CurrentSegmentSequence && TryCompactOnce(segmentLog);
+        bool mayHaveMoreToCompact = _blockedAtSegmentSequence != segmentLog.CurrentSegmentSequence && TryCompactOnce(segmentLog);
         Volatile.Write(ref _checkedLayoutVersion, mayHaveMoreToCompact ? -1 : layoutVersion);
         Volatile.Write(ref _isCompactionQueued, 0);
         QueueCompactionIfLogChanged();
@@ -84,20 +86,20 @@ internal sealed class SharedLogCompactor(
             return MarkCompactionBlocked(segmentLog, oversizedGroups, $"more than {GroupCopyBytesMax} bytes are never copied");
 
         List<GroupLogDiskUsage> groupsToCopy = [];
-        long bytes = 0;
+        long bytesToCopy = 0;
         foreach (GroupLogDiskUsage group in chosenGroups)
         {
-            if (bytes >= CopyBatchBytesMax)
+            if (bytesToCopy >= CopyBatchBytesMax)
                 break;
             if (ShouldDeferCopy(group, segmentLog.CurrentSegmentSequence))
                 continue;
             groupsToCopy.Add(group);
-            bytes += group.EntryBytes;
+            bytesToCopy += group.EntryBytes;
         }
         return groupsToCopy.Count > 0 && TryCopyGroupEntries(segmentLog, groupsToCopy);
     }
 
-    private bool ShouldDeferCopy(GroupLogDiskUsage usage, long segment)
+    private bool ShouldDeferCopy(GroupLogDiskUsage usage, long currentSegmentSequence)
     {
         // A copy would carry erased data into a file that the erasure keeps. The entries of a discarded log may hold such data too.
         if (WalGroupIdMapper.FindOwningGroup(log, usage.GroupId) is not { } id || findGroup(id) is { HasLogEntriesToErase: true })
@@ -106,8 +108,8 @@ internal sealed class SharedLogCompactor(
             return false;
         // Many entries are cheaper to release than to copy again and again, so their group has until the next segment to write a checkpoint.
         if (!_checkpointRequestSegmentByGroup.ContainsKey(usage.GroupId) && findGroup(id)?.TryRequestCheckpoint() == true)
-            _checkpointRequestSegmentByGroup[usage.GroupId] = segment;
-        return _checkpointRequestSegmentByGroup.GetValueOrDefault(usage.GroupId) == segment;
+            _checkpointRequestSegmentByGroup[usage.GroupId] = currentSegmentSequence;
+        return _checkpointRequestSegmentByGroup.GetValueOrDefault(usage.GroupId) == currentSegmentSequence;
     }
 
     private bool TryCopyGroupEntries(SegmentFileLogBackend segmentLog, List<GroupLogDiskUsage> groupsToCopy)
@@ -126,7 +128,7 @@ internal sealed class SharedLogCompactor(
     // Gives up until the next segment, and warns again whenever the log has doubled.
     private bool MarkCompactionBlocked(SegmentFileLogBackend segmentLog, List<GroupLogDiskUsage> groups, string reason)
     {
-        _failedAtSegment = segmentLog.CurrentSegmentSequence;
+        _blockedAtSegmentSequence = segmentLog.CurrentSegmentSequence;
         _groupsBlockingCompaction = [.. groups.Select(group => WalGroupIdMapper.FindOwningGroup(log, group.GroupId)).OfType<GroupId>()];
         foreach (GroupId id in _groupsBlockingCompaction)
             findGroup(id)?.TryRequestCheckpoint();

@@ -11,12 +11,12 @@ namespace RaftKv.Node.Workers;
 /// <param name="publisher">Publishes the group's status.</param>
 /// <param name="proposalLimiter">Bounds the proposals.</param>
 /// <param name="leaseClock">The clock for lease reads, or null if they are disabled.</param>
-/// <param name="entryMemory">Divides the memory for entries among the cores.</param>
-/// <param name="probe">Null outside a simulation.</param>
+/// <param name="entryMemoryLimiter">Divides the memory for entries among the cores.</param>
+/// <param name="testHooks">Null outside a simulation.</param>
 internal sealed class GroupDriverRunner(
     Func<NodeDriver> createDriver, Func<bool, IInlinableWorkItem?> beginApply, NodeStatusPublisher publisher, AdaptiveRequestLimiter proposalLimiter,
     LeaderLeaseClock? leaseClock,
-    EntryMemoryLimiter entryMemory, INodeTestHooks? probe = null)
+    EntryMemoryLimiter entryMemoryLimiter, INodeTestHooks? testHooks = null)
 {
     // An idle group republishes its status this often, to refresh the state of its peers. The interval deliberately differs from the usual election
     // timeout, because a leader resets its peers' activity flags at each timeout.
@@ -28,7 +28,7 @@ internal sealed class GroupDriverRunner(
     // everything else that they do.
     private const int QuiescedTickBatchMax = 16;
 
-    private readonly StartupReplayTracker _recovery = new();
+    private readonly StartupReplayTracker _startupReplayTracker = new();
     private readonly TaskCompletionSource _stopCompletion = new();
     private readonly TaskCompletionSource _handOverCompletion = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private NodeDriver _driver = createDriver();
@@ -44,7 +44,7 @@ internal sealed class GroupDriverRunner(
     private bool _hadInputSinceStatusPublished;
 
     private GroupMemoryUsage _memoryUsage;
-    private EntryLimits _limits;
+    private EntryLimits _entryMemoryLimits;
 
     /// <summary>The current driver. Only the loop may use it.</summary>
     public NodeDriver Driver => _driver;
@@ -53,7 +53,8 @@ internal sealed class GroupDriverRunner(
     public bool HasInputSinceLastPump { get; private set; }
 
     /// <summary>Whether the group's entries are waiting for memory that other groups hold.</summary>
-    public bool WaitsForMemory => entryMemory.IsApplyLimitReduced(in _limits) && _driver is { IsHeldBack: true, StopReason: null };
+    public bool IsWaitingForMemory =>
+        entryMemoryLimiter.IsApplyLimitReduced(in _entryMemoryLimits) && _driver is { IsHeldBack: true, StopReason: null };
 
     /// <summary>Whether the group is in the loop's queue of groups that wait for memory.</summary>
     public bool IsInMemoryWaitQueue { get; set; }
@@ -67,10 +68,10 @@ internal sealed class GroupDriverRunner(
     /// <summary>
     /// Completes when a draining member has handed over its leadership and voter role as far as possible, or the driver has stopped.
     /// </summary>
-    public Task WhenHandedOver => _handOverCompletion.Task;
+    public Task WhenRolesHandedOver => _handOverCompletion.Task;
 
     /// <inheritdoc cref="StartupReplayTracker.Completion"/>
-    public Task WhenRecovered => _recovery.Completion;
+    public Task WhenRecovered => _startupReplayTracker.Completion;
 
     public void Handle(NodeInput input)
     {
@@ -107,17 +108,17 @@ internal sealed class GroupDriverRunner(
             StopWithError(e);
         }
         ReportMemoryUsage();
-        _recovery.Update(_driver);
+        _startupReplayTracker.Update(_driver);
         bool isStopped = _driver.StopReason is not null;
         IInlinableWorkItem? inlineWork = beginApply(
             isStopped || _driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
         RaftStatus lastStatus = publisher.Status.Raft;
-        bool hasChanged = publisher.Status is var publishedStatus
+        bool hasHealthChanged = publisher.Status is var publishedStatus
             && (publishedStatus.IsRebuilding != _driver.IsRebuilding || publishedStatus.IsStateDisputed != _driver.IsStateDisputed
                 || publishedStatus.NotReadyReason != _driver.NotReadyReason || publishedStatus.Health != _driver.Health);
         _isQuiesced = leaseClock is null && _driver.IsAtRest;
         bool becameQuiesced = _isQuiesced && !lastStatus.IsQuiesced;
-        if (_mustPublishStatus || publisher.IsStatusOutdated || hasChanged || becameQuiesced || isStopped
+        if (_mustPublishStatus || publisher.IsStatusOutdated || hasHealthChanged || becameQuiesced || isStopped
             || lastStatus.Role != _driver.Role || lastStatus.Leader != _driver.Leader)
         {
             PublishStatus();
@@ -168,7 +169,7 @@ internal sealed class GroupDriverRunner(
         try
         {
             ApplyMemoryLimits();
-            probe?.BeforeDriverHandlesInput(input);
+            testHooks?.BeforeDriverHandlesInput(input);
             if (leaseClock is not null && _driver.Role == Role.Leader)
                 HandleWithLeaseClock(input, leaseClock);
             else
@@ -184,13 +185,13 @@ internal sealed class GroupDriverRunner(
     // Called before each input, because other groups may have taken memory since.
     private void ApplyMemoryLimits()
     {
-        _limits = entryMemory.LimitsFor(in _memoryUsage);
-        _driver.Limit(probe?.Intercept(in _limits) ?? _limits);
+        _entryMemoryLimits = entryMemoryLimiter.LimitsFor(in _memoryUsage);
+        _driver.Limit(testHooks?.Intercept(in _entryMemoryLimits) ?? _entryMemoryLimits);
     }
 
     // A stopped driver reports zero, because it is about to be discarded along with its core's entries.
     private void ReportMemoryUsage() =>
-        entryMemory.UpdateUsage(
+        entryMemoryLimiter.UpdateUsage(
             ref _memoryUsage, _driver.StopReason is null ? new GroupMemoryUsage(_driver.HeldBytes, _driver.UnwrittenBytes) : default);
 
     private void RestartAfterRepair()

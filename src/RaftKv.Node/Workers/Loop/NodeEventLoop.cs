@@ -50,7 +50,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     private TaskCompletionSource? _memoryFreedSignal;
     private IInlinableWorkItem? _inlineWork;
     private ITransport _transport = null!;
-    private LogWriteWorker _disk = null!;
+    private LogWriteWorker _logWriteWorker = null!;
 
     // The sizes of the queued messages and of the messages being handled.
     private long _queuedMessageBytes;
@@ -59,9 +59,9 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     private bool _isRunning = true;
 
     /// <summary>Creates a loop. Nothing runs before <see cref="Start"/>.</summary>
-    public NodeEventLoop(Executor thread, Scheduler scheduler, MemoryQuota received, EntryMemoryLimiter entries)
+    public NodeEventLoop(Executor thread, Scheduler scheduler, MemoryQuota receiveQuota, EntryMemoryLimiter entryMemoryLimiter)
     {
-        (_thread, _scheduler, _receiveQuota, _entryMemoryLimiter) = (thread, scheduler, received, entries);
+        (_thread, _scheduler, _receiveQuota, _entryMemoryLimiter) = (thread, scheduler, receiveQuota, entryMemoryLimiter);
         _reusedMessagesInput = new MessagesInput(_reusedMessageList);
     }
 
@@ -76,9 +76,9 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     }
 
     /// <summary>Starts handling inputs, including those that were posted earlier.</summary>
-    public void Start(ITransport transport, LogWriteWorker disk)
+    public void Start(ITransport transport, LogWriteWorker logWriteWorker)
     {
-        (_transport, _disk) = (transport, disk);
+        (_transport, _logWriteWorker) = (transport, logWriteWorker);
         _thread.Enqueue(this);
     }
 
@@ -93,7 +93,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     /// <param name="isOnlyRequest">Whether no other request is in flight, so that waiting for a batch would gain nothing.</param>
     public void Post(GroupDriverRunner group, RequestInput request, bool isOnlyRequest)
     {
-        if (!EnqueueAndCheckIdle(new LoopInput(group, request)))
+        if (!EnqueueAndTryClaimLoop(new LoopInput(group, request)))
             return;
         if (isOnlyRequest)
             Run(RoundsOnCallerThreadMax);
@@ -123,7 +123,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
                 return;
             _isTickQueued = true;
         }
-        if (EnqueueAndCheckIdle(new LoopInput(null, TickInput.Instance)))
+        if (EnqueueAndTryClaimLoop(new LoopInput(null, TickInput.Instance)))
             _thread.Enqueue(this);
     }
 
@@ -134,20 +134,22 @@ internal sealed class NodeEventLoop : IPoolWorkItem
         // A foreach would allocate an enumerator for each delivery.
         for (int i = 0; i < messages.Count; i++)
             bytes += MessageOverheadBytes + MessageCodec.Measure(messages[i]);
-        return TryPost(messages, bytes, out Task? memoryFreed) ? ValueTask.CompletedTask : PostWhenMemoryFreedAsync(messages, bytes, memoryFreed);
+        return TryPost(messages, bytes, out Task? whenMemoryFreed)
+            ? ValueTask.CompletedTask
+            : PostWhenMemoryFreedAsync(messages, bytes, whenMemoryFreed);
     }
 
     void IPoolWorkItem.Run() => Run(int.MaxValue);
 
-    private async ValueTask PostWhenMemoryFreedAsync(IReadOnlyList<Message> messages, long bytes, Task memoryFreed)
+    private async ValueTask PostWhenMemoryFreedAsync(IReadOnlyList<Message> messages, long bytes, Task whenMemoryFreed)
     {
         do
-            await memoryFreed.InPlace();
-        while (!TryPost(messages, bytes, out memoryFreed!));
+            await whenMemoryFreed.InPlace();
+        while (!TryPost(messages, bytes, out whenMemoryFreed!));
     }
 
     // A delivery larger than the whole budget is admitted when nothing else is queued.
-    private bool TryPost(IReadOnlyList<Message> messages, long bytes, [NotNullWhen(false)] out Task? memoryFreed)
+    private bool TryPost(IReadOnlyList<Message> messages, long bytes, [NotNullWhen(false)] out Task? whenMemoryFreed)
     {
         bool mustRunLoop;
         lock (_lock)
@@ -156,7 +158,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
             if (usedBytes > 0 && usedBytes + bytes > _receiveQuota.BytesMax)
             {
                 _memoryFreedSignal ??= new TaskCompletionSource();
-                memoryFreed = _memoryFreedSignal.Task;
+                whenMemoryFreed = _memoryFreedSignal.Task;
                 return false;
             }
             _queuedInputs.Add(new LoopInput(null, new MessagesInput(messages)));
@@ -169,18 +171,18 @@ internal sealed class NodeEventLoop : IPoolWorkItem
         // this, because a state machine that waits for disk space needs that thread to free some.
         if (mustRunLoop)
             Run(RoundsOnCallerThreadMax, appliesInline: true);
-        memoryFreed = null;
+        whenMemoryFreed = null;
         return true;
     }
 
     private void Post(LoopInput input)
     {
-        if (EnqueueAndCheckIdle(input))
+        if (EnqueueAndTryClaimLoop(input))
             Run(RoundsOnCallerThreadMax);
     }
 
     // Returns true if the loop is idle. The caller must then run it.
-    private bool EnqueueAndCheckIdle(LoopInput input)
+    private bool EnqueueAndTryClaimLoop(LoopInput input)
     {
         lock (_lock)
         {
@@ -223,14 +225,14 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     // Releases the previous inputs and takes all queued ones. If there are none, the loop becomes idle, and the next thread to post runs it.
     private List<LoopInput>? TakeInputs()
     {
-        TaskCompletionSource? memoryFreed = null;
+        TaskCompletionSource? memoryFreedSignal = null;
         List<LoopInput>? takenInputs = null;
         lock (_lock)
         {
             if (_processingMessageBytes > 0)
             {
                 _receiveQuota.Release(_processingMessageBytes);
-                (memoryFreed, _memoryFreedSignal) = (_memoryFreedSignal, null);
+                (memoryFreedSignal, _memoryFreedSignal) = (_memoryFreedSignal, null);
             }
             (_processingMessageBytes, _queuedMessageBytes) = (_queuedMessageBytes, 0);
             _spareInputList.Clear();
@@ -241,7 +243,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
                 _isTickQueued = false;
             }
         }
-        memoryFreed?.SetResult();
+        memoryFreedSignal?.SetResult();
         return takenInputs;
     }
 
@@ -264,7 +266,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
         }
         else if (input.Input is MessagesInput messagesInput)
         {
-            Deliver(messagesInput.Messages);
+            DeliverMessages(messagesInput.Messages);
         }
         else
         {
@@ -274,7 +276,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     }
 
     // Consecutive messages for one group are delivered together. Messages for a group that does not run here are dropped, and their senders retry.
-    private void Deliver(IReadOnlyList<Message> messages)
+    private void DeliverMessages(IReadOnlyList<Message> messages)
     {
         for (int messageIndex = 0; messageIndex < messages.Count;)
         {
@@ -289,9 +291,9 @@ internal sealed class NodeEventLoop : IPoolWorkItem
 
     private void Dispatch(GroupDriverRunner group, NodeInput input)
     {
-        bool hadWork = group.HasInputSinceLastPump;
+        bool wasAlreadyAwaitingPump = group.HasInputSinceLastPump;
         group.Handle(input);
-        if (group.HasInputSinceLastPump && !hadWork)
+        if (group.HasInputSinceLastPump && !wasAlreadyAwaitingPump)
             _groupsWithWork.Add(group);
     }
 
@@ -307,8 +309,8 @@ internal sealed class NodeEventLoop : IPoolWorkItem
             group.IsInMemoryWaitQueue = false;
             Pump(group);
         }
-        Flush();
-        _disk.StartQueuedWrites();
+        FlushTransport();
+        _logWriteWorker.StartQueuedWrites();
     }
 
     // A group that waits for memory gets no input when other groups free some, so the loop queues that group and pumps it again.
@@ -319,13 +321,13 @@ internal sealed class NodeEventLoop : IPoolWorkItem
             _inlineWork?.Schedule();
             _inlineWork = inlineWork;
         }
-        if (!group.WaitsForMemory || group.IsInMemoryWaitQueue)
+        if (!group.IsWaitingForMemory || group.IsInMemoryWaitQueue)
             return;
         group.IsInMemoryWaitQueue = true;
         _groupsWaitingForMemory.Enqueue(group);
     }
 
-    private void Flush()
+    private void FlushTransport()
     {
         try
         {

@@ -30,11 +30,11 @@ internal sealed class ApplyQueue : IApplySink
     private readonly IStateMachine _machine;
     private readonly CommandApplier _applier;
     private readonly NodeMetrics _metrics;
-    private readonly CommitLatencyTracker _commitLatency;
+    private readonly CommitLatencyTracker _commitLatencyTracker;
     private readonly Action<NodeInput> _postInput;
     private readonly SerialBatchQueue<ApplyJob> _jobs;
     private readonly FollowerApplyBatcher _batcher;
-    private readonly List<ReadOnlyMemory<Entry>> _entryPages = [];
+    private readonly List<ReadOnlyMemory<Entry>> _collectedEntryPages = [];
     private readonly StateDigestWorker? _digestWorker;
     private readonly DiskSpaceGuardedMachine? _diskSpaceGuard;
 
@@ -45,7 +45,7 @@ internal sealed class ApplyQueue : IApplySink
     // after the installation.
     private readonly Lock _checkpointLock = new();
     private readonly Lock _snapshotInstallLock = new();
-    private readonly IncomingSnapshotManager? _incomingSnapshots;
+    private readonly IncomingSnapshotManager? _incomingSnapshotManager;
     private volatile InitialAndDurablePositions _positions;
     private bool _isIdleWorkQueued;
     private volatile bool _isHaltedForRepair;
@@ -61,19 +61,19 @@ internal sealed class ApplyQueue : IApplySink
         CommandApplier applier,
         StateDigestWorker? digestWorker,
         DiskSpaceGuardedMachine? diskSpaceGuard,
-        CommitLatencyTracker commitLatency,
-        Action<NodeInput> post,
+        CommitLatencyTracker commitLatencyTracker,
+        Action<NodeInput> postInput,
         Action<Exception> onError)
     {
         _host = host;
         _metrics = host.Metrics;
-        _commitLatency = commitLatency;
+        _commitLatencyTracker = commitLatencyTracker;
         _machine = machine;
         _applier = applier;
         (_digestWorker, _diskSpaceGuard) = (digestWorker, diskSpaceGuard);
-        _postInput = post;
+        _postInput = postInput;
         _positions = new InitialAndDurablePositions(machine.Applied, machine.Durable);
-        _incomingSnapshots = machine is ISnapshotMachine snapshotMachine
+        _incomingSnapshotManager = machine is ISnapshotMachine snapshotMachine
             ? new IncomingSnapshotManager(snapshotMachine, host.WorkThreads, onError)
             : null;
         _jobs = new SerialBatchQueue<ApplyJob>(host.ApplyThreads, ProcessJobsAsync, onError);
@@ -105,8 +105,8 @@ internal sealed class ApplyQueue : IApplySink
         await _jobs.StopAsync().ConfigureAwait(true);
         if (_checkpointQueue is not null)
             await _checkpointQueue.StopAsync().ConfigureAwait(true);
-        if (_incomingSnapshots is not null)
-            await _incomingSnapshots.StopAsync().ConfigureAwait(true);
+        if (_incomingSnapshotManager is not null)
+            await _incomingSnapshotManager.StopAsync().ConfigureAwait(true);
     }
 
     /// <summary>Runs an action on the caller's thread, while no snapshot is being installed.</summary>
@@ -123,7 +123,7 @@ internal sealed class ApplyQueue : IApplySink
         if (_checkpointQueue is not null)
             _checkpointQueue.Add(completion);
         else
-            Add(new ApplyJob(default, () => Checkpoint([completion])));
+            EnqueueJob(new ApplyJob(default, () => Checkpoint([completion])));
         return completion.Task;
     }
 
@@ -134,23 +134,23 @@ internal sealed class ApplyQueue : IApplySink
             return;
         // A checkpoint may take long, so it never runs on the .NET thread pool.
         if (_checkpointQueue is null)
-            Add(new ApplyJob(default, Checkpoint));
+            EnqueueJob(new ApplyJob(default, Checkpoint));
         else
             _checkpointQueue.Add(null);
     }
 
     /// <summary>Runs an action between two batches.</summary>
-    public void RunBetweenBatches(Action work) => Add(new ApplyJob(default, work));
+    public void RunBetweenBatches(Action work) => EnqueueJob(new ApplyJob(default, work));
 
     /// <summary>Begins to apply what was committed, unless it can wait. The loop calls it after each round.</summary>
-    /// <param name="isAwaited">Whether the member itself needs the entries applied.</param>
-    /// <param name="hasSpace">Whether the disk has space. Without it, even a quick command may block for a long time.</param>
+    /// <param name="isNeededNow">Whether the member itself needs the entries applied.</param>
+    /// <param name="hasDiskSpace">Whether the disk has space. Without it, even a quick command may block for a long time.</param>
     /// <returns>The work, not yet begun, if it is a single quick command.</returns>
-    public IInlinableWorkItem? BeginApply(bool isAwaited, bool hasSpace)
+    public IInlinableWorkItem? BeginApply(bool isNeededNow, bool hasDiskSpace)
     {
-        bool canApplyInline = _canApplyInline && hasSpace;
+        bool canApplyInline = _canApplyInline && hasDiskSpace;
         _canApplyInline = false;
-        if (!_batcher.TryClaimDueBatch(isAwaited))
+        if (!_batcher.TryClaimDueBatch(isNeededNow))
             return null;
         if (canApplyInline)
             return _jobs;
@@ -160,7 +160,7 @@ internal sealed class ApplyQueue : IApplySink
 
     void IApplySink.Apply(ReadOnlyMemory<Entry> entries)
     {
-        _commitLatency.OnCommitted(entries.Span[^1].Index);
+        _commitLatencyTracker.OnCommitted(entries.Span[^1].Index);
         long bytes = 0;
         foreach (Entry entry in entries.Span)
             bytes += entry.Payload.Length;
@@ -170,16 +170,16 @@ internal sealed class ApplyQueue : IApplySink
     }
 
     ISnapshotSink? IApplySink.Receive(long fetch) =>
-        _incomingSnapshots is null ? null : new SnapshotIntake(_incomingSnapshots.Begin(), fetch, _postInput);
+        _incomingSnapshotManager is null ? null : new SnapshotIntake(_incomingSnapshotManager.BeginNewFetch(), fetch, _postInput);
 
-    void IApplySink.Install(LogPosition position, LogFormat format, bool hasState) => Add(new ApplyJob(default, () =>
+    void IApplySink.Install(LogPosition position, LogFormat format, bool hasState) => EnqueueJob(new ApplyJob(default, () =>
     {
         lock (_checkpointLock)
         {
             // First, because the machine waits for its open slices before it replaces its state.
             _digestWorker?.DiscardSliceBeforeInstall();
             if (hasState)
-                RunUnderSnapshotInstallLock(_incomingSnapshots!.Install);
+                RunUnderSnapshotInstallLock(_incomingSnapshotManager!.Install);
             _positions = new InitialAndDurablePositions(_machine.Applied, _machine.Durable);
             _isHaltedForRepair = false;
             _applier.GoOnAfter(position.Index, format);
@@ -192,7 +192,7 @@ internal sealed class ApplyQueue : IApplySink
             && CommandEnvelopeCodec.TryReadHeader(entry.Payload.Span, out _, out _, out _)
         && hints.IsQuick(entry.Payload[CommandEnvelopeCodec.HeaderBytes..]);
 
-    private void Add(ApplyJob job)
+    private void EnqueueJob(ApplyJob job)
     {
         _jobs.Add(job);
         _batcher.ApplyDelayedEntriesNow();
@@ -203,8 +203,8 @@ internal sealed class ApplyQueue : IApplySink
         foreach (ApplyJob job in jobs)
         {
             if (job.Work is null)
-                _entryPages.Add(job.Entries);
-            if (job.Work is not null || _entryPages.Count == JobsPerBatchMax)
+                _collectedEntryPages.Add(job.Entries);
+            if (job.Work is not null || _collectedEntryPages.Count == JobsPerBatchMax)
                 await ApplyCollectedEntriesAsync().InPlace();
             job.Work?.Invoke();
         }
@@ -212,7 +212,7 @@ internal sealed class ApplyQueue : IApplySink
         if (_jobs.QueueLength > 0 || _isIdleWorkQueued || !RunIdleStep())
             return;
         _isIdleWorkQueued = true;
-        Add(new ApplyJob(default, OnIdle));
+        EnqueueJob(new ApplyJob(default, OnIdle));
     }
 
     private bool RunIdleStep()
@@ -237,7 +237,7 @@ internal sealed class ApplyQueue : IApplySink
 
     private async ValueTask ApplyCollectedEntriesAsync()
     {
-        if (_entryPages.Count == 0)
+        if (_collectedEntryPages.Count == 0)
             return;
         long startTimestamp = _metrics.GetStartTimestamp();
         AppliedInput? appliedInput = null;
@@ -245,7 +245,7 @@ internal sealed class ApplyQueue : IApplySink
         {
             try
             {
-                appliedInput = isRetry ? _applier.ResumeAfterRejectedBatch(_entryPages) : _applier.Apply(_entryPages);
+                appliedInput = isRetry ? _applier.ResumeAfterRejectedBatch(_collectedEntryPages) : _applier.Apply(_collectedEntryPages);
             }
             catch (RaftKvException e) when (e.InnerException is StorageFullException diskFullError && _diskSpaceGuard is { IsStopping: false })
             {
@@ -259,11 +259,11 @@ internal sealed class ApplyQueue : IApplySink
         }
         if (appliedInput is null)
         {
-            _entryPages.Clear();
+            _collectedEntryPages.Clear();
             return;
         }
-        _metrics.RecordApply(_entryPages.Sum(page => page.Length), startTimestamp);
-        _entryPages.Clear();
+        _metrics.RecordApply(_collectedEntryPages.Sum(page => page.Length), startTimestamp);
+        _collectedEntryPages.Clear();
         // Check before posting the results: their receiver may stop the node, and a stopping queue accepts no more work.
         if (_machine.CheckpointDue)
             RequestCheckpoint();

@@ -19,7 +19,7 @@ internal sealed class DiskSpaceGuardedMachine(
 
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _stopCancellation = new();
-    private ITimer? _timer;
+    private ITimer? _reclaimRetryTimer;
     private int _isReclaimQueued;
     private bool _isWaitingForSpace; // the current batch found the disk full
     private volatile bool _isLowOnSpace;
@@ -51,7 +51,7 @@ internal sealed class DiskSpaceGuardedMachine(
     /// <summary>Reports that a batch has found the disk full. Completes on an apply thread when it is time to retry the batch.</summary>
     public ValueTask WaitForSpaceAsync(StorageFullException diskFullError)
     {
-        ReportShortage(diskFullError.Message);
+        UpdateLowSpaceState(diskFullError.Message);
         requestCheckpoint();
         _isWaitingForSpace = true;
         return host.ApplyThreads.PauseAsync(DiskSpaceCheckInterval, host.Clock, _stopCancellation.Token);
@@ -74,7 +74,7 @@ internal sealed class DiskSpaceGuardedMachine(
     {
         _stopCancellation.Cancel();
         lock (_gate)
-            _timer?.Dispose();
+            _reclaimRetryTimer?.Dispose();
     }
 
     private void ReclaimDiskSpaceNow()
@@ -90,23 +90,23 @@ internal sealed class DiskSpaceGuardedMachine(
     {
         if (machine.KeepHeadroom())
         {
-            ReportShortage(null);
+            UpdateLowSpaceState(null);
             return;
         }
-        ReportShortage("the state machine's file cannot grow enough for the writes in flight");
+        UpdateLowSpaceState("the state machine's file cannot grow enough for the writes in flight");
         lock (_gate)
         {
-            _timer?.Dispose();
-            _timer = IsStopping ? null : host.Clock.CreateTimer(
+            _reclaimRetryTimer?.Dispose();
+            _reclaimRetryTimer = IsStopping ? null : host.Clock.CreateTimer(
                 static state => ((DiskSpaceGuardedMachine)state!).ReclaimDiskSpace(), this, DiskSpaceCheckInterval, Timeout.InfiniteTimeSpan);
         }
     }
 
-    private void ReportShortage(string? reason)
+    private void UpdateLowSpaceState(string? shortageReason)
     {
-        if (_isLowOnSpace == reason is not null)
+        if (_isLowOnSpace == shortageReason is not null)
             return;
-        _isLowOnSpace = reason is not null;
-        host.LogDiskSpaceChange(reason);
+        _isLowOnSpace = shortageReason is not null;
+        host.LogDiskSpaceChange(shortageReason);
     }
 }

@@ -24,7 +24,7 @@ internal sealed class FollowerApplyBatcher : IDisposable
     private readonly TimeProvider _clock;
     private readonly IApplyHints? _applyHints;
     private readonly Action _scheduleApply;
-    private readonly ITimer _timer;
+    private readonly ITimer _delayTimer;
 
     // 1 while the queue has work but no thread. The caller that resets it must schedule the queue.
     private int _isApplyDelayed;
@@ -38,21 +38,21 @@ internal sealed class FollowerApplyBatcher : IDisposable
 
     /// <summary>Creates the delay for a group's apply queue.</summary>
     /// <param name="clock">The clock.</param>
-    /// <param name="machine">Null for a state machine that may be in use at any time. Its entries are never delayed.</param>
+    /// <param name="applyHints">Null for a state machine that may be in use at any time. Its entries are never delayed.</param>
     /// <param name="scheduleApply">Schedules the queue when the delay ends.</param>
-    public FollowerApplyBatcher(TimeProvider clock, IApplyHints? machine, Action scheduleApply)
+    public FollowerApplyBatcher(TimeProvider clock, IApplyHints? applyHints, Action scheduleApply)
     {
-        (_clock, _applyHints, _scheduleApply) = (clock, machine, scheduleApply);
-        _timer = clock.CreateTimer(
-            static delay => ((FollowerApplyBatcher)delay!).ApplyDelayedEntriesNow(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        (_clock, _applyHints, _scheduleApply) = (clock, applyHints, scheduleApply);
+        _delayTimer = clock.CreateTimer(
+            static batcher => ((FollowerApplyBatcher)batcher!).ApplyDelayedEntriesNow(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>Records entries that the loop has queued. The loop then calls <see cref="TryClaimDueBatch"/>.</summary>
     /// <param name="bytes">Their size.</param>
-    /// <param name="needsThread">Whether the queue was idle.</param>
-    public void OnQueued(long bytes, bool needsThread)
+    /// <param name="wasQueueIdle">Whether the queue was idle.</param>
+    public void OnQueued(long bytes, bool wasQueueIdle)
     {
-        if (needsThread)
+        if (wasQueueIdle)
         {
             (_isNewBatch, _batchBytes) = (true, 0);
             Volatile.Write(ref _isApplyDelayed, 1);
@@ -60,17 +60,17 @@ internal sealed class FollowerApplyBatcher : IDisposable
         long now = _clock.GetTimestamp();
         if (_applyHints?.TakeObserved() != false)
             _stateLastReadAt = now;
-        _mayDelay = !IsWithin(_stateLastReadAt, NoDelayAfterReadPeriod, now) && IsWithin(_entriesQueuedAt, GapWithinBurstMax, now);
+        _mayDelay = !HappenedWithin(_stateLastReadAt, NoDelayAfterReadPeriod, now) && HappenedWithin(_entriesQueuedAt, GapWithinBurstMax, now);
         (_entriesQueuedAt, _batchBytes) = (now, _batchBytes + bytes);
     }
 
     /// <summary>Whether the queued entries are due. If so, the caller must schedule the queue. The loop calls it after each round.</summary>
-    /// <param name="isAwaited">Whether the member itself needs them applied.</param>
-    public bool TryClaimDueBatch(bool isAwaited)
+    /// <param name="isNeededNow">Whether the member itself needs them applied.</param>
+    public bool TryClaimDueBatch(bool isNeededNow)
     {
-        bool isDue = isAwaited || !_mayDelay || _batchBytes >= BatchBytesMax;
+        bool isDue = isNeededNow || !_mayDelay || _batchBytes >= BatchBytesMax;
         if (_isNewBatch && !isDue)
-            _timer.Change(DelayMax, Timeout.InfiniteTimeSpan);
+            _delayTimer.Change(DelayMax, Timeout.InfiniteTimeSpan);
         _isNewBatch = false;
         return isDue && Interlocked.Exchange(ref _isApplyDelayed, 0) == 1;
     }
@@ -82,8 +82,8 @@ internal sealed class FollowerApplyBatcher : IDisposable
             _scheduleApply();
     }
 
-    public void Dispose() => _timer.Dispose();
+    public void Dispose() => _delayTimer.Dispose();
 
-    private bool IsWithin(long? since, TimeSpan duration, long now) =>
+    private bool HappenedWithin(long? since, TimeSpan duration, long now) =>
         since is { } startTimestamp && _clock.GetElapsedTime(startTimestamp, now) < duration;
 }

@@ -26,7 +26,7 @@ internal sealed class IncomingSnapshotManager
     }
 
     /// <summary>Abandons the current fetch, and returns the receiver of a new one. Does not call the state machine.</summary>
-    public IMachineReceiver Begin()
+    public IMachineReceiver BeginNewFetch()
     {
         IncomingSnapshotFetch fetch = _currentFetch = new IncomingSnapshotFetch(this);
         _newFetches.Add(fetch);

@@ -10,11 +10,12 @@ namespace RaftKv.Node.Workers;
 /// that reads them may outlive the group.
 /// </summary>
 internal sealed class OutgoingSnapshotProvider(
-    ISnapshotMachine machine, HostServices host, ApplyQueue queue, NodeStatusPublisher publisher, Action<NodeInput> post, Action<Exception> onError)
+    ISnapshotMachine machine, HostServices host, ApplyQueue applyQueue, NodeStatusPublisher publisher, Action<NodeInput> postInput,
+    Action<Exception> onError)
 {
     private readonly SerialBatchQueue<Action>? _backgroundOpenQueue =
         machine.OpensBesideApply
-            ? new SerialBatchQueue<Action>(host.WorkThreads, opens => opens.ForEach(queue.RunUnderSnapshotInstallLock), onError)
+            ? new SerialBatchQueue<Action>(host.WorkThreads, openActions => openActions.ForEach(applyQueue.RunUnderSnapshotInstallLock), onError)
             : null;
 
     private readonly Lock _lock = new();
@@ -46,12 +47,12 @@ internal sealed class OutgoingSnapshotProvider(
         // A member that rebuilds its state may have released its log beyond this member's last checkpoint, so it needs a newer one.
         if (snapshot is null && publisher.Status.Applied >= minimumPosition.Index)
         {
-            await queue.CheckpointAsync().ConfigureAwait(true);
+            await applyQueue.CheckpointAsync().ConfigureAwait(true);
             snapshot = await TryOpenAsync(minimumPosition).ConfigureAwait(true);
         }
         if (snapshot is null)
             return null;
-        post(snapshot);
+        postInput(snapshot);
         return await snapshot.WhenAdmitted.ConfigureAwait(true);
     }
 
@@ -61,7 +62,7 @@ internal sealed class OutgoingSnapshotProvider(
         if (_backgroundOpenQueue is not null)
             _backgroundOpenQueue.Add(Open);
         else
-            queue.RunBetweenBatches(Open);
+            applyQueue.RunBetweenBatches(Open);
         return openCompletion.Task;
 
         void Open()
@@ -88,10 +89,10 @@ internal sealed class OutgoingSnapshotProvider(
         {
             if (snapshot.Position.Index < minimumPosition.Index)
                 return null;
-            snapshotReader = new OutgoingSnapshotReader(snapshot, host, post, onError);
+            snapshotReader = new OutgoingSnapshotReader(snapshot, host, postInput, onError);
             lock (_lock)
             {
-                _openSnapshots.RemoveAll(static open => open.WhenDisposed.IsCompleted);
+                _openSnapshots.RemoveAll(static reader => reader.WhenDisposed.IsCompleted);
                 _openSnapshots.Add(snapshotReader);
             }
             return snapshotReader;

@@ -7,9 +7,9 @@ namespace RaftKv.Node.Workers;
 /// <summary>A snapshot that another member fetches. The log after it is kept meanwhile, unless the driver cancels the transfer.</summary>
 /// <param name="snapshot">The snapshot, which this instance disposes of.</param>
 /// <param name="host">Provides the thread that disposes of the snapshot.</param>
-/// <param name="post">Passes an input to the driver.</param>
+/// <param name="postInput">Passes an input to the driver.</param>
 /// <param name="onError">Receives an exception from disposing.</param>
-internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServices host, Action<NodeInput> post, Action<Exception> onError)
+internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServices host, Action<NodeInput> postInput, Action<Exception> onError)
     : StateOpenedInput(snapshot.Position), ISnapshotReader, IVerifiableSnapshot
 {
     private readonly TaskCompletionSource<ISnapshotReader?> _admissionCompletion = new();
@@ -17,7 +17,7 @@ internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServ
     private readonly long? _length = snapshot.Length;
     private SnapshotDescription? _description;
     private volatile string? _cancelReason;
-    private long _bytesRead;
+    private long _furthestReadOffset;
     private int _isClosed;
 
     // Reference count: one for the open snapshot, and one for a read in flight. The last user disposes, so a cancellation never waits for the disk.
@@ -33,7 +33,7 @@ internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServ
 
     internal override bool IsOpen => Volatile.Read(ref _isClosed) == 0;
 
-    internal override long BytesSent => Volatile.Read(ref _bytesRead);
+    internal override long BytesSent => Volatile.Read(ref _furthestReadOffset);
 
     public int Read(long offset, Span<byte> destination)
     {
@@ -42,7 +42,7 @@ internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServ
         try
         {
             int count = snapshot.Read(offset, destination);
-            Volatile.Write(ref _bytesRead, Math.Max(_bytesRead, offset + count));
+            Volatile.Write(ref _furthestReadOffset, Math.Max(_furthestReadOffset, offset + count));
             return count;
         }
         finally
@@ -68,7 +68,7 @@ internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServ
     public void Dispose()
     {
         if (TryClose())
-            post(new StateClosedInput(Position));
+            postInput(new StateClosedInput(Position));
     }
 
     internal override void Cancel(string reason)

@@ -13,18 +13,18 @@ internal sealed class StateDigestWorker
 {
     private readonly IAttestedMachine _machine;
     private readonly Action<NodeInput> _postInput;
-    private readonly SerialBatchQueue<bool> _jobs;
+    private readonly SerialBatchQueue<bool> _digestTriggerQueue;
     private readonly Lock _lock = new();
     private StateSliceToDigest? _queuedSlice;
 
     // Counts snapshot installations. A slice that was opened before the latest one is discarded.
     private int _snapshotInstallCount;
 
-    public StateDigestWorker(HostServices host, IAttestedMachine machine, Action<NodeInput> post, Action<Exception> onError)
+    public StateDigestWorker(HostServices host, IAttestedMachine machine, Action<NodeInput> postInput, Action<Exception> onError)
     {
         _machine = machine;
-        _postInput = post;
-        _jobs = new SerialBatchQueue<bool>(host.CheckpointThreads, _ => ComputeDigest(), onError);
+        _postInput = postInput;
+        _digestTriggerQueue = new SerialBatchQueue<bool>(host.CheckpointThreads, _ => DigestQueuedSlice(), onError);
     }
 
     /// <summary>Opens a slice as of an entry. Called between two batches.</summary>
@@ -32,7 +32,7 @@ internal sealed class StateDigestWorker
     {
         StateSliceToDigest openedSlice = new(position, sliceStart, _machine.OpenSlice(sliceStart, format), _snapshotInstallCount);
         Interlocked.Exchange(ref _queuedSlice, openedSlice)?.Slice.Dispose();
-        _jobs.Add(true);
+        _digestTriggerQueue.Add(true);
     }
 
     /// <summary>Called between two batches, before another member's state is installed. No digest of the current state is reported.</summary>
@@ -46,11 +46,11 @@ internal sealed class StateDigestWorker
     /// <summary>Disposes of any queued slice. No slice may be opened afterwards.</summary>
     public async Task StopAsync()
     {
-        await _jobs.StopAsync().ConfigureAwait(true);
+        await _digestTriggerQueue.StopAsync().ConfigureAwait(true);
         Interlocked.Exchange(ref _queuedSlice, null)?.Slice.Dispose();
     }
 
-    private void ComputeDigest()
+    private void DigestQueuedSlice()
     {
         if (Interlocked.Exchange(ref _queuedSlice, null) is not { } openedSlice)
             return;

@@ -12,52 +12,54 @@ namespace RaftKv.Node.Workers;
 internal sealed class StateMachineRunner
 {
     private readonly IStateMachine _machine;
-    private readonly ILogSink _log;
+    private readonly ILogSink _logSink;
     private readonly NodeStatusPublisher _publisher;
     private readonly Action<NodeInput> _postInput;
     private readonly StateDigestWorker? _digestWorker;
-    private readonly ApplyQueue _queue;
+    private readonly ApplyQueue _applyQueue;
     private readonly OutgoingSnapshotProvider? _snapshotProvider;
 
     /// <summary>Assembles the parts without starting them.</summary>
     /// <param name="machine">The state machine.</param>
     /// <param name="options">The node's options.</param>
     /// <param name="host">Provides the threads.</param>
-    /// <param name="log">Records that the state is untrusted.</param>
+    /// <param name="logSink">Records that the state is untrusted.</param>
     /// <param name="publisher">Provides the applied index and the members.</param>
-    /// <param name="timer">Is notified of committed entries.</param>
-    /// <param name="post">Posts an input to the driver.</param>
+    /// <param name="commitLatencyTracker">Is notified of committed entries.</param>
+    /// <param name="postInput">Posts an input to the driver.</param>
     public StateMachineRunner(
-        IStateMachine machine, RaftNodeOptions options, HostServices host, ILogSink log, NodeStatusPublisher publisher, CommitLatencyTracker timer,
-        Action<NodeInput> post)
+        IStateMachine machine, RaftNodeOptions options, HostServices host, ILogSink logSink, NodeStatusPublisher publisher,
+        CommitLatencyTracker commitLatencyTracker,
+        Action<NodeInput> postInput)
     {
-        (_machine, _log, _publisher, _postInput) = (machine, log, publisher, post);
-        _digestWorker = machine is IAttestedMachine attestedMachine ? new StateDigestWorker(host, attestedMachine, post, PostFault) : null;
+        (_machine, _logSink, _publisher, _postInput) = (machine, logSink, publisher, postInput);
+        _digestWorker = machine is IAttestedMachine hashableMachine ? new StateDigestWorker(host, hashableMachine, postInput, PostFault) : null;
         DiskSpaceGuard = machine is ISpaceAwareMachine spaceAwareMachine
-            ? new DiskSpaceGuardedMachine(spaceAwareMachine, host, work => _queue!.RunBetweenBatches(work), () => _queue!.RequestCheckpoint())
+            ? new DiskSpaceGuardedMachine(
+                spaceAwareMachine, host, work => _applyQueue!.RunBetweenBatches(work), () => _applyQueue!.RequestCheckpoint())
             : null;
         IStateMachine wrappedMachine = options.TestHooks?.Intercept(DiskSpaceGuard ?? machine) ?? DiskSpaceGuard ?? machine;
         Applier = new CommandApplier(
             wrappedMachine, options.NodeId, session: 0, machine.Applied.Index, options.SupportedLogFormats, _digestWorker is { } digestWorker
                 ? digestWorker.OpenSlice
                 : null);
-        _queue = new ApplyQueue(host, machine, Applier, _digestWorker, DiskSpaceGuard, timer, post, OnStateMachineError)
+        _applyQueue = new ApplyQueue(host, machine, Applier, _digestWorker, DiskSpaceGuard, commitLatencyTracker, postInput, OnStateMachineError)
         {
             IsRepairable = IsRepairable,
         };
         _snapshotProvider = machine is ISnapshotMachine snapshotMachine
-            ? new OutgoingSnapshotProvider(snapshotMachine, host, _queue, publisher, post, PostFault)
+            ? new OutgoingSnapshotProvider(snapshotMachine, host, _applyQueue, publisher, postInput, PostFault)
             : null;
     }
 
     /// <inheritdoc cref="ApplyQueue.InitialPosition"/>
-    public LogPosition InitialPosition => _queue.InitialPosition;
+    public LogPosition InitialPosition => _applyQueue.InitialPosition;
 
     /// <inheritdoc cref="ApplyQueue.DurablePosition"/>
-    public LogPosition DurablePosition => _queue.DurablePosition;
+    public LogPosition DurablePosition => _applyQueue.DurablePosition;
 
     /// <summary>Whether the members' states can be compared.</summary>
-    public bool SupportsAttestation => _digestWorker is not null;
+    public bool SupportsConsistencyChecks => _digestWorker is not null;
 
     /// <summary>Whether the state machine supports snapshots.</summary>
     public bool SupportsSnapshots => _machine is ISnapshotMachine;
@@ -66,28 +68,29 @@ internal sealed class StateMachineRunner
     public StorageCorruptException? StateCorruptionError => (_machine as IStoreStateMachine)?.DetectedCorruption;
 
     /// <inheritdoc cref="ApplyQueue.IsHaltedForRepair"/>
-    public bool IsHaltedForRepair => _queue.IsHaltedForRepair;
+    public bool IsHaltedForRepair => _applyQueue.IsHaltedForRepair;
 
     /// <summary>Applies the commands. It is reset for each new driver.</summary>
     public CommandApplier Applier { get; }
 
     /// <summary>Accepts the driver's work.</summary>
-    public IApplySink Sink => _queue;
+    public IApplySink ApplySink => _applyQueue;
 
     /// <summary>Manages disk space, or null if the state machine is not space-aware.</summary>
     public DiskSpaceGuardedMachine? DiskSpaceGuard { get; }
 
     /// <summary>Pages of committed entries that wait for the machine.</summary>
-    public int ApplyQueueLength => _queue.QueueLength;
+    public int ApplyQueueLength => _applyQueue.QueueLength;
 
     /// <inheritdoc cref="ApplyQueue.BeginApply"/>
-    public IInlinableWorkItem? BeginApply(bool isAwaited) => _queue.BeginApply(isAwaited, hasSpace: DiskSpaceGuard is not { IsLowOnSpace: true });
+    public IInlinableWorkItem? BeginApply(bool isNeededNow) =>
+        _applyQueue.BeginApply(isNeededNow, hasDiskSpace: DiskSpaceGuard is not { IsLowOnSpace: true });
 
     /// <summary>Asks the state machine to free disk space and to checkpoint, so that more of the log can be released.</summary>
     public void ReclaimDiskSpace()
     {
         if (DiskSpaceGuard is null)
-            _queue.RequestCheckpoint();
+            _applyQueue.RequestCheckpoint();
         else
             DiskSpaceGuard.ReclaimDiskSpace();
     }
@@ -97,12 +100,12 @@ internal sealed class StateMachineRunner
     {
         bool writesCheckpoints = SupportsSnapshots || DurablePosition != LogPosition.Zero;
         if (writesCheckpoints)
-            _queue.RequestCheckpoint();
+            _applyQueue.RequestCheckpoint();
         return writesCheckpoints;
     }
 
     /// <inheritdoc cref="ApplyQueue.CheckpointAsync"/>
-    public Task CheckpointAsync() => _queue.CheckpointAsync();
+    public Task CheckpointAsync() => _applyQueue.CheckpointAsync();
 
     /// <inheritdoc cref="IHostedGroup.OpenSnapshotAsync"/>
     public Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition minimumPosition) =>
@@ -114,7 +117,7 @@ internal sealed class StateMachineRunner
         DiskSpaceGuard?.Dispose();
         try
         {
-            await _queue.StopAsync().ConfigureAwait(true);
+            await _applyQueue.StopAsync().ConfigureAwait(true);
         }
         finally
         {
@@ -135,11 +138,11 @@ internal sealed class StateMachineRunner
     // Marks a damaged state as untrusted, so that the next start fetches a snapshot, provided that another member stores data.
     private void OnStateMachineError(Exception error)
     {
-        Configuration members = _publisher.Status.Raft.Configuration;
+        Configuration configuration = _publisher.Status.Raft.Configuration;
         bool isDamaged = error.GetBaseException() is StorageCorruptException;
-        bool hasOtherDataMembers = members.Members().Any(member => member != _publisher.Status.NodeId && !members.IsWitness(member));
+        bool hasOtherDataMembers = configuration.Members().Any(member => member != _publisher.Status.NodeId && !configuration.IsWitness(member));
         if (isDamaged && hasOtherDataMembers && SupportsSnapshots)
-            _log.Distrust();
+            _logSink.Distrust();
         PostFault(error);
     }
 }

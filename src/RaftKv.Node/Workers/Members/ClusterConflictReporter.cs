@@ -13,12 +13,12 @@ namespace RaftKv.Node.Workers;
 /// <param name="self">This member's ID.</param>
 /// <param name="clusterId">The cluster's name.</param>
 /// <param name="logger">The logger.</param>
-/// <param name="time">The clock.</param>
+/// <param name="clock">The clock.</param>
 /// <param name="getLocalDataSummary">
 /// Describes this member's data. Returns null while the data is being opened, because its revision would be too low then.
 /// </param>
 internal sealed class ClusterConflictReporter(
-    NodeId self, string clusterId, ILogger logger, TimeProvider time, Func<MemberDataAgeAndRevision?> getLocalDataSummary)
+    NodeId self, string clusterId, ILogger logger, TimeProvider clock, Func<MemberDataAgeAndRevision?> getLocalDataSummary)
 {
     private const string ResolutionAdviceText =
         "back up both, decide which cluster holds the data that you need, and start the members of the other one with empty directories";
@@ -38,7 +38,7 @@ internal sealed class ClusterConflictReporter(
 
     /// <summary>The report of an ongoing conflict, or null.</summary>
     public string? CurrentConflict =>
-        _lastConflict is { } lastConflict && time.GetElapsedTime(lastConflict.SeenAt) < ConflictExpiryTimeout ? lastConflict.Report : null;
+        _lastConflict is { } lastConflict && clock.GetElapsedTime(lastConflict.SeenAt) < ConflictExpiryTimeout ? lastConflict.Report : null;
 
     /// <summary>The age and revision of this member's data.</summary>
     public MemberDataAgeAndRevision? LocalDataAgeAndRevision => getLocalDataSummary();
@@ -51,7 +51,7 @@ internal sealed class ClusterConflictReporter(
     {
         if (LocalDataAgeAndRevision is not { } summary)
             return mismatchText;
-        string report = FormatComparison(mismatchText, Describe($"member {self}", summary), Describe($"member {member}", other));
+        string report = FormatComparison(mismatchText, DescribeMemberData($"member {self}", summary), DescribeMemberData($"member {member}", other));
         return Publish((mismatchText, IsProbed: false, IsIntact: other is not null), report, NodeLog.ClustersMet);
     }
 
@@ -60,55 +60,57 @@ internal sealed class ClusterConflictReporter(
     {
         string mismatchText = IdentityConflictDetector.DescribeClusterMismatch(
             clusterId, (first.Node, first.ClusterIdentity), (other.Node, other.ClusterIdentity));
-        Publish((mismatchText, IsProbed: true, IsIntact: true), FormatComparison(mismatchText, Describe(first), Describe(other)), NodeLog.Conflict);
+        Publish((mismatchText, IsProbed: true, IsIntact: true), FormatComparison(
+            mismatchText, DescribeMemberData(first), DescribeMemberData(other)), NodeLog.Conflict);
     }
 
     /// <summary>Reports that another process uses this member's ID.</summary>
-    /// <param name="location">What is known about the other process, as part of a sentence.</param>
+    /// <param name="otherProcessDetails">What is known about the other process, as part of a sentence.</param>
     /// <param name="wasFoundByProbe">Whether a probe found it.</param>
-    public void ReportDuplicateMemberId(string location, bool wasFoundByProbe) => Publish(
-        (location, wasFoundByProbe, IsIntact: true),
-        $"two processes claim to be member {self}, and {location}. Settings or a data directory were copied, or two stores that ran alone have met; "
+    public void ReportDuplicateMemberId(string otherProcessDetails, bool wasFoundByProbe) => Publish(
+        (otherProcessDetails, wasFoundByProbe, IsIntact: true),
+        $"two processes claim to be member {self}, and {otherProcessDetails}. Settings or a data directory were copied, "
+            + "or two stores that ran alone have met; "
         + IdentityConflictDetector.DuplicateMemberAdvice,
         wasFoundByProbe ? NodeLog.Conflict : NodeLog.SameNodeId);
 
     // The members are sorted, so that both sides report the same text.
-    private static string FormatComparison(string mismatchText, params string[] members) =>
-        $"{mismatchText}: {string.Join(", ", members.Order(StringComparer.Ordinal))}; {ResolutionAdviceText}";
+    private static string FormatComparison(string mismatchText, params string[] memberDescriptions) =>
+        $"{mismatchText}: {string.Join(", ", memberDescriptions.Order(StringComparer.Ordinal))}; {ResolutionAdviceText}";
 
-    private string Publish((string Finding, bool IsProbed, bool IsIntact) key, string report, Action<ILogger, NodeId, string> log)
+    private string Publish((string Finding, bool IsProbed, bool IsIntact) key, string report, Action<ILogger, NodeId, string> writeLogEntry)
     {
         lock (_lock)
         {
             if (_reportCache.TryGetValue(key, out (long CreatedAt, string Report) cachedReport)
-                && time.GetElapsedTime(cachedReport.CreatedAt) < ReportCacheDuration)
+                && clock.GetElapsedTime(cachedReport.CreatedAt) < ReportCacheDuration)
                 return SetCurrentConflict(cachedReport.Report);
             if (_reportCache.Count >= CachedReportsMax)
                 _reportCache.Clear();
-            _reportCache[key] = (time.GetTimestamp(), report);
+            _reportCache[key] = (clock.GetTimestamp(), report);
         }
         // Update the status first, so that a caller that reacts to the log entry finds the conflict there.
         SetCurrentConflict(report);
-        log(logger, self, report);
+        writeLogEntry(logger, self, report);
         return report;
     }
 
-    private string SetCurrentConflict(string report) => (_lastConflict = new ConflictReport(report, time.GetTimestamp())).Report;
+    private string SetCurrentConflict(string report) => (_lastConflict = new ConflictReport(report, clock.GetTimestamp())).Report;
 
-    private string Describe(PeerDiscoveryReport node) => Describe(
-        $"{DiscoveryLogFormatter.FormatMember(node.Node, node.AdvertisedAddress)} ({node.ClusterIdentity:x16})",
-        new MemberDataAgeAndRevision(CreatedAtUnixSeconds: 0, node.LastLogPosition.Index.Value, IsRevision: false));
+    private string DescribeMemberData(PeerDiscoveryReport report) => DescribeMemberData(
+        $"{DiscoveryLogFormatter.FormatMember(report.Node, report.AdvertisedAddress)} ({report.ClusterIdentity:x16})",
+        new MemberDataAgeAndRevision(CreatedAtUnixSeconds: 0, report.LastLogPosition.Index.Value, IsRevision: false));
 
-    private string Describe(string member, MemberDataAgeAndRevision? summary)
+    private string DescribeMemberData(string memberLabel, MemberDataAgeAndRevision? summary)
     {
         if (summary is not { } dataSummary)
-            return $"{member} does not report its age and revision";
+            return $"{memberLabel} does not report its age and revision";
         string description = string.Create(
-            CultureInfo.InvariantCulture, $"{member} is at {(dataSummary.IsRevision ? "revision" : "entry")} {dataSummary.RevisionOrIndex}");
+            CultureInfo.InvariantCulture, $"{memberLabel} is at {(dataSummary.IsRevision ? "revision" : "entry")} {dataSummary.RevisionOrIndex}");
         if (dataSummary.CreatedAtUnixSeconds <= 0 || dataSummary.CreatedAtUnixSeconds > DateTimeOffset.MaxValue.ToUnixTimeSeconds())
             return description;
         DateTimeOffset createdAt = DateTimeOffset.FromUnixTimeSeconds(dataSummary.CreatedAtUnixSeconds);
-        return string.Create(CultureInfo.InvariantCulture, $"{description} and {FormatAge(time.GetUtcNow() - createdAt)} old (since {createdAt:u})");
+        return string.Create(CultureInfo.InvariantCulture, $"{description} and {FormatAge(clock.GetUtcNow() - createdAt)} old (since {createdAt:u})");
     }
 
     private static string FormatAge(TimeSpan age) => age switch

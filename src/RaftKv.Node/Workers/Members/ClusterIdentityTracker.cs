@@ -115,11 +115,11 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
             return _membersWithPendingHandshake.Contains(member);
     }
 
-    public void SetHandshakePending(NodeId member, bool isAwaiting)
+    public void SetHandshakePending(NodeId member, bool isPending)
     {
         lock (_lock)
         {
-            if (isAwaiting && _groups.Values.Any(localGroup => localGroup.Incarnation == 0 && localGroup.HasMember(member)))
+            if (isPending && _groups.Values.Any(localGroup => localGroup.Incarnation == 0 && localGroup.HasMember(member)))
                 _membersWithPendingHandshake.Add(member);
             else
                 _membersWithPendingHandshake.Remove(member);
@@ -132,17 +132,17 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     {
         lock (_lock)
         {
-            GroupIdentityInfo[] summaryPseudoGroups = conflictReporter?.LocalDataAgeAndRevision is { } summary
-                ? [summary.EncodeAsGroupIdentity()]
+            GroupIdentityInfo[] ageAndRevisionRows = conflictReporter?.LocalDataAgeAndRevision is { } ageAndRevision
+                ? [ageAndRevision.EncodeAsGroupIdentity()]
                 : [];
             GroupIdentityInfo[] groups =
             [
                 .. _groups.Where(pair => pair.Value.Incarnation != 0).OrderBy(pair => !pair.Value.HasMember(to)).Take(
-                    MemberIdentityInfo.GroupsPerHandshakeMax - summaryPseudoGroups.Length)
+                    MemberIdentityInfo.GroupsPerHandshakeMax - ageAndRevisionRows.Length)
                     .Select(pair => new GroupIdentityInfo(pair.Key, pair.Value.Identity, pair.Value.Incarnation)),
             ];
             // Omit the history row if there are no groups, because a statement without rows means that the directory is empty.
-            return new MemberIdentityInfo(processInstanceId, groups.Length == 0 ? [] : [.. groups, .. summaryPseudoGroups]);
+            return new MemberIdentityInfo(processInstanceId, groups.Length == 0 ? [] : [.. groups, .. ageAndRevisionRows]);
         }
     }
 
@@ -154,7 +154,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
         lock (_lock)
         {
             if (identityInfo.Groups.Count == 0)
-                return allowsEmptyNonMember || AcceptsEmptyMember(member) ? null : DescribeEmptyMember(member);
+                return allowsEmptyNonMember || AcceptsEmptyMember(member) ? null : DescribeEmptyNonMember(member);
             foreach (GroupIdentityInfo reportedGroup in identityInfo.Groups)
             {
                 if (!_groups.TryGetValue(reportedGroup.Group, out GroupConfigurationAndIdentity localGroup) || localGroup.Identity == 0)
@@ -192,7 +192,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
         return !hasClusterIdentity;
     }
 
-    private string DescribeEmptyMember(NodeId member) =>
+    private string DescribeEmptyNonMember(NodeId member) =>
         $"member {member} {EmptyNonMemberRefusalText} {clusterId} of member {self}; "
         + "add it with ClusterMembers.AddAsync, or start it with JoinThrough instead of Members";
 

@@ -23,17 +23,17 @@ internal sealed class ClusterJoinWorker(
     {
         while (!stopping.IsCancellationRequested && !group.Status.Raft.Configuration.IsMember(options.NodeId))
         {
-            MembershipCallResult reply = await RequestJoinAsync(stopping).ConfigureAwait(true);
-            if (reply.Response?.Status == MembershipResponseStatus.Done)
+            MembershipCallResult callResult = await RequestJoinAsync(stopping).ConfigureAwait(true);
+            if (callResult.Response?.Status == MembershipResponseStatus.Done)
             {
                 NodeLog.JoinDone(host.Logger, options.NodeId, group.Id, _contactAddress);
                 return;
             }
             if (stopping.IsCancellationRequested)
                 return;
-            if (!TryFollowRedirect(reply.Response))
+            if (!TryFollowRedirect(callResult.Response))
             {
-                LogRefusal(reply.Response?.Reason ?? reply.Reason);
+                LogRefusal(callResult.Response?.Reason ?? callResult.FailureReason);
                 (_leader, _contactAddress) = (NodeId.None, options.JoinThrough!);
                 await InterruptibleDelay.WaitAsync(_backoff.NextDelay(), host.Clock, stopping).ConfigureAwait(true);
             }
@@ -43,9 +43,9 @@ internal sealed class ClusterJoinWorker(
     private async Task<MembershipCallResult> RequestJoinAsync(CancellationToken stopping)
     {
         // The leader responds within its own request timeout, which may be longer than this node's.
-        using CancellationTokenSource timeout = new(2 * options.RequestTimeout, host.Clock);
-        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
-        return await ((TcpTransport)transport).RequestMembershipAsync(
+        using CancellationTokenSource timeoutSource = new(2 * options.RequestTimeout, host.Clock);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeoutSource.Token, stopping);
+        return await ((TcpTransport)transport).SendMembershipRequestAsync(
             _leader, _contactAddress, _request, linkedCancellation.Token).ConfigureAwait(true);
     }
 

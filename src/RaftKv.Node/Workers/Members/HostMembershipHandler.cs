@@ -7,7 +7,7 @@ namespace RaftKv.Node.Workers;
 /// <summary>Routes membership requests from other nodes to the target group.</summary>
 internal sealed class HostMembershipHandler(Func<GroupId, IHostedGroup?> findGroup) : IMembershipHandler
 {
-    public async Task<MembershipResponse> ChangeAsync(MembershipRequest request)
+    public async Task<MembershipResponse> HandleRequestAsync(MembershipRequest request)
     {
         if (findGroup(request.Group) is not { } group)
             return new MembershipResponse(MembershipResponseStatus.NotLeader, NodeId.None, "", $"group {request.Group} does not run here");

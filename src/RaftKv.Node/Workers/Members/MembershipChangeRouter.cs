@@ -6,16 +6,16 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Workers;
 
 /// <summary>Routes membership changes to the leader: to the local driver if this member leads, and otherwise over the network.</summary>
-internal sealed class MembershipChangeRouter(IHostedGroup group, ITransport transport, TimeProvider time, RaftNodeOptions options)
+internal sealed class MembershipChangeRouter(IHostedGroup group, ITransport transport, TimeProvider clock, RaftNodeOptions options)
 {
     /// <summary>Completes when the change is committed.</summary>
     /// <exception cref="RaftKvException">The change failed or its outcome is unknown. The exception's outcome says which.</exception>
     public async Task ChangeAsync(MembershipChange change, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource deadline = new(options.RequestTimeout, time);
-        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
-        Backoff backoff = Backoff.ForPeerReconnects((ulong)Scheduler.FromTimeProvider(time).NextRandom());
-        bool mayHaveChanged = false;
+        using CancellationTokenSource timeoutSource = new(options.RequestTimeout, clock);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeoutSource.Token, cancellationToken);
+        Backoff backoff = Backoff.ForPeerReconnects((ulong)Scheduler.FromTimeProvider(clock).NextRandom());
+        bool mayHaveTakenEffect = false;
         LogIndex previousConfigurationIndex = group.Status.Raft.ConfigurationIndex;
         while (true)
         {
@@ -27,15 +27,15 @@ internal sealed class MembershipChangeRouter(IHostedGroup group, ITransport tran
             }
             cancellationToken.ThrowIfCancellationRequested();
             // Changes are idempotent, so a retry is safe. It is needed because a leader that removes itself often stops before it responds.
-            mayHaveChanged |= failure.Outcome == WriteOutcome.Unknown;
-            if (mayHaveChanged && failure.Outcome != WriteOutcome.Unknown)
+            mayHaveTakenEffect |= failure.Outcome == WriteOutcome.Unknown;
+            if (mayHaveTakenEffect && failure.Outcome != WriteOutcome.Unknown)
                 failure = CreateError(failure.Error, failure.Message, WriteOutcome.Unknown, failure.LeaderHint);
             bool isTransient = failure.Error is RaftKvError.NotLeader or RaftKvError.Timeout;
-            if (!isTransient || deadline.IsCancellationRequested || transport is not TcpTransport)
+            if (!isTransient || timeoutSource.IsCancellationRequested || transport is not TcpTransport)
                 throw failure;
-            await InterruptibleDelay.WaitAsync(backoff.NextDelay(), time, linkedCancellation.Token).InPlace();
+            await InterruptibleDelay.WaitAsync(backoff.NextDelay(), clock, linkedCancellation.Token).InPlace();
             cancellationToken.ThrowIfCancellationRequested();
-            if (deadline.IsCancellationRequested)
+            if (timeoutSource.IsCancellationRequested)
                 throw failure;
         }
     }
@@ -44,18 +44,18 @@ internal sealed class MembershipChangeRouter(IHostedGroup group, ITransport tran
     // superseded it by then.
     private async Task WaitUntilInLocalStatusAsync(MembershipChange change, LogIndex previousConfigurationIndex, CancellationToken token)
     {
-        using CancellationTokenSource timeout = new(options.ElectionTicks * options.TickInterval, time);
-        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, token);
+        using CancellationTokenSource timeoutSource = new(options.ElectionTicks * options.TickInterval, clock);
+        using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeoutSource.Token, token);
         try
         {
-            await group.Publisher.WaitUntilAsync(IsVisible, linkedCancellation.Token).InPlace();
+            await group.StatusPublisher.WaitUntilAsync(IsChangeVisible, linkedCancellation.Token).InPlace();
         }
         catch (OperationCanceledException)
         {
             // The change is committed regardless.
         }
 
-        bool IsVisible(RaftNodeStatus status) => status.StopReason is not null || (change.IsLeadershipTransfer
+        bool IsChangeVisible(RaftNodeStatus status) => status.StopReason is not null || (change.IsLeadershipTransfer
             ? status.Raft.Leader == change.Node
             : change.IsInEffect(status.Raft.Configuration, options.SupportedLogFormats.Max)
                 || (status.Raft.ConfigurationIndex > previousConfigurationIndex && !status.Raft.Configuration.IsJoint));
@@ -86,15 +86,15 @@ internal sealed class MembershipChangeRouter(IHostedGroup group, ITransport tran
     private async Task<RaftKvException?> ForwardToLeaderAsync(
         TcpTransport tcp, NodeId leader, EndPoint address, MembershipChange change, CancellationToken token)
     {
-        MembershipCallResult reply =
-            await tcp.RequestMembershipAsync(leader, address, new MembershipRequest(group.Id, change), token).InPlace();
-        if (reply.Response is not { } response)
+        MembershipCallResult callResult =
+            await tcp.SendMembershipRequestAsync(leader, address, new MembershipRequest(group.Id, change), token).InPlace();
+        if (callResult.Response is not { } response)
         {
-            string problem = reply.WasSent ? "received the request but did not respond" : "is the leader but is unreachable";
-            string message = $"Member {leader} {problem}: {reply.Reason}.";
-            if (change.IsLeadershipTransfer && reply.WasSent)
+            string problem = callResult.MayHaveBeenDelivered ? "received the request but did not respond" : "is the leader but is unreachable";
+            string message = $"Member {leader} {problem}: {callResult.FailureReason}.";
+            if (change.IsLeadershipTransfer && callResult.MayHaveBeenDelivered)
                 message += " A leader of an older release transfers leadership only on a direct request, or when it is restarted.";
-            return reply.WasSent
+            return callResult.MayHaveBeenDelivered
                 ? CreateError(RaftKvError.Timeout, message, WriteOutcome.Unknown, leader)
                 : CreateError(RaftKvError.NotLeader, message, WriteOutcome.NotApplied, leader);
         }

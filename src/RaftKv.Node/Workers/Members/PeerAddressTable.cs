@@ -34,11 +34,11 @@ internal sealed class PeerAddressTable
     /// <summary>Undoes one call to <see cref="Add"/>.</summary>
     /// <param name="node">The node.</param>
     /// <param name="address">The address.</param>
-    /// <param name="removedAddress">The address if no group has the node any more; otherwise null.</param>
+    /// <param name="departedNodeAddress">The address if no group has the node any more; otherwise null.</param>
     /// <returns>Whether the node's current address has changed or is gone.</returns>
-    public bool Remove(NodeId node, EndPoint address, out EndPoint? removedAddress)
+    public bool Remove(NodeId node, EndPoint address, out EndPoint? departedNodeAddress)
     {
-        removedAddress = null;
+        departedNodeAddress = null;
         List<RefCountedAddress> addresses = _addresses[node];
         int index = addresses.FindIndex(entry => entry.Address.Equals(address));
         if (--addresses[index].ReferencingGroupCount > 0)
@@ -48,7 +48,7 @@ internal sealed class PeerAddressTable
         if (addresses.Count > 0)
             return wasCurrentAddress;
         _addresses.Remove(node);
-        removedAddress = address;
+        departedNodeAddress = address;
         return true;
     }
 

@@ -22,7 +22,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     private ITransport? _transport;
 
     /// <summary>Starts keeping a transport's peers up to date.</summary>
-    public void Attach(ITransport transport)
+    public void AttachTransport(ITransport transport)
     {
         lock (_lock)
         {
@@ -32,7 +32,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     }
 
     /// <summary>Called when a new configuration takes effect in a group.</summary>
-    public void Update(GroupId group, Configuration configuration)
+    public void UpdateGroupMembers(GroupId group, Configuration configuration)
     {
         lock (_lock)
         {
@@ -86,9 +86,9 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
         {
             if (AddressOf(configuration, member) is not { } address)
                 continue;
-            hasChanged |= _memberAddresses.Remove(member, address, out EndPoint? removedAddress);
-            if (removedAddress is not null)
-                AddNonMember(member, removedAddress);
+            hasChanged |= _memberAddresses.Remove(member, address, out EndPoint? departedNodeAddress);
+            if (departedNodeAddress is not null)
+                AddNonMember(member, departedNodeAddress);
         }
         return hasChanged;
     }

@@ -15,19 +15,19 @@ internal sealed class AwaitableMembershipChange(MembershipChange change) : Membe
     protected internal override void Fail(RaftKvException reason) => _completion.SetException(reason);
 
     /// <summary>Submits a membership change or a leadership transfer to the local driver.</summary>
-    public static Task RunAsync(MembershipChange change, RaftStatus status, Action<RequestInput> post)
+    public static Task RunAsync(MembershipChange change, RaftStatus status, Action<RequestInput> postRequest)
     {
         if (change.IsLeadershipTransfer)
-            return status.Role == Role.Leader && status.Self == change.Node ? Task.CompletedTask : TransferLeadershipAsync(change.Node, post);
+            return status.Role == Role.Leader && status.Self == change.Node ? Task.CompletedTask : TransferLeadershipAsync(change.Node, postRequest);
         AwaitableMembershipChange request = new(change);
-        post(request);
+        postRequest(request);
         return request.Task;
     }
 
-    private static async Task TransferLeadershipAsync(NodeId target, Action<RequestInput> post)
+    private static async Task TransferLeadershipAsync(NodeId target, Action<RequestInput> postRequest)
     {
         AwaitableLeadershipTransfer transfer = new(target);
-        post(transfer);
+        postRequest(transfer);
         NodeId leader = await transfer.Task.InPlace();
         if (leader != target)
         {

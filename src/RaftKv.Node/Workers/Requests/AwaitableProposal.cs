@@ -15,7 +15,7 @@ internal sealed class AwaitableProposal : ProposalInput
     private long _startTimestamp;
     private bool _completesOnCommit;
 
-    /// <summary>Creates an instance for <see cref="Begin"/>.</summary>
+    /// <summary>Creates an instance for <see cref="Rent"/>.</summary>
     public AwaitableProposal() => _completion = new RequestCompletionSource<CommandResult>(ReturnToPool);
 
     public ValueTask<CommandResult> Task => _completion.Task;
@@ -26,13 +26,13 @@ internal sealed class AwaitableProposal : ProposalInput
     /// <param name="payload">The command, which is copied.</param>
     /// <param name="limiter">The limit that is released when the proposal ends.</param>
     /// <param name="metrics">Records the outcome and the latency.</param>
-    /// <param name="pool">The pool for the copy's buffer, or null to allocate one.</param>
+    /// <param name="envelopePool">The pool for the copy's buffer, or null to allocate one.</param>
     /// <param name="completesOnCommit">Whether the caller needs no result, so that the proposal may complete on commit.</param>
-    public static AwaitableProposal Begin(
-        ReadOnlySpan<byte> payload, AdaptiveRequestLimiter limiter, NodeMetrics metrics, EnvelopePool? pool, bool completesOnCommit)
+    public static AwaitableProposal Rent(
+        ReadOnlySpan<byte> payload, AdaptiveRequestLimiter limiter, NodeMetrics metrics, EnvelopePool? envelopePool, bool completesOnCommit)
     {
         AwaitableProposal proposal = SharedObjectPool<AwaitableProposal>.Rent();
-        proposal.Reset(payload, pool);
+        proposal.Reset(payload, envelopePool);
         (proposal._limiter, proposal._metrics, proposal._completesOnCommit) = (limiter, metrics, completesOnCommit);
         (proposal._payloadBytes, proposal._startTimestamp) = (payload.Length, metrics.GetStartTimestamp());
         return proposal;
@@ -43,14 +43,14 @@ internal sealed class AwaitableProposal : ProposalInput
 
     protected internal override void Succeed(CommandResult result)
     {
-        _limiter.Leave(_payloadBytes);
+        _limiter.OnRequestCompleted(_payloadBytes);
         _metrics.RecordProposal("applied", _startTimestamp);
         _completion.Succeed(result);
     }
 
     protected internal override void Fail(RaftKvException reason)
     {
-        _limiter.Leave(_payloadBytes);
+        _limiter.OnRequestCompleted(_payloadBytes);
         _metrics.RecordProposal(reason.Outcome == WriteOutcome.NotApplied ? "not_applied" : "unknown", _startTimestamp);
         _completion.Fail(reason);
     }

@@ -13,7 +13,7 @@ internal sealed class AwaitableReadRequest : ReadInput
     private NodeMetrics _metrics = null!;
     private long _startTimestamp;
 
-    /// <summary>Creates an instance for <see cref="Begin"/>.</summary>
+    /// <summary>Creates an instance for <see cref="Rent"/>.</summary>
     public AwaitableReadRequest() => _completion = new RequestCompletionSource<bool>(ReturnToPool);
 
     public ValueTask Task => _completion.VoidTask;
@@ -21,7 +21,7 @@ internal sealed class AwaitableReadRequest : ReadInput
     /// <summary>Begins a read.</summary>
     /// <param name="limiter">The limit that is released when the read ends.</param>
     /// <param name="metrics">Records the outcome and the latency.</param>
-    public static AwaitableReadRequest Begin(AdaptiveRequestLimiter limiter, NodeMetrics metrics)
+    public static AwaitableReadRequest Rent(AdaptiveRequestLimiter limiter, NodeMetrics metrics)
     {
         AwaitableReadRequest readRequest = SharedObjectPool<AwaitableReadRequest>.Rent();
         readRequest.Reset();
@@ -34,14 +34,14 @@ internal sealed class AwaitableReadRequest : ReadInput
 
     protected internal override void Succeed()
     {
-        _limiter.Leave(0);
+        _limiter.OnRequestCompleted(0);
         _metrics.RecordRead("confirmed", _startTimestamp);
         _completion.Succeed(true);
     }
 
     protected internal override void Fail(RaftKvException reason)
     {
-        _limiter.Leave(0);
+        _limiter.OnRequestCompleted(0);
         _metrics.RecordRead("failed", _startTimestamp);
         _completion.Fail(reason);
     }

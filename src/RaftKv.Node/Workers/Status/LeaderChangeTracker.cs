@@ -53,9 +53,9 @@ internal sealed class LeaderChangeTracker
                 _isDiskStuck = false;
                 _term = roleChange.Term;
                 break;
-            case LeaderChanged leader:
-                Publish(leader);
-                _term = leader.Term;
+            case LeaderChanged leaderChanged:
+                Publish(leaderChanged);
+                _term = leaderChanged.Term;
                 break;
             default:
                 break;
@@ -75,18 +75,18 @@ internal sealed class LeaderChangeTracker
         return roleChange.Current == Role.PreCandidate && LastChange.Leader is not null ? LeaderChangeReason.LeaderSilent : null;
     }
 
-    private void Publish(LeaderChanged changed)
+    private void Publish(LeaderChanged leaderChanged)
     {
         LeaderChange previousChange = LastChange;
-        bool isLeaderLost = changed.Leader == NodeId.None;
+        bool isLeaderLost = leaderChanged.Leader == NodeId.None;
         // A follower that cannot campaign loses its leader without a role change, so no earlier event has set the cause.
-        if (isLeaderLost && changed.Term == previousChange.Term)
+        if (isLeaderLost && leaderChanged.Term == previousChange.Term)
             _nextChangeReason ??= LeaderChangeReason.LeaderSilent;
         // Keep the cause of the loss until there is a new leader.
         LeaderChangeReason reason = _nextChangeReason ?? (previousChange.Leader is null ? previousChange.Reason : LeaderChangeReason.HandedOver);
         if (!isLeaderLost)
             _nextChangeReason = null;
-        Publish(new LeaderChange { Leader = isLeaderLost ? null : changed.Leader, Term = changed.Term, Reason = reason });
+        Publish(new LeaderChange { Leader = isLeaderLost ? null : leaderChanged.Leader, Term = leaderChanged.Term, Reason = reason });
     }
 
     private void Publish(LeaderChange change)

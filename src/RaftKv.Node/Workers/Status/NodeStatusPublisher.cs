@@ -56,25 +56,25 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
     }
 
     public async Task<NodeId> WaitForLeaderAsync(
-        TimeSpan timeout, TimeProvider time, Func<string> outages, CancellationToken cancellationToken)
+        TimeSpan timeout, TimeProvider clock, Func<string> describeUnreachablePeers, CancellationToken cancellationToken)
     {
         Task<NodeId> leaderKnownTask;
         lock (_lock)
             leaderKnownTask = _leaderKnownSignal.Task;
         try
         {
-            return await leaderKnownTask.WaitAsync(timeout, time, cancellationToken).InPlace();
+            return await leaderKnownTask.WaitAsync(timeout, clock, cancellationToken).InPlace();
         }
         catch (TimeoutException)
         {
-            string message = $"No leader was known before the deadline. {ExplainNoLeader(outages())}".TrimEnd();
+            string message = $"No leader was known before the deadline. {ExplainNoLeader(describeUnreachablePeers())}".TrimEnd();
             throw new RaftKvException(message, WriteOutcome.NotApplied) { Error = RaftKvError.NoLeader };
         }
     }
 
     /// <summary>Describes what is known about why there is no leader.</summary>
-    /// <param name="outages">A description of the unreachable members.</param>
-    public string ExplainNoLeader(string outages) => $"{Status.ElectionStallReason} {outages}".Trim();
+    /// <param name="unreachablePeersText">A description of the unreachable members.</param>
+    public string ExplainNoLeader(string unreachablePeersText) => $"{Status.ElectionStallReason} {unreachablePeersText}".Trim();
 
     /// <summary>Called when the node has stopped and released all resources.</summary>
     public void OnShutdownCompleted(RaftKvException reason) => _stopCompletion.TrySetResult(reason.Error == RaftKvError.Stopped ? null : reason);
@@ -89,9 +89,9 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
                     metrics.RecordElection();
                 NodeLog.RoleChanged(logger, self, group, roleChange.Current, roleChange.Term);
                 break;
-            case ConfigurationChanged changed:
+            case ConfigurationChanged configurationChange:
                 IsStatusOutdated = true;
-                NodeLog.MembersChanged(logger, self, group, changed.Index, changed.Configuration.ToString());
+                NodeLog.MembersChanged(logger, self, group, configurationChange.Index, configurationChange.Configuration.ToString());
                 break;
             case DiskStuck:
                 NodeLog.DiskStuck(logger, self, group);
@@ -130,7 +130,7 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
         NodeLog.MembershipDecided(logger, self, group, decision);
     }
 
-    void INodeObserver.StayingForQuorum(string members) => NodeLog.StaysForOthers(logger, self, group, members);
+    void INodeObserver.StopDelayedForQuorum(string members) => NodeLog.StaysForOthers(logger, self, group, members);
 
     void INodeObserver.HealthChanged(ClusterHealth health)
     {
@@ -146,17 +146,17 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
 
     void INodeObserver.LogMended() => NodeLog.LogMended(logger, self, group);
 
-    void INodeObserver.StateConfirmed(LogPosition position) => metrics.RecordAttestation("sound");
+    void INodeObserver.StateConfirmed(LogPosition position) => metrics.RecordConsistencyCheck("sound");
 
     void INodeObserver.StateDiverged(LogPosition position, string slice)
     {
-        metrics.RecordAttestation("diverged");
+        metrics.RecordConsistencyCheck("diverged");
         NodeLog.StateDiverged(logger, self, group, position, slice);
     }
 
     void INodeObserver.StateDisputed(LogPosition position, string held)
     {
-        metrics.RecordAttestation("disputed");
+        metrics.RecordConsistencyCheck("disputed");
         NodeLog.StateDisputed(logger, self, group, position, held);
     }
 
@@ -176,8 +176,8 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
     public void OnEntriesRepaired(int entryCount) => metrics.RecordRepairedEntries(entryCount);
 
     /// <summary>Logs that the damaged log was discarded.</summary>
-    public void OnLogDiscarded(string lossDescription, IReadOnlyList<string> copies) =>
-        NodeLog.LogGivenUp(logger, self, group, lossDescription, copies.Count > 0 ? string.Join(", ", copies) : "none");
+    public void OnLogDiscarded(string lossDescription, IReadOnlyList<string> savedCopyNames) =>
+        NodeLog.LogGivenUp(logger, self, group, lossDescription, savedCopyNames.Count > 0 ? string.Join(", ", savedCopyNames) : "none");
 
     void INodeObserver.Stopped(RaftKvException reason)
     {

@@ -8,52 +8,52 @@ internal static class AppendBodyCodec
 
     public static int Measure(AppendRequest request)
     {
-        int bytes = FixedFieldsBytes;
+        int encodedSize = FixedFieldsBytes;
         foreach (Entry entry in request.Entries.Span)
-            bytes = checked(bytes + EntryBytesMin + entry.Payload.Length);
-        return bytes;
+            encodedSize = checked(encodedSize + EntryBytesMin + entry.Payload.Length);
+        return encodedSize;
     }
 
     public static void Write(AppendRequest request, ref RaftWireWriter writer)
     {
-        writer.WritePosition(request.Previous);
+        writer.WriteLogPosition(request.Previous);
         writer.WriteInt64(request.Commit.Value);
         writer.WriteCount(request.Entries.Length);
         foreach (Entry entry in request.Entries.Span)
         {
-            writer.WritePosition(entry.Position);
+            writer.WriteLogPosition(entry.Position);
             writer.WriteByte((byte)entry.Kind);
-            writer.WriteBytes(entry.Payload.Span);
+            writer.WriteLengthPrefixedBytes(entry.Payload.Span);
         }
     }
 
     /// <summary>Sums the payload sizes of the next entries, up to a limit.</summary>
     /// <param name="reader">A reader positioned at the first entry's payload length.</param>
-    /// <param name="count">How many entries are left.</param>
+    /// <param name="entriesLeft">How many entries are left.</param>
     /// <param name="bytesMax">The limit on the sum. The entry that would exceed it is not counted.</param>
-    public static int MeasurePayloads(RaftWireReader reader, int count, int bytesMax)
+    public static int MeasurePayloads(RaftWireReader reader, int entriesLeft, int bytesMax)
     {
-        int bytes = 0;
-        for (int i = 0; i < count && !reader.HasFailed; i++)
+        int totalPayloadBytes = 0;
+        for (int i = 0; i < entriesLeft && !reader.HasFailed; i++)
         {
-            int length = reader.SkipBytes();
-            if (bytes + length > bytesMax)
+            int length = reader.SkipLengthPrefixedBytes();
+            if (totalPayloadBytes + length > bytesMax)
                 break;
-            bytes += length;
-            reader.ReadPosition();
+            totalPayloadBytes += length;
+            reader.ReadLogPosition();
             reader.ReadByte();
         }
-        return bytes;
+        return totalPayloadBytes;
     }
 
     public static AppendRequest Read(MessageHeader header, ref RaftWireReader reader)
     {
-        LogPosition previousPosition = reader.ReadPosition();
+        LogPosition previousPosition = reader.ReadLogPosition();
         LogIndex commitIndex = new(reader.ReadInt64());
         Entry[] entries = new Entry[reader.ReadCount(EntryBytesMin)];
         PayloadAllocator allocator = new();
         for (int i = 0; i < entries.Length; i++)
-            entries[i] = new Entry(reader.ReadPosition(), (EntryKind)reader.ReadByte(), allocator.CopyNextPayload(ref reader, entries.Length - i));
+            entries[i] = new Entry(reader.ReadLogPosition(), (EntryKind)reader.ReadByte(), allocator.CopyNextPayload(ref reader, entries.Length - i));
         return new AppendRequest
         {
             Header = header,

@@ -34,13 +34,13 @@ internal static class MessageBodyCodec
         switch (message)
         {
             case PreVoteRequest typedMessage:
-                writer.WritePosition(typedMessage.Last);
+                writer.WriteLogPosition(typedMessage.Last);
                 break;
             case PreVoteResponse typedMessage:
                 writer.WriteBool(typedMessage.Granted);
                 break;
             case VoteRequest typedMessage:
-                writer.WritePosition(typedMessage.Last);
+                writer.WriteLogPosition(typedMessage.Last);
                 writer.WriteBool(typedMessage.Transfer);
                 break;
             case VoteResponse typedMessage:
@@ -51,7 +51,7 @@ internal static class MessageBodyCodec
                 break;
             case AppendRejection typedMessage:
                 writer.WriteInt64(typedMessage.Previous.Value);
-                writer.WritePosition(typedMessage.Hint);
+                writer.WriteLogPosition(typedMessage.Hint);
                 break;
             case Heartbeat typedMessage:
                 writer.WriteInt64(typedMessage.Commit.Value);
@@ -98,16 +98,16 @@ internal static class MessageBodyCodec
     /// <summary>Reads a body; null for a kind that is unknown.</summary>
     public static Message? Read(MessageKind kind, MessageHeader header, ref RaftWireReader reader) => kind switch
     {
-        MessageKind.PreVoteRequest => new PreVoteRequest { Header = header, Last = reader.ReadPosition() },
+        MessageKind.PreVoteRequest => new PreVoteRequest { Header = header, Last = reader.ReadLogPosition() },
         MessageKind.PreVoteResponse => new PreVoteResponse { Header = header, Granted = reader.ReadBool() },
-        MessageKind.VoteRequest => new VoteRequest { Header = header, Last = reader.ReadPosition(), Transfer = reader.ReadBool() },
+        MessageKind.VoteRequest => new VoteRequest { Header = header, Last = reader.ReadLogPosition(), Transfer = reader.ReadBool() },
         MessageKind.VoteResponse => new VoteResponse { Header = header, Granted = reader.ReadBool() },
         MessageKind.AppendResponse => new AppendResponse { Header = header, Match = new LogIndex(reader.ReadInt64()) },
         MessageKind.AppendRejection => new AppendRejection
         {
             Header = header,
             Previous = new LogIndex(reader.ReadInt64()),
-            Hint = reader.ReadPosition(),
+            Hint = reader.ReadLogPosition(),
         },
         MessageKind.Heartbeat => new Heartbeat
         {

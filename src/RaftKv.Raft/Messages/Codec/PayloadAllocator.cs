@@ -19,11 +19,11 @@ internal struct PayloadAllocator
     {
         int length = reader.PeekLength();
         if (length is 0 or > SmallPayloadBytesMax || (entriesLeft == 1 && _sharedBuffer is null))
-            return reader.ReadBytes();
+            return reader.ReadLengthPrefixedBytes();
         if (_sharedBuffer is null || _usedBytes + length > _sharedBuffer.Length)
             (_sharedBuffer, _usedBytes) = (new byte[AppendBodyCodec.MeasurePayloads(reader, entriesLeft, SharedBufferBytesMax)], 0);
         Memory<byte> copy = _sharedBuffer.AsMemory(_usedBytes, length);
-        reader.ReadBytes(copy.Span);
+        reader.ReadLengthPrefixedBytes(copy.Span);
         _usedBytes += length;
         return copy;
     }

@@ -9,10 +9,10 @@ internal static class ProposeBodyCodec
 
     public static int Measure(ProposeRequest request)
     {
-        int bytes = FixedFieldsBytes;
+        int encodedSize = FixedFieldsBytes;
         foreach (ref readonly Proposal proposal in request.Proposals.Span)
-            bytes = checked(bytes + ProposalBytesMin + proposal.Payload.Length);
-        return bytes;
+            encodedSize = checked(encodedSize + ProposalBytesMin + proposal.Payload.Length);
+        return encodedSize;
     }
 
     public static int Measure(ProposeResponse response) => checked(FixedFieldsBytes + response.Results.Length * BytesPerResult);
@@ -24,7 +24,7 @@ internal static class ProposeBodyCodec
         foreach (ref readonly Proposal proposal in request.Proposals.Span)
         {
             writer.WriteInt64(proposal.RequestId);
-            writer.WriteBytes(proposal.Payload.Span);
+            writer.WriteLengthPrefixedBytes(proposal.Payload.Span);
         }
     }
 
@@ -36,7 +36,7 @@ internal static class ProposeBodyCodec
         {
             writer.WriteInt64(result.RequestId);
             writer.WriteByte((byte)result.Status);
-            writer.WritePosition(result.Position);
+            writer.WriteLogPosition(result.Position);
             writer.WriteInt64(result.Leader.Value);
         }
     }
@@ -46,7 +46,7 @@ internal static class ProposeBodyCodec
         long sessionId = reader.ReadInt64();
         Proposal[] proposals = new Proposal[reader.ReadCount(ProposalBytesMin)];
         for (int i = 0; i < proposals.Length; i++)
-            proposals[i] = new Proposal(reader.ReadInt64(), reader.ReadBytes());
+            proposals[i] = new Proposal(reader.ReadInt64(), reader.ReadLengthPrefixedBytes());
         return new ProposeRequest
         {
             Header = header,
@@ -62,7 +62,7 @@ internal static class ProposeBodyCodec
         for (int i = 0; i < results.Length; i++)
         {
             results[i] = new ProposalResult(
-                reader.ReadInt64(), (ProposeStatus)reader.ReadByte(), reader.ReadPosition(), new NodeId(reader.ReadInt64()));
+                reader.ReadInt64(), (ProposeStatus)reader.ReadByte(), reader.ReadLogPosition(), new NodeId(reader.ReadInt64()));
         }
         return new ProposeResponse
         {

@@ -40,10 +40,10 @@ internal ref struct RaftWireReader(ReadOnlySpan<byte> source)
         return bytes.IsEmpty ? 0 : BinaryPrimitives.ReadInt64LittleEndian(bytes);
     }
 
-    public LogPosition ReadPosition() => new(new Term(ReadInt64()), new LogIndex(ReadInt64()));
+    public LogPosition ReadLogPosition() => new(new Term(ReadInt64()), new LogIndex(ReadInt64()));
 
     /// <summary>Reads length-prefixed bytes into a new array that the message owns.</summary>
-    public ReadOnlyMemory<byte> ReadBytes()
+    public ReadOnlyMemory<byte> ReadLengthPrefixedBytes()
     {
         int length = ReadCount(1);
         return length == 0 ? default : Take(length).ToArray();
@@ -57,7 +57,7 @@ internal ref struct RaftWireReader(ReadOnlySpan<byte> source)
     }
 
     /// <summary>Copies length-prefixed bytes into a destination of exactly that length.</summary>
-    public void ReadBytes(Span<byte> destination)
+    public void ReadLengthPrefixedBytes(Span<byte> destination)
     {
         if (ReadCount(1) == destination.Length)
             Take(destination.Length).CopyTo(destination);
@@ -66,7 +66,7 @@ internal ref struct RaftWireReader(ReadOnlySpan<byte> source)
     }
 
     /// <summary>Skips length-prefixed bytes, and returns their length.</summary>
-    public int SkipBytes() => Take(ReadCount(1)).Length;
+    public int SkipLengthPrefixedBytes() => Take(ReadCount(1)).Length;
 
     private ReadOnlySpan<byte> Take(int length)
     {

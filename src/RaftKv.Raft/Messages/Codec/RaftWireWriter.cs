@@ -25,13 +25,13 @@ internal ref struct RaftWireWriter(Span<byte> destination)
         BytesWritten += sizeof(long);
     }
 
-    public void WritePosition(LogPosition position)
+    public void WriteLogPosition(LogPosition position)
     {
         WriteInt64(position.Term.Value);
         WriteInt64(position.Index.Value);
     }
 
-    public void WriteBytes(ReadOnlySpan<byte> bytes)
+    public void WriteLengthPrefixedBytes(ReadOnlySpan<byte> bytes)
     {
         WriteCount(bytes.Length);
         bytes.CopyTo(_destination[BytesWritten..]);

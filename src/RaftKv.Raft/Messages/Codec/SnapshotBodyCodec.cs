@@ -10,8 +10,8 @@ internal static class SnapshotBodyCodec
 
     public static void Write(SnapshotOffer offer, ref RaftWireWriter writer)
     {
-        writer.WritePosition(offer.AtLeast);
-        writer.WriteBytes(ConfigurationCodec.Encode(offer.Configuration));
+        writer.WriteLogPosition(offer.AtLeast);
+        writer.WriteLengthPrefixedBytes(ConfigurationCodec.Encode(offer.Configuration));
     }
 
     public static void Write(SnapshotReport report, ref RaftWireWriter writer)
@@ -23,8 +23,8 @@ internal static class SnapshotBodyCodec
     /// <summary>Reads an offer. Returns null if its configuration is invalid.</summary>
     public static SnapshotOffer? ReadOffer(MessageHeader header, ref RaftWireReader reader)
     {
-        LogPosition requiredPosition = reader.ReadPosition();
-        if (!ConfigurationCodec.TryDecode(reader.ReadBytes().Span, out Configuration configuration))
+        LogPosition requiredPosition = reader.ReadLogPosition();
+        if (!ConfigurationCodec.TryDecode(reader.ReadLengthPrefixedBytes().Span, out Configuration configuration))
             return null;
         return new SnapshotOffer
         {

@@ -11,7 +11,7 @@ public sealed class AppendRequest : Message
     private LogPosition _previousPosition;
     private LogIndex _commitIndex;
     private ReadOnlyMemory<Entry> _entries;
-    private EntryChunk? _chunk;
+    private EntryChunk? _pinnedChunk;
 
     /// <summary>Creates a message to be filled by an object initializer.</summary>
     public AppendRequest()
@@ -20,8 +20,8 @@ public sealed class AppendRequest : Message
     }
 
     [SetsRequiredMembers]
-    internal AppendRequest(RaftOptions sender)
-        : base(MessageKind.AppendRequest, sender)
+    internal AppendRequest(RaftOptions senderOptions)
+        : base(MessageKind.AppendRequest, senderOptions)
     {
     }
 
@@ -40,13 +40,13 @@ public sealed class AppendRequest : Message
         _previousPosition = previousPosition;
         _commitIndex = commitIndex;
         _entries = slice.Entries;
-        _chunk = slice.Chunk;
+        _pinnedChunk = slice.Chunk;
     }
 
     internal void ReleaseEntries()
     {
-        _chunk?.Unpin();
-        _chunk = null;
+        _pinnedChunk?.Unpin();
+        _pinnedChunk = null;
         _entries = default;
     }
 }

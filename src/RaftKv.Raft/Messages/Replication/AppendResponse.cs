@@ -14,8 +14,8 @@ public sealed class AppendResponse : Message
     }
 
     [SetsRequiredMembers]
-    internal AppendResponse(RaftOptions sender)
-        : base(MessageKind.AppendResponse, sender)
+    internal AppendResponse(RaftOptions senderOptions)
+        : base(MessageKind.AppendResponse, senderOptions)
     {
     }
 

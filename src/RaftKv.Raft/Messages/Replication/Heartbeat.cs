@@ -16,8 +16,8 @@ public sealed class Heartbeat : Message
     }
 
     [SetsRequiredMembers]
-    internal Heartbeat(RaftOptions sender)
-        : base(MessageKind.Heartbeat, sender)
+    internal Heartbeat(RaftOptions senderOptions)
+        : base(MessageKind.Heartbeat, senderOptions)
     {
     }
 

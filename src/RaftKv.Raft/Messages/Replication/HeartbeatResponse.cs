@@ -14,8 +14,8 @@ public sealed class HeartbeatResponse : Message
     }
 
     [SetsRequiredMembers]
-    internal HeartbeatResponse(RaftOptions sender)
-        : base(MessageKind.HeartbeatResponse, sender)
+    internal HeartbeatResponse(RaftOptions senderOptions)
+        : base(MessageKind.HeartbeatResponse, senderOptions)
     {
     }
 

@@ -26,7 +26,7 @@ public sealed class StoreBackup : IDisposable
         _store = store;
         _reader = store.BeginBackup(out MetaPage meta);
         _meta = meta;
-        meta.Write(_metaArea.AsSpan((int)(meta.CheckpointSequence % 2) * MetaPage.MetaPageStrideBytes));
+        meta.Encode(_metaArea.AsSpan((int)(meta.CheckpointSequence % 2) * MetaPage.MetaPageStrideBytes));
         Length = Math.Max(store.File.OffsetOf(meta.PageCount), PageFile.MetaAreaBytes);
         Position = new StorePosition(meta.MetaFields[MvccMetaFieldIndex.AppliedTerm], meta.MetaFields[MvccMetaFieldIndex.AppliedIndex]);
         Revision = meta.MetaFields[MvccMetaFieldIndex.RevisionMinusOne] + 1;
@@ -77,9 +77,9 @@ public sealed class StoreBackup : IDisposable
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         var checker = new TreeChecker(_store, _reader, _meta.PageCount)
         {
-            OnPageReached = reached =>
+            OnPageReached = reachedPageCount =>
             {
-                if (reached % PagesPerProgressReport == 0)
+                if (reachedPageCount % PagesPerProgressReport == 0)
                     progress?.Invoke();
             },
         };
@@ -88,9 +88,9 @@ public sealed class StoreBackup : IDisposable
         {
             FreeListCodec.Read(_store.File, _meta, []);
         }
-        catch (StorageCorruptException damage)
+        catch (StorageCorruptException corruption)
         {
-            checker.Report(damage.Message);
+            checker.ReportDefect(corruption.Message);
         }
         return checker.Defects;
     }

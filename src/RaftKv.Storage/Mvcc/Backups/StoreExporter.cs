@@ -4,10 +4,10 @@ namespace RaftKv.Storage.Mvcc;
 /// The bytes that a backup or a state transfer carries: a dump of a checkpoint, or its file. <see cref="StoreImporter"/> reads both.
 /// </summary>
 /// <param name="backup">The checkpoint, which this instance disposes of.</param>
-/// <param name="isDump">Whether to export a dump. Earlier releases can read only the file.</param>
-internal sealed class StoreExporter(StoreBackup backup, bool isDump) : IDisposable
+/// <param name="exportsDump">Whether to export a dump. Earlier releases can read only the file.</param>
+internal sealed class StoreExporter(StoreBackup backup, bool exportsDump) : IDisposable
 {
-    private readonly DumpGenerator? _dumpGenerator = isDump ? backup.OpenDump() : null;
+    private readonly DumpGenerator? _dumpGenerator = exportsDump ? backup.OpenDump() : null;
     private bool _isDisposed;
 
     public StoreBackup Backup => backup;
@@ -28,7 +28,7 @@ internal sealed class StoreExporter(StoreBackup backup, bool isDump) : IDisposab
 
     /// <summary>Verifies the pages that <see cref="Read"/> has copied unchecked. A dump has none.</summary>
     /// <inheritdoc cref="StoreBackup.FindDefects"/>
-    public IReadOnlyList<string> FindDefects(Action? progress) => _dumpGenerator is null ? backup.FindDefects(progress) : [];
+    public IReadOnlyList<string> FindDefects(Action? onProgress) => _dumpGenerator is null ? backup.FindDefects(onProgress) : [];
 
     public void Dispose()
     {

@@ -30,7 +30,7 @@ internal sealed class StoreImporter(IStorageDirectory directory, long length = 0
         if (_dumpLoader is null)
             GetOrBeginFileRestore().Write(_offset, bytes);
         else
-            _dumpLoader.Write(bytes);
+            _dumpLoader.LoadChunk(bytes);
         _offset += bytes.Length;
     }
 

@@ -9,15 +9,16 @@ internal static class StoreRebuilder
     /// <param name="transaction">The state to copy.</param>
     /// <param name="directory">The directory for the copy.</param>
     /// <param name="temporaryName">The name of the copy's file. An existing file is replaced.</param>
-    /// <param name="progress">Called after each 256 KiB of data. It may throw to cancel the copy. May be null.</param>
+    /// <param name="onProgress">Called after each 256 KiB of data. It may throw to cancel the copy. May be null.</param>
     /// <exception cref="StorageCorruptException">A page of the source is damaged.</exception>
     public static StoreRestore CopyToTemporaryFile(
-        MvccReadTransaction transaction, IStorageDirectory directory, string temporaryName, Action? progress = null)
+        MvccReadTransaction transaction, IStorageDirectory directory, string temporaryName, Action? onProgress = null)
     {
-        VersionReader versions = transaction.Versions;
-        DumpEntryScanner scanner = new(versions);
-        using StoreFileBuilder builder = new(directory, temporaryName, new DumpHeader(versions.Reader.File.PageSizeBytes, versions.MetaFields));
-        for (DumpEntryScanner.Position? nextPosition = DumpEntryScanner.StartPosition; nextPosition is not null; progress?.Invoke())
+        VersionReader versionReader = transaction.VersionReader;
+        DumpEntryScanner scanner = new(versionReader);
+        using StoreFileBuilder builder = new(
+            directory, temporaryName, new DumpHeader(versionReader.PageReader.File.PageSizeBytes, versionReader.MetaFields));
+        for (DumpEntryScanner.Position? nextPosition = DumpEntryScanner.StartPosition; nextPosition is not null; onProgress?.Invoke())
             builder.Add(scanner.ReadBlockEntries(nextPosition, out nextPosition));
         builder.FlushAndClose();
         return StoreRestore.FromVerifiedFile(directory, temporaryName);

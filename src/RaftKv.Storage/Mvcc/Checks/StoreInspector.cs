@@ -17,7 +17,7 @@ public static class StoreInspector
     public static StoreInspection Inspect(IStorageDirectory directory)
     {
         using UncompressedStoreDirectory uncompressedDirectory = OpenUncompressed(directory, onDamage: null);
-        using TreeStore store = TreeStore.OpenExisting(uncompressedDirectory.Files, MvccStore.FileName, CacheBytes);
+        using TreeStore store = TreeStore.OpenExisting(uncompressedDirectory.StoreDirectory, MvccStore.FileName, CacheBytes);
         MetaPage meta = store.LastCheckpoint;
         long[] metaFields = meta.MetaFields;
         return new StoreInspection(
@@ -41,7 +41,7 @@ public static class StoreInspector
     {
         List<string> damageMessages = [];
         using UncompressedStoreDirectory uncompressedDirectory = OpenUncompressed(directory, (damage, _) => damageMessages.Add(damage.Message));
-        using TreeStore store = TreeStore.OpenExisting(uncompressedDirectory.Files, MvccStore.FileName, CacheBytes);
+        using TreeStore store = TreeStore.OpenExisting(uncompressedDirectory.StoreDirectory, MvccStore.FileName, CacheBytes);
         CheckReport report = new StoreIntegrityChecker(store, progress).Run();
         return new CheckReport(
             [.. damageMessages.Take(TreeChecker.DefectsMax), .. report.Defects], report.PagesReachable, report.PagesFree, report.Pages);

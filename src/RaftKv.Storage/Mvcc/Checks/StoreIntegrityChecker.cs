@@ -30,7 +30,7 @@ internal sealed class StoreIntegrityChecker(TreeStore store, Action<StoreProgres
             for (uint page = store.File.FirstDataPageNumber; page < freePages.PageCount && checker.Defects.Count < TreeChecker.DefectsMax; page++)
             {
                 if (freePages[page] == checker.ReachedPages[page])
-                    checker.Report(freePages[page] ? $"page {page} is both free and in use" : $"page {page} is neither used nor free");
+                    checker.ReportDefect(freePages[page] ? $"page {page} is both free and in use" : $"page {page} is neither used nor free");
             }
             progress?.Invoke(new StoreProgress(reachedPageCount, usedPageCount));
             return new CheckReport(checker.Defects, reachedPageCount, freePages.SetBitCount, pageCount);

@@ -31,10 +31,10 @@ internal sealed class CompressedBlockReader(long offset)
     /// <param name="bytes">The next bytes of the stream. The call advances them.</param>
     /// <param name="uncompressed">The block's data, valid until the next call.</param>
     /// <exception cref="InvalidDataException">The block at <see cref="NextBlockOffset"/> is damaged.</exception>
-    public bool TryRead(ref ReadOnlySpan<byte> bytes, out ReadOnlyMemory<byte> uncompressed)
+    public bool TryReadBlock(ref ReadOnlySpan<byte> bytes, out ReadOnlyMemory<byte> uncompressed)
     {
         uncompressed = default;
-        if (!TryBufferToLength(ref bytes, CompressedBlockWriter.HeaderBytes))
+        if (!TryFillBufferTo(ref bytes, CompressedBlockWriter.HeaderBytes))
             return false;
         ReadOnlySpan<byte> header = _receivedBytes.WrittenSpan;
         int storedLength = BinaryPrimitives.ReadInt32LittleEndian(header);
@@ -46,7 +46,7 @@ internal sealed class CompressedBlockReader(long offset)
         if (storedLength <= 0 || storedLength > uncompressedLength
             || uncompressedLength > (isCompressed ? CompressedBlockWriter.CompressionInputBytesMax : UncompressedBytesMax))
             throw new InvalidDataException($"a block of {storedLength} bytes claims to hold {uncompressedLength} bytes");
-        if (!TryBufferToLength(ref bytes, CompressedBlockWriter.HeaderBytes + storedLength))
+        if (!TryFillBufferTo(ref bytes, CompressedBlockWriter.HeaderBytes + storedLength))
             return false;
         ReadOnlyMemory<byte> storedBytes = _receivedBytes.WrittenMemory[CompressedBlockWriter.HeaderBytes..];
         if (Crc32C.Compute(storedBytes.Span) != checksum)
@@ -60,7 +60,7 @@ internal sealed class CompressedBlockReader(long offset)
         return true;
     }
 
-    private bool TryBufferToLength(ref ReadOnlySpan<byte> bytes, int length)
+    private bool TryFillBufferTo(ref ReadOnlySpan<byte> bytes, int length)
     {
         int count = Math.Clamp(length - _receivedBytes.WrittenCount, 0, bytes.Length);
         if (count > 0)

@@ -13,13 +13,13 @@ internal static class DumpEntryValidator
     public static bool IsValid(in DumpEntry entry, out bool embedsPreviousVersion)
     {
         embedsPreviousVersion = false;
-        bool isEmpty = entry.ValueHeader.IsEmpty && entry.Value.IsEmpty;
+        bool isCellEmpty = entry.ValueHeader.IsEmpty && entry.Value.IsEmpty;
         return entry.Key.Length is > 0 and <= TreeLimits.KeyBytesMax && entry.TreeId switch
         {
             MvccTreeId.Keys => entry.Key.Length <= MvccStore.KeyBytesMax && IsVersionHeader(entry.ValueHeader),
-            MvccTreeId.History => HistoryKeyCodec.IsValid(entry.Key) && (isEmpty || IsVersionHeader(entry.ValueHeader)),
+            MvccTreeId.History => HistoryKeyCodec.IsValid(entry.Key) && (isCellEmpty || IsVersionHeader(entry.ValueHeader)),
             MvccTreeId.Revisions => entry.Key.Length == HistoryKeyCodec.RevisionSuffixBytes && IsValidChange(entry, out embedsPreviousVersion),
-            MvccTreeId.Leases => entry.Key.Length > LeaseIndex.LeaseIdBytes && isEmpty,
+            MvccTreeId.Leases => entry.Key.Length > LeaseIndex.LeaseIdBytes && isCellEmpty,
             _ => entry.ValueHeader.IsEmpty,
         };
     }

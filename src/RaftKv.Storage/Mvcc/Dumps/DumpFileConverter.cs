@@ -19,7 +19,7 @@ internal static class DumpFileConverter
         {
             file.ReadExactly(0, magic);
         }
-        catch (StorageException unreadable) when (unreadable is StorageCorruptException or StorageIoException)
+        catch (StorageException readError) when (readError is StorageCorruptException or StorageIoException)
         {
             // The caller treats the file as a store, and reports or survives the loss of its first meta page.
             return false;
@@ -56,14 +56,14 @@ internal static class DumpFileConverter
             try
             {
                 for (; offset < dump.Length; offset += ReadBufferBytes)
-                    loader.Write(Read(dump, offset, buffer));
+                    loader.LoadChunk(ReadChunk(dump, offset, buffer));
                 loader.ThrowIfIncomplete();
                 startOffset = null;
             }
-            catch (StorageCorruptException damage) when (onDamage is not null && loader.CurrentTreeId is { } treeId)
+            catch (StorageCorruptException corruption) when (onDamage is not null && loader.CurrentTreeId is { } treeId)
             {
-                onDamage(damage, treeId);
-                startOffset = FindNextBlockOffset(dump, damage.Offset + 1, buffer);
+                onDamage(corruption, treeId);
+                startOffset = FindNextBlockOffset(dump, corruption.Offset + 1, buffer);
                 loader.SkipToBlockAt(startOffset ?? dump.Length);
             }
         }
@@ -74,7 +74,7 @@ internal static class DumpFileConverter
     {
         for (long offset = startOffset; offset < dump.Length; offset += ReadBufferBytes - CompressedBlockWriter.HeaderBytes)
         {
-            ReadOnlySpan<byte> bytes = Read(dump, offset, buffer);
+            ReadOnlySpan<byte> bytes = ReadChunk(dump, offset, buffer);
             for (int bufferOffset = 0; bufferOffset <= bytes.Length - CompressedBlockWriter.HeaderBytes; bufferOffset++)
             {
                 if (CompressedBlockReader.StartsWithValidHeader(bytes[bufferOffset..], offset + bufferOffset))
@@ -84,7 +84,7 @@ internal static class DumpFileConverter
         return null;
     }
 
-    private static ReadOnlySpan<byte> Read(IStorageFile dump, long offset, byte[] buffer)
+    private static ReadOnlySpan<byte> ReadChunk(IStorageFile dump, long offset, byte[] buffer)
     {
         Span<byte> bytes = buffer.AsSpan(0, (int)Math.Min(buffer.Length, dump.Length - offset));
         dump.ReadExactly(offset, bytes);

@@ -32,7 +32,7 @@ internal sealed class DumpGenerator : IDisposable
     {
         ReaderRegistry readers = new();
         _cache = new TreePageCache(store.File, readers, CacheBytes);
-        _reader = new PageReader(_cache, readers, readers.Acquire());
+        _reader = new PageReader(_cache, readers, readers.AcquireSlot());
         _scanner = new DumpEntryScanner(new VersionReader(store, _reader, checkpoint.Trees, checkpoint.MetaFields));
         byte[] header = new DumpHeader(checkpoint.PageSizeBytes, checkpoint.MetaFields).Encode();
         _block = _preamble = [.. DumpHeader.Magic, .. _blockWriter.EncodeBlock(header, DumpHeader.Magic.Length).Span];

@@ -3,7 +3,7 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>The first block of a dump: the store's page size and marks.</summary>
+/// <summary>The first block of a dump: the store's page size and meta fields.</summary>
 internal sealed class DumpHeader(int pageSizeBytes, long[] metaFields)
 {
     // The last mark counts the pages of the source's file.
@@ -39,7 +39,7 @@ internal sealed class DumpHeader(int pageSizeBytes, long[] metaFields)
                 return null;
             matchedMagicBytes += count;
             ReadOnlySpan<byte> remainingBytes = chunk.Span[count..];
-            if (blockReader.TryRead(ref remainingBytes, out ReadOnlyMemory<byte> block))
+            if (blockReader.TryReadBlock(ref remainingBytes, out ReadOnlyMemory<byte> block))
                 return Decode(block.Span);
         }
         throw new InvalidDataException("it ends before its first block");

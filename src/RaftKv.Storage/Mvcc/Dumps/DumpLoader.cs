@@ -4,9 +4,9 @@ namespace RaftKv.Storage.Mvcc;
 
 /// <summary>Builds a store file from the bytes of a dump, as they arrive.</summary>
 /// <param name="directory">The directory for the new file.</param>
-/// <param name="name">The new file's temporary name.</param>
+/// <param name="temporaryName">The new file's temporary name.</param>
 /// <param name="sourceName">The name of the dump in errors.</param>
-internal sealed class DumpLoader(IStorageDirectory directory, string name, string sourceName) : IDisposable
+internal sealed class DumpLoader(IStorageDirectory directory, string temporaryName, string sourceName) : IDisposable
 {
     private CompressedBlockReader _blockReader = new(DumpHeader.Magic.Length);
     private StoreFileBuilder? _builder;
@@ -16,22 +16,22 @@ internal sealed class DumpLoader(IStorageDirectory directory, string name, strin
 
     /// <summary>Loads the next bytes. The first call begins after <see cref="DumpHeader.Magic"/>.</summary>
     /// <exception cref="StorageCorruptException">The dump is damaged.</exception>
-    public void Write(ReadOnlySpan<byte> bytes)
+    public void LoadChunk(ReadOnlySpan<byte> bytes)
     {
         long offset = _blockReader.NextBlockOffset;
         try
         {
-            for (; _blockReader.TryRead(ref bytes, out ReadOnlyMemory<byte> block); offset = _blockReader.NextBlockOffset)
+            for (; _blockReader.TryReadBlock(ref bytes, out ReadOnlyMemory<byte> block); offset = _blockReader.NextBlockOffset)
             {
                 if (_builder is null)
-                    _builder = new StoreFileBuilder(directory, name, DumpHeader.Decode(block.Span));
+                    _builder = new StoreFileBuilder(directory, temporaryName, DumpHeader.Decode(block.Span));
                 else
                     _builder.Add(block.Span);
             }
         }
-        catch (InvalidDataException damage)
+        catch (InvalidDataException corruption)
         {
-            throw new StorageCorruptException(sourceName, offset, $"the copy is damaged: {damage.Message}");
+            throw new StorageCorruptException(sourceName, offset, $"the copy is damaged: {corruption.Message}");
         }
         catch (StorageFullException)
         {

@@ -16,9 +16,9 @@ internal sealed class StoreFileBuilder : IDisposable
     private readonly TreeTransaction _transaction;
     private readonly FragmentBulkLoader _fragmentLoader;
     private readonly byte[] _cellBuffer;
-    private TreeBulkLoader? _loader;
+    private TreeBulkLoader? _treeLoader;
     private long _writeBackOffset;
-    private bool _isWriting = true;
+    private bool _isTransactionOpen = true;
 
     /// <summary>Creates the file, and replaces any leftover of an earlier attempt.</summary>
     public StoreFileBuilder(IStorageDirectory directory, string name, DumpHeader header)
@@ -29,7 +29,7 @@ internal sealed class StoreFileBuilder : IDisposable
         _transaction = _store.BeginWrite();
         header.MetaFields.CopyTo(_transaction.MetaFields);
         _transaction.MetaFields[MvccMetaFieldIndex.EmbeddedVersionCount] = _transaction.MetaFields[MetaPage.HasUnpackedValuesFieldIndex] = 0;
-        _store.Writer.ValueWriter.Loader = _fragmentLoader = new FragmentBulkLoader(_store.Pages, _transaction);
+        _store.Writer.ValueWriter.FragmentLoader = _fragmentLoader = new FragmentBulkLoader(_store.PageManager, _transaction);
         _cellBuffer = new byte[header.PageSizeBytes];
     }
 
@@ -47,13 +47,13 @@ internal sealed class StoreFileBuilder : IDisposable
                 || entry.TreeId is > MvccTreeId.Blobs and not DumpEntry.EndMarkerTreeId)
                 throw new InvalidDataException($"the entries are out of order: tree {entry.TreeId} follows tree {CurrentTreeId}");
             if (entry.TreeId > CurrentTreeId)
-                EndTree();
+                CompleteCurrentTree();
             CurrentTreeId = entry.TreeId;
             if (CurrentTreeId != DumpEntry.EndMarkerTreeId)
                 Add(entry);
         }
         // The disk works while the next entries arrive, so the final flush has little left to do.
-        IStorageFile file = _store.File.File;
+        IStorageFile file = _store.File.StorageFile;
         if (file.Length - _writeBackOffset < WriteBackIntervalBytes)
             return;
         file.BeginWriteBack(_writeBackOffset, file.Length - _writeBackOffset);
@@ -63,56 +63,56 @@ internal sealed class StoreFileBuilder : IDisposable
     /// <summary>Makes the file durable, and closes it.</summary>
     public void FlushAndClose()
     {
-        EndTree();
+        CompleteCurrentTree();
         _fragmentLoader.Complete();
         _store.Commit(_transaction);
-        _isWriting = false;
+        _isTransactionOpen = false;
         _fragmentLoader.Dispose();
         _store.Checkpoint();
         _store.Dispose();
     }
 
     /// <summary>Frees the disk space of an incomplete file. Its name is left alone, because a later attempt may already be using it.</summary>
-    public void Discard() => _store.File.File.SetLength(0);
+    public void Discard() => _store.File.StorageFile.SetLength(0);
 
     public void Dispose()
     {
-        _loader?.Dispose();
-        _loader = null;
-        if (_isWriting)
+        _treeLoader?.Dispose();
+        _treeLoader = null;
+        if (_isTransactionOpen)
         {
             _fragmentLoader.Dispose();
             _store.Rollback(_transaction);
         }
-        _isWriting = false;
+        _isTransactionOpen = false;
         _store.Dispose();
     }
 
-    private void EndTree()
+    private void CompleteCurrentTree()
     {
-        _loader?.Complete();
-        _loader?.Dispose();
-        _loader = null;
+        _treeLoader?.Complete();
+        _treeLoader?.Dispose();
+        _treeLoader = null;
     }
 
     private void Add(in DumpEntry entry)
     {
-        _loader ??= new TreeBulkLoader(_store.Pages, _transaction, CurrentTreeId);
-        if (_loader.EntryCount > 0 && entry.Key.SequenceCompareTo(_loader.LastKey) <= 0)
+        _treeLoader ??= new TreeBulkLoader(_store.PageManager, _transaction, CurrentTreeId);
+        if (_treeLoader.EntryCount > 0 && entry.Key.SequenceCompareTo(_treeLoader.LastKey) <= 0)
             throw new InvalidDataException($"the keys of tree {CurrentTreeId} are out of order");
         if (!DumpEntryValidator.IsValid(entry, out bool embedsPreviousVersion))
             throw new InvalidDataException($"an entry of tree {CurrentTreeId} is malformed");
-        int capacity = DumpEntryValidator.CellBytesMax(entry, _store.PageSizeBytes);
-        bool isOverflow = entry.ValueHeader.Length + entry.Value.Length > capacity;
-        int length = entry.ValueHeader.Length + (isOverflow ? OverflowReference.SizeBytes : entry.Value.Length);
-        if (length > capacity)
+        int cellBytesMax = DumpEntryValidator.CellBytesMax(entry, _store.PageSizeBytes);
+        bool isOverflow = entry.ValueHeader.Length + entry.Value.Length > cellBytesMax;
+        int cellLength = entry.ValueHeader.Length + (isOverflow ? OverflowReference.SizeBytes : entry.Value.Length);
+        if (cellLength > cellBytesMax)
             throw new InvalidDataException($"an entry of tree {CurrentTreeId} does not fit in a page");
         entry.ValueHeader.CopyTo(_cellBuffer);
         if (isOverflow)
             _store.Writer.WriteOutOfCellValue(_transaction, entry.Value).Write(_cellBuffer.AsSpan(entry.ValueHeader.Length));
         else
             entry.Value.CopyTo(_cellBuffer.AsSpan(entry.ValueHeader.Length));
-        _loader.Add(entry.Key, _cellBuffer.AsSpan(0, length), isOverflow);
+        _treeLoader.Add(entry.Key, _cellBuffer.AsSpan(0, cellLength), isOverflow);
         _transaction.MetaFields[MvccMetaFieldIndex.EmbeddedVersionCount] += embedsPreviousVersion ? 1 : 0;
     }
 }

@@ -7,10 +7,10 @@ internal sealed class UncompressedStoreDirectory : IDisposable
 {
     private readonly DirectoryInfo? _temporaryFolder;
 
-    private UncompressedStoreDirectory(IStorageDirectory files, DirectoryInfo? temporaryFolder) =>
-        (Files, _temporaryFolder) = (files, temporaryFolder);
+    private UncompressedStoreDirectory(IStorageDirectory storeDirectory, DirectoryInfo? temporaryFolder) =>
+        (StoreDirectory, _temporaryFolder) = (storeDirectory, temporaryFolder);
 
-    public IStorageDirectory Files { get; }
+    public IStorageDirectory StoreDirectory { get; }
 
     /// <param name="directory">The directory whose <c>store.db</c> is a store or a dump. It is not changed.</param>
     /// <param name="onDamage">See <see cref="DumpFileConverter.ConvertToStore"/>.</param>
@@ -18,12 +18,12 @@ internal sealed class UncompressedStoreDirectory : IDisposable
     {
         if (!DumpFileConverter.IsDump(directory, MvccStore.FileName))
             return new UncompressedStoreDirectory(directory, null);
-        DirectoryInfo temporaryFolder = CreateFolder();
+        DirectoryInfo temporaryFolder = CreateTemporaryFolder();
         UncompressedStoreDirectory uncompressedDirectory = new(OsDirectory.Open(temporaryFolder.FullName), temporaryFolder);
         try
         {
             using IStorageFile dump = directory.Open(MvccStore.FileName);
-            DumpFileConverter.ConvertToStore(dump, uncompressedDirectory.Files, MvccStore.FileName, onDamage);
+            DumpFileConverter.ConvertToStore(dump, uncompressedDirectory.StoreDirectory, MvccStore.FileName, onDamage);
             return uncompressedDirectory;
         }
         catch
@@ -37,11 +37,11 @@ internal sealed class UncompressedStoreDirectory : IDisposable
     {
         if (_temporaryFolder is null)
             return;
-        Files.Dispose();
+        StoreDirectory.Dispose();
         RetryingFileOperations.DeleteDirectory(_temporaryFolder.FullName);
     }
 
-    private static DirectoryInfo CreateFolder()
+    private static DirectoryInfo CreateTemporaryFolder()
     {
         try
         {

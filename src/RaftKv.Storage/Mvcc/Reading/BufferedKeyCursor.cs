@@ -2,15 +2,15 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Iterates in key order over the keys that have a waiting version, by merging the two trees that list them.</summary>
-/// <param name="versions">The view to read.</param>
+/// <summary>Iterates in key order over the keys that have a buffered version, by merging the two trees that list them.</summary>
+/// <param name="versionReader">The view to read.</param>
 /// <param name="recentOnly">Whether to read only <see cref="MvccTreeId.BufferedKeys"/>.</param>
-internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly = false)
+internal sealed class BufferedKeyCursor(VersionReader versionReader, bool recentOnly = false)
 {
-    private readonly SingleTreeCursor _recentCursor = new(versions, MvccTreeId.BufferedKeys);
-    private readonly SingleTreeCursor _olderCursor = new(versions, MvccTreeId.OlderBufferedKeys);
+    private readonly SingleTreeCursor _recentCursor = new(versionReader, MvccTreeId.BufferedKeys);
+    private readonly SingleTreeCursor _olderCursor = new(versionReader, MvccTreeId.OlderBufferedKeys);
     private SingleTreeCursor? _currentCursor;    // the cursor that has the current key; null after the last key
-    private bool _hasBegun;
+    private bool _isPositioned;
 
     public bool IsValid => _currentCursor is not null;
 
@@ -21,7 +21,8 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly 
     public ReadOnlySpan<byte> Generation => _currentCursor!.Generation;
 
     /// <summary>The current key's newest version. It is valid until the reader's access ends.</summary>
-    public ReadOnlySpan<byte> NewestVersionBytes => BufferedVersionLookup.GetFromGeneration(versions.Reader, versions.Trees, Key, Generation);
+    public ReadOnlySpan<byte> NewestVersionBytes =>
+        BufferedVersionLookup.GetFromGeneration(versionReader.PageReader, versionReader.Trees, Key, Generation);
 
     public void SeekAtLeast(ReadOnlySpan<byte> key)
     {
@@ -37,12 +38,12 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly 
         SelectCursorWithSmallerKey();
     }
 
-    /// <summary>Advances to a key, and returns whether the key has a waiting version. Successive calls must pass ascending keys.</summary>
-    public bool AdvanceTo(ReadOnlySpan<byte> key)
+    /// <summary>Advances to a key, and returns whether the key has a buffered version. Successive calls must pass ascending keys.</summary>
+    public bool TryAdvanceToKey(ReadOnlySpan<byte> key)
     {
-        if (!_hasBegun)
+        if (!_isPositioned)
             SeekAtLeast(key);
-        _hasBegun = true;
+        _isPositioned = true;
         while (_currentCursor is not null)
         {
             int comparison = Key.SequenceCompareTo(key);
@@ -63,9 +64,9 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool recentOnly 
         _currentCursor = _currentCursor.IsValid ? _currentCursor : null;
     }
 
-    private sealed class SingleTreeCursor(VersionReader versions, int treeId)
+    private sealed class SingleTreeCursor(VersionReader versionReader, int treeId)
     {
-        private readonly TreeCursor _cursor = new(versions.Reader, versions.Trees[treeId].Root);
+        private readonly TreeCursor _cursor = new(versionReader.PageReader, versionReader.Trees[treeId].Root);
         private readonly byte[] _generation = new byte[BufferedVersionLookup.GenerationPrefixBytes];
         private byte[] _key = [];
         private int _keyLength;

@@ -7,23 +7,23 @@ namespace RaftKv.Storage.Mvcc;
 /// A version is stored with the later change that replaced it. The scan therefore reads ahead, and gives each replaced version to the change that
 /// created it. Only each key's last change in that window needs a lookup.
 /// </remarks>
-internal sealed class ChangeCursor(VersionReader versions, KeyInterval? keyRange = null)
+internal sealed class ChangeCursor(VersionReader versionReader, KeyInterval? keyRange = null)
 {
     // The initial read-ahead is small, because most scans end after a few changes.
     private const int ReadAheadChangesMin = 8;
     private const int ReadAheadChangesMax = 128;
     private const int NoIndex = -1;
 
-    private readonly TreeCursor _revisions = new(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
-    private readonly PastVersionFinder _finder = new(versions);
+    private readonly TreeCursor _revisionsCursor = new(versionReader.PageReader, versionReader.Trees[MvccTreeId.Revisions].Root);
+    private readonly PastVersionFinder _pastVersionFinder = new(versionReader);
     private ReadAheadChange[] _changes = [];
     private int[] _lastIndexByBucket = [];      // for each hash bucket, the last change with a key in it
     private byte[] _readAheadBuffer = [];
-    private byte[] _key = [];
+    private byte[] _scratch = [];
     private int _usedBytes;
     private int _changeCount;
     private int _currentChangeIndex;
-    private bool _hasMore;
+    private bool _hasUnreadChanges;
 
     // The location of bytes that were copied from a page into the buffer. A length of 0 means none.
     private readonly record struct BufferSlice(int Start, int Length, bool IsOverflow);
@@ -54,9 +54,9 @@ internal sealed class ChangeCursor(VersionReader versions, KeyInterval? keyRange
     /// <summary>Moves to the first change at or after a revision and order.</summary>
     public bool SeekAtLeast(long revision, int subRevision)
     {
-        Span<byte> position = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
-        HistoryKeyCodec.WriteRevisionSuffix(position, revision, subRevision);
-        _hasMore = _revisions.SeekAtLeast(position);
+        Span<byte> revisionKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
+        HistoryKeyCodec.WriteRevisionSuffix(revisionKey, revision, subRevision);
+        _hasUnreadChanges = _revisionsCursor.SeekAtLeast(revisionKey);
         return ReadAhead();
     }
 
@@ -70,7 +70,7 @@ internal sealed class ChangeCursor(VersionReader versions, KeyInterval? keyRange
         // A revision may change a key several times.
         if (change.PreviousVersion.Length > 0 && previous.ModRevision < change.Revision)
             return true;
-        return _finder.TryFindAtOrBefore(Key, (change.Revision - 1, int.MaxValue), out previous) && !previous.IsDeletion;
+        return _pastVersionFinder.TryFindAtOrBefore(Key, (change.Revision - 1, int.MaxValue), out previous) && !previous.IsDeletion;
     }
 
     private bool RangeContains(ReadOnlySpan<byte> key) => keyRange is null || keyRange.Value.Contains(key);
@@ -88,9 +88,9 @@ internal sealed class ChangeCursor(VersionReader versions, KeyInterval? keyRange
             _lastIndexByBucket = new int[_changes.Length];
         }
         _lastIndexByBucket.AsSpan().Fill(NoIndex);
-        for (; _hasMore && _changeCount < _changes.Length; _hasMore = _revisions.MoveNext())
+        for (; _hasUnreadChanges && _changeCount < _changes.Length; _hasUnreadChanges = _revisionsCursor.MoveNext())
         {
-            versions.Reader.Pin();
+            versionReader.PageReader.Pin();
             BufferCurrentChange();
         }
         for (int i = 0; i < _changeCount; i++)
@@ -100,11 +100,11 @@ internal sealed class ChangeCursor(VersionReader versions, KeyInterval? keyRange
 
     private void BufferCurrentChange()
     {
-        Span<byte> position = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
-        _revisions.CopyKey(position);
-        (long revision, int subRevision) = HistoryKeyCodec.ReadRevisionSuffix(position);
-        RevisionsTreeEntry entry = RevisionsTreeEntry.FromCursor(_revisions);
-        ReadOnlySpan<byte> key = entry.CopyKey(versions.Reader, versions.Trees, ref _key);
+        Span<byte> revisionKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
+        _revisionsCursor.CopyKey(revisionKey);
+        (long revision, int subRevision) = HistoryKeyCodec.ReadRevisionSuffix(revisionKey);
+        RevisionsTreeEntry entry = RevisionsTreeEntry.FromCursor(_revisionsCursor);
+        ReadOnlySpan<byte> key = entry.CopyKey(versionReader.PageReader, versionReader.Trees, ref _scratch);
         BufferSlice previousVersion = default;
         int previousIndex = NoIndex;
         if (RangeContains(key))
@@ -141,13 +141,15 @@ internal sealed class ChangeCursor(VersionReader versions, KeyInterval? keyRange
     {
         if (change.Kind == ChangeKind.Delete || change.Version.Length > 0 || !RangeContains(BytesOf(change.Key)))
             return;
-        versions.Reader.Pin();
+        versionReader.PageReader.Pin();
         (long, int) position = (change.Revision, change.SubRevision);
-        change.IsNewestVersionOfKey = versions.TryGetNewest(BytesOf(change.Key), out VersionRecord foundVersion) && foundVersion.Position == position;
+        change.IsNewestVersionOfKey = versionReader.TryGetNewest(BytesOf(change.Key), out VersionRecord foundVersion)
+            && foundVersion.Position == position;
         if (!change.IsNewestVersionOfKey)
-            Invariant.Check(_finder.TryFindAtOrBefore(BytesOf(change.Key), position, out foundVersion) && foundVersion.Position == position);
-        ScratchBuffer.EnsureCapacity(ref _key, VersionRecord.HeaderBytesMax + foundVersion.Value.Length);
-        change.Version = CopyToBuffer(_key.AsSpan(0, foundVersion.Write(_key)), foundVersion.IsValueOverflow);
+            Invariant.Check(
+                _pastVersionFinder.TryFindAtOrBefore(BytesOf(change.Key), position, out foundVersion) && foundVersion.Position == position);
+        ScratchBuffer.EnsureCapacity(ref _scratch, VersionRecord.HeaderBytesMax + foundVersion.Value.Length);
+        change.Version = CopyToBuffer(_scratch.AsSpan(0, foundVersion.Write(_scratch)), foundVersion.IsValueOverflow);
     }
 
     private BufferSlice CopyToBuffer(ReadOnlySpan<byte> bytes, bool isOverflow)

@@ -5,13 +5,13 @@ namespace RaftKv.Storage.Mvcc;
 /// No tree has the compacted versions in revision order, so they are sorted in parts, with one pass over the keys for each part. Long values are not
 /// kept during the sort, and are looked up again afterwards.
 /// </remarks>
-internal sealed class CompactedVersionCursor(VersionReader versions, long liveAtRevision, long sortBytesMax)
+internal sealed class CompactedVersionCursor(VersionReader versionReader, long liveAtRevision, long sortBytesMax)
 {
-    private readonly PastVersionFinder _finder = new(versions);
+    private readonly PastVersionFinder _pastVersionFinder = new(versionReader);
     private readonly BoundedVersionSorter _sorter = new(sortBytesMax);
     private BoundedVersionSorter.Entry _current;
     private int _nextIndex;
-    private bool _hasMoreBatches = versions.CompactedRevision > 0;
+    private bool _hasMoreBatches = versionReader.CompactedRevision > 0;
     private byte[] _scratch = [];
 
     public ReadOnlySpan<byte> Key => _sorter.KeyOf(_current);
@@ -31,33 +31,35 @@ internal sealed class CompactedVersionCursor(VersionReader versions, long liveAt
     {
         if (_current.VersionLength > 0)
             return VersionRecord.Parse(_sorter.EncodedVersionOf(_current), _current.IsOverflow);
-        versions.Reader.Pin();
+        versionReader.PageReader.Pin();
         Invariant.Check(
-            _finder.TryFindAtOrBefore(Key, _current.Position, out VersionRecord foundVersion) && foundVersion.Position == _current.Position);
+            _pastVersionFinder.TryFindAtOrBefore(Key, _current.Position, out VersionRecord foundVersion)
+                && foundVersion.Position == _current.Position);
         return foundVersion;
     }
 
     /// <summary>Copies the next version, which is valid until the next call. No page stays pinned, so the caller may wait between calls.</summary>
     public bool TryCopyNext(out StoredVersion version)
     {
-        versions.Reader.Pin();
+        versionReader.PageReader.Pin();
         try
         {
             bool hasNext = MoveNext();
-            version = hasNext ? versions.CopyToScratch(Key, ReadRecord(), ref _scratch) : default;
+            version = hasNext ? versionReader.CopyToScratch(Key, ReadRecord(), ref _scratch) : default;
             return hasNext;
         }
         finally
         {
-            versions.Reader.Unpin();
+            versionReader.PageReader.Unpin();
         }
     }
 
     private void SortNextBatch()
     {
-        long compactedRevision = versions.CompactedRevision;
+        long compactedRevision = versionReader.CompactedRevision;
         _sorter.Clear();
-        for (RangeAtRevisionCursor cursor = versions.Scan(new KeyInterval(default, new byte[1]), liveAtRevision); cursor.MoveNext();)
+        for (RangeAtRevisionCursor cursor = versionReader.CreateRangeCursor(
+            new KeyInterval(default, new byte[1]), liveAtRevision); cursor.MoveNext();)
         {
             VersionRecord record = cursor.Record;
             if (record.Position.CompareTo(_current.Position) > 0 && record.ModRevision <= compactedRevision)

@@ -6,7 +6,7 @@ namespace RaftKv.Storage.Mvcc;
 
 /// <summary>etcd's HashKV: CRC-32C over "key" and the records of the history in order, as etcd would store them.</summary>
 /// <remarks>Records are checksummed in storage order, because looking them up in revision order would read a page for each.</remarks>
-internal sealed class EtcdHashKvCalculator(VersionReader versions, long memoryBytesMax)
+internal sealed class EtcdHashKvCalculator(VersionReader versionReader, long memoryBytesMax)
 {
     private const int EtcdKeyBytesMax = 18;
     private const int RecordsPerPassMin = 16;
@@ -26,21 +26,22 @@ internal sealed class EtcdHashKvCalculator(VersionReader versions, long memoryBy
     public RevisionStatus TryCompute(long revision, out uint hash)
     {
         hash = 0;
-        long lastRevision = revision <= 0 ? versions.Revision : revision;
-        RevisionStatus status = versions.StatusOf(lastRevision);
+        long lastRevision = revision <= 0 ? versionReader.Revision : revision;
+        RevisionStatus status = versionReader.StatusOf(lastRevision);
         if (status != RevisionStatus.Ok)
             return status;
         // Of the compacted versions, hash those that were still current at the requested revision. If no key existed then, etcd hashes what its
         // compaction left. Do the same, whether or not the sweep has run here.
-        bool hasAnyKey = versions.Scan(new KeyInterval(default, new byte[1]), lastRevision).MoveNext();
+        bool hasAnyKey = versionReader.CreateRangeCursor(new KeyInterval(default, new byte[1]), lastRevision).MoveNext();
         hash = Crc32C.Compute("key"u8);
         do
-            new StorageOrderVersionWalker(versions).Walk(hasAnyKey ? lastRevision : versions.CompactedRevision, lastRevision, Add);
+            new StorageOrderVersionWalker(versionReader).Walk(
+                hasAnyKey ? lastRevision : versionReader.CompactedRevision, lastRevision, AddVersionChecksum);
         while (_combiner.AppendPassToChecksum(ref hash));
         return RevisionStatus.Ok;
     }
 
-    private void Add(ReadOnlySpan<byte> key, in VersionRecord version)
+    private void AddVersionChecksum(ReadOnlySpan<byte> key, in VersionRecord version)
     {
         // Skip records outside this pass, so that each value is read about once instead of in every pass.
         if (!_combiner.IsInCurrentPass(version.Position))
@@ -72,29 +73,29 @@ internal sealed class EtcdHashKvCalculator(VersionReader versions, long memoryBy
             _etcdValue[length++] = 5 << 3 | 2;
             WriteVarint(ref length, (ulong)valueLength);
             Span<byte> value = _etcdValue.AsSpan(length, valueLength);
-            record.CopyValue(versions.Reader, versions.Trees, value);
+            record.CopyValue(versionReader.PageReader, versionReader.Trees, value);
             length = TransientMatcher?.IsTransient(key, value) == true ? startOffset : length + valueLength;
         }
         WriteNumberField(ref length, 6, record.LeaseId);
     }
 
-    private void WriteBytesField(ref int length, int field, ReadOnlySpan<byte> bytes)
+    private void WriteBytesField(ref int length, int fieldNumber, ReadOnlySpan<byte> bytes)
     {
         if (bytes.IsEmpty)
             return;
         EnsureValueCapacity(length + bytes.Length + 16);
-        _etcdValue[length++] = (byte)(field << 3 | 2);
+        _etcdValue[length++] = (byte)(fieldNumber << 3 | 2);
         WriteVarint(ref length, (ulong)bytes.Length);
         bytes.CopyTo(_etcdValue.AsSpan(length));
         length += bytes.Length;
     }
 
-    private void WriteNumberField(ref int length, int field, long number)
+    private void WriteNumberField(ref int length, int fieldNumber, long number)
     {
         if (number == 0)
             return;
         EnsureValueCapacity(length + 16);
-        _etcdValue[length++] = (byte)(field << 3);
+        _etcdValue[length++] = (byte)(fieldNumber << 3);
         WriteVarint(ref length, (ulong)number);
     }
 

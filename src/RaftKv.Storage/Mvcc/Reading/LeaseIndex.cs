@@ -16,28 +16,28 @@ internal static class LeaseIndex
     }
 
     public static IReadOnlyList<ReadOnlyMemory<byte>> KeysOf(
-        VersionReader versions, long leaseId, ReadOnlySpan<byte> from = default, long bytesMax = long.MaxValue)
+        VersionReader versionReader, long leaseId, ReadOnlySpan<byte> fromKey = default, long bytesMax = long.MaxValue)
     {
         var keys = new List<ReadOnlyMemory<byte>>();
-        var startKey = new byte[LeaseIdBytes + from.Length];
-        EncodeIndexKey(startKey, leaseId, from);
-        versions.Reader.Pin();
+        var startKey = new byte[LeaseIdBytes + fromKey.Length];
+        EncodeIndexKey(startKey, leaseId, fromKey);
+        versionReader.PageReader.Pin();
         try
         {
-            var cursor = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Leases].Root);
+            var cursor = new TreeCursor(versionReader.PageReader, versionReader.Trees[MvccTreeId.Leases].Root);
             for (bool hasEntry = cursor.SeekAtLeast(startKey); hasEntry && bytesMax > 0; hasEntry = cursor.MoveNext())
             {
-                byte[] key = cursor.CopyKey();
-                if (!key.AsSpan(0, LeaseIdBytes).SequenceEqual(startKey.AsSpan(0, LeaseIdBytes)))
+                byte[] indexKey = cursor.CopyKey();
+                if (!indexKey.AsSpan(0, LeaseIdBytes).SequenceEqual(startKey.AsSpan(0, LeaseIdBytes)))
                     break;
-                keys.Add(key.AsMemory(LeaseIdBytes));
-                bytesMax -= key.Length;
+                keys.Add(indexKey.AsMemory(LeaseIdBytes));
+                bytesMax -= indexKey.Length;
             }
             return keys;
         }
         finally
         {
-            versions.Reader.Unpin();
+            versionReader.PageReader.Unpin();
         }
     }
 }

@@ -22,7 +22,7 @@ internal sealed class MvccSliceHasher : IDisposable
     // The size of the input buffer. Most inputs are numbers, and a hash call for each would cost more than the hashing.
     private const int BufferBytes = 4096;
 
-    private readonly VersionReader _versions;
+    private readonly VersionReader _versionReader;
     private readonly long _sliceBytesMax;
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly byte[] _buffer = GC.AllocateUninitializedArray<byte>(BufferBytes);
@@ -30,21 +30,21 @@ internal sealed class MvccSliceHasher : IDisposable
     private byte[] _valueBuffer = [];
     private long _sliceBytesLeft;
 
-    public MvccSliceHasher(VersionReader versions, long bytesMax) => (_versions, _sliceBytesMax) = (versions, bytesMax);
+    public MvccSliceHasher(VersionReader versionReader, long bytesMax) => (_versionReader, _sliceBytesMax) = (versionReader, bytesMax);
 
     /// <summary>Hashes one slice.</summary>
-    /// <param name="from">The slice's start. An empty or unrecognized value means the start of the store.</param>
+    /// <param name="startPosition">The slice's start. An empty or unrecognized value means the start of the store.</param>
     /// <param name="nextPosition">The start of the next slice, or empty after the last slice.</param>
-    public byte[] Compute(ReadOnlySpan<byte> from, out byte[] nextPosition)
+    public byte[] Compute(ReadOnlySpan<byte> startPosition, out byte[] nextPosition)
     {
-        Append(_versions.Revision);
-        Append(_versions.CompactedRevision);
-        AppendBytes(from);
+        AppendNumber(_versionReader.Revision);
+        AppendNumber(_versionReader.CompactedRevision);
+        AppendBytes(startPosition);
         _sliceBytesLeft = Math.Max(1, _sliceBytesMax);
-        bool isHistory = from.Length == 1 + HistoryKeyCodec.RevisionSuffixBytes && from[0] == HistoryPhaseTag;
-        ReadOnlySpan<byte> key = from.Length > 0 && from[0] == KeysPhaseTag ? from[1..] : default;
-        byte[]? nextKey = isHistory ? null : HashKeys(key);
-        nextPosition = nextKey ?? HashHistory(isHistory ? from[1..] : default) ?? [];
+        bool startsInHistory = startPosition.Length == 1 + HistoryKeyCodec.RevisionSuffixBytes && startPosition[0] == HistoryPhaseTag;
+        ReadOnlySpan<byte> startKey = startPosition.Length > 0 && startPosition[0] == KeysPhaseTag ? startPosition[1..] : default;
+        byte[]? nextPositionInKeys = startsInHistory ? null : HashKeys(startKey);
+        nextPosition = nextPositionInKeys ?? HashHistory(startsInHistory ? startPosition[1..] : default) ?? [];
         AppendBytes(nextPosition);
         FlushBuffer();
         return _hash.GetHashAndReset();
@@ -53,12 +53,13 @@ internal sealed class MvccSliceHasher : IDisposable
     public void Dispose() => _hash.Dispose();
 
     // Hashes keys. Returns the start of the next slice, or null after the last key.
-    private byte[]? HashKeys(ReadOnlySpan<byte> from)
+    private byte[]? HashKeys(ReadOnlySpan<byte> startKey)
     {
-        RangeAtRevisionCursor newestVersions = _versions.Scan(new KeyInterval(from.ToArray(), new byte[1]), _versions.Revision);
+        RangeAtRevisionCursor newestVersions = _versionReader.CreateRangeCursor(
+            new KeyInterval(startKey.ToArray(), new byte[1]), _versionReader.Revision);
         while (newestVersions.MoveNext())
         {
-            _versions.Reader.Pin();
+            _versionReader.PageReader.Pin();
             if (_sliceBytesLeft <= 0)
                 return [KeysPhaseTag, .. newestVersions.Key];
             AppendBytes(newestVersions.Key);
@@ -69,39 +70,39 @@ internal sealed class MvccSliceHasher : IDisposable
 
     // Hashes changes. Returns the start of the next slice, or null after the last change. It skips compacted changes, because each member removes
     // them at its own pace.
-    private byte[]? HashHistory(ReadOnlySpan<byte> from)
+    private byte[]? HashHistory(ReadOnlySpan<byte> startRevisionKey)
     {
-        (long Revision, int SubRevision) position = (_versions.CompactedRevision + 1, 0);
-        if (!from.IsEmpty && HistoryKeyCodec.ReadRevisionSuffix(from).CompareTo(position) > 0)
-            position = HistoryKeyCodec.ReadRevisionSuffix(from);
-        var changes = new ChangeCursor(_versions);
-        for (bool hasChange = changes.SeekAtLeast(position.Revision, position.SubRevision); hasChange; hasChange = changes.MoveNext())
+        (long Revision, int SubRevision) position = (_versionReader.CompactedRevision + 1, 0);
+        if (!startRevisionKey.IsEmpty && HistoryKeyCodec.ReadRevisionSuffix(startRevisionKey).CompareTo(position) > 0)
+            position = HistoryKeyCodec.ReadRevisionSuffix(startRevisionKey);
+        var changeCursor = new ChangeCursor(_versionReader);
+        for (bool hasChange = changeCursor.SeekAtLeast(position.Revision, position.SubRevision); hasChange; hasChange = changeCursor.MoveNext())
         {
             if (_sliceBytesLeft <= 0)
             {
                 var nextPosition = new byte[1 + HistoryKeyCodec.RevisionSuffixBytes];
                 nextPosition[0] = HistoryPhaseTag;
-                HistoryKeyCodec.WriteRevisionSuffix(nextPosition.AsSpan(1), changes.Revision, changes.SubRevision);
+                HistoryKeyCodec.WriteRevisionSuffix(nextPosition.AsSpan(1), changeCursor.Revision, changeCursor.SubRevision);
                 return nextPosition;
             }
-            Append(changes.Revision);
-            Append(changes.SubRevision);
-            Append((long)changes.Kind);
-            AppendBytes(changes.Key);
+            AppendNumber(changeCursor.Revision);
+            AppendNumber(changeCursor.SubRevision);
+            AppendNumber((long)changeCursor.Kind);
+            AppendBytes(changeCursor.Key);
             // The newest version is among the keys, and was hashed there.
-            if (!changes.IsNewestVersionOfKey)
-                AppendVersion(changes.Version);
+            if (!changeCursor.IsNewestVersionOfKey)
+                AppendVersion(changeCursor.Version);
         }
         return null;
     }
 
     private void AppendVersion(in VersionRecord record)
     {
-        Append(record.ModRevision);
-        Append(record.SubRevision);
-        Append(record.CreateRevision);
-        Append(record.Version);
-        Append(record.LeaseId);
+        AppendNumber(record.ModRevision);
+        AppendNumber(record.SubRevision);
+        AppendNumber(record.CreateRevision);
+        AppendNumber(record.Version);
+        AppendNumber(record.LeaseId);
         if (!record.IsValueOverflow)
         {
             AppendBytes(record.Value);
@@ -109,13 +110,13 @@ internal sealed class MvccSliceHasher : IDisposable
         }
         int length = checked((int)record.ValueLength);
         ScratchBuffer.EnsureCapacity(ref _valueBuffer, length);
-        record.CopyValue(_versions.Reader, _versions.Trees, _valueBuffer.AsSpan(0, length));
+        record.CopyValue(_versionReader.PageReader, _versionReader.Trees, _valueBuffer.AsSpan(0, length));
         AppendBytes(_valueBuffer.AsSpan(0, length));
     }
 
     private void AppendBytes(ReadOnlySpan<byte> bytes)
     {
-        Append(bytes.Length);
+        AppendNumber(bytes.Length);
         _sliceBytesLeft -= bytes.Length + EntryOverheadBytes / 2;
         if (bytes.Length > BufferBytes - _bufferedBytes)
             FlushBuffer();
@@ -128,7 +129,7 @@ internal sealed class MvccSliceHasher : IDisposable
         _bufferedBytes += bytes.Length;
     }
 
-    private void Append(long number)
+    private void AppendNumber(long number)
     {
         if (_bufferedBytes > BufferBytes - sizeof(long))
             FlushBuffer();

@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Mvcc;
 /// lookup therefore follows a chain backward from a later change. To keep chains short, every 64th version leaves a chain anchor, which is a history
 /// entry without a value. The lookup starts at the key's first history entry after the position.
 /// </remarks>
-internal sealed class PastVersionFinder(VersionReader versions)
+internal sealed class PastVersionFinder(VersionReader versionReader)
 {
     /// <summary>The number of versions of a key between two chain anchors.</summary>
     public const int VersionsPerChainAnchor = 64;
@@ -17,14 +17,14 @@ internal sealed class PastVersionFinder(VersionReader versions)
     // The most steps to follow back from the newest version. For longer chains, searching the history tree is faster.
     private const int ChainStepsFromNewestMax = 4;
 
-    private readonly TreeCursor _history = new(versions.Reader, versions.Trees[MvccTreeId.History].Root);
+    private readonly TreeCursor _historyCursor = new(versionReader.PageReader, versionReader.Trees[MvccTreeId.History].Root);
     private byte[] _historyKey = [];
 
     /// <summary>Finds a key's last version or tombstone at or before a position. The record is valid until the reader's next access.</summary>
     /// <returns>False if there is none, or if it has been removed.</returns>
     public bool TryFindAtOrBefore(ReadOnlySpan<byte> key, (long Revision, int SubRevision) position, out VersionRecord record)
     {
-        bool exists = versions.TryGetNewest(key, out record);
+        bool exists = versionReader.TryGetNewest(key, out record);
         if (exists && record.Position.CompareTo(position) <= 0)
             return true;
         return TryFindOlderThanNewest(key, exists ? record.Position : null, position, out record);
@@ -39,7 +39,7 @@ internal sealed class PastVersionFinder(VersionReader versions)
         ReadOnlySpan<byte> key, (long Revision, int SubRevision)? newestPosition, (long Revision, int SubRevision) position,
         out VersionRecord record)
     {
-        if (versions.FormatVersion >= StoreFormatVersion.EmbeddedPreviousVersions)
+        if (versionReader.FormatVersion >= StoreFormatVersion.EmbeddedPreviousVersions)
         {
             if (newestPosition is not null && TryFollowPreviousVersions(newestPosition.Value, position, ChainStepsFromNewestMax, out record))
                 return true;
@@ -47,8 +47,9 @@ internal sealed class PastVersionFinder(VersionReader versions)
                 && TryFollowPreviousVersions(laterPosition, position, int.MaxValue, out record))
                 return true;
         }
-        bool hasEntry = VersionReader.SeekHistory(_history, key, position.Revision, position.SubRevision, exact: false) && !_history.Value.IsEmpty;
-        record = hasEntry ? VersionRecord.Parse(_history.Value, _history.IsValueOverflow) : default;
+        bool hasEntry = VersionReader.SeekHistory(_historyCursor, key, position.Revision, position.SubRevision, exact: false)
+            && !_historyCursor.Value.IsEmpty;
+        record = hasEntry ? VersionRecord.Parse(_historyCursor.Value, _historyCursor.IsValueOverflow) : default;
         return hasEntry;
     }
 
@@ -59,17 +60,17 @@ internal sealed class PastVersionFinder(VersionReader versions)
         ScratchBuffer.EnsureCapacity(ref _historyKey, 2 * HistoryKeyCodec.EncodedLength(key.Length));
         int length = HistoryKeyCodec.Write(_historyKey, key, position.Revision, position.SubRevision);
         Span<byte> seekKey = _historyKey.AsSpan(0, length);
-        bool hasEntry = _history.SeekAtLeast(seekKey);
+        bool hasEntry = _historyCursor.SeekAtLeast(seekKey);
         Span<byte> foundKey = _historyKey.AsSpan(length, length);
-        while (hasEntry && _history.KeyLength == length)
+        while (hasEntry && _historyCursor.KeyLength == length)
         {
-            _history.CopyKey(foundKey);
+            _historyCursor.CopyKey(foundKey);
             if (!foundKey[..^HistoryKeyCodec.RevisionSuffixBytes].SequenceEqual(seekKey[..^HistoryKeyCodec.RevisionSuffixBytes]))
                 break;
             (long Revision, int SubRevision) laterPosition = HistoryKeyCodec.ReadRevisionSuffix(foundKey[^HistoryKeyCodec.RevisionSuffixBytes..]);
             if (laterPosition.CompareTo(position) > 0)
                 return laterPosition;
-            hasEntry = _history.MoveNext();
+            hasEntry = _historyCursor.MoveNext();
         }
         return newestPosition;
     }
@@ -79,13 +80,14 @@ internal sealed class PastVersionFinder(VersionReader versions)
     private bool TryFollowPreviousVersions(
         (long Revision, int SubRevision) startPosition, (long Revision, int SubRevision) position, int stepsMax, out VersionRecord record)
     {
-        PagePointer revisionsRoot = versions.Trees[MvccTreeId.Revisions].Root;
+        PagePointer revisionsRoot = versionReader.Trees[MvccTreeId.Revisions].Root;
         Span<byte> changeKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
         for (int steps = 0; steps < stepsMax; steps++)
         {
-            versions.Reader.Pin();
+            versionReader.PageReader.Pin();
             HistoryKeyCodec.WriteRevisionSuffix(changeKey, startPosition.Revision, startPosition.SubRevision);
-            Invariant.Check(TreePointReader.TryGet(versions.Reader, revisionsRoot, changeKey, out ReadOnlySpan<byte> value, out bool isOverflow));
+            Invariant.Check(
+                TreePointReader.TryGet(versionReader.PageReader, revisionsRoot, changeKey, out ReadOnlySpan<byte> value, out bool isOverflow));
             RevisionsTreeEntry change = RevisionsTreeEntry.Parse(value, isOverflow);
             if (!change.HasPreviousVersion)
                 break;

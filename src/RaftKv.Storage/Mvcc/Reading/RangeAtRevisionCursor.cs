@@ -13,32 +13,32 @@ internal sealed class RangeAtRevisionCursor
     private readonly PageReader _reader;
     private readonly KeyInterval _interval;
     private readonly long _revision;
-    private readonly TreeCursor _keys;
-    private readonly BufferedKeyCursor? _bufferedKeys;
-    private readonly TreeCursor? _history;
-    private readonly PastVersionFinder? _finder;
+    private readonly TreeCursor _keysCursor;
+    private readonly BufferedKeyCursor? _bufferedKeyCursor;
+    private readonly TreeCursor? _historyCursor;
+    private readonly PastVersionFinder? _pastVersionFinder;
     private byte[] _keyBuffer = new byte[64];
     private byte[] _historyKey = [];
-    private byte[] _record = [];
+    private byte[] _recordBuffer = [];
     private int _recordLength;
     private bool _recordIsOverflow;
     private bool _isFromKeysTree;
     private bool _hasStarted;
-    private bool _mustAdvanceKeys;
+    private bool _mustAdvanceKeysCursor;
     private int _keyLength;
 
-    public RangeAtRevisionCursor(VersionReader versions, KeyInterval interval, long revision)
+    public RangeAtRevisionCursor(VersionReader versionReader, KeyInterval interval, long revision)
     {
-        _reader = versions.Reader;
+        _reader = versionReader.PageReader;
         _interval = interval;
         _revision = revision;
-        _keys = new TreeCursor(_reader, versions.Trees[MvccTreeId.Keys].Root);
-        if (BufferedVersionLookup.EstimateBufferedKeyCount(versions.Trees) > 0)
-            _bufferedKeys = new BufferedKeyCursor(versions);
-        if (revision >= versions.Revision)
+        _keysCursor = new TreeCursor(_reader, versionReader.Trees[MvccTreeId.Keys].Root);
+        if (BufferedVersionLookup.EstimateBufferedKeyCount(versionReader.Trees) > 0)
+            _bufferedKeyCursor = new BufferedKeyCursor(versionReader);
+        if (revision >= versionReader.Revision)
             return;
-        _history = new TreeCursor(_reader, versions.Trees[MvccTreeId.History].Root);
-        _finder = new PastVersionFinder(versions);
+        _historyCursor = new TreeCursor(_reader, versionReader.Trees[MvccTreeId.History].Root);
+        _pastVersionFinder = new PastVersionFinder(versionReader);
     }
 
     /// <summary>The current key.</summary>
@@ -51,10 +51,10 @@ internal sealed class RangeAtRevisionCursor
     public ReadOnlySpan<byte> GetStoredBytes(out bool isOverflow)
     {
         isOverflow = _recordIsOverflow;
-        return _isFromKeysTree ? GetNewestVersion(out isOverflow) : _record.AsSpan(0, _recordLength);
+        return _isFromKeysTree ? GetNewestVersion(out isOverflow) : _recordBuffer.AsSpan(0, _recordLength);
     }
 
-    public bool MoveNext() => _history is null ? MoveNextAtLatestRevision() : MoveNextAtPastRevision(_history);
+    public bool MoveNext() => _historyCursor is null ? MoveNextAtLatestRevision() : MoveNextAtPastRevision(_historyCursor);
 
     /// <summary>Counts the versions not yet seen, one by one.</summary>
     public long CountRemaining()
@@ -69,59 +69,59 @@ internal sealed class RangeAtRevisionCursor
     private ReadOnlySpan<byte> GetNewestVersion(out bool isOverflow)
     {
         isOverflow = false;
-        if (_bufferedKeys is not null && _bufferedKeys.AdvanceTo(Key))
-            return _bufferedKeys.NewestVersionBytes;
-        NodePage leaf = _keys.GetCurrentLeaf(out int index);
+        if (_bufferedKeyCursor is not null && _bufferedKeyCursor.TryAdvanceToKey(Key))
+            return _bufferedKeyCursor.NewestVersionBytes;
+        NodePage leaf = _keysCursor.GetCurrentLeaf(out int index);
         isOverflow = (leaf.ValueLengthAndFlag(index) & NodePage.ValueOverflowFlag) != 0;
         return leaf.Value(index);
     }
 
     private bool MoveNextAtLatestRevision()
     {
-        bool hasKey = _hasStarted ? _keys.MoveNext() : _keys.SeekAtLeast(_interval.Start.Span);
+        bool hasKey = _hasStarted ? _keysCursor.MoveNext() : _keysCursor.SeekAtLeast(_interval.Start.Span);
         _hasStarted = true;
         if (!hasKey)
             return false;
         _isFromKeysTree = true;
-        _keyLength = CopyKey(_keys, ref _keyBuffer);
+        _keyLength = CopyKey(_keysCursor, ref _keyBuffer);
         return _interval.EndsAfter(Key);
     }
 
-    private bool MoveNextAtPastRevision(TreeCursor history)
+    private bool MoveNextAtPastRevision(TreeCursor historyCursor)
     {
         if (!_hasStarted)
-            SeekToRangeStart(history);
+            SeekToRangeStart(historyCursor);
         _hasStarted = true;
-        while (MoveToNextCandidateKey(history, out bool isInKeysTree))
+        while (MoveToNextCandidateKey(historyCursor, out bool isInKeysTree))
         {
             _reader.Pin();
-            if (TryLoadVersion(_finder!, isInKeysTree))
+            if (TryLoadVersion(_pastVersionFinder!, isInKeysTree))
                 return true;
         }
         return false;
     }
 
-    private void SeekToRangeStart(TreeCursor history)
+    private void SeekToRangeStart(TreeCursor historyCursor)
     {
-        _keys.SeekAtLeast(_interval.Start.Span);
+        _keysCursor.SeekAtLeast(_interval.Start.Span);
         int length = EncodeHistoryKey(_interval.Start.Span);
-        history.SeekAtLeast(_historyKey.AsSpan(0, length));
+        historyCursor.SeekAtLeast(_historyKey.AsSpan(0, length));
     }
 
     // Selects the smaller of the two cursors' keys. The history cursor skips that key's entries now, and the keys cursor advances on the next call.
-    private bool MoveToNextCandidateKey(TreeCursor history, out bool isInKeysTree)
+    private bool MoveToNextCandidateKey(TreeCursor historyCursor, out bool isInKeysTree)
     {
-        isInKeysTree = _keys.IsValid;
-        if (_hasStarted && _mustAdvanceKeys)
+        isInKeysTree = _keysCursor.IsValid;
+        if (_hasStarted && _mustAdvanceKeysCursor)
         {
-            _mustAdvanceKeys = false;
-            isInKeysTree = _keys.MoveNext();
+            _mustAdvanceKeysCursor = false;
+            isInKeysTree = _keysCursor.MoveNext();
         }
         if (isInKeysTree)
-            _keyLength = CopyKey(_keys, ref _keyBuffer);
-        if (history.IsValid)
+            _keyLength = CopyKey(_keysCursor, ref _keyBuffer);
+        if (historyCursor.IsValid)
         {
-            int length = CopyKey(history, ref _historyKey);
+            int length = CopyKey(historyCursor, ref _historyKey);
             Span<byte> historyUserKey = stackalloc byte[length];
             historyUserKey = historyUserKey[..HistoryKeyCodec.ReadUserKey(_historyKey.AsSpan(0, length), historyUserKey)];
             int comparison = isInKeysTree ? historyUserKey.SequenceCompareTo(Key) : -1;
@@ -133,13 +133,13 @@ internal sealed class RangeAtRevisionCursor
                 isInKeysTree = false;
             }
             if (comparison <= 0)
-                history.SeekAtLeast(HistoryKeyAfterCurrent());
+                historyCursor.SeekAtLeast(HistoryKeyAfterCurrent());
         }
         else if (!isInKeysTree)
         {
             return false;
         }
-        _mustAdvanceKeys = isInKeysTree;
+        _mustAdvanceKeysCursor = isInKeysTree;
         return _interval.EndsAfter(Key);
     }
 
@@ -150,7 +150,7 @@ internal sealed class RangeAtRevisionCursor
         return _historyKey.AsSpan(0, length + HistoryKeyCodec.RevisionSuffixBytes);
     }
 
-    private bool TryLoadVersion(PastVersionFinder finder, bool isInKeysTree)
+    private bool TryLoadVersion(PastVersionFinder pastVersionFinder, bool isInKeysTree)
     {
         (long Revision, int SubRevision)? newestPosition = null;
         if (isInKeysTree)
@@ -160,7 +160,7 @@ internal sealed class RangeAtRevisionCursor
                 return SetCurrent(record);
             newestPosition = record.Position;
         }
-        return finder.TryFindOlderThanNewest(Key, newestPosition, (_revision, int.MaxValue), out VersionRecord olderVersion)
+        return pastVersionFinder.TryFindOlderThanNewest(Key, newestPosition, (_revision, int.MaxValue), out VersionRecord olderVersion)
             && !olderVersion.IsDeletion
             && SetCurrent(olderVersion);
     }
@@ -180,17 +180,17 @@ internal sealed class RangeAtRevisionCursor
         {
             if (leaf.IsLongKey(index))
                 return cursor.CopyKey(buffer);
-            SmallMemoryCopier.Copy(leaf.Start + leaf.PrefixOffset, key, leaf.PrefixLength);
+            SmallMemoryCopier.Copy(leaf.StartAddress + leaf.PrefixOffset, key, leaf.PrefixLength);
             SmallMemoryCopier.Copy(
-                leaf.Start + leaf.CellOffset(index) + NodePage.LeafCellHeaderBytes, key + leaf.PrefixLength, length - leaf.PrefixLength);
+                leaf.StartAddress + leaf.CellOffset(index) + NodePage.LeafCellHeaderBytes, key + leaf.PrefixLength, length - leaf.PrefixLength);
         }
         return length;
     }
 
     private bool SetCurrent(in VersionRecord record)
     {
-        ScratchBuffer.EnsureCapacity(ref _record, VersionRecord.HeaderBytesMax + record.Value.Length);
-        _recordLength = record.Write(_record);
+        ScratchBuffer.EnsureCapacity(ref _recordBuffer, VersionRecord.HeaderBytesMax + record.Value.Length);
+        _recordLength = record.Write(_recordBuffer);
         _recordIsOverflow = record.IsValueOverflow;
         _isFromKeysTree = false;
         return true;

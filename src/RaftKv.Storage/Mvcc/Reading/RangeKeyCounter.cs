@@ -10,57 +10,60 @@ namespace RaftKv.Storage.Mvcc;
 /// </remarks>
 internal static class RangeKeyCounter
 {
-    public static long CountAtRevision(VersionReader versions, KeyInterval interval, long revision)
+    public static long CountAtRevision(VersionReader versionReader, KeyInterval interval, long revision)
     {
-        long currentCount = CountAtLatestRevision(versions, interval);
-        if (revision >= versions.Revision)
+        long currentCount = CountAtLatestRevision(versionReader, interval);
+        if (revision >= versionReader.Revision)
             return currentCount;
         Span<byte> nextRevisionKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
         HistoryKeyCodec.WriteRevisionSuffix(nextRevisionKey, revision + 1, 0);
-        TreeRoot changes = versions.Trees[MvccTreeId.Revisions];
-        return changes.EntryCount - TreePointReader.CountKeysBelow(versions.Reader, changes.Root, nextRevisionKey) <= currentCount
-            ? currentCount - NetKeysAddedSince(versions, interval, nextRevisionKey)
-            : versions.Scan(interval, revision).CountRemaining();
+        TreeRoot revisionsTree = versionReader.Trees[MvccTreeId.Revisions];
+        return revisionsTree.EntryCount - TreePointReader.CountKeysBelow(
+            versionReader.PageReader, revisionsTree.Root, nextRevisionKey) <= currentCount
+            ? currentCount - NetKeysAddedSince(versionReader, interval, nextRevisionKey)
+            : versionReader.CreateRangeCursor(interval, revision).CountRemaining();
     }
 
-    private static long CountAtLatestRevision(VersionReader versions, KeyInterval interval)
+    private static long CountAtLatestRevision(VersionReader versionReader, KeyInterval interval)
     {
         if (interval.IsSingleKey)
-            return versions.TryGetNewest(interval.Start.Span, out _) ? 1 : 0;
-        TreeRoot keys = versions.Trees[MvccTreeId.Keys];
-        long endRank = interval.IsUnbounded ? keys.EntryCount : TreePointReader.CountKeysBelow(versions.Reader, keys.Root, interval.End);
-        return Math.Max(0, endRank - TreePointReader.CountKeysBelow(versions.Reader, keys.Root, interval.Start.Span));
+            return versionReader.TryGetNewest(interval.Start.Span, out _) ? 1 : 0;
+        TreeRoot keysTree = versionReader.Trees[MvccTreeId.Keys];
+        long endRank = interval.IsUnbounded
+            ? keysTree.EntryCount
+            : TreePointReader.CountKeysBelow(versionReader.PageReader, keysTree.Root, interval.End);
+        return Math.Max(0, endRank - TreePointReader.CountKeysBelow(versionReader.PageReader, keysTree.Root, interval.Start.Span));
     }
 
     // Returns the keys created minus the keys deleted, from a change onward.
-    private static long NetKeysAddedSince(VersionReader versions, KeyInterval interval, ReadOnlySpan<byte> from)
+    private static long NetKeysAddedSince(VersionReader versionReader, KeyInterval interval, ReadOnlySpan<byte> startRevisionKey)
     {
-        var changes = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
-        var finder = new PastVersionFinder(versions);
+        var revisionsCursor = new TreeCursor(versionReader.PageReader, versionReader.Trees[MvccTreeId.Revisions].Root);
+        var pastVersionFinder = new PastVersionFinder(versionReader);
         byte[] buffer = [];
         long netKeysAdded = 0;
-        for (bool hasChange = changes.SeekAtLeast(from); hasChange; hasChange = changes.MoveNext())
+        for (bool hasChange = revisionsCursor.SeekAtLeast(startRevisionKey); hasChange; hasChange = revisionsCursor.MoveNext())
         {
-            versions.Reader.Pin();
-            RevisionsTreeEntry change = RevisionsTreeEntry.FromCursor(changes);
-            ReadOnlySpan<byte> key = change.CopyKey(versions.Reader, versions.Trees, ref buffer);
+            versionReader.PageReader.Pin();
+            RevisionsTreeEntry change = RevisionsTreeEntry.FromCursor(revisionsCursor);
+            ReadOnlySpan<byte> key = change.CopyKey(versionReader.PageReader, versionReader.Trees, ref buffer);
             if (!interval.Contains(key))
                 continue;
             if (change.Kind == ChangeKind.Delete)
                 netKeysAdded--;
-            else if (change.UsesEmbeddingFormat ? !change.HasPreviousVersion : !KeyExistedBeforeChange(finder, changes, key))
+            else if (change.UsesEmbeddingFormat ? !change.HasPreviousVersion : !KeyExistedBeforeChange(pastVersionFinder, revisionsCursor, key))
                 netKeysAdded++;
         }
         return netKeysAdded;
     }
 
     // Whether the key existed just before the cursor's change.
-    private static bool KeyExistedBeforeChange(PastVersionFinder finder, TreeCursor changes, ReadOnlySpan<byte> key)
+    private static bool KeyExistedBeforeChange(PastVersionFinder pastVersionFinder, TreeCursor revisionsCursor, ReadOnlySpan<byte> key)
     {
-        Span<byte> position = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
-        changes.CopyKey(position);
-        (long revision, int subRevision) = HistoryKeyCodec.ReadRevisionSuffix(position);
-        return finder.TryFindAtOrBefore(
+        Span<byte> revisionKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
+        revisionsCursor.CopyKey(revisionKey);
+        (long revision, int subRevision) = HistoryKeyCodec.ReadRevisionSuffix(revisionKey);
+        return pastVersionFinder.TryFindAtOrBefore(
             key, subRevision > 0 ? (revision, subRevision - 1) : (revision - 1, int.MaxValue), out VersionRecord previousVersion)
             && !previousVersion.IsDeletion;
     }

@@ -3,11 +3,11 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>Visits a view's versions in revision order. This includes the compacted versions that were still current at a given revision.</summary>
-internal sealed class RevisionOrderVersionWalker(VersionReader versions, long sortBytesMax = RevisionOrderVersionWalker.SortBytesMax)
+internal sealed class RevisionOrderVersionWalker(VersionReader versionReader, long sortBytesMax = RevisionOrderVersionWalker.DefaultSortBytesMax)
 {
-    private const long SortBytesMax = 64 << 20;
+    private const long DefaultSortBytesMax = 64 << 20;
 
-    private byte[] _key = [];
+    private byte[] _keyBuffer = [];
 
     /// <summary>Receives a version, which is valid only during the call.</summary>
     public delegate void Visitor(ReadOnlySpan<byte> key, in VersionRecord version);
@@ -19,37 +19,37 @@ internal sealed class RevisionOrderVersionWalker(VersionReader versions, long so
     public void Walk(long liveAtRevision, long lastRevision, Visitor visit)
     {
         WalkCompacted(liveAtRevision, visit);
-        WalkChanges(versions.CompactedRevision + 1, lastRevision, visit);
+        WalkChanges(versionReader.CompactedRevision + 1, lastRevision, visit);
     }
 
     private void WalkChanges(long firstRevision, long lastRevision, Visitor visit)
     {
-        var supersededVersions = new SupersededVersionIndex(versions, firstRevision);
-        var changes = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
-        Span<byte> position = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
-        HistoryKeyCodec.WriteRevisionSuffix(position, firstRevision, 0);
-        int count = 0;
-        for (bool hasChange = changes.SeekAtLeast(position); hasChange; hasChange = changes.MoveNext())
+        var supersededVersions = new SupersededVersionIndex(versionReader, firstRevision);
+        var revisionsCursor = new TreeCursor(versionReader.PageReader, versionReader.Trees[MvccTreeId.Revisions].Root);
+        Span<byte> revisionKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
+        HistoryKeyCodec.WriteRevisionSuffix(revisionKey, firstRevision, 0);
+        int changeIndex = 0;
+        for (bool hasChange = revisionsCursor.SeekAtLeast(revisionKey); hasChange; hasChange = revisionsCursor.MoveNext())
         {
-            versions.Reader.Pin();
-            changes.CopyKey(position);
-            (long revision, int subRevision) = HistoryKeyCodec.ReadRevisionSuffix(position);
+            versionReader.PageReader.Pin();
+            revisionsCursor.CopyKey(revisionKey);
+            (long revision, int subRevision) = HistoryKeyCodec.ReadRevisionSuffix(revisionKey);
             if (revision > lastRevision)
                 return;
-            RevisionsTreeEntry change = RevisionsTreeEntry.FromCursor(changes);
+            RevisionsTreeEntry change = RevisionsTreeEntry.FromCursor(revisionsCursor);
             ChangeKind kind = change.Kind;
-            ReadOnlySpan<byte> key = change.CopyKey(versions.Reader, versions.Trees, ref _key);
+            ReadOnlySpan<byte> key = change.CopyKey(versionReader.PageReader, versionReader.Trees, ref _keyBuffer);
             if (kind == ChangeKind.Delete)
                 visit(key, new VersionRecord { ModRevision = revision, SubRevision = subRevision });
             else
-                visit(key, supersededVersions.FindVersionCreatedBy(count, key));
-            count++;
+                visit(key, supersededVersions.FindVersionCreatedBy(changeIndex, key));
+            changeIndex++;
         }
     }
 
     private void WalkCompacted(long liveAtRevision, Visitor visit)
     {
-        for (CompactedVersionCursor cursor = new(versions, liveAtRevision, sortBytesMax); cursor.MoveNext();)
+        for (CompactedVersionCursor cursor = new(versionReader, liveAtRevision, sortBytesMax); cursor.MoveNext();)
             visit(cursor.Key, cursor.ReadRecord());
     }
 }

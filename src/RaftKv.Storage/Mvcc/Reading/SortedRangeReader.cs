@@ -5,7 +5,7 @@ namespace RaftKv.Storage.Mvcc;
 /// Memory use depends on the result, not on the range. Pairs beyond the limit are discarded during the scan. Only a bounded amount of values is kept,
 /// and the others are read again when needed.
 /// </remarks>
-internal sealed class SortedRangeReader(VersionReader versions, RangeQuery query, long revision)
+internal sealed class SortedRangeReader(VersionReader versionReader, RangeQuery query, long revision)
 {
     // The minimum number of pairs beyond the limit before they are sorted and discarded during the scan.
     private const int ExcessItemsBeforeTrimMin = 64;
@@ -16,17 +16,17 @@ internal sealed class SortedRangeReader(VersionReader versions, RangeQuery query
 
     public RangeResult Collect(KeyInterval interval)
     {
-        RangeAtRevisionCursor cursor = versions.Scan(interval, revision);
+        RangeAtRevisionCursor cursor = versionReader.CreateRangeCursor(interval, revision);
         long valueBytesMax = query.KeysOnly && query.Target != RangeTarget.Value ? 0 : Math.Min(BufferedValueBytesMax, _bytesMax);
         var items = new List<KeyValue>();
-        (long count, long keyBytes, long valueBytes) = (0, 0, 0);
+        (long keysInRange, long keyBytes, long valueBytes) = (0, 0, 0);
         while (cursor.MoveNext())
         {
-            count++;
+            keysInRange++;
             VersionRecord record = cursor.Record;
             if (!query.PassesRevisionFilter(record.ModRevision, record.CreateRevision))
                 continue;
-            items.Add(versions.Materialize(cursor.Key, record, keysOnly: valueBytes + record.ValueLength > valueBytesMax));
+            items.Add(versionReader.ToKeyValue(cursor.Key, record, keysOnly: valueBytes + record.ValueLength > valueBytesMax));
             keyBytes += ItemBytesWithoutValue(items[^1]);
             valueBytes += items[^1].Value.Length;
             // Keep one pair beyond the limit, to detect that there are more.
@@ -36,16 +36,16 @@ internal sealed class SortedRangeReader(VersionReader versions, RangeQuery query
                 (keyBytes, valueBytes) = (items.Sum(ItemBytesWithoutValue), items.Sum(item => (long)item.Value.Length));
             }
             if ((keyBytes - (ExcessItemsBeforeTrimMin * MvccStore.KeyBytesMax)) / 2 > _bytesMax)
-                return TruncatedResult(RangeKeyCounter.CountAtRevision(versions, interval, revision));
+                return TruncatedResult(RangeKeyCounter.CountAtRevision(versionReader, interval, revision));
         }
         List<KeyValue> topItems = SortAndTake(items, _limit);
         if (topItems.Sum(item => ItemBytesWithoutValue(item) + (query.KeysOnly ? 0 : item.ValueLength)) > _bytesMax)
-            return TruncatedResult(count);
+            return TruncatedResult(keysInRange);
         return new RangeResult(
-            RevisionStatus.Ok, topItems.ConvertAll<KeyValue>(query.KeysOnly ? WithoutValue : WithValue), count, items.Count > _limit);
+            RevisionStatus.Ok, topItems.ConvertAll<KeyValue>(query.KeysOnly ? WithoutValue : WithValue), keysInRange, items.Count > _limit);
     }
 
-    private static RangeResult TruncatedResult(long count) => new(RevisionStatus.Ok, [], count, more: true) { IsCut = true };
+    private static RangeResult TruncatedResult(long keysInRange) => new(RevisionStatus.Ok, [], keysInRange, more: true) { IsCut = true };
 
     private static long ItemBytesWithoutValue(KeyValue item) => RangeResult.PairBytes + item.Key.Length;
 
@@ -77,10 +77,10 @@ internal sealed class SortedRangeReader(VersionReader versions, RangeQuery query
     {
         if (item.Value.Length == item.ValueLength)
             return item;
-        versions.Reader.Pin();
-        RangeAtRevisionCursor cursor = versions.Scan(new KeyInterval(item.Key, default), revision);
+        versionReader.PageReader.Pin();
+        RangeAtRevisionCursor cursor = versionReader.CreateRangeCursor(new KeyInterval(item.Key, default), revision);
         Invariant.Check(cursor.MoveNext());
-        return versions.Materialize(cursor.Key, cursor.Record, keysOnly: false);
+        return versionReader.ToKeyValue(cursor.Key, cursor.Record, keysOnly: false);
     }
 
     private static KeyValue WithoutValue(KeyValue item) => item.Value.IsEmpty

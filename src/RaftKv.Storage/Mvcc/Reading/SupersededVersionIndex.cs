@@ -9,27 +9,27 @@ namespace RaftKv.Storage.Mvcc;
 /// <remarks>It takes 16 bytes for each change.</remarks>
 internal sealed class SupersededVersionIndex
 {
-    private readonly VersionReader _versions;
-    private readonly PastVersionFinder _finder;
+    private readonly VersionReader _versionReader;
+    private readonly PastVersionFinder _pastVersionFinder;
     private readonly (long Revision, int SubRevision, int SuccessorIndexPlusOne)[] _changes = new (long, int, int)[256];
     private readonly int _count;
 
-    /// <param name="versions">The view.</param>
-    /// <param name="from">The first revision to index.</param>
-    public SupersededVersionIndex(VersionReader versions, long from)
+    /// <param name="versionReader">The view.</param>
+    /// <param name="firstRevision">The first revision to index.</param>
+    public SupersededVersionIndex(VersionReader versionReader, long firstRevision)
     {
-        (_versions, _finder) = (versions, new PastVersionFinder(versions));
-        var changes = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
+        (_versionReader, _pastVersionFinder) = (versionReader, new PastVersionFinder(versionReader));
+        var revisionsCursor = new TreeCursor(versionReader.PageReader, versionReader.Trees[MvccTreeId.Revisions].Root);
         Span<byte> position = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
-        HistoryKeyCodec.WriteRevisionSuffix(position, from, 0);
-        for (bool hasChange = changes.SeekAtLeast(position); hasChange; hasChange = changes.MoveNext())
+        HistoryKeyCodec.WriteRevisionSuffix(position, firstRevision, 0);
+        for (bool hasChange = revisionsCursor.SeekAtLeast(position); hasChange; hasChange = revisionsCursor.MoveNext())
         {
-            versions.Reader.Pin();
-            changes.CopyKey(position);
+            versionReader.PageReader.Pin();
+            revisionsCursor.CopyKey(position);
             (long revision, int subRevision) = HistoryKeyCodec.ReadRevisionSuffix(position);
-            RevisionsTreeEntry change = RevisionsTreeEntry.FromCursor(changes);
-            if (change.HasPreviousVersion && IndexOf(change.PreviousVersion.Position) is >= 0 and var creatorIndex)
-                _changes[creatorIndex].SuccessorIndexPlusOne = _count + 1;
+            RevisionsTreeEntry change = RevisionsTreeEntry.FromCursor(revisionsCursor);
+            if (change.HasPreviousVersion && IndexOf(change.PreviousVersion.Position) is >= 0 and var creatingChangeIndex)
+                _changes[creatingChangeIndex].SuccessorIndexPlusOne = _count + 1;
             if (_count == _changes.Length)
                 Array.Resize(ref _changes, 2 * _count);
             _changes[_count++] = (revision, subRevision, 0);
@@ -42,7 +42,7 @@ internal sealed class SupersededVersionIndex
     public VersionRecord FindVersionCreatedBy(int changeIndex, ReadOnlySpan<byte> key)
     {
         (long revision, int subRevision, int successorIndexPlusOne) = _changes[changeIndex];
-        _versions.Reader.Pin();
+        _versionReader.PageReader.Pin();
         VersionRecord foundVersion;
         if (successorIndexPlusOne > 0)
         {
@@ -50,13 +50,15 @@ internal sealed class SupersededVersionIndex
             HistoryKeyCodec.WriteRevisionSuffix(
                 position, _changes[successorIndexPlusOne - 1].Revision, _changes[successorIndexPlusOne - 1].SubRevision);
             Invariant.Check(TreePointReader.TryGet(
-                _versions.Reader, _versions.Trees[MvccTreeId.Revisions].Root, position, out ReadOnlySpan<byte> value, out bool isOverflow));
+                _versionReader.PageReader, _versionReader.Trees[MvccTreeId.Revisions].Root, position, out ReadOnlySpan<byte> value,
+                out bool isOverflow));
             return RevisionsTreeEntry.Parse(value, isOverflow).PreviousVersion;
         }
         // No later change stores the version, so it is either the newest version or in the history tree.
-        if (!_versions.TryGetNewest(key, out foundVersion) || foundVersion.Position != (revision, subRevision))
+        if (!_versionReader.TryGetNewest(key, out foundVersion) || foundVersion.Position != (revision, subRevision))
             Invariant.Check(
-                _finder.TryFindAtOrBefore(key, (revision, subRevision), out foundVersion) && foundVersion.Position == (revision, subRevision));
+                _pastVersionFinder.TryFindAtOrBefore(key, (revision, subRevision), out foundVersion)
+                    && foundVersion.Position == (revision, subRevision));
         return foundVersion;
     }
 

@@ -5,7 +5,7 @@ namespace RaftKv.Storage.Mvcc;
 /// <summary>Matches versions against <see cref="TransientValues"/> rules. Not thread-safe.</summary>
 internal sealed class TransientValueMatcher
 {
-    private byte[] _value = [];
+    private byte[] _valueBuffer = [];
 
     public IReadOnlyList<TransientValues> Rules { get; set; } = [];
 
@@ -38,7 +38,7 @@ internal sealed class TransientValueMatcher
     private ReadOnlySpan<byte> ReadValue(TreeTransaction transaction, scoped in VersionRecord version)
     {
         int length = checked((int)version.ValueLength);
-        version.CopyValue(transaction.Reader, transaction.Trees, ScratchBuffer.EnsureCapacity(ref _value, length));
-        return _value.AsSpan(0, length);
+        version.CopyValue(transaction.Reader, transaction.Trees, ScratchBuffer.EnsureCapacity(ref _valueBuffer, length));
+        return _valueBuffer.AsSpan(0, length);
     }
 }

@@ -6,7 +6,7 @@ namespace RaftKv.Storage.Mvcc;
 /// <summary>Reads versions from one state of the trees: either a committed state or that of the open write transaction.</summary>
 internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot[] trees, long[] metaFields)
 {
-    public PageReader Reader => reader;
+    public PageReader PageReader => reader;
 
     public TreeRoot[] Trees => trees;
 
@@ -25,17 +25,17 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     /// <summary>Gets a key's newest version without copying it from its page.</summary>
     public bool TryGetNewest(ReadOnlySpan<byte> key, out VersionRecord record)
     {
-        bool keyExists = TryGetStoredBytes(key, out ReadOnlySpan<byte> value, out bool isOverflow);
-        record = keyExists ? VersionRecord.Parse(value, isOverflow) : default;
+        bool keyExists = TryGetStoredBytes(key, out ReadOnlySpan<byte> versionBytes, out bool isOverflow);
+        record = keyExists ? VersionRecord.Parse(versionBytes, isOverflow) : default;
         return keyExists;
     }
 
     /// <summary>Like <see cref="TryGetNewest"/>, but does not parse the version.</summary>
-    public bool TryGetStoredBytes(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isOverflow)
+    public bool TryGetStoredBytes(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> versionBytes, out bool isOverflow)
     {
         isOverflow = false;
-        return BufferedVersionLookup.TryGet(reader, trees, key, out value)
-            || TreePointReader.TryGet(reader, trees[MvccTreeId.Keys].Root, key, out value, out isOverflow);
+        return BufferedVersionLookup.TryGet(reader, trees, key, out versionBytes)
+            || TreePointReader.TryGet(reader, trees[MvccTreeId.Keys].Root, key, out versionBytes, out isOverflow);
     }
 
     /// <summary>Reads a key's metadata without allocating.</summary>
@@ -59,7 +59,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         reader.Pin();
         try
         {
-            return TryGetNewest(key, out VersionRecord record) ? Materialize(key, record, keysOnly: false) : null;
+            return TryGetNewest(key, out VersionRecord record) ? ToKeyValue(key, record, keysOnly: false) : null;
         }
         finally
         {
@@ -67,7 +67,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         }
     }
 
-    public RangeAtRevisionCursor Scan(KeyInterval interval, long revision)
+    public RangeAtRevisionCursor CreateRangeCursor(KeyInterval interval, long revision)
         => new(this, interval, revision);
 
     public RangeResult ExecuteRangeQuery(RangeQuery query)
@@ -100,7 +100,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         int length = checked(key.Length + (int)version.ValueLength);
         Span<byte> copy = ScratchBuffer.EnsureCapacity(ref scratch, length).AsSpan(0, length);
         key.CopyTo(copy);
-        version.CopyValue(Reader, Trees, copy[key.Length..]);
+        version.CopyValue(PageReader, Trees, copy[key.Length..]);
         return new StoredVersion
         {
             Key = copy[..key.Length],
@@ -118,7 +118,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     {
         bool exists = TryGetNewest(query.Key.Span, out VersionRecord record);
         KeyValue[] items = exists && query.PassesRevisionFilter(record.ModRevision, record.CreateRevision)
-            ? [Materialize(query.Key.Span, record, query.KeysOnly)]
+            ? [ToKeyValue(query.Key.Span, record, query.KeysOnly)]
             : [];
         return new RangeResult(RevisionStatus.Ok, items, exists ? 1 : 0, false);
     }
@@ -126,7 +126,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     // Reads a range in key order.
     private RangeResult ReadRangeInKeyOrder(RangeQuery query, KeyInterval interval, long revision)
     {
-        RangeAtRevisionCursor cursor = Scan(interval, revision);
+        RangeAtRevisionCursor cursor = CreateRangeCursor(interval, revision);
         long limit = query.Limit > 0 ? query.Limit : long.MaxValue;
         long bytesLeft = query.BytesMax > 0 ? query.BytesMax : long.MaxValue;
         var items = new List<KeyValue>();
@@ -148,21 +148,21 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
             }
             if (!query.KeysOnly && IsUncompressedOverflow(record))
                 overflowReader ??= new OverflowBatchReader(store.File);
-            items.Add(Materialize(cursor.Key, record, query.KeysOnly, ref buffer, overflowReader));
+            items.Add(ToKeyValue(cursor.Key, record, query.KeysOnly, ref buffer, overflowReader));
         }
         overflowReader?.ReadQueued();
         return new RangeResult(RevisionStatus.Ok, items, count, more: false);
     }
 
     /// <summary>Copies a version out of its page; key and value share one array. This may begin a new access of the reader.</summary>
-    public KeyValue Materialize(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly)
+    public KeyValue ToKeyValue(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly)
     {
         Memory<byte> noBuffer = default;
-        return Materialize(key, record, keysOnly, ref noBuffer, overflowReader: null);
+        return ToKeyValue(key, record, keysOnly, ref noBuffer, overflowReader: null);
     }
 
     // Copies a version. If a run reader is given, a large value is filled in only when that reader finishes.
-    private KeyValue Materialize(
+    private KeyValue ToKeyValue(
         ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly, ref Memory<byte> buffer, OverflowBatchReader? overflowReader)
     {
         long valueLength = record.ValueLength;

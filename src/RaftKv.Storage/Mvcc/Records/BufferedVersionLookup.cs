@@ -3,24 +3,24 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Looks up waiting versions, which are not merged into their keys' leaves yet. See <see cref="BufferedVersionWriter"/>.</summary>
+/// <summary>Looks up buffered versions, which are not merged into their keys' leaves yet. See <see cref="BufferedVersionWriter"/>.</summary>
 internal static class BufferedVersionLookup
 {
-    /// <summary>The size of the generation number that prefixes a waiting version's key.</summary>
+    /// <summary>The size of the generation number that prefixes a buffered version's key.</summary>
     public const int GenerationPrefixBytes = sizeof(uint);
 
-    /// <summary>Returns the approximate number of keys that have a waiting version. A result of 0 is exact.</summary>
+    /// <summary>Returns the approximate number of keys that have a buffered version. A result of 0 is exact.</summary>
     public static long EstimateBufferedKeyCount(TreeRoot[] trees) =>
         trees[MvccTreeId.BufferedKeys].EntryCount + trees[MvccTreeId.OlderBufferedKeys].EntryCount;
 
-    /// <summary>Gets the stored bytes of a key's waiting version, if it has one. They are valid until the reader's access ends.</summary>
-    public static bool TryGet(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> version)
+    /// <summary>Gets the stored bytes of a key's buffered version, if it has one. They are valid until the reader's access ends.</summary>
+    public static bool TryGet(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> versionBytes)
     {
-        version = default;
+        versionBytes = default;
         if (!TreePointReader.TryGet(reader, trees[MvccTreeId.BufferedKeys].Root, key, out ReadOnlySpan<byte> generation, out _)
             && !TreePointReader.TryGet(reader, trees[MvccTreeId.OlderBufferedKeys].Root, key, out generation, out _))
             return false;
-        version = GetFromGeneration(reader, trees, key, generation);
+        versionBytes = GetFromGeneration(reader, trees, key, generation);
         return true;
     }
 
@@ -30,7 +30,7 @@ internal static class BufferedVersionLookup
         Span<byte> treeKey = stackalloc byte[GenerationPrefixBytes + key.Length];
         generation.CopyTo(treeKey);
         key.CopyTo(treeKey[GenerationPrefixBytes..]);
-        Invariant.Check(TreePointReader.TryGet(reader, trees[MvccTreeId.BufferedVersions].Root, treeKey, out ReadOnlySpan<byte> version, out _));
-        return version;
+        Invariant.Check(TreePointReader.TryGet(reader, trees[MvccTreeId.BufferedVersions].Root, treeKey, out ReadOnlySpan<byte> versionBytes, out _));
+        return versionBytes;
     }
 }

@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>The indexes of the MVCC store's values among the meta page's marks.</summary>
+/// <summary>The indexes of the MVCC store's values among the meta page's fields.</summary>
 internal static class MvccMetaFieldIndex
 {
     /// <summary>The newest revision minus 1, so that a new file has revision 1.</summary>
@@ -28,7 +28,7 @@ internal static class MvccMetaFieldIndex
     /// <summary>How many changes carry a version that they replaced.</summary>
     public const int EmbeddedVersionCount = 10;
 
-    /// <summary>The generation that receives new waiting versions; see <see cref="BufferedVersionWriter"/>.</summary>
+    /// <summary>The generation that receives new buffered versions; see <see cref="BufferedVersionWriter"/>.</summary>
     public const int BufferGeneration = 11;
 
     /// <summary>The file holds no bytes of what was deleted or overwritten before this revision.</summary>

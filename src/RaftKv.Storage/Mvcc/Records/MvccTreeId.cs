@@ -18,7 +18,7 @@ internal static class MvccTreeId
     /// <summary>Named blobs of the layer above.</summary>
     public const int Blobs = 4;
 
-    /// <summary>User key to the generation that contains its waiting version, for recently written keys.</summary>
+    /// <summary>User key to the generation that contains its buffered version, for recently written keys.</summary>
     public const int BufferedKeys = 5;
 
     /// <summary>(Generation, user key) to a version, encoded as in the keys tree; see <see cref="Mvcc.BufferedVersionWriter"/>.</summary>

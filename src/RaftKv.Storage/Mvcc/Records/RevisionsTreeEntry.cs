@@ -71,7 +71,7 @@ internal readonly ref struct RevisionsTreeEntry
         _ => false,
     };
 
-    public static RevisionsTreeEntry FromCursor(TreeCursor revisions) => new(revisions.Value, revisions.IsValueOverflow);
+    public static RevisionsTreeEntry FromCursor(TreeCursor revisionsCursor) => new(revisionsCursor.Value, revisionsCursor.IsValueOverflow);
 
     /// <summary>Copies the key into a buffer, which grows as needed. For the plain form, this may begin a new access of the reader.</summary>
     public ReadOnlySpan<byte> CopyKey(PageReader reader, TreeRoot[] trees, ref byte[] buffer)
@@ -91,15 +91,15 @@ internal readonly ref struct RevisionsTreeEntry
         TreeStore store, TreeTransaction transaction, ChangeKind kind, ReadOnlySpan<byte> key, long revision, int subRevision)
     {
         bool isOverflow = 1 + key.Length > TreeLimits.InlineValueBytesMax(store.PageSizeBytes, HistoryKeyCodec.RevisionSuffixBytes);
-        Span<byte> position = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
-        HistoryKeyCodec.WriteRevisionSuffix(position, revision, subRevision);
+        Span<byte> changeKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
+        HistoryKeyCodec.WriteRevisionSuffix(changeKey, revision, subRevision);
         Span<byte> entry = stackalloc byte[1 + (isOverflow ? OverflowReference.SizeBytes : key.Length)];
         entry[0] = (byte)kind;
         if (isOverflow)
             store.Writer.WriteOutOfCellValue(transaction, key).Write(entry[1..]);
         else
             key.CopyTo(entry[1..]);
-        store.Writer.Put(transaction, MvccTreeId.Revisions, position, entry, isOverflow);
+        store.Writer.Put(transaction, MvccTreeId.Revisions, changeKey, entry, isOverflow);
     }
 
     /// <summary>Puts an entry of the carrying form. <see cref="CanEmbedPrevious"/> must be true for it.</summary>

@@ -43,14 +43,14 @@ internal readonly ref struct VersionRecord
         int subRevision = (int)ReadVarint(ref bytes);
         long createRevision = modRevision - ReadVarint(ref bytes);
         long version = ReadVarint(ref bytes);
-        ulong lease = (ulong)ReadVarint(ref bytes);
+        ulong zigzagLeaseId = (ulong)ReadVarint(ref bytes);
         return new VersionRecord
         {
             ModRevision = modRevision,
             SubRevision = subRevision,
             CreateRevision = version == 0 ? 0 : createRevision,
             Version = version,
-            LeaseId = (long)(lease >> 1) ^ -(long)(lease & 1),
+            LeaseId = (long)(zigzagLeaseId >> 1) ^ -(long)(zigzagLeaseId & 1),
             Value = bytes,
             IsValueOverflow = isOverflow,
         };

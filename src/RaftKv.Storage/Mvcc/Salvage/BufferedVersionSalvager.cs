@@ -3,27 +3,27 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Finds the waiting versions in a damaged file. If it cannot tell whether a key has a waiting version, the key is lost, because its leaf may be
+/// Finds the buffered versions in a damaged file. If it cannot tell whether a key has a buffered version, the key is lost, because its leaf may be
 /// stale.
 /// </summary>
 internal sealed class BufferedVersionSalvager(SalvageTreeWalker walker, MetaPage meta)
 {
-    /// <summary>Replaces a leaf's version with the key's waiting version, if it has one. Returns false if the key is lost.</summary>
-    public bool TryResolveNewestVersion(ReadOnlySpan<byte> key, ref ReadOnlySpan<byte> version)
+    /// <summary>Replaces a leaf's version with the key's buffered version, if it has one. Returns false if the key is lost.</summary>
+    public bool TryResolveNewestVersion(ReadOnlySpan<byte> key, ref ReadOnlySpan<byte> versionBytes)
     {
-        if (!TryFind(meta.Trees[MvccTreeId.BufferedKeys].Root, key, key, out byte[]? generation)
-            || (generation is null && !TryFind(meta.Trees[MvccTreeId.OlderBufferedKeys].Root, key, key, out generation)))
+        if (!TryLookUpOrReportLoss(meta.Trees[MvccTreeId.BufferedKeys].Root, key, key, out byte[]? generation)
+            || (generation is null && !TryLookUpOrReportLoss(meta.Trees[MvccTreeId.OlderBufferedKeys].Root, key, key, out generation)))
             return false;
         if (generation is null)
             return true;
-        if (!TryFind(meta.Trees[MvccTreeId.BufferedVersions].Root, [.. generation, .. key], key, out byte[]? bufferedVersion))
+        if (!TryLookUpOrReportLoss(meta.Trees[MvccTreeId.BufferedVersions].Root, [.. generation, .. key], key, out byte[]? bufferedVersion))
             return false;
         Invariant.Check(bufferedVersion is not null);
-        version = bufferedVersion;
+        versionBytes = bufferedVersion;
         return true;
     }
 
-    /// <summary>Copies the keys whose leaves are lost but whose waiting versions are readable.</summary>
+    /// <summary>Copies the keys whose leaves are lost but whose buffered versions are readable.</summary>
     /// <param name="file">The damaged file.</param>
     /// <param name="meta">The checkpoint.</param>
     /// <param name="losses">The losses so far. Recovered keys are subtracted from them.</param>
@@ -38,14 +38,14 @@ internal sealed class BufferedVersionSalvager(SalvageTreeWalker walker, MetaPage
 
         void RecoverLostKeys(ReadOnlySpan<byte> key, ReadOnlySpan<byte> generation, byte[]? overflowValue)
         {
-            int index = FindLossIndex(losses, key);
-            ReadOnlySpan<byte> version = default;
-            if (index < 0 || storeWriter.HasKey(key) || !salvager.TryResolveNewestVersion(key, ref version))
+            int lossIndex = FindLossIndex(losses, key);
+            ReadOnlySpan<byte> versionBytes = default;
+            if (lossIndex < 0 || storeWriter.HasKey(key) || !salvager.TryResolveNewestVersion(key, ref versionBytes))
                 return;
-            storeWriter.PutKey(key, version, null);
-            losses[index] = losses[index] with { Entries = losses[index].Entries - 1 };
-            if (losses[index].Entries == 0)
-                losses.RemoveAt(index);
+            storeWriter.PutKey(key, versionBytes, null);
+            losses[lossIndex] = losses[lossIndex] with { Entries = losses[lossIndex].Entries - 1 };
+            if (losses[lossIndex].Entries == 0)
+                losses.RemoveAt(lossIndex);
         }
     }
 
@@ -64,7 +64,7 @@ internal sealed class BufferedVersionSalvager(SalvageTreeWalker walker, MetaPage
             && (loss.EndKey.IsEmpty || key.SequenceCompareTo(loss.EndKey.Span) < 0);
 
     // Looks up a key. Returns false if a page on the path is unreadable. The value is null if the tree does not contain the key.
-    private bool TryFind(PagePointer pointer, ReadOnlySpan<byte> key, ReadOnlySpan<byte> userKey, out byte[]? value)
+    private bool TryLookUpOrReportLoss(PagePointer pointer, ReadOnlySpan<byte> key, ReadOnlySpan<byte> userKey, out byte[]? value)
     {
         if (walker.FindValueOrDamage(pointer, key, out value) is not var (page, reason))
             return true;

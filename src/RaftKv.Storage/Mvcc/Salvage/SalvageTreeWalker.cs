@@ -36,9 +36,9 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
 
     // Visits a subtree. The bounds are the separators around its page, and an empty bound is unknown.
     private void VisitSubtree(
-        StoreSalvagePart part, PagePointer pointer, int level, long entryCount, byte[] lowKey, byte[] highKey, EntryVisitor visit)
+        StoreSalvagePart part, PagePointer pointer, int expectedLevel, long entryCount, byte[] lowKey, byte[] highKey, EntryVisitor visit)
     {
-        if (TryLoadPage(pointer, level, out string defect) is not byte[] bytes)
+        if (TryLoadPage(pointer, expectedLevel, out string defect) is not byte[] bytes)
         {
             ReportLoss(part, pointer.PageNumber, entryCount, lowKey, highKey, defect);
             return;
@@ -67,22 +67,24 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
         ReadOnlySpan<byte> value = page.Value(index);
         if ((page.ValueLengthAndFlag(index) & NodePage.ValueOverflowFlag) == 0)
             visit(key, value, null);
-        else if (TryReadValue(page.GetValueReference(index), out (uint Page, string Reason) damage) is byte[] overflow)
-            visit(key, value, overflow);
+        else if (TryReadValue(page.GetValueReference(index), out (uint Page, string Reason) damage) is byte[] overflowValue)
+            visit(key, value, overflowValue);
         else
             ReportLoss(part, damage.Page, 1, key, [.. key, 0], damage.Reason);
     }
 
-    private byte[]? TryReadValue(OutOfCellValueReference value, out (uint Page, string Reason) damage)
+    private byte[]? TryReadValue(OutOfCellValueReference valueReference, out (uint Page, string Reason) damage)
     {
-        damage = (value.IsFragmented ? fragmentRoot.PageNumber : value.Overflow.FirstPageNumber, "");
+        damage = (valueReference.IsFragmented ? fragmentRoot.PageNumber : valueReference.Overflow.FirstPageNumber, "");
         try
         {
-            byte[]? storedBytes = value.IsFragmented ? TryReadFragments(value, ref damage) : TryReadOverflow(value.Overflow, out damage.Reason);
-            if (storedBytes is null || !value.IsCompressed)
+            byte[]? storedBytes = valueReference.IsFragmented
+                ? TryReadFragments(valueReference, ref damage)
+                : TryReadOverflow(valueReference.Overflow, out damage.Reason);
+            if (storedBytes is null || !valueReference.IsCompressed)
                 return storedBytes;
-            var decompressedBytes = new byte[value.UncompressedLength];
-            TreeValueReader.Decompress(file, fragmentRoot, value, storedBytes, decompressedBytes);
+            var decompressedBytes = new byte[valueReference.UncompressedLength];
+            TreeValueReader.Decompress(file, fragmentRoot, valueReference, storedBytes, decompressedBytes);
             return decompressedBytes;
         }
         catch (StorageCorruptException exception)
@@ -92,19 +94,19 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
         }
     }
 
-    private byte[]? TryReadFragments(OutOfCellValueReference value, ref (uint Page, string Reason) damage)
+    private byte[]? TryReadFragments(OutOfCellValueReference valueReference, ref (uint Page, string Reason) damage)
     {
-        var storedBytes = new byte[value.StoredLength];
+        var storedBytes = new byte[valueReference.StoredLength];
         Span<byte> key = stackalloc byte[ValueFragmentTree.KeyBytes];
         for (int copiedBytes = 0; copiedBytes < storedBytes.Length;)
         {
-            ValueFragmentTree.WriteKey(key, value.Location + copiedBytes);
+            ValueFragmentTree.WriteKey(key, valueReference.Location + copiedBytes);
             if (FindValueOrDamage(fragmentRoot, key, out byte[]? fragment) is { } unreadablePage)
             {
                 damage = unreadablePage;
                 return null;
             }
-            ValueFragmentTree.VerifyFragmentLength(file, fragmentRoot, value, copiedBytes, fragment?.Length ?? 0);
+            ValueFragmentTree.VerifyFragmentLength(file, fragmentRoot, valueReference, copiedBytes, fragment?.Length ?? 0);
             fragment!.CopyTo(storedBytes, copiedBytes);
             copiedBytes += fragment.Length;
         }
@@ -116,11 +118,11 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
     public (uint Page, string Reason)? FindValueOrDamage(PagePointer pointer, ReadOnlySpan<byte> key, out byte[]? value)
     {
         value = null;
-        for (int level = -1; !pointer.IsNone;)
+        for (int expectedLevel = -1; !pointer.IsNone;)
         {
             ref CachedPage cachedPage = ref _cache[pointer.PageNumber % CachedPagesMax];
             if (cachedPage.PageNumber != pointer.PageNumber)
-                cachedPage = new CachedPage(pointer.PageNumber, TryLoadPage(pointer, level, out string reason), reason);
+                cachedPage = new CachedPage(pointer.PageNumber, TryLoadPage(pointer, expectedLevel, out string reason), reason);
             if (cachedPage.Bytes is null)
                 return (pointer.PageNumber, cachedPage.UnreadableReason);
             fixed (byte* address = cachedPage.Bytes)
@@ -132,7 +134,7 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
                     value = isExactMatch ? page.Value(index).ToArray() : null;
                     return null;
                 }
-                level = page.Level - 1;
+                expectedLevel = page.Level - 1;
                 pointer = page.Child(page.FindChildIndex(key, file));
             }
         }
@@ -140,7 +142,7 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
     }
 
     /// <summary>Reads a page, and checks its level unless that is -1. Returns null if the page is unreadable.</summary>
-    public byte[]? TryLoadPage(PagePointer pointer, int level, out string reason)
+    public byte[]? TryLoadPage(PagePointer pointer, int expectedLevel, out string reason)
     {
         var bytes = new byte[file.PageSizeBytes];
         try
@@ -156,8 +158,8 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
         {
             var page = new NodePage(address);
             reason = page.Validate(pointer.PageNumber, bytes.Length) ?? "";
-            if (reason.Length == 0 && level >= 0 && page.Level != level)
-                reason = $"page {pointer.PageNumber} has tree level {page.Level}, but level {level} was expected";
+            if (reason.Length == 0 && expectedLevel >= 0 && page.Level != expectedLevel)
+                reason = $"page {pointer.PageNumber} has tree level {page.Level}, but level {expectedLevel} was expected";
         }
         return reason.Length == 0 ? bytes : null;
     }
@@ -165,7 +167,7 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
     private byte[]? TryReadOverflow(OverflowReference overflow, out string reason)
     {
         reason = "";
-        if (overflow.Length < 0 || overflow.Length > file.File.Length - file.OffsetOf(overflow.FirstPageNumber))
+        if (overflow.Length < 0 || overflow.Length > file.StorageFile.Length - file.OffsetOf(overflow.FirstPageNumber))
         {
             reason = $"the file ends before the {overflow.Length} bytes of the value at page {overflow.FirstPageNumber}";
             return null;
@@ -184,16 +186,16 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
     }
 
     /// <summary>Records that a key's newest version was lost with a page. Consecutive keys from the same page are reported as one loss.</summary>
-    public void ReportLostKey(uint page, ReadOnlySpan<byte> key, string reason)
+    public void ReportLostKey(uint pageNumber, ReadOnlySpan<byte> key, string reason)
     {
         byte[] endKey = [.. key, 0];
-        if (losses.Count > 0 && losses[^1] is { Part: StoreSalvagePart.Keys } lastLoss && lastLoss.Page == page)
+        if (losses.Count > 0 && losses[^1] is { Part: StoreSalvagePart.Keys } lastLoss && lastLoss.Page == pageNumber)
             losses[^1] = lastLoss with { EndKey = endKey, Entries = lastLoss.Entries + 1 };
         else
-            ReportLoss(StoreSalvagePart.Keys, page, 1, key.ToArray(), endKey, reason);
+            ReportLoss(StoreSalvagePart.Keys, pageNumber, 1, key.ToArray(), endKey, reason);
     }
 
-    private void ReportLoss(StoreSalvagePart part, uint page, long entryCount, byte[] lowKey, byte[] highKey, string reason)
+    private void ReportLoss(StoreSalvagePart part, uint pageNumber, long entryCount, byte[] lowKey, byte[] highKey, string reason)
     {
         if (part == StoreSalvagePart.History)
         {
@@ -205,21 +207,21 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
         }
         if (part == StoreSalvagePart.Changes)
             lowKey = highKey = [];
-        losses.Add(new StoreSalvageLoss(part, file.Name, file.OffsetOf(page), page, lowKey, highKey, entryCount, reason));
+        losses.Add(new StoreSalvageLoss(part, file.Name, file.OffsetOf(pageNumber), pageNumber, lowKey, highKey, entryCount, reason));
     }
 
     // Decodes the user key from a separator, which may be truncated anywhere. Also reports whether the user key is complete.
     private static byte[] DecodeUserKey(ReadOnlySpan<byte> historyKey, out bool isComplete)
     {
-        const int group = 8;
+        const int groupBytes = 8;
         var key = new List<byte>();
         isComplete = false;
-        while (!isComplete && historyKey.Length > group)
+        while (!isComplete && historyKey.Length > groupBytes)
         {
-            byte groupMarker = historyKey[group];
-            isComplete = groupMarker <= group;
-            key.AddRange(historyKey[..Math.Min((int)groupMarker, group)]);
-            historyKey = historyKey[(group + 1)..];
+            byte groupMarker = historyKey[groupBytes];
+            isComplete = groupMarker <= groupBytes;
+            key.AddRange(historyKey[..Math.Min((int)groupMarker, groupBytes)]);
+            historyKey = historyKey[(groupBytes + 1)..];
         }
         if (!isComplete)
             key.AddRange(historyKey);
@@ -232,12 +234,12 @@ internal sealed unsafe class SalvageTreeWalker(PageFile file, List<StoreSalvageL
         reason = "";
         if (!page.IsLongKey(index))
             return page.Key(index, file);
-        if (TryReadOverflow(page.GetKeyOverflow(index), out reason) is not byte[] overflow)
+        if (TryReadOverflow(page.GetKeyOverflow(index), out reason) is not byte[] keyTail)
             return null;
         var key = new byte[page.KeyLength(index)];
         page.CommonKeyPrefix.CopyTo(key);
         page.InlineKeySuffix(index).CopyTo(key.AsSpan(page.PrefixLength));
-        overflow.CopyTo(key.AsSpan(key.Length - overflow.Length));
+        keyTail.CopyTo(key.AsSpan(key.Length - keyTail.Length));
         return key;
     }
 }

@@ -16,7 +16,7 @@ internal sealed class SalvagedStoreWriter : IDisposable
 
     private readonly TreeStore _store;
     private readonly byte[] _cellBuffer;
-    private readonly byte[] _key;
+    private readonly byte[] _keyBuffer;
     private TreeTransaction _transaction;
     private bool _isTransactionOpen;
     private int _entryCount;
@@ -24,18 +24,18 @@ internal sealed class SalvagedStoreWriter : IDisposable
     /// <summary>Begins a copy.</summary>
     /// <param name="directory">The directory for the copy.</param>
     /// <param name="name">Name of its file.</param>
-    /// <param name="source">The checkpoint that is copied. The copy has its page size and format.</param>
+    /// <param name="sourceCheckpoint">The checkpoint that is copied. The copy has its page size and format.</param>
     /// <param name="rebuildsRevisions">
     /// Whether to rebuild the revisions tree from the versions. If false, the caller supplies it through <see cref="PutChange"/>.
     /// </param>
-    public SalvagedStoreWriter(IStorageDirectory directory, string name, MetaPage source, bool rebuildsRevisions)
+    public SalvagedStoreWriter(IStorageDirectory directory, string name, MetaPage sourceCheckpoint, bool rebuildsRevisions)
     {
         _rebuildsRevisionsTree = rebuildsRevisions;
-        _store = TreeStore.Open(directory, name, source.PageSizeBytes, CacheBytes);
-        _cellBuffer = new byte[source.PageSizeBytes];
-        _key = new byte[LeaseIndex.LeaseIdBytes + MvccStore.KeyBytesMax];
+        _store = TreeStore.Open(directory, name, sourceCheckpoint.PageSizeBytes, CacheBytes);
+        _cellBuffer = new byte[sourceCheckpoint.PageSizeBytes];
+        _keyBuffer = new byte[LeaseIndex.LeaseIdBytes + MvccStore.KeyBytesMax];
         _transaction = _store.BeginWrite();
-        _transaction.MetaFields[MetaPage.FormatVersionFieldIndex] = source.MetaFields[MetaPage.FormatVersionFieldIndex];
+        _transaction.MetaFields[MetaPage.FormatVersionFieldIndex] = sourceCheckpoint.MetaFields[MetaPage.FormatVersionFieldIndex];
         _isTransactionOpen = true;
     }
 
@@ -54,9 +54,9 @@ internal sealed class SalvagedStoreWriter : IDisposable
     {
         VersionRecord record = VersionRecord.Parse(value, overflowValue is not null);
         Put(MvccTreeId.Keys, key, value, overflowValue);
-        PutRevision(key, record);
+        RebuildRevisionsEntry(key, record);
         if (record.LeaseId != 0)
-            Put(MvccTreeId.Leases, _key.AsSpan(0, LeaseIndex.EncodeIndexKey(_key, record.LeaseId, key)), default, null);
+            Put(MvccTreeId.Leases, _keyBuffer.AsSpan(0, LeaseIndex.EncodeIndexKey(_keyBuffer, record.LeaseId, key)), default, null);
         CountEntryAndCommitIfDue();
     }
 
@@ -64,13 +64,14 @@ internal sealed class SalvagedStoreWriter : IDisposable
     {
         Put(MvccTreeId.History, historyKey, value, overflowValue);
         if (!value.IsEmpty)
-            PutRevision(_key.AsSpan(0, HistoryKeyCodec.ReadUserKey(historyKey, _key)), VersionRecord.Parse(value, overflowValue is not null));
+            RebuildRevisionsEntry(
+                _keyBuffer.AsSpan(0, HistoryKeyCodec.ReadUserKey(historyKey, _keyBuffer)), VersionRecord.Parse(value, overflowValue is not null));
         CountEntryAndCommitIfDue();
     }
 
-    public void PutChange(ReadOnlySpan<byte> position, ReadOnlySpan<byte> value, byte[]? overflowValue)
+    public void PutChange(ReadOnlySpan<byte> revisionKey, ReadOnlySpan<byte> value, byte[]? overflowValue)
     {
-        Put(MvccTreeId.Revisions, position, value, overflowValue);
+        Put(MvccTreeId.Revisions, revisionKey, value, overflowValue);
         CountEntryAndCommitIfDue();
     }
 
@@ -80,7 +81,7 @@ internal sealed class SalvagedStoreWriter : IDisposable
         CountEntryAndCommitIfDue();
     }
 
-    /// <summary>Makes the copy durable with the given marks, and checks it.</summary>
+    /// <summary>Makes the copy durable with the given meta fields, and checks it.</summary>
     public CheckReport FlushAndCheck(long[] metaFields)
     {
         // Skip the last mark, which counts the copy's own overflow pages.
@@ -92,19 +93,19 @@ internal sealed class SalvagedStoreWriter : IDisposable
         return new StoreIntegrityChecker(_store).Run();
     }
 
-    private void PutRevision(ReadOnlySpan<byte> key, in VersionRecord record)
+    private void RebuildRevisionsEntry(ReadOnlySpan<byte> key, in VersionRecord record)
     {
         if (!_rebuildsRevisionsTree)
             return;
         ChangeKind kind = record.IsDeletion ? ChangeKind.Delete : ChangeKind.Put;
-        _transaction.BeginChange(usesReserve: false);
+        _transaction.BeginChange(mayUseReserve: false);
         RevisionsTreeEntry.PutWithoutPrevious(_store, _transaction, kind, key, record.ModRevision, record.SubRevision);
         _transaction.EndChange();
     }
 
     private void Put(int treeId, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, byte[]? overflowValue)
     {
-        _transaction.BeginChange(usesReserve: false);
+        _transaction.BeginChange(mayUseReserve: false);
         if (overflowValue is not null)
         {
             value.CopyTo(_cellBuffer);

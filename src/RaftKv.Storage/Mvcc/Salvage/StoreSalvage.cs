@@ -36,22 +36,22 @@ public static class StoreSalvage
             throw new ArgumentException($"{target.Path} already holds a store. Specify an empty directory.", nameof(target));
         var initialLosses = new List<StoreSalvageLoss>();
         using UncompressedStoreDirectory uncompressedDirectory = UncompressedStoreDirectory.Open(
-            damaged, (damage, tree) => initialLosses.Add(CreateBlockLoss(damage, tree)));
-        using IStorageFile file = uncompressedDirectory.Files.Open(MvccStore.FileName);
+            damaged, (damage, treeId) => initialLosses.Add(CreateBlockLoss(damage, treeId)));
+        using IStorageFile file = uncompressedDirectory.StoreDirectory.Open(MvccStore.FileName);
         bool hasAllVersions = initialLosses.TrueForAll(loss => loss.Part == StoreSalvagePart.Blobs);
         MetaPage meta = ChooseCheckpoint(file, initialLosses);
-        var counter = new SalvageProgressCounter(meta, progress);
-        StoreSalvageReport report = (hasAllVersions ? Copy(file, meta, initialLosses, target, counter, keepsHistory: true) : null)
-            ?? Copy(file, meta, initialLosses, target, counter, keepsHistory: false)!;
+        var progressCounter = new SalvageProgressCounter(meta, progress);
+        StoreSalvageReport report = (hasAllVersions ? Copy(file, meta, initialLosses, target, progressCounter, keepsHistory: true) : null)
+            ?? Copy(file, meta, initialLosses, target, progressCounter, keepsHistory: false)!;
         AtomicFileWriter.RenameDurably(target, TemporaryName, MvccStore.FileName, overwrite: false);
         return report;
     }
 
     // Makes one attempt to copy. Returns null if the history should be kept but a version is lost.
     private static StoreSalvageReport? Copy(IStorageFile file, MetaPage meta, List<StoreSalvageLoss> initialLosses, IStorageDirectory target,
-        SalvageProgressCounter counter, bool keepsHistory)
+        SalvageProgressCounter progressCounter, bool keepsHistory)
     {
-        counter.Restart();
+        progressCounter.Restart();
         if (target.Exists(TemporaryName))
             target.Delete(TemporaryName);
         List<StoreSalvageLoss> losses = [.. initialLosses];
@@ -63,7 +63,7 @@ public static class StoreSalvage
         var bufferedVersionSalvager = new BufferedVersionSalvager(walker, meta);
         walker.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTreeId.Keys], (key, value, overflowValue) =>
         {
-            counter.CountEntry();
+            progressCounter.CountEntry();
             if (bufferedVersionSalvager.TryResolveNewestVersion(key, ref value))
                 storeWriter.PutKey(key, value, overflowValue);
         });
@@ -71,7 +71,7 @@ public static class StoreSalvage
             BufferedVersionSalvager.RecoverLostKeys(walker.File, meta, losses, storeWriter);
         walker.Walk(StoreSalvagePart.History, meta.Trees[MvccTreeId.History], (key, value, overflowValue) =>
         {
-            counter.CountEntry();
+            progressCounter.CountEntry();
             if (keepsHistory || IsDeletionAt(revision, value, overflowValue))
                 storeWriter.PutHistory(key, value, overflowValue);
         });
@@ -79,7 +79,7 @@ public static class StoreSalvage
         {
             walker.Walk(StoreSalvagePart.Changes, meta.Trees[MvccTreeId.Revisions], (position, value, overflowValue) =>
             {
-                counter.CountEntry();
+                progressCounter.CountEntry();
                 if (keepsHistory)
                     storeWriter.PutChange(position, value, overflowValue);
             });
@@ -92,12 +92,12 @@ public static class StoreSalvage
             metaFields[MvccMetaFieldIndex.CompactedRevision] = metaFields[MvccMetaFieldIndex.PhysicallyCompactedRevision] = revision;
             metaFields[MvccMetaFieldIndex.EmbeddedVersionCount] = 0;
         }
-        long keys = storeWriter.KeyCount;
+        long keyCount = storeWriter.KeyCount;
         CheckReport checkReport = storeWriter.FlushAndCheck(metaFields);
         if (!checkReport.IsClean)
             throw new StorageCorruptException(TemporaryName, 0, $"the new file is damaged: {checkReport.Defects[0]}");
         var position = new StorePosition(metaFields[MvccMetaFieldIndex.AppliedTerm], metaFields[MvccMetaFieldIndex.AppliedIndex]);
-        return new StoreSalvageReport(position, revision, keys, keepsHistory, losses);
+        return new StoreSalvageReport(position, revision, keyCount, keepsHistory, losses);
     }
 
     private sealed class SalvageProgressCounter(MetaPage meta, Action<StoreProgress>? progress)
@@ -153,25 +153,25 @@ public static class StoreSalvage
     private static List<MetaPage> ReadMetaPages(IStorageFile file, List<StoreSalvageLoss> initialLosses)
     {
         var metaPages = new List<MetaPage>();
-        bool isUnwritten = false;
+        bool hasUnwrittenSlot = false;
         for (int slot = 0; slot < 2; slot++)
         {
             var bytes = new byte[MetaPage.SizeBytes];
             long offset = (long)slot * MetaPage.MetaPageStrideBytes;
-            string? reason = TryRead(file, offset, bytes);
-            isUnwritten |= reason is null && !bytes.AsSpan().ContainsAnyExcept((byte)0);
-            if (MetaPage.TryRead(bytes, file.Name, offset) is { } meta && meta.CheckpointSequence % 2 == slot)
+            string? reason = ReadOrGetError(file, offset, bytes);
+            hasUnwrittenSlot |= reason is null && !bytes.AsSpan().ContainsAnyExcept((byte)0);
+            if (MetaPage.TryDecode(bytes, file.Name, offset) is { } meta && meta.CheckpointSequence % 2 == slot)
                 metaPages.Add(meta);
             else
                 initialLosses.Add(CreateCheckpointLoss(file, offset, 0, reason ?? "the meta page is invalid"));
         }
         // A new file has written only one of its two meta slots, so the other slot is not a loss.
-        if (isUnwritten && metaPages is [{ CheckpointSequence: 1 }])
+        if (hasUnwrittenSlot && metaPages is [{ CheckpointSequence: 1 }])
             initialLosses.Clear();
         return metaPages;
     }
 
-    private static string? TryRead(IStorageFile file, long offset, Span<byte> destination)
+    private static string? ReadOrGetError(IStorageFile file, long offset, Span<byte> destination)
     {
         try
         {
@@ -185,9 +185,9 @@ public static class StoreSalvage
     }
 
     // A dump's blocks do not say what they held. The loss begins in or after the tree of the last entry before them.
-    private static StoreSalvageLoss CreateBlockLoss(StorageCorruptException damage, int tree)
+    private static StoreSalvageLoss CreateBlockLoss(StorageCorruptException damage, int treeId)
     {
-        StoreSalvagePart part = tree switch
+        StoreSalvagePart part = treeId switch
         {
             MvccTreeId.Keys => StoreSalvagePart.Keys,
             MvccTreeId.History => StoreSalvagePart.History,

@@ -5,21 +5,21 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Merges waiting versions into their leaves, in repeated rounds over the keys. Each leaf is copied once for all versions that arrived since the last
-/// round. Only the writer uses this class.
+/// Merges buffered versions into their leaves, in repeated rounds over the keys. Each leaf is copied once for all versions that arrived since the
+/// last round. Only the writer uses this class.
 /// </summary>
 /// <remarks>
 /// <para>The round's position is not persisted, so it restarts when the store is opened. Once a full round has passed since a generation was closed,
-/// that generation has no waiting versions left.</para>
+/// that generation has no buffered versions left.</para>
 /// <para>Keys move from the BufferedKeys tree to the OlderBufferedKeys tree in the same way. BufferedKeys stays small, so checkpoints write little of
 /// it, and each page of OlderBufferedKeys receives many keys at once.</para>
 /// </remarks>
 internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWriter bufferedWriter)
 {
-    // The average number of waiting versions per leaf. A leaf has twice as many when the round reaches it.
+    // The average number of buffered versions per leaf. A leaf has twice as many when the round reaches it.
     private const int BufferedVersionsPerLeaf = 3;
 
-    // At most one in this many keys has a waiting version, because reading such a key costs an extra page.
+    // At most one in this many keys has a buffered version, because reading such a key costs an extra page.
     private const int KeysPerBufferedVersionMin = 4;
 
     private readonly List<MovedEntryLocation> _entriesToMove = [];
@@ -31,7 +31,7 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
     private byte[] _moveResumeKey = [];          // where MoveRecentKeys continues
 
     // The location of a key in the buffer. The value to put follows the key.
-    private readonly record struct MovedEntryLocation(int Start, int KeyLength, int Length);
+    private readonly record struct MovedEntryLocation(int Start, int KeyLength, int ValueLength);
 
     // A round's number and position, the current generation, and the generation before which no version is waiting (-1 for none).
     private readonly record struct MergeProgress(long RoundNumber, byte[] ResumeKey, long Generation, long DropGenerationsBefore)
@@ -46,32 +46,32 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
 
     private bool MustMerge(TreeRoot[] trees)
     {
-        long count = BufferedVersionLookup.EstimateBufferedKeyCount(trees);
-        if (count == 0)
+        long bufferedKeyCount = BufferedVersionLookup.EstimateBufferedKeyCount(trees);
+        if (bufferedKeyCount == 0)
             return trees[MvccTreeId.BufferedVersions].EntryCount > 0;
-        long keys = trees[MvccTreeId.Keys].EntryCount;
-        long countMax = bufferedWriter.LeavesFitInMemory(keys)
+        long keyCount = trees[MvccTreeId.Keys].EntryCount;
+        long bufferedKeysMax = bufferedWriter.LeavesFitInMemory(keyCount)
             ? 0
-            : Math.Min(keys / KeysPerBufferedVersionMin, Math.Max(1, bufferedWriter.EstimateLeafCount(keys)) * BufferedVersionsPerLeaf);
-        return count > countMax || _progress.DropGenerationsBefore >= 0;
+            : Math.Min(keyCount / KeysPerBufferedVersionMin, Math.Max(1, bufferedWriter.EstimateLeafCount(keyCount)) * BufferedVersionsPerLeaf);
+        return bufferedKeyCount > bufferedKeysMax || _progress.DropGenerationsBefore >= 0;
     }
 
     /// <summary>Runs one slice of at most the given number of versions.</summary>
-    public void Step(TreeTransaction transaction, VersionReader versions, int versionsMax)
+    public void Step(TreeTransaction transaction, VersionReader versionReader, int versionsMax)
     {
         // Merge only if too many versions are waiting. Merging whenever keys move between the two lists would copy each leaf for one or two versions.
-        bool mustMerge = MustMerge(versions.Trees);
-        if (HasTooManyRecentKeys(versions.Trees))
-            MoveRecentKeysToOlderTree(transaction, versions, versionsMax);
-        ref long generation = ref versions.MetaFields[MvccMetaFieldIndex.BufferGeneration];
+        bool mustMerge = MustMerge(versionReader.Trees);
+        if (HasTooManyRecentKeys(versionReader.Trees))
+            MoveRecentKeysToOlderTree(transaction, versionReader, versionsMax);
+        ref long generation = ref versionReader.MetaFields[MvccMetaFieldIndex.BufferGeneration];
         if (!mustMerge)
             _uncommittedProgress = _progress;
         else if (_progress.DropGenerationsBefore >= 0)
-            _uncommittedProgress = TryDropOldestGeneration(transaction, versions) ? _progress : _progress with { DropGenerationsBefore = -1 };
-        else if (BufferedVersionLookup.EstimateBufferedKeyCount(versions.Trees) == 0)
+            _uncommittedProgress = TryDropOldestGeneration(transaction, versionReader) ? _progress : _progress with { DropGenerationsBefore = -1 };
+        else if (BufferedVersionLookup.EstimateBufferedKeyCount(versionReader.Trees) == 0)
             _uncommittedProgress = _progress with { DropGenerationsBefore = ++generation };
         else
-            _uncommittedProgress = Merge(transaction, versions, versionsMax);
+            _uncommittedProgress = MergeIntoLeaves(transaction, versionReader, versionsMax);
         _uncommittedProgress = _uncommittedProgress with { Generation = generation };
     }
 
@@ -90,47 +90,48 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
 
     private bool HasTooManyRecentKeys(TreeRoot[] trees) => trees[MvccTreeId.BufferedKeys].EntryCount > bufferedWriter.RecentKeysMax;
 
-    private MergeProgress Merge(TreeTransaction transaction, VersionReader versions, int versionsMax)
+    private MergeProgress MergeIntoLeaves(TreeTransaction transaction, VersionReader versionReader, int versionsMax)
     {
-        var keys = new BufferedKeyCursor(versions);
-        for (BeginCollecting(keys, versions, _progress.ResumeKey); keys.IsValid && _entriesToMove.Count < versionsMax; keys.MoveNext())
+        var keyCursor = new BufferedKeyCursor(versionReader);
+        for (BeginCollecting(keyCursor, versionReader, _progress.ResumeKey); keyCursor.IsValid
+            && _entriesToMove.Count < versionsMax; keyCursor.MoveNext())
         {
-            versions.Reader.Pin();
-            CollectEntry(keys.Key, keys.NewestVersionBytes);
+            versionReader.PageReader.Pin();
+            CollectEntry(keyCursor.Key, keyCursor.NewestVersionBytes);
         }
         if (_entriesToMove.Count == 0)
             return _progress with { RoundNumber = _progress.RoundNumber + 1, ResumeKey = [] };
         PutCollectedEntries(transaction, MvccTreeId.Keys);
         bufferedWriter.UpdateAverageEntriesPerLeaf(store.Writer.Path.PageAt(store.Writer.Path.LeafDepth).CellCount);
         byte[] endKey = KeyAfterLastEntry();
-        bufferedWriter.RemoveKeys(transaction, Key(_entriesToMove[0]), endKey);
+        bufferedWriter.RemoveKeys(transaction, KeyOf(_entriesToMove[0]), endKey);
         transaction.EndChange();
         return _progress with { ResumeKey = endKey };
     }
 
-    private void MoveRecentKeysToOlderTree(TreeTransaction transaction, VersionReader versions, int keysMax)
+    private void MoveRecentKeysToOlderTree(TreeTransaction transaction, VersionReader versionReader, int keysMax)
     {
-        var keys = new BufferedKeyCursor(versions, recentOnly: true);
-        for (BeginCollecting(keys, versions, _moveResumeKey); keys.IsValid && _entriesToMove.Count < keysMax; keys.MoveNext())
+        var keyCursor = new BufferedKeyCursor(versionReader, recentOnly: true);
+        for (BeginCollecting(keyCursor, versionReader, _moveResumeKey); keyCursor.IsValid && _entriesToMove.Count < keysMax; keyCursor.MoveNext())
         {
-            versions.Reader.Pin();
-            CollectEntry(keys.Key, keys.Generation);
+            versionReader.PageReader.Pin();
+            CollectEntry(keyCursor.Key, keyCursor.Generation);
         }
         _moveResumeKey = [];
         if (_entriesToMove.Count == 0)
             return;
         PutCollectedEntries(transaction, MvccTreeId.OlderBufferedKeys);
         _moveResumeKey = KeyAfterLastEntry();
-        bufferedWriter.RemoveKeys(transaction, MvccTreeId.BufferedKeys, Key(_entriesToMove[0]), _moveResumeKey);
+        bufferedWriter.RemoveKeys(transaction, MvccTreeId.BufferedKeys, KeyOf(_entriesToMove[0]), _moveResumeKey);
         transaction.EndChange();
     }
 
-    private void BeginCollecting(BufferedKeyCursor keys, VersionReader versions, byte[] position)
+    private void BeginCollecting(BufferedKeyCursor keyCursor, VersionReader versionReader, byte[] startKey)
     {
         _entriesToMove.Clear();
         _usedBytes = 0;
-        versions.Reader.Pin();
-        keys.SeekAtLeast(position);
+        versionReader.PageReader.Pin();
+        keyCursor.SeekAtLeast(startKey);
     }
 
     private void CollectEntry(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
@@ -147,31 +148,31 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
     // Puts the collected entries into a tree. It begins a change, which the caller must end.
     private void PutCollectedEntries(TreeTransaction transaction, int treeId)
     {
-        transaction.BeginChange(usesReserve: false);
-        foreach (MovedEntryLocation moved in _entriesToMove)
+        transaction.BeginChange(mayUseReserve: false);
+        foreach (MovedEntryLocation entry in _entriesToMove)
         {
             transaction.Reader.Pin();
             store.Writer.Put(
-                transaction, treeId, Key(moved), _movedEntryBuffer.AsSpan(moved.Start + moved.KeyLength, moved.Length), isOverflow: false);
+                transaction, treeId, KeyOf(entry), _movedEntryBuffer.AsSpan(entry.Start + entry.KeyLength, entry.ValueLength), isOverflow: false);
         }
     }
 
-    private ReadOnlySpan<byte> Key(MovedEntryLocation moved) => _movedEntryBuffer.AsSpan(moved.Start, moved.KeyLength);
+    private ReadOnlySpan<byte> KeyOf(MovedEntryLocation entry) => _movedEntryBuffer.AsSpan(entry.Start, entry.KeyLength);
 
     // The successor of the last key.
-    private byte[] KeyAfterLastEntry() => [.. Key(_entriesToMove[^1]), 0];
+    private byte[] KeyAfterLastEntry() => [.. KeyOf(_entriesToMove[^1]), 0];
 
     // Drops the oldest unused generation, or returns false if there is none. It drops only one, so that the writer is not blocked for long.
-    private bool TryDropOldestGeneration(TreeTransaction transaction, VersionReader versions)
+    private bool TryDropOldestGeneration(TreeTransaction transaction, VersionReader versionReader)
     {
-        versions.Reader.Pin();
-        var cursor = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.BufferedVersions].Root);
+        versionReader.PageReader.Pin();
+        var cursor = new TreeCursor(versionReader.PageReader, versionReader.Trees[MvccTreeId.BufferedVersions].Root);
         uint generation = cursor.SeekFirst() ? BinaryPrimitives.ReadUInt32BigEndian(cursor.CopyKey()) : uint.MaxValue;
         if (generation >= _progress.DropGenerationsBefore)
             return false;
         Span<byte> endKey = stackalloc byte[BufferedVersionLookup.GenerationPrefixBytes];
         BinaryPrimitives.WriteUInt32BigEndian(endKey, generation + 1);
-        transaction.BeginChange(usesReserve: true);
+        transaction.BeginChange(mayUseReserve: true);
         store.Writer.DeleteRange(transaction, MvccTreeId.BufferedVersions, default, endKey, isUnbounded: false);
         transaction.EndChange();
         return true;

@@ -15,64 +15,64 @@ internal sealed class CompactedChangeSweeper(VersionWriter writer)
 {
     // The backlog at which slices double in size. Removing one change for each new change would never catch up. With a small backlog, larger slices
     // would only cause earlier checkpoints.
-    private const long BacklogRevisionsToDoubleStep = 100_000;
+    private const long LargeBacklogRevisions = 100_000;
 
     /// <summary>A slice ends early when its keys reach this total size.</summary>
     public const int KeyBytesPerStepMax = 1 << 20;
 
     private readonly List<RemovedChange> _removedChangesWithHistory = [];
     private byte[] _removedKeysBuffer = [];
-    private byte[] _key = [];
+    private byte[] _keyBuffer = [];
     private int _removedKeysLength;
 
     // A removed change that has entries in the history tree.
     private readonly record struct RemovedChange(int KeyOffset, int KeyLength, long Revision, int SubRevision, ChangeKind Kind, bool IsChainAnchor);
 
     /// <summary>Runs one slice of about the given number of changes.</summary>
-    public void Step(TreeTransaction transaction, VersionReader versions, int changesMax)
+    public void Step(TreeTransaction transaction, VersionReader versionReader, int changesMax)
     {
-        long[] metaFields = versions.MetaFields;
+        long[] metaFields = versionReader.MetaFields;
         long compactedRevision = metaFields[MvccMetaFieldIndex.CompactedRevision];
-        int changesLeft = changesMax - RemoveOldChanges(transaction, versions, changesMax);
-        if (changesLeft > 0 && _removedKeysLength < KeyBytesPerStepMax && StripOldVersions(transaction, versions, changesLeft))
+        int changesLeft = changesMax - RemoveOldChanges(transaction, versionReader, changesMax);
+        if (changesLeft > 0 && _removedKeysLength < KeyBytesPerStepMax && StripOldVersions(transaction, versionReader, changesLeft))
             metaFields[MvccMetaFieldIndex.PhysicallyCompactedRevision] = metaFields[MvccMetaFieldIndex.SweepTargetRevision] = compactedRevision;
     }
 
     // Removes changes before the compacted revision, oldest first. Returns how many it removed.
-    private int RemoveOldChanges(TreeTransaction transaction, VersionReader versions, int changesMax)
+    private int RemoveOldChanges(TreeTransaction transaction, VersionReader versionReader, int changesMax)
     {
-        long compactedRevision = versions.CompactedRevision;
-        long sweptRevision = versions.MetaFields[MvccMetaFieldIndex.PhysicallyCompactedRevision];
+        long compactedRevision = versionReader.CompactedRevision;
+        long sweptRevision = versionReader.MetaFields[MvccMetaFieldIndex.PhysicallyCompactedRevision];
         _removedChangesWithHistory.Clear();
         _removedKeysLength = 0;
-        versions.Reader.Pin();
-        var revisions = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
-        Span<byte> position = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
-        int count = 0;
+        versionReader.PageReader.Pin();
+        var revisionsCursor = new TreeCursor(versionReader.PageReader, versionReader.Trees[MvccTreeId.Revisions].Root);
+        Span<byte> revisionKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
+        int removedCount = 0;
         int embeddedVersionCount = 0;
-        bool hasChange = revisions.SeekFirst();
+        bool hasChange = revisionsCursor.SeekFirst();
         if (hasChange)
         {
-            revisions.CopyKey(position);
-            if (compactedRevision - HistoryKeyCodec.ReadRevisionSuffix(position).Revision > BacklogRevisionsToDoubleStep)
+            revisionsCursor.CopyKey(revisionKey);
+            if (compactedRevision - HistoryKeyCodec.ReadRevisionSuffix(revisionKey).Revision > LargeBacklogRevisions)
                 changesMax = (int)Math.Min(2L * changesMax, int.MaxValue);
         }
-        for (; hasChange; hasChange = revisions.MoveNext())
+        for (; hasChange; hasChange = revisionsCursor.MoveNext())
         {
-            versions.Reader.Pin();
-            revisions.CopyKey(position);
-            (long revision, int subRevision) = HistoryKeyCodec.ReadRevisionSuffix(position);
-            if (revision >= compactedRevision || count == changesMax || _removedKeysLength >= KeyBytesPerStepMax)
+            versionReader.PageReader.Pin();
+            revisionsCursor.CopyKey(revisionKey);
+            (long revision, int subRevision) = HistoryKeyCodec.ReadRevisionSuffix(revisionKey);
+            if (revision >= compactedRevision || removedCount == changesMax || _removedKeysLength >= KeyBytesPerStepMax)
                 break;
-            RevisionsTreeEntry entry = RevisionsTreeEntry.FromCursor(revisions);
+            RevisionsTreeEntry entry = RevisionsTreeEntry.FromCursor(revisionsCursor);
             embeddedVersionCount += entry.HasPreviousVersion ? 1 : 0;
             // Format 2 keeps the change that created a live version, even after an earlier sweep removed the version that it replaced.
-            bool hasHistory = entry.UsesEmbeddingFormat ? entry.Kind == ChangeKind.Delete || entry.IsChainAnchor : revision >= sweptRevision;
-            if (hasHistory)
-                AddRemovedChange(entry.CopyKey(versions.Reader, versions.Trees, ref _key), revision, subRevision, entry);
-            count++;
+            bool hasHistoryEntries = entry.UsesEmbeddingFormat ? entry.Kind == ChangeKind.Delete || entry.IsChainAnchor : revision >= sweptRevision;
+            if (hasHistoryEntries)
+                AddRemovedChange(entry.CopyKey(versionReader.PageReader, versionReader.Trees, ref _keyBuffer), revision, subRevision, entry);
+            removedCount++;
         }
-        if (count == 0)
+        if (removedCount == 0)
             return 0;
         foreach (RemovedChange removed in _removedChangesWithHistory)
         {
@@ -80,30 +80,31 @@ internal sealed class CompactedChangeSweeper(VersionWriter writer)
                 transaction, _removedKeysBuffer.AsSpan(removed.KeyOffset, removed.KeyLength), (removed.Revision, removed.SubRevision), removed.Kind,
                 removed.IsChainAnchor);
         }
-        writer.RemoveChangesBefore(transaction, position, isUnbounded: !hasChange);
-        versions.MetaFields[MvccMetaFieldIndex.EmbeddedVersionCount] -= embeddedVersionCount;
-        return count;
+        writer.RemoveChangesBefore(transaction, revisionKey, isUnbounded: !hasChange);
+        versionReader.MetaFields[MvccMetaFieldIndex.EmbeddedVersionCount] -= embeddedVersionCount;
+        return removedCount;
     }
 
     // Strips the older versions from the changes at the compacted revision. Returns true when all of them are done.
-    private bool StripOldVersions(TreeTransaction transaction, VersionReader versions, int changesMax)
+    private bool StripOldVersions(TreeTransaction transaction, VersionReader versionReader, int changesMax)
     {
-        long[] metaFields = versions.MetaFields;
-        long compactedRevision = versions.CompactedRevision;
+        long[] metaFields = versionReader.MetaFields;
+        long compactedRevision = versionReader.CompactedRevision;
         if (metaFields[MvccMetaFieldIndex.SweepCursorRevision] != compactedRevision)
             (metaFields[MvccMetaFieldIndex.SweepCursorRevision], metaFields[MvccMetaFieldIndex.SweepCursorSubRevision]) = (compactedRevision, 0);
-        Span<byte> position = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
+        Span<byte> revisionKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
         for (int count = 0; count < changesMax; count++)
         {
-            HistoryKeyCodec.WriteRevisionSuffix(position, compactedRevision, (int)metaFields[MvccMetaFieldIndex.SweepCursorSubRevision]);
-            versions.Reader.Pin();
+            HistoryKeyCodec.WriteRevisionSuffix(revisionKey, compactedRevision, (int)metaFields[MvccMetaFieldIndex.SweepCursorSubRevision]);
+            versionReader.PageReader.Pin();
             if (!TreePointReader.TryGet(
-                versions.Reader, versions.Trees[MvccTreeId.Revisions].Root, position, out ReadOnlySpan<byte> value, out bool isOverflow))
+                versionReader.PageReader, versionReader.Trees[MvccTreeId.Revisions].Root, revisionKey, out ReadOnlySpan<byte> value,
+                out bool isOverflow))
                 return true;
             RevisionsTreeEntry entry = RevisionsTreeEntry.Parse(value, isOverflow);
             bool shouldStrip = entry.HasPreviousVersion && entry.PreviousVersion.ModRevision < compactedRevision;
             (ChangeKind kind, bool usesEmbeddingFormat, bool isChainAnchor) = (entry.Kind, entry.UsesEmbeddingFormat, entry.IsChainAnchor);
-            ReadOnlySpan<byte> key = entry.CopyKey(versions.Reader, versions.Trees, ref _key);
+            ReadOnlySpan<byte> key = entry.CopyKey(versionReader.PageReader, versionReader.Trees, ref _keyBuffer);
             if (shouldStrip)
             {
                 writer.StripPreviousVersion(

@@ -23,45 +23,45 @@ internal sealed class Format2HistorySweeper(VersionWriter writer)
     private int _changesLeft;
 
     /// <summary>Runs one slice. A sweep covers the compacted revision from when it began. Later compactions are left to the next sweep.</summary>
-    public void Step(TreeTransaction transaction, VersionReader versions, int changesMax)
+    public void Step(TreeTransaction transaction, VersionReader versionReader, int changesMax)
     {
         _removals.Clear();
         _positionsToRemove.Clear();
         _collectedPositions.Clear();
         _removalKeysLength = 0;
-        CollectRemovals(versions, changesMax);
+        CollectRemovals(versionReader, changesMax);
         foreach (KeyVersionsToRemove removal in _removals)
         {
             writer.RemoveVersions(transaction, _removalKeysBuffer.AsSpan(removal.KeyOffset, removal.KeyLength),
-                CollectionsMarshal.AsSpan(_positionsToRemove).Slice(removal.FirstPositionIndex, removal.Count));
+                CollectionsMarshal.AsSpan(_positionsToRemove).Slice(removal.FirstPositionIndex, removal.PositionCount));
         }
     }
 
     // Continues backward through the changes and collects versions to remove, until the slice is full.
-    private void CollectRemovals(VersionReader versions, int changesMax)
+    private void CollectRemovals(VersionReader versionReader, int changesMax)
     {
-        long[] metaFields = versions.MetaFields;
+        long[] metaFields = versionReader.MetaFields;
         if (metaFields[MvccMetaFieldIndex.SweepTargetRevision] <= metaFields[MvccMetaFieldIndex.PhysicallyCompactedRevision])
             BeginSweep(metaFields);
-        versions.Reader.Pin();
-        var revisions = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.Revisions].Root);
-        var history = new TreeCursor(versions.Reader, versions.Trees[MvccTreeId.History].Root);
-        Span<byte> position = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
+        versionReader.PageReader.Pin();
+        var revisionsCursor = new TreeCursor(versionReader.PageReader, versionReader.Trees[MvccTreeId.Revisions].Root);
+        var historyCursor = new TreeCursor(versionReader.PageReader, versionReader.Trees[MvccTreeId.History].Root);
+        Span<byte> revisionKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
         (long startRevision, int startSubRevision) = PreviousPosition(
             metaFields[MvccMetaFieldIndex.SweepCursorRevision], (int)metaFields[MvccMetaFieldIndex.SweepCursorSubRevision]);
-        HistoryKeyCodec.WriteRevisionSuffix(position, startRevision, startSubRevision);
+        HistoryKeyCodec.WriteRevisionSuffix(revisionKey, startRevision, startSubRevision);
         _changesLeft = changesMax;
-        for (bool hasEntry = revisions.SeekAtMost(position); hasEntry; hasEntry = revisions.MovePrevious())
+        for (bool hasEntry = revisionsCursor.SeekAtMost(revisionKey); hasEntry; hasEntry = revisionsCursor.MovePrevious())
         {
             if (_removalKeysLength >= CompactedChangeSweeper.KeyBytesPerStepMax)
                 return;
-            versions.Reader.Pin();
-            revisions.CopyKey(position);
-            (long revision, int subRevision) = HistoryKeyCodec.ReadRevisionSuffix(position);
+            versionReader.PageReader.Pin();
+            revisionsCursor.CopyKey(revisionKey);
+            (long revision, int subRevision) = HistoryKeyCodec.ReadRevisionSuffix(revisionKey);
             if (revision < metaFields[MvccMetaFieldIndex.PhysicallyCompactedRevision])
                 break;
             if (--_changesLeft < 0 || (!_collectedPositions.Contains((revision, subRevision))
-                && !TryCollectRemovals(revisions, history, versions, revision, subRevision)))
+                && !TryCollectRemovalsForChange(revisionsCursor, historyCursor, versionReader, revision, subRevision)))
                 return;
             metaFields[MvccMetaFieldIndex.SweepCursorRevision] = revision;
             metaFields[MvccMetaFieldIndex.SweepCursorSubRevision] = subRevision;
@@ -78,31 +78,34 @@ internal sealed class Format2HistorySweeper(VersionWriter writer)
 
     // Collects the versions before a change, and its tombstone if that can be removed. Returns false if they do not all fit in the slice; one version
     // always fits. The tombstone is removed last, or the deleted version would reappear.
-    private bool TryCollectRemovals(TreeCursor revisions, TreeCursor history, VersionReader versions, long revision, int subRevision)
+    private bool TryCollectRemovalsForChange(
+        TreeCursor revisionsCursor, TreeCursor historyCursor, VersionReader versionReader, long revision, int subRevision)
     {
-        bool isAtTarget = revision == versions.MetaFields[MvccMetaFieldIndex.SweepTargetRevision];
-        bool removesTombstone = !isAtTarget && RevisionsTreeEntry.FromCursor(revisions).Kind == ChangeKind.Delete;
-        (int At, int Length) key = CopyKeyToBuffer(RevisionsTreeEntry.FromCursor(revisions).CopyKey(versions.Reader, versions.Trees, ref _key));
+        bool isAtTargetRevision = revision == versionReader.MetaFields[MvccMetaFieldIndex.SweepTargetRevision];
+        bool removesTombstone = !isAtTargetRevision && RevisionsTreeEntry.FromCursor(revisionsCursor).Kind == ChangeKind.Delete;
+        (int At, int Length) keyLocation = CopyKeyToBuffer(
+            RevisionsTreeEntry.FromCursor(revisionsCursor).CopyKey(versionReader.PageReader, versionReader.Trees, ref _key));
         int firstPositionIndex = _positionsToRemove.Count;
-        bool isComplete = TryCollectOlderVersions(history, key, PreviousPosition(revision, isAtTarget ? 0 : subRevision));
+        bool isComplete = TryCollectOlderVersions(historyCursor, keyLocation, PreviousPosition(revision, isAtTargetRevision ? 0 : subRevision));
         if (isComplete && removesTombstone && _collectedPositions.Add((revision, subRevision)))
             _positionsToRemove.Insert(firstPositionIndex, (revision, subRevision));
         if (_positionsToRemove.Count > firstPositionIndex)
-            _removals.Add(new KeyVersionsToRemove(key.At, key.Length, firstPositionIndex, _positionsToRemove.Count - firstPositionIndex));
+            _removals.Add(
+                new KeyVersionsToRemove(keyLocation.At, keyLocation.Length, firstPositionIndex, _positionsToRemove.Count - firstPositionIndex));
         return isComplete;
     }
 
-    private bool TryCollectOlderVersions(TreeCursor history, (int At, int Length) key, (long Revision, int SubRevision) lastPosition)
+    private bool TryCollectOlderVersions(TreeCursor historyCursor, (int At, int Length) keyLocation, (long Revision, int SubRevision) lastPosition)
     {
-        ReadOnlySpan<byte> userKey = _removalKeysBuffer.AsSpan(key.At, key.Length);
+        ReadOnlySpan<byte> userKey = _removalKeysBuffer.AsSpan(keyLocation.At, keyLocation.Length);
         Span<byte> keyBuffer = stackalloc byte[HistoryKeyCodec.EncodedLength(userKey.Length)];
         int firstPositionIndex = _positionsToRemove.Count;
-        bool hasEntry = VersionReader.SeekHistory(history, userKey, lastPosition.Revision, lastPosition.SubRevision, exact: false);
-        for (; hasEntry; hasEntry = history.MovePrevious() && IsEntryOfKey(history, userKey, keyBuffer))
+        bool hasEntry = VersionReader.SeekHistory(historyCursor, userKey, lastPosition.Revision, lastPosition.SubRevision, exact: false);
+        for (; hasEntry; hasEntry = historyCursor.MovePrevious() && IsEntryOfKey(historyCursor, userKey, keyBuffer))
         {
             if (_changesLeft <= 0 && _positionsToRemove.Count > firstPositionIndex)
                 return false;
-            history.CopyKey(keyBuffer);
+            historyCursor.CopyKey(keyBuffer);
             (long Revision, int SubRevision) position = HistoryKeyCodec.ReadRevisionSuffix(keyBuffer[^HistoryKeyCodec.RevisionSuffixBytes..]);
             if (!_collectedPositions.Add(position))
                 return true;    // all older versions are already collected too
@@ -125,16 +128,16 @@ internal sealed class Format2HistorySweeper(VersionWriter writer)
         return (keyOffset, key.Length);
     }
 
-    private static bool IsEntryOfKey(TreeCursor history, ReadOnlySpan<byte> key, Span<byte> buffer)
+    private static bool IsEntryOfKey(TreeCursor historyCursor, ReadOnlySpan<byte> key, Span<byte> buffer)
     {
-        if (history.KeyLength != buffer.Length)
+        if (historyCursor.KeyLength != buffer.Length)
             return false;
-        history.CopyKey(buffer);
+        historyCursor.CopyKey(buffer);
         Span<byte> encodedKey = stackalloc byte[HistoryKeyCodec.EncodedUserKeyLength(key.Length)];
         HistoryKeyCodec.WriteUserKey(encodedKey, key);
         return buffer[..encodedKey.Length].SequenceEqual(encodedKey);
     }
 
     // Adjacent history entries of one key: the key's location in the buffer, and its range in the list of positions.
-    private readonly record struct KeyVersionsToRemove(int KeyOffset, int KeyLength, int FirstPositionIndex, int Count);
+    private readonly record struct KeyVersionsToRemove(int KeyOffset, int KeyLength, int FirstPositionIndex, int PositionCount);
 }

@@ -22,21 +22,22 @@ internal sealed class ValueFormatUpgrader(TreeStore store)
     /// <summary>Converts the values in about the given number of pages.</summary>
     public void Step(TreeTransaction transaction, int pagesMax)
     {
-        transaction.BeginChange(usesReserve: false);
-        _nextPosition = CollectCandidates(transaction, (long)pagesMax * SkippedEntriesPerPageOfWork) is { } key
-            ? (_resumePosition.Tree, key)
+        transaction.BeginChange(mayUseReserve: false);
+        _nextPosition = CollectCandidates(transaction, (long)pagesMax * SkippedEntriesPerPageOfWork) is { } resumeKey
+            ? (_resumePosition.Tree, resumeKey)
             : (_resumePosition.Tree + 1, []);
         byte[] buffer = [];
-        foreach ((byte[] candidateKey, OutOfCellValueReference value) in _candidates)
+        foreach ((byte[] candidateKey, OutOfCellValueReference valueReference) in _candidates)
         {
-            Span<byte> bytes = ScratchBuffer.EnsureCapacity(ref buffer, value.UncompressedLength).AsSpan(0, value.UncompressedLength);
-            store.File.ReadOverflow(value.Overflow, bytes);
+            Span<byte> bytes = ScratchBuffer.EnsureCapacity(ref buffer, valueReference.UncompressedLength)
+                .AsSpan(0, valueReference.UncompressedLength);
+            store.File.ReadOverflow(valueReference.Overflow, bytes);
             if (!store.Writer.ValueWriter.TryCompressOrFragment(transaction, bytes, out OutOfCellValueReference packedValue))
                 continue;
             transaction.Reader.Pin();
             NodePage leaf = store.Writer.FindWritableLeaf(transaction, _resumePosition.Tree, candidateKey);
             leaf.SetValueReference(leaf.LowerBound(candidateKey, store.File, out _), packedValue);
-            transaction.FreeValue(value);
+            transaction.FreeValue(valueReference);
         }
         if (_nextPosition.Tree == MetaPage.UserTreeCount)
             transaction.MetaFields[MetaPage.HasUnpackedValuesFieldIndex] = 0;
@@ -57,10 +58,10 @@ internal sealed class ValueFormatUpgrader(TreeStore store)
                 return cursor.CopyKey();
             if (!cursor.IsValueOverflow
                 || OutOfCellValueReference.ReadFromEnd(cursor.Value) is not { IsUncompressedOverflow: true,
-                    UncompressedLength: <= OutOfCellValueReference.CompressionInputBytesMax } value)
+                    UncompressedLength: <= OutOfCellValueReference.CompressionInputBytesMax } valueReference)
                 continue;
-            _candidates.Add((cursor.CopyKey(), value));
-            entriesLeft -= value.Overflow.PageCount(store.PageSizeBytes) * SkippedEntriesPerPageOfWork;
+            _candidates.Add((cursor.CopyKey(), valueReference));
+            entriesLeft -= valueReference.Overflow.PageCount(store.PageSizeBytes) * SkippedEntriesPerPageOfWork;
         }
         return null;
     }

@@ -11,7 +11,7 @@ internal sealed class BlobWriter(TreeStore store)
 
     public void PutBlob(TreeTransaction transaction, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
     {
-        transaction.BeginChange(usesReserve: false);
+        transaction.BeginChange(mayUseReserve: false);
         DeleteBlobWithinChange(transaction, name);
         bool isOverflow = value.Length > TreeLimits.InlineValueBytesMax(store.PageSizeBytes, name.Length);
         int length = isOverflow ? OverflowReference.SizeBytes : value.Length;
@@ -26,7 +26,7 @@ internal sealed class BlobWriter(TreeStore store)
 
     public void DeleteBlob(TreeTransaction transaction, ReadOnlySpan<byte> name)
     {
-        transaction.BeginChange(usesReserve: true);
+        transaction.BeginChange(mayUseReserve: true);
         DeleteBlobWithinChange(transaction, name);
         transaction.EndChange();
     }

@@ -53,19 +53,19 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
     /// anyway.
     /// </summary>
     /// <param name="transaction">The transaction, within a change.</param>
-    /// <param name="key">A key that has no waiting version.</param>
+    /// <param name="key">A key that has no buffered version.</param>
     /// <param name="previousVersion">The key's version in the leaf.</param>
     public bool ShouldBuffer(TreeTransaction transaction, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> previousVersion)
     {
         previousVersion = default;
-        TreeRoot keys = transaction.Trees[MvccTreeId.Keys];
-        if (MetaPage.FormatVersionOf(transaction.MetaFields) < StoreFormatVersion.BufferedVersions || keys.Root.IsNone
-            || LeavesFitInMemory(keys.EntryCount)
+        TreeRoot keysTree = transaction.Trees[MvccTreeId.Keys];
+        if (MetaPage.FormatVersionOf(transaction.MetaFields) < StoreFormatVersion.BufferedVersions || keysTree.Root.IsNone
+            || LeavesFitInMemory(keysTree.EntryCount)
             || HistoryKeyCodec.EncodedLength(key.Length) > Math.Min(EncodedKeyBytesMax, TreeLimits.InlineKeyBytesMax(store.PageSizeBytes)))
             return false;
-        NodePage leaf = TreePointReader.FindLeaf(transaction.Reader, keys.Root, key);
+        NodePage leaf = TreePointReader.FindLeaf(transaction.Reader, keysTree.Root, key);
         UpdateAverageEntriesPerLeaf(leaf.CellCount);
-        if (leaf.TransactionId > store.Pages.LatestCheckpointTransactionId || LeavesFitInMemory(keys.EntryCount))
+        if (leaf.TransactionId > store.PageManager.LatestCheckpointTransactionId || LeavesFitInMemory(keysTree.EntryCount))
             return false;
         int index = leaf.LowerBound(key, store.File, out bool keyExists);
         if (!keyExists || (leaf.ValueLengthAndFlag(index) & NodePage.ValueOverflowFlag) != 0)
@@ -75,32 +75,32 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
         return true;
     }
 
-    /// <summary>Stores a key's newest version as a waiting version.</summary>
-    public void Put(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<byte> version)
+    /// <summary>Stores a key's newest version as a buffered version.</summary>
+    public void Put(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<byte> versionBytes)
     {
         Span<byte> treeKey = stackalloc byte[BufferedVersionLookup.GenerationPrefixBytes + key.Length];
         BinaryPrimitives.WriteUInt32BigEndian(treeKey, GetOrStartGeneration(transaction));
         key.CopyTo(treeKey[BufferedVersionLookup.GenerationPrefixBytes..]);
-        store.Writer.Put(transaction, MvccTreeId.BufferedVersions, treeKey, version, isOverflow: false);
+        store.Writer.Put(transaction, MvccTreeId.BufferedVersions, treeKey, versionBytes, isOverflow: false);
         store.Writer.Put(transaction, MvccTreeId.BufferedKeys, key, treeKey[..BufferedVersionLookup.GenerationPrefixBytes], isOverflow: false);
-        _currentGenerationBytes += treeKey.Length + version.Length;
+        _currentGenerationBytes += treeKey.Length + versionBytes.Length;
     }
 
     /// <summary>Removes a range of keys from the lists of waiting keys, because their versions were merged or the keys are being deleted.</summary>
-    public void RemoveKeys(TreeTransaction transaction, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    public void RemoveKeys(TreeTransaction transaction, ReadOnlySpan<byte> startKey, ReadOnlySpan<byte> endKey)
     {
-        RemoveKeys(transaction, MvccTreeId.BufferedKeys, from, to);
-        RemoveKeys(transaction, MvccTreeId.OlderBufferedKeys, from, to);
+        RemoveKeys(transaction, MvccTreeId.BufferedKeys, startKey, endKey);
+        RemoveKeys(transaction, MvccTreeId.OlderBufferedKeys, startKey, endKey);
     }
 
     /// <summary>Removes a range of keys from one of the two lists of waiting keys.</summary>
-    public void RemoveKeys(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    public void RemoveKeys(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> startKey, ReadOnlySpan<byte> endKey)
     {
         PagePointer root = transaction.Trees[treeId].Root;
         // Check first, because even an empty delete copies pages.
         if (!root.IsNone
-            && TreePointReader.CountKeysBelow(transaction.Reader, root, to) > TreePointReader.CountKeysBelow(transaction.Reader, root, from))
-            store.Writer.DeleteRange(transaction, treeId, from, to, isUnbounded: false);
+            && TreePointReader.CountKeysBelow(transaction.Reader, root, endKey) > TreePointReader.CountKeysBelow(transaction.Reader, root, startKey))
+            store.Writer.DeleteRange(transaction, treeId, startKey, endKey, isUnbounded: false);
     }
 
     // Returns the generation for a new version. After a checkpoint it starts a new generation, because changing checkpointed pages would copy them. A
@@ -108,7 +108,7 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
     private uint GetOrStartGeneration(TreeTransaction transaction)
     {
         ref long generation = ref transaction.MetaFields[MvccMetaFieldIndex.BufferGeneration];
-        if (store.Pages.LatestCheckpointTransactionId >= _generationStartTransactionId
+        if (store.PageManager.LatestCheckpointTransactionId >= _generationStartTransactionId
             && _currentGenerationBytes >= options.CacheBytes / CacheToGenerationSizeRatio)
         {
             generation++;

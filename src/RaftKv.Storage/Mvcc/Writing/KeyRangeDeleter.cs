@@ -30,19 +30,20 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
     {
         public int RecordStart => KeyStart + KeyLength;
 
-        public int End => RecordStart + RecordLength;
+        public int RecordEnd => RecordStart + RecordLength;
     }
 
     /// <summary>Deletes the first keys of a range, within the caller's change. Returns how many it deleted, or 0 if none remain.</summary>
     /// <param name="transaction">The transaction.</param>
-    /// <param name="versions">A reader that includes the transaction's changes.</param>
+    /// <param name="versionReader">A reader that includes the transaction's changes.</param>
     /// <param name="interval">The range.</param>
     /// <param name="keysMax">The most keys to delete. A pass may delete fewer.</param>
     /// <param name="revision">Revision of the deletions.</param>
     /// <param name="subRevision">Order of the first one inside the revision.</param>
-    public int Delete(TreeTransaction transaction, VersionReader versions, KeyInterval interval, int keysMax, long revision, int subRevision)
+    public int DeleteFirstKeys(
+        TreeTransaction transaction, VersionReader versionReader, KeyInterval interval, int keysMax, long revision, int subRevision)
     {
-        bool canDeleteInBulk = CollectKeys(versions, interval, Math.Min(keysMax, KeysPerPass), revision, subRevision);
+        bool canDeleteInBulk = CollectKeys(versionReader, interval, Math.Min(keysMax, KeysPerPass), revision, subRevision);
         if (_deletions.Count < BulkDeletionKeysMin || !canDeleteInBulk)
         {
             WriteEachTombstone(transaction, revision, subRevision);
@@ -56,20 +57,20 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
 
     // Collects the keys of a pass. Returns true if they can be deleted in bulk: every change can store the deleted version unmodified, and every
     // history key fits inline.
-    private bool CollectKeys(VersionReader versions, KeyInterval interval, int keysMax, long revision, int subRevision)
+    private bool CollectKeys(VersionReader versionReader, KeyInterval interval, int keysMax, long revision, int subRevision)
     {
         _deletions.Clear();
         _usedBytes = 0;
-        bool canDeleteInBulk = versions.FormatVersion >= StoreFormatVersion.EmbeddedPreviousVersions;
-        versions.Reader.Pin();
+        bool canDeleteInBulk = versionReader.FormatVersion >= StoreFormatVersion.EmbeddedPreviousVersions;
+        versionReader.PageReader.Pin();
         // A single key needs no cursor, which would allocate.
         if (interval.IsSingleKey)
         {
-            if (versions.TryGetStoredBytes(interval.Start.Span, out ReadOnlySpan<byte> storedRecord, out bool isStoredInOverflow))
+            if (versionReader.TryGetStoredBytes(interval.Start.Span, out ReadOnlySpan<byte> storedRecord, out bool isStoredInOverflow))
                 _deletions.Add(CopyDeletionToBuffer(interval.Start.Span, storedRecord, isStoredInOverflow, revision, subRevision));
             return false;
         }
-        RangeAtRevisionCursor cursor = versions.Scan(interval, versions.Revision);
+        RangeAtRevisionCursor cursor = versionReader.CreateRangeCursor(interval, versionReader.Revision);
         int inlineKeyBytesMax = TreeLimits.InlineKeyBytesMax(store.PageSizeBytes);
         bool hasTransientRules = writer.TransientMatcher.Rules.Count > 0;
         while (_deletions.Count < keysMax && (canDeleteInBulk || _deletions.Count < KeysPerNonBulkPass) && _usedBytes < BytesPerPass
@@ -77,7 +78,7 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
         {
             BufferedDeletion deletion = CopyDeletionToBuffer(
                 cursor.Key, cursor.GetStoredBytes(out bool isOverflow), isOverflow, revision, subRevision + _deletions.Count);
-            bool isEligibleForBulk = !(hasTransientRules && writer.TransientMatcher.MatchesKey(Key(deletion)))
+            bool isEligibleForBulk = !(hasTransientRules && writer.TransientMatcher.MatchesKey(KeyOf(deletion)))
                 && RevisionsTreeEntry.CanEmbedPrevious(store.PageSizeBytes, deletion.KeyLength, deletion.RecordLength)
                 && HistoryKeyCodec.EncodedLength(deletion.KeyLength) <= inlineKeyBytesMax;
             if (!isEligibleForBulk && _deletions.Count >= KeysPerNonBulkPass)
@@ -117,7 +118,7 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
         {
             transaction.Reader.Pin();
             ReadOnlySpan<byte> storedRecord = _deletionBuffer.AsSpan(deletion.RecordStart, deletion.RecordLength);
-            writer.PutDeletion(transaction, Key(deletion), VersionRecord.Parse(storedRecord, deletion.IsOverflow), revision, subRevision++);
+            writer.PutDeletion(transaction, KeyOf(deletion), VersionRecord.Parse(storedRecord, deletion.IsOverflow), revision, subRevision++);
         }
     }
 
@@ -132,15 +133,15 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
             {
                 BufferedDeletion deletion = _deletions[i];
                 if (deletion.LeaseId != 0)
-                    writer.DetachFromLease(transaction, deletion.LeaseId, Key(deletion));
+                    writer.DetachFromLease(transaction, deletion.LeaseId, KeyOf(deletion));
                 int keyLength = HistoryKeyCodec.EncodedLength(deletion.KeyLength);
-                entries[i] = CreateEntry(bytes + deletion.End, keyLength, deletion.TombstoneLength - keyLength, isOverflow: false);
+                entries[i] = CreateEntry(bytes + deletion.RecordEnd, keyLength, deletion.TombstoneLength - keyLength, isOverflow: false);
             }
             store.Writer.PutSortedEntries(transaction, MvccTreeId.History, entries);
             for (int i = 0; i < entries.Length; i++)
             {
                 BufferedDeletion deletion = _deletions[i];
-                int length = deletion.End - deletion.Start - HistoryKeyCodec.RevisionSuffixBytes;
+                int length = deletion.RecordEnd - deletion.Start - HistoryKeyCodec.RevisionSuffixBytes;
                 entries[i] = CreateEntry(bytes + deletion.Start, HistoryKeyCodec.RevisionSuffixBytes, length, deletion.IsOverflow);
                 transaction.KeyAndValueBytesPut += deletion.KeyLength + deletion.RecordLength;
             }
@@ -155,13 +156,14 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
     private void RemoveInBulk(TreeTransaction transaction)
     {
         // The end is exclusive, so use the last key's successor.
-        ReadOnlySpan<byte> lastKey = Key(_deletions[^1]);
+        ReadOnlySpan<byte> lastKey = KeyOf(_deletions[^1]);
         Span<byte> endKey = stackalloc byte[lastKey.Length + 1];
         lastKey.CopyTo(endKey);
         endKey[^1] = 0;
-        bufferedWriter.RemoveKeys(transaction, Key(_deletions[0]), endKey);
+        bufferedWriter.RemoveKeys(transaction, KeyOf(_deletions[0]), endKey);
         // Keep the overflow runs, which the changes now own.
-        long count = store.Writer.DeleteRange(transaction, MvccTreeId.Keys, Key(_deletions[0]), endKey, isUnbounded: false, keepsOverflowPages: true);
+        long count = store.Writer.DeleteRange(
+            transaction, MvccTreeId.Keys, KeyOf(_deletions[0]), endKey, isUnbounded: false, keepsOverflowPages: true);
         Invariant.Check(count == _deletions.Count);
     }
 
@@ -170,12 +172,12 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
         foreach (BufferedDeletion deletion in _deletions)
         {
             transaction.Reader.Pin();
-            ReadOnlySpan<byte> key = Key(deletion);
+            ReadOnlySpan<byte> key = KeyOf(deletion);
             bufferedWriter.RemoveKeys(transaction, key, [.. key, 0]);
             bool existed = store.Writer.Delete(transaction, MvccTreeId.Keys, key);
             Invariant.Check(existed);
         }
     }
 
-    private ReadOnlySpan<byte> Key(in BufferedDeletion deletion) => _deletionBuffer.AsSpan(deletion.KeyStart, deletion.KeyLength);
+    private ReadOnlySpan<byte> KeyOf(in BufferedDeletion deletion) => _deletionBuffer.AsSpan(deletion.KeyStart, deletion.KeyLength);
 }

@@ -26,9 +26,9 @@ internal sealed class PutBuffer
 
     public ref PendingPut this[int index] => ref _puts[index];
 
-    public ReadOnlySpan<byte> Key(in PendingPut put) => _buffer.Bytes.AsSpan(put.KeyOffset, put.KeyLength);
+    public ReadOnlySpan<byte> KeyOf(in PendingPut put) => _buffer.Bytes.AsSpan(put.KeyOffset, put.KeyLength);
 
-    public ReadOnlySpan<byte> Value(in PendingPut put) => _buffer.Bytes.AsSpan(put.KeyOffset + put.KeyLength, put.ValueLength);
+    public ReadOnlySpan<byte> ValueOf(in PendingPut put) => _buffer.Bytes.AsSpan(put.KeyOffset + put.KeyLength, put.ValueLength);
 
     /// <summary>Whether a put is small enough to buffer.</summary>
     public static bool IsSmallEnoughToBuffer(int keyLength, int valueLength) => (long)keyLength + valueLength <= SinglePutBytesMax;
@@ -53,7 +53,7 @@ internal sealed class PutBuffer
         }
         else
         {
-            ReadOnlySpan<byte> previousKey = Key(_puts[Count - 1]);
+            ReadOnlySpan<byte> previousKey = KeyOf(_puts[Count - 1]);
             _isSorted = _isSorted && previousKey.SequenceCompareTo(key) <= 0;
             _commonKeyPrefixLength = Math.Min(_commonKeyPrefixLength, previousKey.CommonPrefixLength(key));
         }
@@ -69,7 +69,7 @@ internal sealed class PutBuffer
         if (_sortEntries.Length < Count)
             _sortEntries = new SortEntry[_puts.Length];
         for (int i = 0; i < Count; i++)
-            _sortEntries[i] = new SortEntry(_isSorted ? 0 : SortPrefix(Key(_puts[i])[_commonKeyPrefixLength..]), i);
+            _sortEntries[i] = new SortEntry(_isSorted ? 0 : SortPrefix(KeyOf(_puts[i])[_commonKeyPrefixLength..]), i);
         Span<SortEntry> entries = _sortEntries.AsSpan(0, Count);
         if (_isSorted)
             return entries;
@@ -112,7 +112,7 @@ internal sealed class PutBuffer
 
     private int Compare(SortEntry left, SortEntry right)
     {
-        int comparison = Key(_puts[left.Index]).SequenceCompareTo(Key(_puts[right.Index]));
+        int comparison = KeyOf(_puts[left.Index]).SequenceCompareTo(KeyOf(_puts[right.Index]));
         return comparison != 0 ? comparison : left.Index - right.Index;
     }
 

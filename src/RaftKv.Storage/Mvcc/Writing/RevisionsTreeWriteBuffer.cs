@@ -49,7 +49,7 @@ internal sealed class RevisionsTreeWriteBuffer(TreeStore store)
     {
         if (_changeCount == 0)
             return;
-        transaction.BeginChange(usesReserve: false);
+        transaction.BeginChange(mayUseReserve: false);
         fixed (byte* bytes = _encodedChanges)
         {
             for (int i = 0; i < _changeCount; i++)

@@ -15,7 +15,7 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     private readonly byte[] _recordBuffer = GC.AllocateUninitializedArray<byte>(TreeLimits.CellBytesMax(store.PageSizeBytes));
     private readonly byte[] _previousValueBuffer = GC.AllocateUninitializedArray<byte>(TreeLimits.CellBytesMax(store.PageSizeBytes));
     private readonly PreviousVersionBuffer _previousVersions = new();
-    private readonly RevisionsTreeWriteBuffer _changes = new(store);
+    private readonly RevisionsTreeWriteBuffer _revisionsWriteBuffer = new(store);
     private byte[] _historyKey = [];
     private byte[] _historyEndKey = [];
     private byte[] _leaseKey = [];
@@ -47,9 +47,9 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         }
         _previousVersions.BeginBatch(1);
         bool isChainAnchor = PutVersion(transaction, 0, key, value, (leaseId, revision, subRevision), initialMetadata);
-        _changes.Clear();
+        _revisionsWriteBuffer.Clear();
         PutRevisionsTreeEntry(transaction, 0, key, value.Length, (revision, subRevision), isChainAnchor);
-        _changes.Flush(transaction);
+        _revisionsWriteBuffer.Flush(transaction);
     }
 
     /// <summary>
@@ -65,17 +65,17 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         {
             ref PendingPut put = ref PendingPuts[sortEntry.Index];
             bool isChainAnchor = PutVersion(
-                transaction, sortEntry.Index, PendingPuts.Key(put), PendingPuts.Value(put), (put.LeaseId, put.Revision, put.SubRevision),
+                transaction, sortEntry.Index, PendingPuts.KeyOf(put), PendingPuts.ValueOf(put), (put.LeaseId, put.Revision, put.SubRevision),
                 put.InitialMetadata);
             put = put with { IsChainAnchor = isChainAnchor };
         }
-        _changes.Clear();
+        _revisionsWriteBuffer.Clear();
         for (int i = 0; i < PendingPuts.Count; i++)
         {
             ref PendingPut put = ref PendingPuts[i];
-            PutRevisionsTreeEntry(transaction, i, PendingPuts.Key(put), put.ValueLength, (put.Revision, put.SubRevision), put.IsChainAnchor);
+            PutRevisionsTreeEntry(transaction, i, PendingPuts.KeyOf(put), put.ValueLength, (put.Revision, put.SubRevision), put.IsChainAnchor);
         }
-        _changes.Flush(transaction);
+        _revisionsWriteBuffer.Flush(transaction);
         _previousVersions.EndBatch();
         PendingPuts.Clear();
     }
@@ -87,13 +87,14 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         ReadOnlySpan<byte> previousVersion = _previousVersions[putIndex];
         if (UsesEmbeddingFormat(transaction) && !_previousVersions.IsInHistory(putIndex) && CanEmbedPrevious(key, previousVersion.Length))
         {
-            _changes.Add(transaction, (ChangeKind.Put, isChainAnchor), key, position, previousVersion, _previousVersions.IsOverflow(putIndex));
+            _revisionsWriteBuffer.Add(
+                transaction, (ChangeKind.Put, isChainAnchor), key, position, previousVersion, _previousVersions.IsOverflow(putIndex));
             transaction.MetaFields[MvccMetaFieldIndex.EmbeddedVersionCount] += previousVersion.IsEmpty ? 0 : 1;
         }
         else
         {
-            _changes.Flush(transaction);
-            transaction.BeginChange(usesReserve: false);
+            _revisionsWriteBuffer.Flush(transaction);
+            transaction.BeginChange(mayUseReserve: false);
             RevisionsTreeEntry.PutWithoutPrevious(store, transaction, ChangeKind.Put, key, position.Revision, position.SubRevision);
             transaction.EndChange();
         }
@@ -105,13 +106,13 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     private bool PutVersion(TreeTransaction transaction, int putIndex, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value,
         (long Lease, long Revision, int SubRevision) metadata, in InitialKeyMetadata initialMetadata)
     {
-        transaction.BeginChange(usesReserve: false);
+        transaction.BeginChange(mayUseReserve: false);
         // An inline value must also fit in a cell of the history tree, where it may move when it is superseded.
-        int capacity = Math.Min(TreeLimits.InlineValueBytesMax(store.PageSizeBytes, key.Length),
+        int inlineBytesMax = Math.Min(TreeLimits.InlineValueBytesMax(store.PageSizeBytes, key.Length),
             TreeLimits.InlineValueBytesMax(store.PageSizeBytes, HistoryKeyCodec.EncodedLength(key.Length)));
-        bool isOverflow = VersionRecord.HeaderBytesMax + value.Length > capacity;
-        OutOfCellValueReference reference = isOverflow ? store.Writer.WriteOutOfCellValue(transaction, value) : default;
-        bool shouldBuffer = FindOldVersion(transaction, key, mayBuffer: !isOverflow, out bool exists, out VersionRecord oldVersion);
+        bool isOverflow = VersionRecord.HeaderBytesMax + value.Length > inlineBytesMax;
+        OutOfCellValueReference valueReference = isOverflow ? store.Writer.WriteOutOfCellValue(transaction, value) : default;
+        bool shouldBuffer = FindOldVersionAndPreparePut(transaction, key, mayBuffer: !isOverflow, out bool exists, out VersionRecord oldVersion);
         var record = new VersionRecord
         {
             ModRevision = metadata.Revision,
@@ -122,16 +123,16 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
             Version = (exists ? oldVersion.Version : initialMetadata.PriorVersionCount) + 1,
             LeaseId = metadata.Lease,
         };
-        int length = WriteRecord(record, value, isOverflow, reference);
+        int recordLength = WriteRecord(record, value, isOverflow, valueReference);
         if (shouldBuffer)
-            bufferedWriter.Put(transaction, key, _recordBuffer.AsSpan(0, length));
+            bufferedWriter.Put(transaction, key, _recordBuffer.AsSpan(0, recordLength));
         else
-            store.Writer.PutAtFoundPosition(key, _recordBuffer.AsSpan(0, length), isOverflow);
+            store.Writer.PutAtFoundPosition(key, _recordBuffer.AsSpan(0, recordLength), isOverflow);
         if (exists)
             SupersedeVersion(transaction, putIndex, key, oldVersion);
         bool isChainAnchor = record.Version % PastVersionFinder.VersionsPerChainAnchor == 0 && _previousVersions.IsBuffered(putIndex);
         if (isChainAnchor)
-            PutHistory(transaction, key, metadata.Revision, metadata.SubRevision, length: 0, isOverflow: false);
+            PutHistory(transaction, key, metadata.Revision, metadata.SubRevision, recordLength: 0, isOverflow: false);
         if (metadata.Lease != 0)
             store.Writer.Put(transaction, MvccTreeId.Leases, EncodeLeaseKey(metadata.Lease, key), default, isOverflow: false);
         transaction.EndChange();
@@ -139,7 +140,8 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     }
 
     // Finds a key's newest version. Returns true if the new version should wait outside the leaf. Otherwise it makes the leaf writable for the put.
-    private bool FindOldVersion(TreeTransaction transaction, ReadOnlySpan<byte> key, bool mayBuffer, out bool exists, out VersionRecord oldVersion)
+    private bool FindOldVersionAndPreparePut(
+        TreeTransaction transaction, ReadOnlySpan<byte> key, bool mayBuffer, out bool exists, out VersionRecord oldVersion)
     {
         bool isBuffered = BufferedVersionLookup.TryGet(transaction.Reader, transaction.Trees, key, out ReadOnlySpan<byte> storedRecord);
         bool shouldBuffer = mayBuffer && (isBuffered || bufferedWriter.ShouldBuffer(transaction, key, out storedRecord));
@@ -165,8 +167,8 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     {
         _previousVersions.BeginBatch(1);
         SupersedeVersion(transaction, 0, key, oldVersion);
-        int length = new VersionRecord { ModRevision = revision, SubRevision = subRevision }.WriteHeader(_recordBuffer);
-        PutHistory(transaction, key, revision, subRevision, length, isOverflow: false);
+        int recordLength = new VersionRecord { ModRevision = revision, SubRevision = subRevision }.WriteHeader(_recordBuffer);
+        PutHistory(transaction, key, revision, subRevision, recordLength, isOverflow: false);
         if (_previousVersions.IsInHistory(0))
             RevisionsTreeEntry.PutWithoutPrevious(store, transaction, ChangeKind.Delete, key, revision, subRevision);
         else
@@ -181,18 +183,18 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     /// <param name="positions">Revision and order of each, the newest first.</param>
     public void RemoveVersions(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<(long Revision, int SubRevision)> positions)
     {
-        transaction.BeginChange(usesReserve: true);
+        transaction.BeginChange(mayUseReserve: true);
         ReadOnlySpan<byte> startKey = EncodeHistoryKey(ref _historyKey, key, positions[^1].Revision, positions[^1].SubRevision);
         ReadOnlySpan<byte> endKey = EncodeHistoryKey(ref _historyEndKey, key, positions[0].Revision, positions[0].SubRevision + 1);
         long count = store.Writer.DeleteRange(transaction, MvccTreeId.History, startKey, endKey, isUnbounded: false);
         Invariant.Check(count == positions.Length);
-        Span<byte> position = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
+        Span<byte> changeKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
         foreach ((long revision, int subRevision) in positions)
         {
             transaction.Reader.Pin();
-            HistoryKeyCodec.WriteRevisionSuffix(position, revision, subRevision);
-            store.Writer.Delete(transaction, MvccTreeId.Revisions, position);
-            transaction.FreeValue(store.Writer.LastRemovedValue);
+            HistoryKeyCodec.WriteRevisionSuffix(changeKey, revision, subRevision);
+            store.Writer.Delete(transaction, MvccTreeId.Revisions, changeKey);
+            transaction.FreeValue(store.Writer.LastRemovedValueReference);
         }
         transaction.EndChange();
     }
@@ -206,22 +208,22 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     public void RemoveOlderHistory(
         TreeTransaction transaction, ReadOnlySpan<byte> key, (long Revision, int SubRevision) position, ChangeKind kind, bool isChainAnchor)
     {
-        transaction.BeginChange(usesReserve: true);
+        transaction.BeginChange(mayUseReserve: true);
         // Check that the entry is still a chain anchor. The version itself overwrites it if the next change had no room to carry that version.
-        bool removesEntry = kind == ChangeKind.Delete
+        bool removesOwnEntry = kind == ChangeKind.Delete
             || (isChainAnchor && IsChainAnchor(transaction, EncodeHistoryKey(ref _historyKey, key, position.Revision, position.SubRevision)));
         ReadOnlySpan<byte> startKey = EncodeHistoryKey(ref _historyKey, key, 0, 0);
-        ReadOnlySpan<byte> endKey = EncodeHistoryKey(ref _historyEndKey, key, position.Revision, position.SubRevision + (removesEntry ? 1 : 0));
+        ReadOnlySpan<byte> endKey = EncodeHistoryKey(ref _historyEndKey, key, position.Revision, position.SubRevision + (removesOwnEntry ? 1 : 0));
         if (HasHistoryIn(transaction, startKey, endKey))
             store.Writer.DeleteRange(transaction, MvccTreeId.History, startKey, endKey, isUnbounded: false);
         transaction.EndChange();
     }
 
     /// <summary>Removes the changes before a position, or all changes, with the versions that they carry.</summary>
-    public void RemoveChangesBefore(TreeTransaction transaction, ReadOnlySpan<byte> position, bool isUnbounded)
+    public void RemoveChangesBefore(TreeTransaction transaction, ReadOnlySpan<byte> endChangeKey, bool isUnbounded)
     {
-        transaction.BeginChange(usesReserve: true);
-        store.Writer.DeleteRange(transaction, MvccTreeId.Revisions, default, position, isUnbounded);
+        transaction.BeginChange(mayUseReserve: true);
+        store.Writer.DeleteRange(transaction, MvccTreeId.Revisions, default, endChangeKey, isUnbounded);
         transaction.EndChange();
     }
 
@@ -229,12 +231,12 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     public void StripPreviousVersion(TreeTransaction transaction, (ChangeKind Kind, bool IsChainAnchor) change, ReadOnlySpan<byte> key,
         (long Revision, int SubRevision) position)
     {
-        transaction.BeginChange(usesReserve: true);
+        transaction.BeginChange(mayUseReserve: true);
         Span<byte> changeKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
         HistoryKeyCodec.WriteRevisionSuffix(changeKey, position.Revision, position.SubRevision);
         // Delete and reinsert the entry, so that underfull pages are merged.
         store.Writer.Delete(transaction, MvccTreeId.Revisions, changeKey);
-        transaction.FreeValue(store.Writer.LastRemovedValue);
+        transaction.FreeValue(store.Writer.LastRemovedValueReference);
         RevisionsTreeEntry.PutWithPrevious(store, transaction, change, key, position, default, isOverflow: false);
         transaction.EndChange();
     }
@@ -259,11 +261,11 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
     // Whether a range of the history tree has entries. Checking first avoids the page copies that a delete would make.
     private static bool HasHistoryIn(TreeTransaction transaction, ReadOnlySpan<byte> startKey, ReadOnlySpan<byte> endKey)
     {
-        var history = new TreeCursor(transaction.Reader, transaction.Trees[MvccTreeId.History].Root);
-        if (!history.SeekAtLeast(startKey) || history.KeyLength != endKey.Length)
+        var historyCursor = new TreeCursor(transaction.Reader, transaction.Trees[MvccTreeId.History].Root);
+        if (!historyCursor.SeekAtLeast(startKey) || historyCursor.KeyLength != endKey.Length)
             return false;
         Span<byte> foundKey = stackalloc byte[endKey.Length];
-        history.CopyKey(foundKey);
+        historyCursor.CopyKey(foundKey);
         return foundKey.SequenceCompareTo(endKey) < 0;
     }
 
@@ -285,20 +287,20 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         }
         if (oldVersion.LeaseId != 0)
             DetachFromLease(transaction, oldVersion.LeaseId, key);
-        int length = oldVersion.Write(_recordBuffer);
-        if (UsesEmbeddingFormat(transaction) && CanEmbedPrevious(key, length) && _previousVersions.HasRoom(length))
+        int recordLength = oldVersion.Write(_recordBuffer);
+        if (UsesEmbeddingFormat(transaction) && CanEmbedPrevious(key, recordLength) && _previousVersions.HasRoom(recordLength))
         {
             _previousVersions.Add(putIndex, oldVersion);
             return;
         }
         _previousVersions.MarkInHistory(putIndex);
-        PutHistory(transaction, key, oldVersion.ModRevision, oldVersion.SubRevision, length, oldVersion.IsValueOverflow);
+        PutHistory(transaction, key, oldVersion.ModRevision, oldVersion.SubRevision, recordLength, oldVersion.IsValueOverflow);
     }
 
-    private void PutHistory(TreeTransaction transaction, ReadOnlySpan<byte> key, long revision, int subRevision, int length, bool isOverflow)
+    private void PutHistory(TreeTransaction transaction, ReadOnlySpan<byte> key, long revision, int subRevision, int recordLength, bool isOverflow)
     {
         ReadOnlySpan<byte> historyKey = EncodeHistoryKey(ref _historyKey, key, revision, subRevision);
-        store.Writer.Put(transaction, MvccTreeId.History, historyKey, _recordBuffer.AsSpan(0, length), isOverflow);
+        store.Writer.Put(transaction, MvccTreeId.History, historyKey, _recordBuffer.AsSpan(0, recordLength), isOverflow);
     }
 
     private static ReadOnlySpan<byte> EncodeHistoryKey(ref byte[] scratch, ReadOnlySpan<byte> key, long revision, int subRevision)
@@ -313,15 +315,15 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         return encodedKey[..LeaseIndex.EncodeIndexKey(encodedKey, leaseId, key)];
     }
 
-    private int WriteRecord(in VersionRecord record, ReadOnlySpan<byte> value, bool isOverflow, OutOfCellValueReference reference)
+    private int WriteRecord(in VersionRecord record, ReadOnlySpan<byte> value, bool isOverflow, OutOfCellValueReference valueReference)
     {
-        int length = record.WriteHeader(_recordBuffer);
+        int recordLength = record.WriteHeader(_recordBuffer);
         if (isOverflow)
         {
-            reference.Write(_recordBuffer.AsSpan(length));
-            return length + OverflowReference.SizeBytes;
+            valueReference.Write(_recordBuffer.AsSpan(recordLength));
+            return recordLength + OverflowReference.SizeBytes;
         }
-        value.CopyTo(_recordBuffer.AsSpan(length));
-        return length + value.Length;
+        value.CopyTo(_recordBuffer.AsSpan(recordLength));
+        return recordLength + value.Length;
     }
 }

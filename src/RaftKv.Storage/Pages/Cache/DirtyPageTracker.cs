@@ -4,7 +4,7 @@ namespace RaftKv.Storage.Pages;
 /// Tracks the pages whose only copy is in memory, in creation order, so that the writer can spill the oldest when there are too many
 /// (<see cref="DirtyPageSpiller"/>). The cache's lock guards the count. Only the writer uses the order.
 /// </summary>
-internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, PageFrameAllocator frames, int pageSizeBytes)
+internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, PageFrameAllocator frameAllocator, int pageSizeBytes)
 {
     // Background writes start when the dirty pages are within 1/NearLimitMarginDivisor of their limit. Starting earlier would write pages that a
     // checkpoint is about to write.
@@ -20,10 +20,11 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     public long DirtyBytes => Volatile.Read(ref _dirtyPageCount) * pageSizeBytes;
 
     /// <summary>Whether dirty pages use more than three quarters of the page budget.</summary>
-    public bool IsOverLimit => Volatile.Read(ref _dirtyPageCount) > frames.DirtyPagesMax;
+    public bool IsOverLimit => Volatile.Read(ref _dirtyPageCount) > frameAllocator.DirtyPagesMax;
 
     /// <summary>Whether dirty pages are close to their limit, so that background writes should start.</summary>
-    public bool IsNearLimit => Volatile.Read(ref _dirtyPageCount) > frames.DirtyPagesMax - frames.DirtyPagesMax / NearLimitMarginDivisor;
+    public bool IsNearLimit =>
+        Volatile.Read(ref _dirtyPageCount) > frameAllocator.DirtyPagesMax - frameAllocator.DirtyPagesMax / NearLimitMarginDivisor;
 
     /// <summary>Hands pages to <see cref="BackgroundPageWriter"/> for writing. Writer only, between two changes.</summary>
     public void MarkBeingWritten(List<uint> pages)
@@ -113,7 +114,7 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     /// <param name="pages">Receives them.</param>
     /// <param name="pagesMax">The maximum number of pages to take.</param>
     /// <param name="checkpointTransactionId">The newest transaction in the running checkpoint, or 0 if none is running.</param>
-    public void TakeSpillable(List<uint> pages, int pagesMax, long checkpointTransactionId)
+    public void TakePagesToSpill(List<uint> pages, int pagesMax, long checkpointTransactionId)
     {
         lock (cacheLock)
         {
@@ -121,12 +122,12 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
                 _unwrittenPages.Enqueue(page);
         }
         if (checkpointTransactionId == 0)
-            TakeSpillable(_dirtyBeforeCheckpoint, pages, pagesMax, checkpointTransactionId);
-        TakeSpillable(_unwrittenPages, pages, pagesMax, checkpointTransactionId);
+            TakePagesToSpill(_dirtyBeforeCheckpoint, pages, pagesMax, checkpointTransactionId);
+        TakePagesToSpill(_unwrittenPages, pages, pagesMax, checkpointTransactionId);
     }
 
     /// <summary>Selects the given pages that are dirty and not part of a running checkpoint. Writer only, with its reader pinned.</summary>
-    public void ListDirty(List<uint> pages, List<uint> dirtyPages, long checkpointTransactionId)
+    public void CollectDirtyPages(List<uint> pages, List<uint> dirtyPages, long checkpointTransactionId)
     {
         foreach (uint page in pages)
         {
@@ -135,7 +136,7 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
         }
     }
 
-    private void TakeSpillable(Queue<uint> queue, List<uint> pages, int pagesMax, long checkpointTransactionId)
+    private void TakePagesToSpill(Queue<uint> queue, List<uint> pages, int pagesMax, long checkpointTransactionId)
     {
         for (int attemptsLeft = 4 * pagesMax; attemptsLeft > 0 && pages.Count < pagesMax && queue.TryDequeue(out uint page); attemptsLeft--)
         {

@@ -22,10 +22,10 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     private readonly string _fileName;
     private readonly ReaderRegistry _readers;
     private readonly PageTable _table;
-    private readonly PageFramePool _frames;
+    private readonly PageFramePool _framePool;
     private readonly int _spareFramesMin;
     private uint _evictionClockHand;
-    private int _evictionBackoff;
+    private int _evictionsToSkip;
     private bool _disposed;
 
     public PageFrameAllocator(Lock cacheLock, PageFile file, ReaderRegistry readers, PageTable table, long budgetBytes)
@@ -34,29 +34,29 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
         _fileName = file.Name;
         _readers = readers;
         _table = table;
-        _frames = new PageFramePool(readers, table, file.PageSizeBytes, budgetBytes);
-        _spareFramesMin = (int)Math.Min(2 * EvictionBatchSize, _frames.FrameBudget / 8);
+        _framePool = new PageFramePool(readers, table, file.PageSizeBytes, budgetBytes);
+        _spareFramesMin = (int)Math.Min(2 * EvictionBatchSize, _framePool.FrameBudget / 8);
     }
 
     /// <summary>The limit on dirty pages, three quarters of the page budget. More would leave too little room for reads.</summary>
-    public long DirtyPagesMax => _frames.PagesMax - _frames.PagesMax / 4 - _spareFramesMin;
+    public long DirtyPagesMax => _framePool.PagesMax - _framePool.PagesMax / 4 - _spareFramesMin;
 
     /// <summary>Bytes of native memory in use.</summary>
-    public long NativeMemoryBytes => _frames.NativeMemoryBytes;
+    public long NativeMemoryBytes => _framePool.NativeMemoryBytes;
 
     /// <summary>Takes an uninitialized frame. If none is available, waits for older accesses to end.</summary>
     /// <remarks>
     /// The oldest access never waits and may use the reserve, so it can always make progress. The other accesses wait with a timeout, because the
     /// oldest access's thread may be stuck in a read or in its caller's code.
     /// </remarks>
-    public long Take(ReaderSlot reader)
+    public long Take(ReaderSlot readerSlot)
     {
         long? startedAt = null;
-        for (SpinWait wait = default; ; wait.SpinOnce(SpinsBeforeSleep))
+        for (SpinWait spinner = default; ; spinner.SpinOnce(SpinsBeforeSleep))
         {
             lock (_lock)
             {
-                if (TryTake(reader, out long frameAddress))
+                if (TryTake(readerSlot, out long frameAddress))
                     return frameAddress;
             }
             // Measure the time instead of counting sleeps, because the shortest sleep on Windows takes 15.6 ms.
@@ -67,53 +67,54 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     }
 
     /// <summary>Takes a frame if that is possible without waiting.</summary>
-    public bool TryTake(ReaderSlot reader, out long frameAddress)
+    public bool TryTake(ReaderSlot readerSlot, out long frameAddress)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         EvictInAdvance();
-        if (_frames.AvailableFrames > 1)
-            _ = _frames.TryGrowPageTable();
+        if (_framePool.AvailableFrameCount > 1)
+            _ = _framePool.TryGrowPageTable();
         frameAddress = 0;
-        if (_frames.AvailableFrames <= 0 && !_readers.IsOldestAccess(reader))
+        if (_framePool.AvailableFrameCount <= 0 && !_readers.IsOldestAccess(readerSlot))
             return false;
-        return _frames.TryTake(out frameAddress) ? true : throw CreateCacheFullError(CacheInUseMessage);
+        return _framePool.TryTake(out frameAddress) ? true : throw CreateCacheFullError(CacheInUseMessage);
     }
 
     /// <summary>Frees a frame that no reader can access.</summary>
-    public void Free(long frameAddress) => _frames.Free(frameAddress);
+    public void Free(long frameAddress) => _framePool.Free(frameAddress);
 
     /// <summary>Queues a frame that was just unlinked, to be freed after the current accesses end.</summary>
-    public void FreeAfterReadersFinish(long frameAddress) => _frames.Retire(frameAddress);
+    public void FreeAfterReadersFinish(long frameAddress) => _framePool.Retire(frameAddress);
 
     /// <summary>
     /// Returns the page table entry for a page that is about to get a frame. If there is no memory for the entry, frees the frame and throws.
     /// </summary>
     public PageTableEntry* GetOrAddPageTableEntry(uint page, long frameAddress)
     {
-        if (_frames.TryGrowPageTable())
+        if (_framePool.TryGrowPageTable())
             return _table.GetOrAdd(page);
-        _frames.Free(frameAddress);
+        _framePool.Free(frameAddress);
         throw CreateCacheFullError(CacheInUseMessage);
     }
 
     private StorageBusyException CreateCacheFullError(string reason)
-        => new($"{_fileName}: the whole page cache of {_frames.NativeMemoryBytes} bytes {reason}; request less data at once, or raise CacheBytes.");
+        => new(
+            $"{_fileName}: the whole page cache of {_framePool.NativeMemoryBytes} bytes {reason}; request less data at once, or raise CacheBytes.");
 
     // Evicts frames in advance, because an evicted frame is reusable only after the current accesses end.
     private void EvictInAdvance()
     {
-        if (_frames.AvailableFrames >= _spareFramesMin)
+        if (_framePool.AvailableFrameCount >= _spareFramesMin)
             return;
         // If nothing is evictable, back off. Otherwise the clock hand would make a full turn for every frame.
-        if (_frames.FreeOrRetiredFrames < 2 * _spareFramesMin && --_evictionBackoff < 0)
+        if (_framePool.FreeOrRetiredFrameCount < 2 * _spareFramesMin && --_evictionsToSkip < 0)
         {
-            _evictionBackoff = Evict() > 0 ? 0 : EvictionBatchSize;
+            _evictionsToSkip = EvictBatch() > 0 ? 0 : EvictionBatchSize;
             _readers.AdvanceEpoch();     // so that new accesses do not delay the reuse of these frames
         }
-        _frames.FreeRetired();
+        _framePool.FreeRetired();
     }
 
-    private int Evict()
+    private int EvictBatch()
     {
         uint leafCount = _table.LeafIndexEnd;
         int evictedCount = 0;
@@ -126,7 +127,7 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
             if (entries == null)
                 leavesToAdvance = _table.MissingLeavesToSkip(_evictionClockHand);
             else if (!EvictFromPageTableLeaf(entries, ref evictedCount))
-                _frames.RetireTableNode(_table.RemoveLeaf(_evictionClockHand));
+                _framePool.RetireTableNode(_table.RemoveLeaf(_evictionClockHand));
             _evictionClockHand += leavesToAdvance;
             scannedLeafCount += leavesToAdvance;
         }
@@ -144,7 +145,7 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
             {
                 if (entry->ReferencedBit == 0)
                 {
-                    _frames.Retire(entry->FrameAddress);
+                    _framePool.Retire(entry->FrameAddress);
                     Volatile.Write(ref entry->FrameAddress, 0);
                     evictedCount++;
                 }
@@ -158,6 +159,6 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     public void Dispose()
     {
         _disposed = true;
-        _frames.Dispose();
+        _framePool.Dispose();
     }
 }

@@ -46,10 +46,10 @@ internal sealed unsafe class PageFramePool : IDisposable
     public long PagesMax => Math.Max(FrameBudget - Volatile.Read(ref _pageTableFrameCount), FrameBudget / 4);
 
     /// <summary>The frames that are free or retired, excluding the reserve.</summary>
-    public long FreeOrRetiredFrames => AvailableFrames + _retiredMemory.Count;
+    public long FreeOrRetiredFrameCount => AvailableFrameCount + _retiredMemory.Count;
 
     /// <summary>The frames that can be taken now, excluding the reserve. Negative while the reserve is in use.</summary>
-    public long AvailableFrames => _freeFrames.Count + FrameBudget - _allocatedFrameCount;
+    public long AvailableFrameCount => _freeFrames.Count + FrameBudget - _allocatedFrameCount;
 
     /// <summary>Bytes of native memory in use.</summary>
     public long NativeMemoryBytes => _slabs.CommittedBytes + _table.RootBytes;
@@ -86,7 +86,7 @@ internal sealed unsafe class PageFramePool : IDisposable
     public void Retire(long frameAddress) => _retiredMemory.Enqueue(new RetiredMemory(frameAddress, _readers.ReclamationEpoch, false));
 
     /// <summary>Queues a piece of the page table that was just unlinked, to be reused after the current accesses end.</summary>
-    public void RetireTableNode(long node) => _retiredMemory.Enqueue(new RetiredMemory(node, _readers.ReclamationEpoch, true));
+    public void RetireTableNode(long nodeAddress) => _retiredMemory.Enqueue(new RetiredMemory(nodeAddress, _readers.ReclamationEpoch, true));
 
     /// <summary>
     /// Frees retired memory that was unlinked before the oldest running access began. A frame that an idle reader has pinned stays retired.

@@ -1,26 +1,27 @@
 namespace RaftKv.Storage.Pages;
 
 /// <summary>Reads pages into frames, and verifies each page's checksum, number and structure.</summary>
-internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable table, PageFrameAllocator frames, PendingChecksumTracker checksums)
+internal sealed unsafe class PageLoader(
+    Lock cacheLock, PageFile file, PageTable table, PageFrameAllocator frameAllocator, PendingChecksumTracker checksums)
 {
     /// <summary>Reads a page into a private frame. The reader must be pinned.</summary>
-    public byte* Read(PagePointer pointer, ReaderSlot reader)
+    public byte* Read(PagePointer pointer, ReaderSlot readerSlot)
     {
         while (true)
         {
             uint checksum = checksums.ChecksumOf(pointer);
             if (checksum == 0)
                 throw file.ReportCorruption(pointer.PageNumber, $"a pointer leads to page {pointer.PageNumber}, which was never written");
-            byte* frame = TryRead(pointer.PageNumber, checksum, reader);
+            byte* frame = TryRead(pointer.PageNumber, checksum, readerSlot);
             if (frame != null)
                 return frame;
             // A checkpoint may have resealed this spilled page during the read. The page is then cached or has a new checksum, so retry.
-            if (!WasWrittenSince(pointer, checksum))
+            if (!IsCachedOrRewritten(pointer, checksum))
                 throw file.ReportChecksumMismatch(pointer.PageNumber);
         }
     }
 
-    private bool WasWrittenSince(PagePointer pointer, uint checksum)
+    private bool IsCachedOrRewritten(PagePointer pointer, uint checksum)
     {
         lock (cacheLock)
         {
@@ -30,9 +31,9 @@ internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable
     }
 
     // Null if the checksum does not match.
-    private byte* TryRead(uint page, uint checksum, ReaderSlot reader)
+    private byte* TryRead(uint page, uint checksum, ReaderSlot readerSlot)
     {
-        var frame = (byte*)frames.Take(reader);
+        var frame = (byte*)frameAllocator.Take(readerSlot);
         bool isValid = false;
         try
         {
@@ -50,7 +51,7 @@ internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable
             if (!isValid)
             {
                 lock (cacheLock)
-                    frames.Free((long)frame);
+                    frameAllocator.Free((long)frame);
             }
         }
     }

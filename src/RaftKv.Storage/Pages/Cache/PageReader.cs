@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Pages;
 /// <remarks>Not thread-safe: one reader, one thread at a time.</remarks>
 internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry registry, ReaderSlot slot)
 {
-    private bool _hasEnded;
+    private bool _isSlotReleased;
 
     public TreePageCache Cache => cache;
 
@@ -24,7 +24,7 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Pin()
     {
-        ObjectDisposedException.ThrowIf(_hasEnded, this);
+        ObjectDisposedException.ThrowIf(_isSlotReleased, this);
         AddressValidityStamp++;
         Interlocked.Exchange(ref slot.AccessEpoch, registry.ReclamationEpoch);   // a full fence, so the access is visible before any entry is read
     }
@@ -34,8 +34,8 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void UnpinExcept(NodePage page)
     {
-        Volatile.Write(ref slot.PinnedFrameAddress, (long)page.Start);
-        Volatile.Write(ref slot.AccessEpoch, ReaderSlot.IdleSentinel);    // in this order: see FramePool.FreeRetired
+        Volatile.Write(ref slot.PinnedFrameAddress, (long)page.StartAddress);
+        Volatile.Write(ref slot.AccessEpoch, ReaderSlot.IdleSentinel);    // in this order: see PageFramePool.FreeRetired
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -47,21 +47,21 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     }
 
     /// <summary>Resets the reader for the slot's next owner.</summary>
-    public void ResetForNewOwner() => _hasEnded = false;
+    public void ResetForNewOwner() => _isSlotReleased = false;
 
     /// <summary>Releases the slot, which another reader may take immediately. This ends any access and invalidates all addresses.</summary>
     public void ReleaseSlot()
     {
-        _hasEnded = true;
+        _isSlotReleased = true;
         AddressValidityStamp++;
-        ReaderRegistry.Release(slot);
+        ReaderRegistry.ReleaseSlot(slot);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public NodePage Get(PagePointer pointer)
+    public NodePage GetPage(PagePointer pointer)
     {
         Invariant.Check(slot.AccessEpoch != ReaderSlot.IdleSentinel);    // otherwise the frame could be reused
-        byte* frame = cache.Find(pointer.PageNumber);
+        byte* frame = cache.FindFrame(pointer.PageNumber);
         return new NodePage(frame != null ? frame : Load(pointer));
     }
 

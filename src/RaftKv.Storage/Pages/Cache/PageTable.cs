@@ -76,7 +76,7 @@ internal sealed unsafe class PageTable : IDisposable
     }
 
     /// <summary>Reuses the memory of a leaf that no reader can access any more.</summary>
-    public void ReturnNode(long node) => _freeNodes.Push(node);
+    public void ReturnNode(long nodeAddress) => _freeNodes.Push(nodeAddress);
 
     /// <summary>Returns a page's entry, and creates it if necessary. <see cref="HasFreeNodesForOneEntry"/> must be true.</summary>
     public PageTableEntry* GetOrAdd(uint page)
@@ -100,9 +100,9 @@ internal sealed unsafe class PageTable : IDisposable
     public long RemoveLeaf(uint leafIndex)
     {
         ref PageTableEntry* entries = ref _root[leafIndex >> BranchShift][leafIndex & BranchMask];
-        long node = (long)entries;
+        long nodeAddress = (long)entries;
         entries = null;
-        return node;
+        return nodeAddress;
     }
 
     private void* AllocateNode()

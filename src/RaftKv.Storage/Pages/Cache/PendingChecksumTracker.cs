@@ -5,7 +5,7 @@ namespace RaftKv.Storage.Pages;
 /// page's child checksums is called sealing.
 /// </summary>
 internal sealed unsafe class PendingChecksumTracker(
-    Lock cacheLock, PageTable table, PageFrameAllocator frames, DirtyPageTracker dirty, int pageSizeBytes)
+    Lock cacheLock, PageTable table, PageFrameAllocator frameAllocator, DirtyPageTracker dirtyPages, int pageSizeBytes)
 {
     private const byte WrittenSinceCheckpoint = 1;
     private const byte WrittenBeforeCheckpoint = 2;
@@ -55,7 +55,7 @@ internal sealed unsafe class PendingChecksumTracker(
             if (entry->DirtyState == 0)
                 return;
             Volatile.Write(ref entry->DirtyState, 0);
-            dirty.DecrementCount();
+            dirtyPages.DecrementCount();
         }
     }
 
@@ -65,15 +65,15 @@ internal sealed unsafe class PendingChecksumTracker(
     /// </summary>
     /// <param name="page">The page, which is dirty.</param>
     /// <param name="checksummedCopy">Its bytes with the checksums.</param>
-    /// <param name="reader">The reader whose access this call runs in.</param>
-    public void ReplaceWithChecksummedCopy(uint page, NodePage checksummedCopy, ReaderSlot reader)
+    /// <param name="readerSlot">The reader whose access this call runs in.</param>
+    public void ReplaceWithChecksummedCopy(uint page, NodePage checksummedCopy, ReaderSlot readerSlot)
     {
-        long frame = frames.Take(reader);
-        Buffer.MemoryCopy(checksummedCopy.Start, (void*)frame, pageSizeBytes, pageSizeBytes);
+        long frame = frameAllocator.Take(readerSlot);
+        Buffer.MemoryCopy(checksummedCopy.StartAddress, (void*)frame, pageSizeBytes, pageSizeBytes);
         lock (cacheLock)
         {
             PageTableEntry* entry = table.Find(page);
-            frames.FreeAfterReadersFinish(entry->FrameAddress);
+            frameAllocator.FreeAfterReadersFinish(entry->FrameAddress);
             Volatile.Write(ref entry->FrameAddress, frame);
         }
     }

@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Pages;
 internal sealed class ReaderRegistry
 {
     private readonly Lock _growLock = new();
-    private ReaderSlot[] _slots = NewSlots(0, 16);
+    private ReaderSlot[] _slots = CreateSlots(0, 16);
     private long _reclamationEpoch = 1;
 
     /// <summary>The current epoch; it advances after frames were unlinked.</summary>
@@ -16,7 +16,7 @@ internal sealed class ReaderRegistry
     public void AdvanceEpoch() => Interlocked.Increment(ref _reclamationEpoch);
 
     /// <summary>Takes a free slot, making more when all are taken.</summary>
-    public ReaderSlot Acquire()
+    public ReaderSlot AcquireSlot()
     {
         while (true)
         {
@@ -31,12 +31,12 @@ internal sealed class ReaderRegistry
             lock (_growLock)
             {
                 if (ReferenceEquals(_slots, slots))
-                    Volatile.Write(ref _slots, [.. slots, .. NewSlots(slots.Length, slots.Length)]);
+                    Volatile.Write(ref _slots, [.. slots, .. CreateSlots(slots.Length, slots.Length)]);
             }
         }
     }
 
-    public static void Release(ReaderSlot slot)
+    public static void ReleaseSlot(ReaderSlot slot)
     {
         Volatile.Write(ref slot.AccessEpoch, ReaderSlot.IdleSentinel);
         Volatile.Write(ref slot.PinnedFrameAddress, 0);
@@ -70,13 +70,13 @@ internal sealed class ReaderRegistry
     }
 
     /// <summary>Whether any reader's snapshot is at or after <c>first</c> and before <c>end</c>.</summary>
-    public bool HasSnapshotBetween(long first, long end)
+    public bool HasSnapshotBetween(long firstTransactionId, long endTransactionId)
     {
         Interlocked.MemoryBarrier();
         foreach (ReaderSlot slot in Volatile.Read(ref _slots))
         {
             long snapshot = Volatile.Read(ref slot.SnapshotTransactionId);
-            if (snapshot >= first && snapshot < end)
+            if (snapshot >= firstTransactionId && snapshot < endTransactionId)
                 return true;
         }
         return false;
@@ -95,13 +95,13 @@ internal sealed class ReaderRegistry
     /// <summary>
     /// Whether a reader's access is the oldest running access. That access must not wait, because all others may be waiting for it.
     /// </summary>
-    public bool IsOldestAccess(ReaderSlot reader)
+    public bool IsOldestAccess(ReaderSlot readerSlot)
     {
-        long epoch = Volatile.Read(ref reader.AccessEpoch);
+        long epoch = Volatile.Read(ref readerSlot.AccessEpoch);
         foreach (ReaderSlot slot in Volatile.Read(ref _slots))
         {
             long otherEpoch = Volatile.Read(ref slot.AccessEpoch);
-            if (otherEpoch < epoch || (otherEpoch == epoch && slot.SlotIndex < reader.SlotIndex))
+            if (otherEpoch < epoch || (otherEpoch == epoch && slot.SlotIndex < readerSlot.SlotIndex))
                 return false;
         }
         return true;
@@ -128,11 +128,11 @@ internal sealed class ReaderRegistry
         return count;
     }
 
-    private static ReaderSlot[] NewSlots(int first, int count)
+    private static ReaderSlot[] CreateSlots(int firstSlotIndex, int count)
     {
         var slots = new ReaderSlot[count];
         for (int i = 0; i < count; i++)
-            slots[i] = new ReaderSlot(first + i);
+            slots[i] = new ReaderSlot(firstSlotIndex + i);
         return slots;
     }
 }

@@ -9,17 +9,17 @@ namespace RaftKv.Storage.Pages;
 internal sealed unsafe class TreePageCache : IDisposable
 {
     private readonly Lock _lock = new();
-    private readonly PageFrameAllocator _frames;
+    private readonly PageFrameAllocator _frameAllocator;
     private readonly PageLoader _loader;
 
     public TreePageCache(PageFile file, ReaderRegistry readers, long budgetBytes)
     {
         File = file;
         PageSizeBytes = file.PageSizeBytes;
-        _frames = new PageFrameAllocator(_lock, file, readers, Table, budgetBytes);
-        DirtyPages = new DirtyPageTracker(_lock, Table, _frames, PageSizeBytes);
-        PendingChecksums = new PendingChecksumTracker(_lock, Table, _frames, DirtyPages, PageSizeBytes);
-        _loader = new PageLoader(_lock, file, Table, _frames, PendingChecksums);
+        _frameAllocator = new PageFrameAllocator(_lock, file, readers, Table, budgetBytes);
+        DirtyPages = new DirtyPageTracker(_lock, Table, _frameAllocator, PageSizeBytes);
+        PendingChecksums = new PendingChecksumTracker(_lock, Table, _frameAllocator, DirtyPages, PageSizeBytes);
+        _loader = new PageLoader(_lock, file, Table, _frameAllocator, PendingChecksums);
     }
 
     public int PageSizeBytes { get; }
@@ -40,7 +40,7 @@ internal sealed unsafe class TreePageCache : IDisposable
         get
         {
             lock (_lock)
-                return _frames.NativeMemoryBytes;
+                return _frameAllocator.NativeMemoryBytes;
         }
     }
 
@@ -56,7 +56,7 @@ internal sealed unsafe class TreePageCache : IDisposable
 
     /// <summary>Returns a page's bytes, or null if it is not cached. They are valid until the caller's access ends.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public byte* Find(uint page)
+    public byte* FindFrame(uint page)
     {
         PageTableEntry* entry = Table.Find(page);
         if (entry == null)
@@ -68,23 +68,24 @@ internal sealed unsafe class TreePageCache : IDisposable
     }
 
     /// <summary>Reads a page into the cache. The reader must be pinned.</summary>
-    public byte* LoadIntoCache(PagePointer pointer, ReaderSlot reader) => PublishFrame(pointer.PageNumber, ReadIntoPrivateFrame(pointer, reader));
+    public byte* LoadIntoCache(PagePointer pointer, ReaderSlot readerSlot) =>
+        PublishFrame(pointer.PageNumber, ReadIntoPrivateFrame(pointer, readerSlot));
 
     /// <summary>
     /// Reads an uncached page into a private frame, which the caller passes to <see cref="UseFrameForNewPage"/>, <see cref="PublishFrame"/> or
     /// <see cref="FreeFrame"/>. The reader must be pinned.
     /// </summary>
-    public byte* ReadIntoPrivateFrame(PagePointer pointer, ReaderSlot reader) => _loader.Read(pointer, reader);
+    public byte* ReadIntoPrivateFrame(PagePointer pointer, ReaderSlot readerSlot) => _loader.Read(pointer, readerSlot);
 
     /// <summary>Publishes a frame that was read, unless another thread cached the page first. Returns the cached frame.</summary>
     public byte* PublishFrame(uint page, byte* frame)
     {
         lock (_lock)
         {
-            PageTableEntry* entry = _frames.GetOrAddPageTableEntry(page, (long)frame);
+            PageTableEntry* entry = _frameAllocator.GetOrAddPageTableEntry(page, (long)frame);
             if (entry->FrameAddress != 0)
             {
-                _frames.Free((long)frame);
+                _frameAllocator.Free((long)frame);
                 return (byte*)entry->FrameAddress;
             }
             // Only a second access earns a second chance. Otherwise pages that are read once, such as large values, would displace the keys.
@@ -98,7 +99,7 @@ internal sealed unsafe class TreePageCache : IDisposable
     public void FreeFrame(byte* frame)
     {
         lock (_lock)
-            _frames.Free((long)frame);
+            _frameAllocator.Free((long)frame);
     }
 
     /// <summary>Uses a private frame, which holds a copy of another page, for a new page. Writer only.</summary>
@@ -109,21 +110,21 @@ internal sealed unsafe class TreePageCache : IDisposable
     }
 
     /// <summary>Allocates a frame for a new page, and marks it dirty. Writer only.</summary>
-    public byte* CreateDirtyPage(uint page, ReaderSlot writer)
+    public byte* CreateDirtyPage(uint page, ReaderSlot writerSlot)
     {
         lock (_lock)
         {
-            if (_frames.TryTake(writer, out long frame))
+            if (_frameAllocator.TryTake(writerSlot, out long frame))
                 return CreateDirtyPage(page, frame);
         }
-        long freedFrame = _frames.Take(writer);
+        long freedFrame = _frameAllocator.Take(writerSlot);
         lock (_lock)
             return CreateDirtyPage(page, freedFrame);
     }
 
     private byte* CreateDirtyPage(uint page, long frame)
     {
-        PageTableEntry* entry = _frames.GetOrAddPageTableEntry(page, frame);
+        PageTableEntry* entry = _frameAllocator.GetOrAddPageTableEntry(page, frame);
         Invariant.Check(entry->FrameAddress == 0);
         *entry = new PageTableEntry { DirtyState = PageTableEntry.InMemoryOnly, ReferencedBit = 1 };
         DirtyPages.Add(page, isWriterChange: true);
@@ -179,7 +180,7 @@ internal sealed unsafe class TreePageCache : IDisposable
         if (entry->DirtyState != 0)
             DirtyPages.DecrementCount();
         if (entry->FrameAddress != 0)
-            _frames.Free(entry->FrameAddress);
+            _frameAllocator.Free(entry->FrameAddress);
         *entry = default;
     }
 
@@ -199,7 +200,7 @@ internal sealed unsafe class TreePageCache : IDisposable
                 PageTableEntry* entry = Table.Find(page);
                 if (entry == null || entry->FrameAddress == 0 || (entry->DirtyState | entry->LacksChildChecksums) != 0)
                     continue;
-                _frames.Free(entry->FrameAddress);
+                _frameAllocator.Free(entry->FrameAddress);
                 entry->FrameAddress = 0;
             }
         }
@@ -209,7 +210,7 @@ internal sealed unsafe class TreePageCache : IDisposable
     {
         lock (_lock)
         {
-            _frames.Dispose();
+            _frameAllocator.Dispose();
             Table.Dispose();
         }
     }

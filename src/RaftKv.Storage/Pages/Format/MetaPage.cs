@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace RaftKv.Storage.Pages;
 
-/// <summary>One of the two meta pages at the start of the file. It records one checkpoint's tree roots, free list and marks.</summary>
+/// <summary>One of the two meta pages at the start of the file. It records one checkpoint's tree roots, free list and meta fields.</summary>
 /// <remarks>
 /// Checkpoint n writes slot n mod 2 after all pages that it references are durable. A crash therefore always leaves the other slot intact.
 /// </remarks>
@@ -62,13 +62,13 @@ internal sealed class MetaPage
     /// <summary>Roots of the trees, with the number of entries in each.</summary>
     public required TreeRoot[] Trees { get; init; }
 
-    /// <summary>The marks: numbers that the layer above stores with each checkpoint.</summary>
+    /// <summary>Numbers that the layer above stores with each checkpoint.</summary>
     public required long[] MetaFields { get; init; }
 
-    /// <summary>The format version that a file with these marks has.</summary>
+    /// <summary>The format version that a file with these meta fields has.</summary>
     public static int FormatVersionOf(long[] metaFields) => (int)Math.Max(DefaultFormatVersion, metaFields[FormatVersionFieldIndex]);
 
-    public void Write(Span<byte> destination)
+    public void Encode(Span<byte> destination)
     {
         destination = destination[..SizeBytes];
         destination.Clear();
@@ -94,7 +94,7 @@ internal sealed class MetaPage
 
     /// <summary>Decodes a meta page. Returns null if the bytes are torn, foreign or never written.</summary>
     /// <exception cref="StorageCorruptException">The meta page is intact, but has an unknown format version.</exception>
-    public static MetaPage? TryRead(ReadOnlySpan<byte> source, string fileName, long offset)
+    public static MetaPage? TryDecode(ReadOnlySpan<byte> source, string fileName, long offset)
     {
         source = source[..SizeBytes];
         if (BinaryPrimitives.ReadUInt64LittleEndian(source) != Magic

@@ -31,7 +31,7 @@ internal readonly unsafe struct NodePage(byte* start)
 
     private const long SubtreeHasNoOverflowFlag = long.MinValue;
 
-    public byte* Start => start;
+    public byte* StartAddress => start;
 
     public uint PageNumber { get => *(uint*)start; set => *(uint*)start = value; }
 
@@ -122,10 +122,10 @@ internal readonly unsafe struct NodePage(byte* start)
         (ValueLengthAndFlag(index) & ValueOverflowFlag) != 0 ? OutOfCellValueReference.ReadFromEnd(Value(index)) : default;
 
     /// <summary>Updates the reference to a value that is outside its cell.</summary>
-    public void SetValueReference(int index, OutOfCellValueReference value)
+    public void SetValueReference(int index, OutOfCellValueReference valueReference)
     {
         int cellEnd = CellOffset(index) + CellLength(index);
-        value.Write(new Span<byte>(start + cellEnd - OverflowReference.SizeBytes, OverflowReference.SizeBytes));
+        valueReference.Write(new Span<byte>(start + cellEnd - OverflowReference.SizeBytes, OverflowReference.SizeBytes));
     }
 
     public PagePointer Child(int index)
@@ -259,9 +259,9 @@ internal readonly unsafe struct NodePage(byte* start)
         int comparison = suffix[..comparedLength].SequenceCompareTo(key[..comparedLength]);
         if (comparison != 0 || key.Length <= suffix.Length)
             return comparison != 0 ? comparison : 1;
-        var overflow = new byte[GetKeyOverflow(index).Length];
-        file.ReadOverflow(GetKeyOverflow(index), overflow);
-        return overflow.AsSpan().SequenceCompareTo(key[comparedLength..]);
+        var keyTail = new byte[GetKeyOverflow(index).Length];
+        file.ReadOverflow(GetKeyOverflow(index), keyTail);
+        return keyTail.AsSpan().SequenceCompareTo(key[comparedLength..]);
     }
 
     /// <summary>The first four bytes as a number that sorts like them.</summary>

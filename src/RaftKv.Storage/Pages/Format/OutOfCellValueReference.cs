@@ -54,9 +54,9 @@ internal readonly record struct OutOfCellValueReference(long Location, int Store
     }
 
     /// <summary>Decodes the reference at the end of a cell's value.</summary>
-    public static OutOfCellValueReference ReadFromEnd(ReadOnlySpan<byte> value)
+    public static OutOfCellValueReference ReadFromEnd(ReadOnlySpan<byte> cellValue)
     {
-        ReadOnlySpan<byte> source = value[^OverflowReference.SizeBytes..];
+        ReadOnlySpan<byte> source = cellValue[^OverflowReference.SizeBytes..];
         return new OutOfCellValueReference(BinaryPrimitives.ReadInt64LittleEndian(source), BinaryPrimitives.ReadInt32LittleEndian(source[8..]),
             BinaryPrimitives.ReadUInt32LittleEndian(source[12..]));
     }

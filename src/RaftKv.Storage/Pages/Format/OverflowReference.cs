@@ -24,9 +24,9 @@ internal readonly record struct OverflowReference(uint FirstPageNumber, uint Che
     }
 
     /// <summary>Decodes the reference at the end of a cell's value.</summary>
-    public static OverflowReference ReadFromEnd(ReadOnlySpan<byte> value)
+    public static OverflowReference ReadFromEnd(ReadOnlySpan<byte> cellValue)
     {
-        ReadOnlySpan<byte> source = value[^SizeBytes..];
+        ReadOnlySpan<byte> source = cellValue[^SizeBytes..];
         return new OverflowReference(BinaryPrimitives.ReadUInt32LittleEndian(source), BinaryPrimitives.ReadUInt32LittleEndian(source[4..]),
             BinaryPrimitives.ReadInt64LittleEndian(source[8..]));
     }

@@ -26,7 +26,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
 
     public int PageSizeBytes => pageSizeBytes;
 
-    public IStorageFile File => file;
+    public IStorageFile StorageFile => file;
 
     public string Name => file.Name;
 
@@ -52,9 +52,9 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
         {
             file.ReadExactly(offset, destination);
         }
-        catch (StorageCorruptException truncated)
+        catch (StorageCorruptException truncationError)
         {
-            RecordCorruption(truncated);
+            RecordCorruption(truncationError);
             throw;
         }
     }
@@ -102,18 +102,18 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     public void WriteOverflow(uint page, ReadOnlySpan<byte> value)
     {
         int fullPageBytes = value.Length / pageSizeBytes * pageSizeBytes;
-        int directBytes = fullPageBytes == value.Length || fullPageBytes >= CopyForPaddingBytesMax ? fullPageBytes : 0;
+        int bytesWrittenWithoutCopy = fullPageBytes == value.Length || fullPageBytes >= CopyForPaddingBytesMax ? fullPageBytes : 0;
         lock (_writeLock)
         {
-            if (directBytes > 0)
-                file.Write(OffsetOf(page), value[..directBytes]);
-            if (directBytes == value.Length)
+            if (bytesWrittenWithoutCopy > 0)
+                file.Write(OffsetOf(page), value[..bytesWrittenWithoutCopy]);
+            if (bytesWrittenWithoutCopy == value.Length)
                 return;
-            int length = fullPageBytes - directBytes + pageSizeBytes;
+            int length = fullPageBytes - bytesWrittenWithoutCopy + pageSizeBytes;
             Span<byte> paddedBytes = ScratchBuffer.EnsureCapacity(ref _paddingBuffer, length).AsSpan(0, length);
-            value[directBytes..].CopyTo(paddedBytes);
-            paddedBytes[(value.Length - directBytes)..].Clear();
-            file.Write(OffsetOf(page) + directBytes, paddedBytes);
+            value[bytesWrittenWithoutCopy..].CopyTo(paddedBytes);
+            paddedBytes[(value.Length - bytesWrittenWithoutCopy)..].Clear();
+            file.Write(OffsetOf(page) + bytesWrittenWithoutCopy, paddedBytes);
         }
     }
 

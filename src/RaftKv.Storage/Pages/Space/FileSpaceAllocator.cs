@@ -25,40 +25,41 @@ internal sealed class FileSpaceAllocator(PageFile file, PageFreeList freeList, l
     /// <summary>The number of pages that the file may be truncated to.</summary>
     public uint TruncationPageCountMin => _reservePagesMax == 0
         ? freeList.PageCount
-        : (uint)(freeList.PageCount + Math.Max(0, ReservePages + (_keepsHeadroom ? HeadroomPages : 0) + GrowthStepPages - freeList.FreeCount));
+        : (uint)(freeList.PageCount + Math.Max(
+            0, ReservePageCount + (_keepsHeadroom ? HeadroomPageCount : 0) + GrowthStepPages - freeList.FreeCount));
 
     /// <summary>Whether the last attempt to grow the file found the disk full.</summary>
     public bool IsDiskFull { get; private set; }
 
     /// <summary>Whether more than a quarter of the reserve is in use, because the file could not grow.</summary>
-    public bool IsReserveLow => _reservePagesMax > 0 && AvailablePages < ReservePages - ReservePages / 4;
+    public bool IsReserveLow => _reservePagesMax > 0 && AvailablePageCount < ReservePageCount - ReservePageCount / 4;
 
     // The size of the reserve. Twice the page count covers the copies of two checkpoints, so a small store reserves little.
-    private long ReservePages => Math.Min(_reservePagesMax, ReservePagesMin + 2L * freeList.PageCount);
+    private long ReservePageCount => Math.Min(_reservePagesMax, ReservePagesMin + 2L * freeList.PageCount);
 
-    private long HeadroomPages => Math.Min(HeadroomBytesMax / file.PageSizeBytes, ReservePagesMin + freeList.PageCount / 2);
+    private long HeadroomPageCount => Math.Min(HeadroomBytesMax / file.PageSizeBytes, ReservePagesMin + freeList.PageCount / 2);
 
-    private long AvailablePages => AvailablePagesIn(file.LengthInPages);
+    private long AvailablePageCount => AvailablePagesAtFileLength(file.LengthInPages);
 
     private long GrowthStepPages => Math.Min(Math.Max(16, freeList.PageCount / GrowthDivisor), GrowthStepBytesMax / file.PageSizeBytes);
 
     /// <summary>The page count that the file should grow to, once half of the preallocated space is used. Otherwise 0.</summary>
-    public uint GrowthTargetPageCount => _reservePagesMax > 0 && AvailablePages < ReservePages + GrowthStepPages / 2
-        ? (uint)(file.LengthInPages + ReservePages + GrowthStepPages - AvailablePages)
+    public uint GrowthTargetPageCount => _reservePagesMax > 0 && AvailablePageCount < ReservePageCount + GrowthStepPages / 2
+        ? (uint)(file.LengthInPages + ReservePageCount + GrowthStepPages - AvailablePageCount)
         : 0;
 
     /// <summary>Ensures that there is space to allocate and write a number of pages.</summary>
     /// <param name="pageCount">The number of pages.</param>
-    /// <param name="fromReserve">Whether the reserve may be used.</param>
+    /// <param name="mayUseReserve">Whether the reserve may be used.</param>
     /// <exception cref="StorageFullException">There is no room for them.</exception>
-    public void EnsureSpace(uint pageCount, bool fromReserve)
+    public void EnsureSpace(uint pageCount, bool mayUseReserve)
     {
-        long missingPages = _reservePagesMax == 0 ? 0 : pageCount + ReservePages - AvailablePages;
-        if (missingPages <= 0)
+        long missingPageCount = _reservePagesMax == 0 ? 0 : pageCount + ReservePageCount - AvailablePageCount;
+        if (missingPageCount <= 0)
             return;
-        if (TryGrow(file.LengthInPages + missingPages + GrowthStepPages) || TryGrow(file.LengthInPages + missingPages))
+        if (TryGrow(file.LengthInPages + missingPageCount + GrowthStepPages) || TryGrow(file.LengthInPages + missingPageCount))
             return;
-        if (!fromReserve || pageCount > AvailablePages)
+        if (!mayUseReserve || pageCount > AvailablePageCount)
         {
             throw new StorageFullException(
                 $"{file.Name}: the device has no room for {pageCount} more pages without using the space reserved for deletions.");
@@ -70,34 +71,38 @@ internal sealed class FileSpaceAllocator(PageFile file, PageFreeList freeList, l
     public bool TryPreallocateHeadroom()
     {
         _keepsHeadroom = true;
-        long missingPages = _reservePagesMax == 0 ? 0 : ReservePages + HeadroomPages - AvailablePagesIn(_pageCountAtLastCheck = file.LengthInPages);
-        if (missingPages <= 0)
+        long missingPageCount = _reservePagesMax == 0
+            ? 0
+            : ReservePageCount + HeadroomPageCount - AvailablePagesAtFileLength(_pageCountAtLastCheck = file.LengthInPages);
+        if (missingPageCount <= 0)
             return true;
-        bool hasGrown = TryGrow(file.LengthInPages + missingPages + GrowthStepPages) || TryGrow(file.LengthInPages + missingPages);
+        bool hasGrown = TryGrow(file.LengthInPages + missingPageCount + GrowthStepPages) || TryGrow(file.LengthInPages + missingPageCount);
         _pageCountAtLastCheck = file.LengthInPages;
         return hasGrown;
     }
 
     /// <summary>Estimates the fraction of the headroom that would remain after a write. Any thread may call it.</summary>
     public double HeadroomFractionAfterWrite(long bytes) =>
-        _reservePagesMax == 0 ? 1 : (AvailablePagesIn(_pageCountAtLastCheck) - ReservePages - (bytes / file.PageSizeBytes)) / (double)HeadroomPages;
+        _reservePagesMax == 0
+            ? 1
+            : (AvailablePagesAtFileLength(_pageCountAtLastCheck) - ReservePageCount - (bytes / file.PageSizeBytes)) / (double)HeadroomPageCount;
 
     /// <summary>Allocates consecutive pages, and ensures that the file has space for them.</summary>
     /// <exception cref="StorageFullException">There is no room for them; none was taken.</exception>
-    public uint AllocateContiguous(uint length, bool fromReserve)
+    public uint AllocateContiguous(uint pageCount, bool mayUseReserve)
     {
-        EnsureSpace(length, fromReserve);
-        uint firstPage = freeList.TakeContiguous(length);
-        if (_reservePagesMax == 0 || firstPage + length <= file.LengthInPages || TryGrow(firstPage + length))
+        EnsureSpace(pageCount, mayUseReserve);
+        uint firstPage = freeList.TakeContiguous(pageCount);
+        if (_reservePagesMax == 0 || firstPage + pageCount <= file.LengthInPages || TryGrow(firstPage + pageCount))
             return firstPage;
-        for (uint page = firstPage; page < firstPage + length; page++)
+        for (uint page = firstPage; page < firstPage + pageCount; page++)
             freeList.ReturnUnpublishedPage(page);
         // Every free page must have space in the file.
         freeList.TrimTrailingFreePages();
-        throw new StorageFullException($"{file.Name}: the device has no room for {length} consecutive pages.");
+        throw new StorageFullException($"{file.Name}: the device has no room for {pageCount} consecutive pages.");
     }
 
-    private long AvailablePagesIn(long allocatedPages) => freeList.FreeCount + allocatedPages - freeList.PageCount;
+    private long AvailablePagesAtFileLength(long fileLengthInPages) => freeList.FreeCount + fileLengthInPages - freeList.PageCount;
 
     private bool TryGrow(long pageCount)
     {

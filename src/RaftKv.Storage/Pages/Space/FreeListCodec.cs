@@ -36,9 +36,9 @@ internal static class FreeListCodec
         bool isFree = false;
         while (!bytes.IsEmpty)
         {
-            if (!TryReadVarint(ref bytes, out uint length) || length > pageCount - page)
+            if (!TryReadVarint(ref bytes, out uint runLength) || runLength > pageCount - page)
                 return null;
-            for (uint endPage = page + length; page < endPage; page++)
+            for (uint endPage = page + runLength; page < endPage; page++)
             {
                 if (isFree)
                     freePages.Set(page);
@@ -50,35 +50,35 @@ internal static class FreeListCodec
 
     /// <summary>Reads a checkpoint's free pages. A new file has no free list and no free pages.</summary>
     /// <exception cref="StorageCorruptException">The list is damaged.</exception>
-    public static PageBitmap Read(PageFile file, MetaPage meta, List<uint> pages)
+    public static PageBitmap Read(PageFile file, MetaPage meta, List<uint> chainPages)
     {
         if (meta.FreeListHead.IsNone)
             return new PageBitmap(meta.PageCount);
-        byte[] encodedList = ReadChain(file, meta.FreeListHead, meta.PageCount, pages);
+        byte[] encodedList = ReadChain(file, meta.FreeListHead, meta.PageCount, chainPages);
         return TryDecode(encodedList, meta.PageCount)
             ?? throw file.ReportCorruption(meta.FreeListHead.PageNumber, "the free list is inconsistent with the file");
     }
 
-    /// <summary>Writes the chain into <paramref name="pages"/>, and returns the pointer to its head, or none if the chain is empty.</summary>
-    public static PagePointer WriteChain(PageFile file, ReadOnlySpan<byte> payload, ReadOnlySpan<uint> pages)
+    /// <summary>Writes the chain into <paramref name="chainPages"/>, and returns the pointer to its head, or none if the chain is empty.</summary>
+    public static PagePointer WriteChain(PageFile file, ReadOnlySpan<byte> payload, ReadOnlySpan<uint> chainPages)
     {
-        int capacity = file.PageSizeBytes - HeaderBytes;
-        Invariant.Check((long)capacity * pages.Length >= payload.Length);
+        int payloadBytesPerPage = file.PageSizeBytes - HeaderBytes;
+        Invariant.Check((long)payloadBytesPerPage * chainPages.Length >= payload.Length);
         PagePointer next = PagePointer.None;
-        var page = new byte[file.PageSizeBytes];
-        for (int i = pages.Length - 1; i >= 0; i--)
+        var pageBuffer = new byte[file.PageSizeBytes];
+        for (int i = chainPages.Length - 1; i >= 0; i--)
         {
-            ReadOnlySpan<byte> pagePayload = payload[Math.Min(payload.Length, i * capacity)..];
-            pagePayload = pagePayload[..Math.Min(pagePayload.Length, capacity)];
-            page.AsSpan().Clear();
-            BinaryPrimitives.WriteUInt32LittleEndian(page, pages[i]);
-            page[4] = Kind;
-            BinaryPrimitives.WriteUInt32LittleEndian(page.AsSpan(8), next.PageNumber);
-            BinaryPrimitives.WriteUInt32LittleEndian(page.AsSpan(12), next.Checksum);
-            BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(16), pagePayload.Length);
-            pagePayload.CopyTo(page.AsSpan(HeaderBytes));
-            file.Write(pages[i], page);
-            next = new PagePointer(pages[i], PageChecksum.Compute(page));
+            ReadOnlySpan<byte> pagePayload = payload[Math.Min(payload.Length, i * payloadBytesPerPage)..];
+            pagePayload = pagePayload[..Math.Min(pagePayload.Length, payloadBytesPerPage)];
+            pageBuffer.AsSpan().Clear();
+            BinaryPrimitives.WriteUInt32LittleEndian(pageBuffer, chainPages[i]);
+            pageBuffer[4] = Kind;
+            BinaryPrimitives.WriteUInt32LittleEndian(pageBuffer.AsSpan(8), next.PageNumber);
+            BinaryPrimitives.WriteUInt32LittleEndian(pageBuffer.AsSpan(12), next.Checksum);
+            BinaryPrimitives.WriteInt32LittleEndian(pageBuffer.AsSpan(16), pagePayload.Length);
+            pagePayload.CopyTo(pageBuffer.AsSpan(HeaderBytes));
+            file.Write(chainPages[i], pageBuffer);
+            next = new PagePointer(chainPages[i], PageChecksum.Compute(pageBuffer));
         }
         return next;
     }
@@ -87,24 +87,24 @@ internal static class FreeListCodec
     /// <param name="file">The file.</param>
     /// <param name="head">Pointer to the first page.</param>
     /// <param name="pageCount">Pages in the file; no chain is longer.</param>
-    /// <param name="pages">Receives the pages of the chain.</param>
-    public static byte[] ReadChain(PageFile file, PagePointer head, uint pageCount, List<uint> pages)
+    /// <param name="chainPages">Receives the pages of the chain.</param>
+    public static byte[] ReadChain(PageFile file, PagePointer head, uint pageCount, List<uint> chainPages)
     {
         var payload = new List<byte>();
-        var page = new byte[file.PageSizeBytes];
+        var pageBuffer = new byte[file.PageSizeBytes];
         while (!head.IsNone)
         {
-            if (head.PageNumber >= pageCount || pages.Count >= pageCount)
+            if (head.PageNumber >= pageCount || chainPages.Count >= pageCount)
                 throw file.ReportCorruption(head.PageNumber, "the free list points outside the file");
-            file.Read(head.PageNumber, head.Checksum, page);
-            int length = BinaryPrimitives.ReadInt32LittleEndian(page.AsSpan(16));
-            if (page[4] != Kind || BinaryPrimitives.ReadUInt32LittleEndian(page) != head.PageNumber
-                || length < 0 || length > page.Length - HeaderBytes)
+            file.Read(head.PageNumber, head.Checksum, pageBuffer);
+            int length = BinaryPrimitives.ReadInt32LittleEndian(pageBuffer.AsSpan(16));
+            if (pageBuffer[4] != Kind || BinaryPrimitives.ReadUInt32LittleEndian(pageBuffer) != head.PageNumber
+                || length < 0 || length > pageBuffer.Length - HeaderBytes)
                 throw file.ReportCorruption(head.PageNumber, $"page {head.PageNumber} is not a free list page");
-            payload.AddRange(page.AsSpan(HeaderBytes, length));
-            pages.Add(head.PageNumber);
-            head = new PagePointer(BinaryPrimitives.ReadUInt32LittleEndian(page.AsSpan(8)),
-                BinaryPrimitives.ReadUInt32LittleEndian(page.AsSpan(12)));
+            payload.AddRange(pageBuffer.AsSpan(HeaderBytes, length));
+            chainPages.Add(head.PageNumber);
+            head = new PagePointer(BinaryPrimitives.ReadUInt32LittleEndian(pageBuffer.AsSpan(8)),
+                BinaryPrimitives.ReadUInt32LittleEndian(pageBuffer.AsSpan(12)));
         }
         return payload.ToArray();
     }

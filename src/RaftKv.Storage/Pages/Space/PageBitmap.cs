@@ -11,9 +11,9 @@ internal sealed class PageBitmap
     private const uint SearchHintLengthMax = 64;
 
     private ulong[] _words;
-    private uint _setBitLowerBound;      // no lower page is set
+    private uint _freePageLowerBound;      // no lower page is set
     private uint[]? _searchStartByLength;                // for each run length, where the last search ended
-    private uint _lowestSetSinceSearch = uint.MaxValue;    // the lowest page set since the last search
+    private uint _lowestPageFreedSinceSearch = uint.MaxValue;    // the lowest page set since the last search
 
     public PageBitmap(uint pageCount)
     {
@@ -51,15 +51,15 @@ internal sealed class PageBitmap
         for (uint page = pageCount; page < PageCount; page++)
             Clear(page);
         PageCount = pageCount;
-        _setBitLowerBound = Math.Min(_setBitLowerBound, pageCount);
+        _freePageLowerBound = Math.Min(_freePageLowerBound, pageCount);
     }
 
     public void Set(uint page)
     {
         Invariant.Check(page < PageCount && !this[page]);
         _words[page >> 6] |= 1UL << (int)(page & 63);
-        _setBitLowerBound = Math.Min(_setBitLowerBound, page);
-        _lowestSetSinceSearch = Math.Min(_lowestSetSinceSearch, page);
+        _freePageLowerBound = Math.Min(_freePageLowerBound, page);
+        _lowestPageFreedSinceSearch = Math.Min(_lowestPageFreedSinceSearch, page);
         SetBitCount++;
     }
 
@@ -88,13 +88,13 @@ internal sealed class PageBitmap
         if (SetBitCount == 0)
             return 0;
         uint wordCount = (PageCount + 63) / 64;
-        for (uint wordIndex = _setBitLowerBound >> 6; wordIndex < wordCount; wordIndex++)
+        for (uint wordIndex = _freePageLowerBound >> 6; wordIndex < wordCount; wordIndex++)
         {
             if (_words[wordIndex] == 0)
                 continue;
-            _setBitLowerBound = wordIndex * 64 + (uint)BitOperations.TrailingZeroCount(_words[wordIndex]);
-            Clear(_setBitLowerBound);
-            return _setBitLowerBound;
+            _freePageLowerBound = wordIndex * 64 + (uint)BitOperations.TrailingZeroCount(_words[wordIndex]);
+            Clear(_freePageLowerBound);
+            return _freePageLowerBound;
         }
         throw new InvariantViolationException("The page bitmap is inconsistent: its count differs from the number of bits that are set.");
     }
@@ -117,12 +117,12 @@ internal sealed class PageBitmap
     private uint FindContiguous(uint length, uint endPage)
     {
         _searchStartByLength ??= new uint[SearchHintLengthMax + 1];
-        for (uint runLength = 1; _lowestSetSinceSearch != uint.MaxValue && runLength <= SearchHintLengthMax; runLength++)
+        for (uint runLength = 1; _lowestPageFreedSinceSearch != uint.MaxValue && runLength <= SearchHintLengthMax; runLength++)
         {
             _searchStartByLength[runLength] = Math.Min(
-                _searchStartByLength[runLength], _lowestSetSinceSearch - Math.Min(_lowestSetSinceSearch, runLength));
+                _searchStartByLength[runLength], _lowestPageFreedSinceSearch - Math.Min(_lowestPageFreedSinceSearch, runLength));
         }
-        _lowestSetSinceSearch = uint.MaxValue;
+        _lowestPageFreedSinceSearch = uint.MaxValue;
         uint page = _searchStartByLength[Math.Min(length, SearchHintLengthMax)];
         while (page < endPage)
         {

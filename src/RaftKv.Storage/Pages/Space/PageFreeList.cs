@@ -52,14 +52,14 @@ internal sealed class PageFreeList
     }
 
     /// <summary>Allocates consecutive pages.</summary>
-    public uint TakeContiguous(uint length)
+    public uint TakeContiguous(uint pageCount)
     {
-        uint page = length == 1 ? _freePages.TakeLowestPage() : _freePages.TakeContiguous(length, PageCount);
-        return page != 0 ? page : AllocateAtEnd(length);
+        uint page = pageCount == 1 ? _freePages.TakeLowestPage() : _freePages.TakeContiguous(pageCount, PageCount);
+        return page != 0 ? page : AllocateAtEnd(pageCount);
     }
 
     /// <summary>Allocates consecutive free pages that end before a page, or returns 0 if there are none. It never grows the file.</summary>
-    public uint TakeContiguousBefore(uint length, uint beforePage) => _freePages.TakeContiguous(length, beforePage);
+    public uint TakeContiguousBefore(uint pageCount, uint beforePage) => _freePages.TakeContiguous(pageCount, beforePage);
 
     /// <summary>Removes the free pages at the end from the page count.</summary>
     public void TrimTrailingFreePages()
@@ -98,27 +98,27 @@ internal sealed class PageFreeList
     }
 
     /// <summary>Frees the short-lived pages that neither a reader nor a checkpoint can reach.</summary>
-    /// <param name="current">The newest transaction.</param>
+    /// <param name="currentTransactionId">The newest transaction.</param>
     /// <param name="durableTransactionId">Transaction of the last durable checkpoint.</param>
     /// <param name="readers">The running readers.</param>
     /// <param name="isBeingWritten">Whether a page has a write in flight. Such a page is freed after the write.</param>
     /// <param name="releasedPages">Receives the pages that are free now.</param>
     public void ReclaimShortLivedPages(
-        long current, long durableTransactionId, ReaderRegistry readers, Func<uint, bool> isBeingWritten, List<uint> releasedPages)
+        long currentTransactionId, long durableTransactionId, ReaderRegistry readers, Func<uint, bool> isBeingWritten, List<uint> releasedPages)
     {
         // Check the checkpoint before the readers, because a backup of the last checkpoint may begin until the next checkpoint is durable.
-        while (_shortLivedPagesInCheckpoint.TryPeek(out (PagesFreedByTransaction Pages, long Created) oldest)
-            && oldest.Pages.TransactionId <= durableTransactionId)
+        while (_shortLivedPagesInCheckpoint.TryPeek(out (PagesFreedByTransaction Pages, long Created) oldestBatch)
+            && oldestBatch.Pages.TransactionId <= durableTransactionId)
             _shortLivedPages.Enqueue(_shortLivedPagesInCheckpoint.Dequeue());
-        while (_shortLivedPages.TryPeek(out (PagesFreedByTransaction Pages, long Created) shortLived))
+        while (_shortLivedPages.TryPeek(out (PagesFreedByTransaction Pages, long Created) shortLivedBatch))
         {
             // Subtract 1, because a store check registers its snapshot as one transaction older than its root.
-            if (!readers.HasSnapshotBetween(shortLived.Created - 1, shortLived.Pages.TransactionId))
-                Release(shortLived.Pages, isBeingWritten, releasedPages);
-            else if (shortLived.Pages.TransactionId > current - LongReaderAgeTransactions)
+            if (!readers.HasSnapshotBetween(shortLivedBatch.Created - 1, shortLivedBatch.Pages.TransactionId))
+                Release(shortLivedBatch.Pages, isBeingWritten, releasedPages);
+            else if (shortLivedBatch.Pages.TransactionId > currentTransactionId - LongReaderAgeTransactions)
                 return;
             else
-                _pagesAwaitingReaders.Enqueue(shortLived.Pages);     // the blocking reader has become long-running too
+                _pagesAwaitingReaders.Enqueue(shortLivedBatch.Pages);     // the blocking reader has become long-running too
             _shortLivedPages.Dequeue();
         }
     }
@@ -129,31 +129,32 @@ internal sealed class PageFreeList
     /// <param name="pagesMax">The approximate limit on the pages to process from each of the two queues.</param>
     /// <param name="releasedPages">Receives the pages that are free now.</param>
     /// <param name="isBeingWritten">Whether a page has a write in flight. Such a page is freed after the write.</param>
-    /// <param name="evictable">Receives the pages that now wait only for a checkpoint, and can be evicted from memory.</param>
+    /// <param name="evictablePages">Receives the pages that now wait only for a checkpoint, and can be evicted from memory.</param>
     /// <returns>Whether more pages may remain.</returns>
     public bool ReclaimUnreachablePages(
-        long oldestSnapshot, long durableTransactionId, int pagesMax, Func<uint, bool> isBeingWritten, List<uint> releasedPages, List<uint> evictable)
+        long oldestSnapshot, long durableTransactionId, int pagesMax, Func<uint, bool> isBeingWritten, List<uint> releasedPages,
+        List<uint> evictablePages)
     {
         if (_pagesBeingWritten.Count > 0)
             ReleaseWrittenPages(isBeingWritten, releasedPages);
         int pagesLeft = pagesMax;
-        while (TryDequeue(_pagesAwaitingReaders, oldestSnapshot, ref pagesLeft, out PagesFreedByTransaction? freed))
+        while (TryDequeue(_pagesAwaitingReaders, oldestSnapshot, ref pagesLeft, out PagesFreedByTransaction? freedBatch))
         {
-            if (freed.IsInCheckpoint)
+            if (freedBatch.IsInCheckpoint)
             {
-                evictable.AddRange(freed.Pages);
-                _pagesAwaitingCheckpoint.Enqueue(freed);
+                evictablePages.AddRange(freedBatch.Pages);
+                _pagesAwaitingCheckpoint.Enqueue(freedBatch);
             }
             else
             {
-                Release(freed, isBeingWritten, releasedPages);
+                Release(freedBatch, isBeingWritten, releasedPages);
             }
         }
         bool hasMore = pagesLeft <= 0;
         pagesLeft = pagesMax;
         while (TryDequeue(
-            _pagesAwaitingCheckpoint, Math.Min(oldestSnapshot, durableTransactionId), ref pagesLeft, out PagesFreedByTransaction? freed))
-            Release(freed, isBeingWritten, releasedPages);
+            _pagesAwaitingCheckpoint, Math.Min(oldestSnapshot, durableTransactionId), ref pagesLeft, out PagesFreedByTransaction? freedBatch))
+            Release(freedBatch, isBeingWritten, releasedPages);
         return hasMore || pagesLeft <= 0;
     }
 
@@ -161,38 +162,38 @@ internal sealed class PageFreeList
     public PageBitmap GetFreePagesForCheckpoint()
     {
         PageBitmap freePages = _freePages.Copy();
-        foreach (PagesFreedByTransaction freed in _pagesAwaitingReaders)
-            MarkAllFree(freePages, freed);
-        foreach (PagesFreedByTransaction freed in _pagesAwaitingCheckpoint)
-            MarkAllFree(freePages, freed);
-        foreach ((PagesFreedByTransaction freed, _) in _shortLivedPages.Concat(_shortLivedPagesInCheckpoint))
-            MarkAllFree(freePages, freed);
+        foreach (PagesFreedByTransaction freedBatch in _pagesAwaitingReaders)
+            MarkAllFree(freePages, freedBatch);
+        foreach (PagesFreedByTransaction freedBatch in _pagesAwaitingCheckpoint)
+            MarkAllFree(freePages, freedBatch);
+        foreach ((PagesFreedByTransaction freedBatch, _) in _shortLivedPages.Concat(_shortLivedPagesInCheckpoint))
+            MarkAllFree(freePages, freedBatch);
         foreach (uint page in _pagesBeingWritten)
             freePages.Set(page);
         return freePages;
     }
 
-    private static void MarkAllFree(PageBitmap freePages, PagesFreedByTransaction freed)
+    private static void MarkAllFree(PageBitmap freePages, PagesFreedByTransaction freedBatch)
     {
-        foreach (uint page in freed.Pages)
+        foreach (uint page in freedBatch.Pages)
             freePages.Set(page);
     }
 
     private static bool TryDequeue(
-        Queue<PagesFreedByTransaction> queue, long transactionIdMax, ref int pagesLeft, [NotNullWhen(true)] out PagesFreedByTransaction? freed)
+        Queue<PagesFreedByTransaction> queue, long transactionIdMax, ref int pagesLeft, [NotNullWhen(true)] out PagesFreedByTransaction? freedBatch)
     {
-        if (pagesLeft <= 0 || !queue.TryPeek(out freed) || freed.TransactionId > transactionIdMax)
+        if (pagesLeft <= 0 || !queue.TryPeek(out freedBatch) || freedBatch.TransactionId > transactionIdMax)
         {
-            freed = null;
+            freedBatch = null;
             return false;
         }
         pagesLeft -= queue.Dequeue().Pages.Length;
         return true;
     }
 
-    private void Release(PagesFreedByTransaction freed, Func<uint, bool> isBeingWritten, List<uint> releasedPages)
+    private void Release(PagesFreedByTransaction freedBatch, Func<uint, bool> isBeingWritten, List<uint> releasedPages)
     {
-        foreach (uint page in freed.Pages)
+        foreach (uint page in freedBatch.Pages)
         {
             if (isBeingWritten(page))
                 _pagesBeingWritten.Add(page);
@@ -219,10 +220,10 @@ internal sealed class PageFreeList
         releasedPages.Add(page);
     }
 
-    private uint AllocateAtEnd(uint length)
+    private uint AllocateAtEnd(uint pageCount)
     {
         uint page = PageCount;
-        PageCount = checked(page + length);
+        PageCount = checked(page + pageCount);
         _freePages.Grow(PageCount);
         return page;
     }

@@ -127,7 +127,7 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
         foreach (uint page in _batchPageNumbers)
         {
             NodePage copy = _writeCoalescer.Stage(page);
-            Buffer.MemoryCopy(_cache.FrameOf(page), copy.Start, _cache.PageSizeBytes, _cache.PageSizeBytes);
+            Buffer.MemoryCopy(_cache.FrameOf(page), copy.StartAddress, _cache.PageSizeBytes, _cache.PageSizeBytes);
             // Skip the seal if the writer changed the page, because the copy may then be torn.
             if (_cache.DirtyPages.IsBeingWritten(page))
                 _cache.PendingChecksums.FillChildChecksums(copy);

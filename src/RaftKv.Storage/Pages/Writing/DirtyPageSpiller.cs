@@ -18,22 +18,22 @@ internal sealed unsafe class DirtyPageSpiller : IDisposable
     private readonly PageWriteCoalescer _writeCoalescer;
     private readonly List<uint> _pagesToSpill = [];
     private readonly List<uint> _filledPages = [];
-    private readonly List<uint> _batch = [];
+    private readonly List<uint> _filledPagesBatch = [];
     private List<(uint First, uint Last)> _writtenRanges = [];
 
     // The page range of the overflow runs that are only in the system's cache. The next field counts their pages.
     private (uint First, uint Last) _unflushedOverflowRange;
-    private long _overflowPageCount;
+    private long _unflushedOverflowPageCount;
 
     /// <summary>Creates a spiller.</summary>
     /// <param name="file">The file.</param>
     /// <param name="cache">The cache.</param>
-    /// <param name="background">The background writer, which is used while memory suffices. Null to write synchronously.</param>
-    public DirtyPageSpiller(PageFile file, TreePageCache cache, BackgroundPageWriter? background)
+    /// <param name="backgroundWriter">The background writer, which is used while memory suffices. Null to write synchronously.</param>
+    public DirtyPageSpiller(PageFile file, TreePageCache cache, BackgroundPageWriter? backgroundWriter)
     {
         _file = file;
         _cache = cache;
-        _backgroundWriter = background;
+        _backgroundWriter = backgroundWriter;
         _writeCoalescer = new PageWriteCoalescer(file, cache.PendingChecksums.MarkSpilled);
     }
 
@@ -61,11 +61,11 @@ internal sealed unsafe class DirtyPageSpiller : IDisposable
         if (_backgroundWriter is null ? !_cache.DirtyPages.IsOverLimit : _backgroundWriter.IsBatchInFlight || !_cache.DirtyPages.IsNearLimit)
             return;
         _pagesToSpill.Clear();
-        _cache.DirtyPages.TakeSpillable(_pagesToSpill, PagesPerSpillMax, checkpointTransactionId);
+        _cache.DirtyPages.TakePagesToSpill(_pagesToSpill, PagesPerSpillMax, checkpointTransactionId);
         SortAndDeduplicatePages();
         // After a failed background write, write synchronously when too many pages are dirty, so that the writer gets the error.
         if (_backgroundWriter is null || (_backgroundWriter.HasLastBatchFailed && _cache.DirtyPages.IsOverLimit))
-            Write();
+            WritePagesSynchronously();
         else if (_pagesToSpill.Count > 0)
             _backgroundWriter.BeginBatch(_pagesToSpill);
     }
@@ -86,10 +86,10 @@ internal sealed unsafe class DirtyPageSpiller : IDisposable
     /// <param name="targetPageCount">The target page count, or 0 if the file is large enough.</param>
     public void GrowFileInBackground(uint targetPageCount)
     {
-        long allocatedPages = _file.LengthInPages;
-        if (targetPageCount == 0 || _backgroundWriter is null || _backgroundWriter.IsBatchInFlight || allocatedPages == _filePagesAtLastGrowth)
+        long fileLengthInPages = _file.LengthInPages;
+        if (targetPageCount == 0 || _backgroundWriter is null || _backgroundWriter.IsBatchInFlight || fileLengthInPages == _filePagesAtLastGrowth)
             return;
-        _filePagesAtLastGrowth = allocatedPages;
+        _filePagesAtLastGrowth = fileLengthInPages;
         _pagesToSpill.Clear();
         _backgroundWriter.BeginBatch(_pagesToSpill, targetPageCount);
     }
@@ -98,10 +98,10 @@ internal sealed unsafe class DirtyPageSpiller : IDisposable
     public void RecordOverflowPagesWritten(uint firstPage, uint pageCount)
     {
         uint lastPage = firstPage + pageCount - 1;
-        _unflushedOverflowRange = _overflowPageCount == 0
+        _unflushedOverflowRange = _unflushedOverflowPageCount == 0
             ? (firstPage, lastPage)
             : (Math.Min(_unflushedOverflowRange.First, firstPage), Math.Max(_unflushedOverflowRange.Last, lastPage));
-        _overflowPageCount += pageCount;
+        _unflushedOverflowPageCount += pageCount;
     }
 
     /// <summary>
@@ -115,12 +115,12 @@ internal sealed unsafe class DirtyPageSpiller : IDisposable
     /// </remarks>
     public void WriteBackOverflowPages(long checkpointTransactionId)
     {
-        if (_overflowPageCount * _file.PageSizeBytes < OverflowWriteBackBytes || checkpointTransactionId != 0
+        if (_unflushedOverflowPageCount * _file.PageSizeBytes < OverflowWriteBackBytes || checkpointTransactionId != 0
             || _backgroundWriter is not { IsBatchInFlight: false })
             return;
         _pagesToSpill.Clear();
         _backgroundWriter.BeginBatch(_pagesToSpill, writeBackRange: _unflushedOverflowRange);
-        _overflowPageCount = 0;
+        _unflushedOverflowPageCount = 0;
     }
 
     /// <summary>
@@ -136,18 +136,18 @@ internal sealed unsafe class DirtyPageSpiller : IDisposable
 
     private void WriteFilledPages()
     {
-        _batch.Clear();
-        _batch.AddRange(_filledPages[..PagesPerSpillMax]);
+        _filledPagesBatch.Clear();
+        _filledPagesBatch.AddRange(_filledPages[..PagesPerSpillMax]);
         _filledPages.RemoveRange(0, PagesPerSpillMax);
         _pagesToSpill.Clear();
-        _cache.DirtyPages.ListDirty(_batch, _pagesToSpill, checkpointTransactionId: 0);
+        _cache.DirtyPages.CollectDirtyPages(_filledPagesBatch, _pagesToSpill, checkpointTransactionId: 0);
         SortAndDeduplicatePages();
         try
         {
             if (_backgroundWriter is not null)
                 _backgroundWriter.BeginBatch(_pagesToSpill);
             else
-                Write();
+                WritePagesSynchronously();
         }
         catch (StorageFullException)
         {
@@ -163,21 +163,21 @@ internal sealed unsafe class DirtyPageSpiller : IDisposable
     private void SortAndDeduplicatePages()
     {
         _pagesToSpill.Sort();
-        int count = 0;
+        int distinctCount = 0;
         for (int i = 0; i < _pagesToSpill.Count; i++)
         {
-            if (count == 0 || _pagesToSpill[count - 1] != _pagesToSpill[i])
-                _pagesToSpill[count++] = _pagesToSpill[i];
+            if (distinctCount == 0 || _pagesToSpill[distinctCount - 1] != _pagesToSpill[i])
+                _pagesToSpill[distinctCount++] = _pagesToSpill[i];
         }
-        _pagesToSpill.RemoveRange(count, _pagesToSpill.Count - count);
+        _pagesToSpill.RemoveRange(distinctCount, _pagesToSpill.Count - distinctCount);
     }
 
-    private void Write()
+    private void WritePagesSynchronously()
     {
         foreach (uint page in _pagesToSpill)
         {
             NodePage copy = _writeCoalescer.Stage(page);
-            Buffer.MemoryCopy(_cache.FrameOf(page), copy.Start, _cache.PageSizeBytes, _cache.PageSizeBytes);
+            Buffer.MemoryCopy(_cache.FrameOf(page), copy.StartAddress, _cache.PageSizeBytes, _cache.PageSizeBytes);
             _cache.PendingChecksums.FillChildChecksums(copy);
         }
         _writeCoalescer.WriteStagedPages();

@@ -24,7 +24,7 @@ internal sealed class Checkpointer(
 
     private readonly SemaphoreSlim _checkpointLock = new(1, 1);
     private readonly TreeCheckpointWriter _checkpointWriter =
-        new(pageManager.File, pageManager.Cache, new PageReader(pageManager.Cache, pageManager.Readers, pageManager.Readers.Acquire()));
+        new(pageManager.File, pageManager.Cache, new PageReader(pageManager.Cache, pageManager.Readers, pageManager.Readers.AcquireSlot()));
     private MetaPage _lastCheckpoint = meta;
     private List<uint> _freeListPages = freeListPages;
     private CrashReplayCost _replayCostInCheckpoint;      // the replay work that the running checkpoint will save
@@ -57,25 +57,26 @@ internal sealed class Checkpointer(
     /// <summary>Counts a transaction that was published. Writer only.</summary>
     public void OnCommit(TreeTransaction transaction)
     {
-        PendingReplayCost += transaction.Cost;
+        PendingReplayCost += transaction.ReplayCost;
         _pagesReplacedSinceCheckpoint += transaction.CheckpointedPagesTouched;
-        _bytesToThrottle += transaction.Cost.ToEquivalentPutBytes(pageManager.PageSizeBytes);
+        _bytesToThrottle += transaction.ReplayCost.ToEquivalentPutBytes(pageManager.PageSizeBytes);
     }
 
     /// <summary>
     /// Throttles a writer that outpaces the running checkpoint. If the writes since the checkpoint began would take long to replay, batches are
-    /// limited to <paramref name="bytesMax"/> per second until the checkpoint finishes. Do not call it inside a transaction.
+    /// limited to <paramref name="checkpointThresholdBytes"/> per second until the checkpoint finishes. Do not call it inside a transaction.
     /// </summary>
-    /// <param name="bytesMax">
+    /// <param name="checkpointThresholdBytes">
     /// The size at which a checkpoint is due, as <see cref="CrashReplayCost.ToEquivalentPutBytes"/>. Throttling starts at 1.5 times this size, or
     /// overwrites would be throttled most of the time.
     /// </param>
-    public void ThrottleWriter(long bytesMax)
+    public void ThrottleWriter(long checkpointThresholdBytes)
     {
-        bool isBehind = pageManager.CheckpointingTransactionId != 0
-            && (PendingReplayCost - _replayCostInCheckpoint).ToEquivalentPutBytes(pageManager.PageSizeBytes) > bytesMax + bytesMax / 2;
-        long delayMilliseconds = isBehind ? Math.Min(_bytesToThrottle * 1000 / bytesMax, ThrottleMillisecondsMax) : 0;
-        if (isBehind && delayMilliseconds == 0)
+        bool isCheckpointLagging = pageManager.CheckpointingTransactionId != 0
+            && (PendingReplayCost - _replayCostInCheckpoint)
+                .ToEquivalentPutBytes(pageManager.PageSizeBytes) > checkpointThresholdBytes + checkpointThresholdBytes / 2;
+        long delayMilliseconds = isCheckpointLagging ? Math.Min(_bytesToThrottle * 1000 / checkpointThresholdBytes, ThrottleMillisecondsMax) : 0;
+        if (isCheckpointLagging && delayMilliseconds == 0)
             return;
         _bytesToThrottle = 0;
         if (delayMilliseconds > 0 && _checkpointLock.Wait((int)delayMilliseconds))
@@ -126,15 +127,15 @@ internal sealed class Checkpointer(
             foreach (uint page in _freeListPages)
                 freePages.Set(page);
             // Allocating a page can split a run of the free list, which adds at most two five-byte numbers.
-            int capacity = pageManager.PageSizeBytes - FreeListCodec.HeaderBytes;
+            int payloadBytesPerPage = pageManager.PageSizeBytes - FreeListCodec.HeaderBytes;
             int freeListBytes = FreeListCodec.Encode(freePages).Length;
-            int count = (freeListBytes + 10 + capacity - 11) / (capacity - 10);
-            pageManager.SpaceAllocator.EnsureSpace((uint)count, fromReserve: true);
-            var pages = new List<uint>(count);
-            while (pages.Count < count)
+            int freeListPageCount = (freeListBytes + 10 + payloadBytesPerPage - 11) / (payloadBytesPerPage - 10);
+            pageManager.SpaceAllocator.EnsureSpace((uint)freeListPageCount, mayUseReserve: true);
+            var newFreeListPages = new List<uint>(freeListPageCount);
+            while (newFreeListPages.Count < freeListPageCount)
             {
                 uint page = pageManager.FreeList.TakePage();
-                pages.Add(page);
+                newFreeListPages.Add(page);
                 if (page < freePages.PageCount)
                     freePages.Clear(page);
             }
@@ -145,7 +146,7 @@ internal sealed class Checkpointer(
             _pagesReplacedBeforeCheckpoint = _pagesReplacedSinceCheckpoint;
             pageManager.Cache.DirtyPages.AssignToCheckpoint();
             return new CheckpointInput(
-                pageManager.CurrentState, freePages, pages, pageManager.FreeList.PageCount, pageManager.Spiller.TakeWrittenRanges(),
+                pageManager.CurrentState, freePages, newFreeListPages, pageManager.FreeList.PageCount, pageManager.Spiller.TakeWrittenRanges(),
                 pageManager.Spiller.BatchesStarted);
         }
         finally
@@ -162,7 +163,7 @@ internal sealed class Checkpointer(
         }
         catch (StorageException exception) when (exception is StorageFullException or StorageBusyException)
         {
-            ReturnPages(input.FreeListPages);
+            ReturnPagesToFreeList(input.FreeListPages);
             throw;
         }
     }
@@ -217,7 +218,7 @@ internal sealed class Checkpointer(
         return false;
     }
 
-    private void ReturnPages(List<uint> pages)
+    private void ReturnPagesToFreeList(List<uint> pages)
     {
         writeLock.Enter();
         try

@@ -37,7 +37,7 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
         foreach ((uint first, uint last) in input.WrittenRanges)
             _file.BeginWriteBack(first, last);
         TreeRoot[] trees = WriteTrees(input.State);
-        PagePointer freeList = FreeListCodec.WriteChain(_file, FreeListCodec.Encode(input.FreePages), input.FreeListPages.ToArray());
+        PagePointer freeListHead = FreeListCodec.WriteChain(_file, FreeListCodec.Encode(input.FreePages), input.FreeListPages.ToArray());
         _file.Flush();
         var meta = new MetaPage
         {
@@ -45,11 +45,11 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
             CheckpointSequence = sequence,
             TransactionId = input.State.TransactionId,
             PageCount = input.PageCount,
-            FreeListHead = freeList,
+            FreeListHead = freeListHead,
             Trees = trees,
             MetaFields = input.State.MetaFields,
         };
-        StoreFileMetaPages.WriteMeta(_file.File, meta);
+        StoreFileMetaPages.WriteMeta(_file.StorageFile, meta);
         _file.Flush();
         return meta;
     }
@@ -58,14 +58,14 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
     private TreeRoot[] WriteTrees(CommittedTreeState state)
     {
         _childStack.Clear();
-        _dirtyPagesByLevel.ForEach(level => level.Clear());
+        _dirtyPagesByLevel.ForEach(levelPages => levelPages.Clear());
         _reader.Pin();
         try
         {
             foreach (TreeRoot tree in state.Trees)
                 CollectDirtyPages(tree.Root, -1);
-            foreach (List<uint> level in _dirtyPagesByLevel)
-                WriteLevel(level);
+            foreach (List<uint> levelPages in _dirtyPagesByLevel)
+                WriteLevel(levelPages);
             _reader.Pin();
             var trees = (TreeRoot[])state.Trees.Clone();
             for (int i = 0; i < trees.Length; i++)
@@ -102,7 +102,7 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
     private int PushChildren(PagePointer pointer)
     {
         _reader.Pin();
-        NodePage page = _reader.Get(pointer);
+        NodePage page = _reader.GetPage(pointer);
         for (int i = 0; !page.IsLeaf && i < page.CellCount; i++)
             _childStack.Add(page.Child(i));
         return page.Level;
@@ -130,9 +130,9 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
         _reader.Pin();
         NodePage original;
         do
-            original = _reader.Get(new PagePointer(page, 0));
-        while (!_cache.TryMarkDirty(page, original.Start, isWriterChange: false));
-        Buffer.MemoryCopy(original.Start, copy.Start, _cache.PageSizeBytes, _cache.PageSizeBytes);
+            original = _reader.GetPage(new PagePointer(page, 0));
+        while (!_cache.TryMarkDirty(page, original.StartAddress, isWriterChange: false));
+        Buffer.MemoryCopy(original.StartAddress, copy.StartAddress, _cache.PageSizeBytes, _cache.PageSizeBytes);
         bool hasChildChecksums = true;
         for (int i = 0; !copy.IsLeaf && i < copy.CellCount; i++)
         {
@@ -150,7 +150,7 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
 
     public void Dispose()
     {
-        ReaderRegistry.Release(_reader.Slot);
+        ReaderRegistry.ReleaseSlot(_reader.Slot);
         _writeCoalescer.Dispose();
     }
 }

@@ -23,7 +23,7 @@ public sealed class BTreeBulkLoad : IDisposable
         {
             if (_transaction.Trees[BTreeStore.TreeId].EntryCount > 0)
                 throw new InvalidOperationException("A bulk load requires an empty store, but this store has entries.");
-            _loader = new TreeBulkLoader(store.Pages, _transaction, BTreeStore.TreeId);
+            _loader = new TreeBulkLoader(store.PageManager, _transaction, BTreeStore.TreeId);
         }
         catch
         {

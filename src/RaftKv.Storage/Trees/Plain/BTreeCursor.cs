@@ -14,7 +14,7 @@ public sealed class BTreeCursor
     private readonly PageFile _file;
     private readonly PageReader _reader;
     private readonly TreeCursor _cursor;
-    private byte[] _key = new byte[64];
+    private byte[] _keyBuffer = new byte[64];
     private byte[] _valueBuffer = [];
 
     internal BTreeCursor(PageFile file, PageReader reader, PagePointer root)
@@ -31,8 +31,8 @@ public sealed class BTreeCursor
         {
             NodePage page = GetCurrentLeaf(out int index);
             int length = page.KeyLength(index);
-            page.CopyKey(index, _file, ScratchBuffer.EnsureCapacity(ref _key, length));
-            return _key.AsSpan(0, length);
+            page.CopyKey(index, _file, ScratchBuffer.EnsureCapacity(ref _keyBuffer, length));
+            return _keyBuffer.AsSpan(0, length);
         }
     }
 
@@ -104,17 +104,17 @@ public sealed class BTreeCursor
     /// <summary>Moves to the next key. Returns false after the last key.</summary>
     public bool MoveNext()
     {
-        int version = _reader.AddressValidityStamp;
+        int stampBeforeMove = _reader.AddressValidityStamp;
         bool hasEntry = _cursor.MoveNext();
-        return _reader.AddressValidityStamp == version ? hasEntry : UnpinAllButCurrentLeaf(hasEntry);
+        return _reader.AddressValidityStamp == stampBeforeMove ? hasEntry : UnpinAllButCurrentLeaf(hasEntry);
     }
 
     /// <summary>Moves to the previous key. Returns false before the first key.</summary>
     public bool MovePrevious()
     {
-        int version = _reader.AddressValidityStamp;
+        int stampBeforeMove = _reader.AddressValidityStamp;
         bool hasEntry = _cursor.MovePrevious();
-        return _reader.AddressValidityStamp == version ? hasEntry : UnpinAllButCurrentLeaf(hasEntry);
+        return _reader.AddressValidityStamp == stampBeforeMove ? hasEntry : UnpinAllButCurrentLeaf(hasEntry);
     }
 
     private NodePage GetCurrentLeaf(out int index)

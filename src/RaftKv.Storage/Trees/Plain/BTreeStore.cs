@@ -16,7 +16,7 @@ public sealed class BTreeStore : IDisposable
 
     private const long ReserveBytesDefault = 4L << 20;
 
-    private BTreeStore(TreeStore store) => Trees = store;
+    private BTreeStore(TreeStore store) => TreeStore = store;
 
     /// <summary>Longest key in bytes: 32 KiB.</summary>
     public const int KeyBytesMax = 32 << 10;
@@ -25,15 +25,15 @@ public sealed class BTreeStore : IDisposable
     public const int ValueBytesMax = 1 << 30;
 
     /// <summary>The number of entries.</summary>
-    public long Count => Trees.CurrentState.Trees[TreeId].EntryCount;
+    public long Count => TreeStore.CurrentState.Trees[TreeId].EntryCount;
 
     /// <summary>The number of bytes put since the last completed checkpoint began.</summary>
-    public long BytesSinceCheckpoint => Trees.PendingReplayCost.KeyAndValueBytesPut;
+    public long BytesSinceCheckpoint => TreeStore.PendingReplayCost.KeyAndValueBytesPut;
 
     /// <summary>Bytes of the file up to its last used page.</summary>
-    public long FileBytes => Trees.File.OffsetOf(Trees.FreeList.PageCount);
+    public long FileBytes => TreeStore.File.OffsetOf(TreeStore.FreeList.PageCount);
 
-    internal TreeStore Trees { get; }
+    internal TreeStore TreeStore { get; }
 
     /// <summary>Opens the store in a directory, and creates an empty store if there is none.</summary>
     /// <param name="directory">The directory.</param>
@@ -54,21 +54,21 @@ public sealed class BTreeStore : IDisposable
     }
 
     /// <summary>Begins a write transaction, after the previous one has ended.</summary>
-    public BTreeWriteTransaction BeginWrite() => new(Trees);
+    public BTreeWriteTransaction BeginWrite() => new(TreeStore);
 
     /// <summary>Begins a bulk load into the empty store, after the previous write transaction has ended.</summary>
     /// <exception cref="InvalidOperationException">The store has entries.</exception>
-    public BTreeBulkLoad BeginBulkLoad() => new(Trees);
+    public BTreeBulkLoad BeginBulkLoad() => new(TreeStore);
 
     /// <summary>Begins a read transaction, which is a snapshot of the committed data.</summary>
-    public BTreeReadTransaction BeginRead() => new(Trees);
+    public BTreeReadTransaction BeginRead() => new(TreeStore);
 
     /// <summary>Makes everything committed durable.</summary>
     /// <exception cref="StorageFullException">The disk is full. The previous checkpoint is intact, and you can retry.</exception>
-    public void Checkpoint() => Trees.Checkpoint();
+    public void Checkpoint() => TreeStore.Checkpoint();
 
     /// <summary>Whether you should call <see cref="ShrinkStep"/>. It is true if a sixteenth of the file, and more than 64 pages, are free.</summary>
-    public bool ShrinkDue => Trees.Shrinker.IsDue;
+    public bool ShrinkDue => TreeStore.Shrinker.IsDue;
 
     /// <summary>Moves pages from the end of the file to free space. The file is truncated at the next checkpoint.</summary>
     /// <param name="pagesMax">The maximum number of pages to move.</param>
@@ -76,16 +76,16 @@ public sealed class BTreeStore : IDisposable
     public bool ShrinkStep(int pagesMax = 256)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(pagesMax);
-        TreeTransaction transaction = Trees.BeginWrite();
+        TreeTransaction transaction = TreeStore.BeginWrite();
         try
         {
-            bool hasMore = Trees.Shrinker.Step(transaction, pagesMax);
-            Trees.Commit(transaction);
+            bool hasMore = TreeStore.Shrinker.Step(transaction, pagesMax);
+            TreeStore.Commit(transaction);
             return hasMore;
         }
         catch
         {
-            Trees.Rollback(transaction);
+            TreeStore.Rollback(transaction);
             throw;
         }
     }
@@ -99,5 +99,5 @@ public sealed class BTreeStore : IDisposable
     }
 
     /// <summary>Closes the store without a checkpoint. Commits after the last checkpoint are lost.</summary>
-    public void Dispose() => Trees.Dispose();
+    public void Dispose() => TreeStore.Dispose();
 }

@@ -27,13 +27,13 @@ public sealed class BTreeWriteTransaction : IDisposable
     {
         ObjectDisposedException.ThrowIf(_hasEnded, this);
         BTreeStore.ValidateKeyAndValueSize(key, value);
-        _transaction.BeginChange(usesReserve: false);
+        _transaction.BeginChange(mayUseReserve: false);
         bool isOverflow = value.Length > TreeLimits.InlineValueBytesMax(_store.PageSizeBytes, key.Length);
         if (isOverflow)
             _transaction.WriteOverflow(value).Write(_overflowReference);
         _transaction.KeyAndValueBytesPut += key.Length + value.Length;
         bool wasAdded = _store.Writer.Put(_transaction, BTreeStore.TreeId, key, isOverflow ? _overflowReference : value, isOverflow);
-        _transaction.FreeValue(_store.Writer.LastRemovedValue);
+        _transaction.FreeValue(_store.Writer.LastRemovedValueReference);
         _transaction.EndChange();
         return wasAdded;
     }
@@ -43,9 +43,9 @@ public sealed class BTreeWriteTransaction : IDisposable
     public bool Delete(ReadOnlySpan<byte> key)
     {
         ObjectDisposedException.ThrowIf(_hasEnded, this);
-        _transaction.BeginChange(usesReserve: true);
+        _transaction.BeginChange(mayUseReserve: true);
         bool wasDeleted = _store.Writer.Delete(_transaction, BTreeStore.TreeId, key);
-        _transaction.FreeValue(_store.Writer.LastRemovedValue);
+        _transaction.FreeValue(_store.Writer.LastRemovedValueReference);
         _transaction.EndChange();
         return wasDeleted;
     }
@@ -60,7 +60,7 @@ public sealed class BTreeWriteTransaction : IDisposable
     public long DeleteRange(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
         ObjectDisposedException.ThrowIf(_hasEnded, this);
-        _transaction.BeginChange(usesReserve: true);
+        _transaction.BeginChange(mayUseReserve: true);
         long deletedCount = _store.Writer.DeleteRange(_transaction, BTreeStore.TreeId, from, to, isUnbounded: to.IsEmpty);
         _transaction.EndChange();
         return deletedCount;

@@ -76,14 +76,14 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     public bool MoveNext()
     {
         if (!IsValid)
-            return HandleMoveFromInvalidPosition();
+            return RejectMoveWithoutPosition();
         return ++_indexInLeaf < _leafEntryCount || MoveToNextLeaf();
     }
 
     public bool MovePrevious()
     {
         if (!IsValid)
-            return HandleMoveFromInvalidPosition();
+            return RejectMoveWithoutPosition();
         return --_indexInLeaf >= 0 || MoveToPreviousLeaf();
     }
 
@@ -110,7 +110,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
 
     private bool CompleteMoveAtEnd() => _hasMoveFailed = false;
 
-    private bool HandleMoveFromInvalidPosition()
+    private bool RejectMoveWithoutPosition()
         => _hasMoveFailed ? throw new InvalidOperationException("The last move of this cursor failed, so it has no position; seek again.") : false;
 
     private bool Descend(ReadOnlySpan<byte> key, SeekMode mode)
@@ -127,7 +127,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     // Descends from the page at a depth to a leaf, by key or along the first or last edge.
     private void DescendFrom(int depth, ReadOnlySpan<byte> key, SeekMode mode)
     {
-        NodePage page = reader.Get(_pathPages[depth]);
+        NodePage page = reader.GetPage(_pathPages[depth]);
         while (!page.IsLeaf)
         {
             Invariant.Check(depth + 1 < DepthMax);
@@ -155,7 +155,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     private NodePage GetCurrentLeaf()
     {
         if (_addressValidityStamp != reader.AddressValidityStamp)
-            SetLeaf(reader.Get(_pathPages[_depth]));
+            SetLeaf(reader.GetPage(_pathPages[_depth]));
         return _leaf;
     }
 
@@ -165,7 +165,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
         reader.Pin();
         for (int depth = _depth - 1; depth >= 0; depth--)
         {
-            NodePage page = reader.Get(_pathPages[depth]);
+            NodePage page = reader.GetPage(_pathPages[depth]);
             if (_childIndexes[depth] + 1 >= page.CellCount)
                 continue;
             int index = ++_childIndexes[depth];
@@ -187,7 +187,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
         PrefetchCells(_indexInLeaf);
         if (_depth == 0)
             return;
-        NodePage parent = reader.Get(_pathPages[_depth - 1]);
+        NodePage parent = reader.GetPage(_pathPages[_depth - 1]);
         int nextChildIndex = _childIndexes[_depth - 1] + 1;
         if (nextChildIndex < parent.CellCount)
             reader.Cache.PrefetchIntoCpuCache(parent.Child(nextChildIndex));
@@ -203,7 +203,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
         {
             if (_childIndexes[depth] == 0)
                 continue;
-            NodePage page = reader.Get(_pathPages[depth]);
+            NodePage page = reader.GetPage(_pathPages[depth]);
             _pathPages[depth + 1] = page.Child(--_childIndexes[depth]);
             DescendFrom(depth + 1, default, SeekMode.Last);
             return PositionAt(_leafEntryCount - 1);

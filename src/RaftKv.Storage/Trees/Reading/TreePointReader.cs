@@ -29,7 +29,7 @@ internal static class TreePointReader
     /// <summary>Returns the leaf whose range contains a key. The tree must not be empty.</summary>
     public static NodePage FindLeaf(PageReader reader, PagePointer root, ReadOnlySpan<byte> key)
     {
-        NodePage page = reader.Get(root);
+        NodePage page = reader.GetPage(root);
         while (!page.IsLeaf)
             page = GetChild(reader, page, page.FindChildIndex(key, reader.File));
         return page;
@@ -38,7 +38,7 @@ internal static class TreePointReader
     /// <summary>Descends one level. It checks that the level decreases by one, so that damaged pointers cannot cause a cycle.</summary>
     public static NodePage GetChild(PageReader reader, NodePage page, int index)
     {
-        NodePage child = reader.Get(page.Child(index));
+        NodePage child = reader.GetPage(page.Child(index));
         Invariant.Check(child.Level == page.Level - 1);
         return child;
     }
@@ -49,7 +49,7 @@ internal static class TreePointReader
         if (root.IsNone)
             return 0;
         long rank = 0;
-        NodePage page = reader.Get(root);
+        NodePage page = reader.GetPage(root);
         while (!page.IsLeaf)
         {
             int index = page.FindChildIndex(key, reader.File);

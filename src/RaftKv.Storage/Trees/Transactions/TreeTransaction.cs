@@ -8,8 +8,8 @@ namespace RaftKv.Storage.Trees;
 /// </summary>
 /// <param name="pageManager">The store.</param>
 /// <param name="baseState">The state that the transaction starts from.</param>
-/// <param name="pages">Reusable lists that no other transaction is using.</param>
-internal sealed unsafe class TreeTransaction(PageManager pageManager, CommittedTreeState baseState, TransactionPageLists pages)
+/// <param name="pageLists">Reusable lists that no other transaction is using.</param>
+internal sealed unsafe class TreeTransaction(PageManager pageManager, CommittedTreeState baseState, TransactionPageLists pageLists)
 {
     private long _checkpointedPagesTouched;     // checkpointed pages that were replaced, or read for a put
     private bool _mayUseDiskReserve;
@@ -20,34 +20,34 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, CommittedT
 
     public TreeRoot[] Trees { get; } = (TreeRoot[])baseState.Trees.Clone();
 
-    /// <summary>The marks: numbers that the layer above stores with each checkpoint.</summary>
+    /// <summary>Numbers that the layer above stores with each checkpoint.</summary>
     public long[] MetaFields { get; } = (long[])baseState.MetaFields.Clone();
 
-    public List<uint> CreatedPages => pages.CreatedPages;
+    public List<uint> CreatedPages => pageLists.CreatedPages;
 
     /// <summary>
     /// New branches whose child pointers may predate the newest checkpoint, because they were rebuilt or copied from a checkpointed page. Copies of
     /// younger branches need no sealing: their pointers were sealed at an earlier commit, or lead to pages that no checkpoint has written.
     /// </summary>
-    public List<uint> BranchesNeedingChecksums => pages.BranchesNeedingChecksums;
+    public List<uint> BranchesNeedingChecksums => pageLists.BranchesNeedingChecksums;
 
     /// <summary>Freed pages that a checkpoint may contain.</summary>
-    public List<uint> FreedDurablePages => pages.FreedDurablePages;
+    public List<uint> FreedDurablePages => pageLists.FreedDurablePages;
 
     /// <summary>Freed pages that only readers can still reach.</summary>
-    public List<uint> FreedVolatilePages => pages.FreedVolatilePages;
+    public List<uint> FreedVolatilePages => pageLists.FreedVolatilePages;
 
     /// <summary>Freed pages that are younger than every long-running reader, and are in no checkpoint.</summary>
-    public List<uint> FreedShortLivedPages => pages.FreedShortLivedPages;
+    public List<uint> FreedShortLivedPages => pageLists.FreedShortLivedPages;
 
     /// <summary>Freed pages that are younger than every long-running reader, and that a checkpoint may contain.</summary>
-    public List<uint> FreedShortLivedDurablePages => pages.FreedShortLivedDurablePages;
+    public List<uint> FreedShortLivedDurablePages => pageLists.FreedShortLivedDurablePages;
 
     /// <summary>The transaction that made the oldest of <see cref="FreedShortLivedPages"/> and <see cref="FreedShortLivedDurablePages"/>.</summary>
     public long OldestShortLivedPageTransactionId { get; private set; } = long.MaxValue;
 
     /// <summary>Freed values whose fragments the commit removes. They are freed while another tree is being changed.</summary>
-    public List<OutOfCellValueReference> FreedFragments => pages.FreedFragments;
+    public List<OutOfCellValueReference> FreedFragments => pageLists.FreedFragments;
 
     public PageReader Reader => pageManager.WriterPageReader;
 
@@ -71,16 +71,16 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, CommittedT
     public bool IsMaintenance { get; set; }
 
     /// <summary>The cost of replaying the transaction.</summary>
-    public CrashReplayCost Cost => IsMaintenance ? default : new CrashReplayCost(KeyAndValueBytesPut, _checkpointedPagesTouched);
+    public CrashReplayCost ReplayCost => IsMaintenance ? default : new CrashReplayCost(KeyAndValueBytesPut, _checkpointedPagesTouched);
 
     /// <summary>Begins a change. Pages found during it stay at their addresses until <see cref="EndChange"/>.</summary>
-    /// <param name="usesReserve">Whether the change may use the space reserved for deletions.</param>
+    /// <param name="mayUseReserve">Whether the change may use the space reserved for deletions.</param>
     /// <exception cref="InvalidOperationException">An earlier change failed. See <see cref="ThrowIfChangeFailed"/>.</exception>
-    public void BeginChange(bool usesReserve)
+    public void BeginChange(bool mayUseReserve)
     {
         ThrowIfChangeFailed();
         _isChangeIncomplete = true;
-        _mayUseDiskReserve = usesReserve;
+        _mayUseDiskReserve = mayUseReserve;
         Reader.Pin();
     }
 
@@ -102,7 +102,7 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, CommittedT
         }
     }
 
-    public NodePage NewPage(out PagePointer pointer)
+    public NodePage AllocatePage(out PagePointer pointer)
     {
         pointer = new PagePointer(AllocatePageNumber(), 0);
         return new NodePage(pageManager.Cache.CreateDirtyPage(pointer.PageNumber, Reader.Slot));
@@ -119,14 +119,14 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, CommittedT
     /// <summary>Returns the page if this transaction created it. Otherwise returns a new page that replaces it, which the caller must fill.</summary>
     public PagePointer ReuseOrAllocateReplacement(PagePointer pointer)
     {
-        NodePage page = Reader.Get(pointer);
+        NodePage page = Reader.GetPage(pointer);
         if (page.TransactionId == Id)
         {
             MarkDirty(pointer);
             return pointer;
         }
-        NewPage(out PagePointer replacement);
-        Free(pointer.PageNumber, page.TransactionId);
+        AllocatePage(out PagePointer replacement);
+        FreePage(pointer.PageNumber, page.TransactionId);
         return replacement;
     }
 
@@ -136,12 +136,12 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, CommittedT
     /// <remarks>An uncached page is read directly into the copy's frame, because only old readers will need the original.</remarks>
     public NodePage MakeWritable(ref PagePointer pointer)
     {
-        byte* cachedFrame = pageManager.Cache.Find(pointer.PageNumber);
+        byte* cachedFrame = pageManager.Cache.FindFrame(pointer.PageNumber);
         NodePage page = new(cachedFrame != null ? cachedFrame : pageManager.Cache.ReadIntoPrivateFrame(pointer, Reader.Slot));
         if (page.TransactionId == Id)
         {
             if (cachedFrame == null)
-                pageManager.Cache.PublishFrame(pointer.PageNumber, page.Start);
+                pageManager.Cache.PublishFrame(pointer.PageNumber, page.StartAddress);
             return MarkDirty(pointer);
         }
         uint oldPageNumber = pointer.PageNumber;
@@ -151,14 +151,14 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, CommittedT
         copy.TransactionId = Id;
         if (!copy.IsLeaf && creatingTransactionId <= pageManager.LatestCheckpointTransactionId)
             BranchesNeedingChecksums.Add(pointer.PageNumber);
-        Free(oldPageNumber, creatingTransactionId);
+        FreePage(oldPageNumber, creatingTransactionId);
         return copy;
     }
 
     private NodePage CopyToNewPage(NodePage page, out PagePointer pointer)
     {
-        NodePage copy = NewPage(out pointer);
-        Buffer.MemoryCopy(page.Start, copy.Start, pageManager.PageSizeBytes, pageManager.PageSizeBytes);
+        NodePage copy = AllocatePage(out pointer);
+        Buffer.MemoryCopy(page.StartAddress, copy.StartAddress, pageManager.PageSizeBytes, pageManager.PageSizeBytes);
         return copy;
     }
 
@@ -170,10 +170,10 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, CommittedT
         }
         catch
         {
-            pageManager.Cache.FreeFrame(loadedPage.Start);
+            pageManager.Cache.FreeFrame(loadedPage.StartAddress);
             throw;
         }
-        pageManager.Cache.UseFrameForNewPage(pointer.PageNumber, loadedPage.Start);
+        pageManager.Cache.UseFrameForNewPage(pointer.PageNumber, loadedPage.StartAddress);
         return loadedPage;
     }
 
@@ -182,8 +182,8 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, CommittedT
     {
         NodePage page;
         do
-            page = Reader.Get(pointer);
-        while (!pageManager.Cache.TryMarkDirty(pointer.PageNumber, page.Start, isWriterChange: true));
+            page = Reader.GetPage(pointer);
+        while (!pageManager.Cache.TryMarkDirty(pointer.PageNumber, page.StartAddress, isWriterChange: true));
         return page;
     }
 
@@ -191,12 +191,12 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, CommittedT
     public void SpillIfNeeded() => pageManager.SpillIfNeeded();
 
     /// <summary>Notes a leaf that was filled in order; see <see cref="PageManager.MarkLeafFull"/>.</summary>
-    public void MarkLeafFull(uint leaf) => pageManager.MarkLeafFull(leaf);
+    public void MarkLeafFull(uint leafPageNumber) => pageManager.MarkLeafFull(leafPageNumber);
 
     /// <summary>Frees a page.</summary>
     /// <param name="page">Its number.</param>
     /// <param name="creatingTransactionId">The transaction that made it.</param>
-    public void Free(uint page, long creatingTransactionId)
+    public void FreePage(uint page, long creatingTransactionId)
     {
         bool isInCheckpoint = creatingTransactionId <= pageManager.LatestCheckpointTransactionId;
         _checkpointedPagesTouched += isInCheckpoint ? 1 : 0;
@@ -266,12 +266,12 @@ internal sealed unsafe class TreeTransaction(PageManager pageManager, CommittedT
     }
 
     /// <summary>Frees a value that is outside its cell.</summary>
-    public void FreeValue(OutOfCellValueReference value)
+    public void FreeValue(OutOfCellValueReference valueReference)
     {
-        if (value.IsFragmented)
-            FreedFragments.Add(value);
+        if (valueReference.IsFragmented)
+            FreedFragments.Add(valueReference);
         else
-            FreeOverflow(value.Overflow);
+            FreeOverflow(valueReference.Overflow);
     }
 
     private void FreeOverflow(OverflowReference overflow)

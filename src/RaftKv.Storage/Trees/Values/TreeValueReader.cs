@@ -11,41 +11,41 @@ namespace RaftKv.Storage.Trees;
 /// </remarks>
 internal static class TreeValueReader
 {
-    public static int UncompressedLength(ReadOnlySpan<byte> value, bool isOverflow) =>
-        isOverflow ? OutOfCellValueReference.ReadFromEnd(value).UncompressedLength : value.Length;
+    public static int UncompressedLength(ReadOnlySpan<byte> cellValue, bool isOverflow) =>
+        isOverflow ? OutOfCellValueReference.ReadFromEnd(cellValue).UncompressedLength : cellValue.Length;
 
     /// <exception cref="StorageCorruptException">The value is damaged. The destination's content must not be used.</exception>
-    public static void CopyCellValue(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> value, bool isOverflow, Span<byte> destination)
+    public static void CopyCellValue(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> cellValue, bool isOverflow, Span<byte> destination)
     {
         if (isOverflow)
-            ReadOutOfCellValue(reader, trees[MetaPage.FragmentTreeId].Root, OutOfCellValueReference.ReadFromEnd(value), destination);
+            ReadOutOfCellValue(reader, trees[MetaPage.FragmentTreeId].Root, OutOfCellValueReference.ReadFromEnd(cellValue), destination);
         else
-            value.CopyTo(destination);
+            cellValue.CopyTo(destination);
     }
 
     /// <summary>Reads a value that is outside its cell, given the root of the fragment tree.</summary>
     /// <inheritdoc cref="CopyCellValue" path="/exception"/>
-    public static void ReadOutOfCellValue(PageReader reader, PagePointer fragmentRoot, OutOfCellValueReference value, Span<byte> destination)
+    public static void ReadOutOfCellValue(PageReader reader, PagePointer fragmentRoot, OutOfCellValueReference valueReference, Span<byte> destination)
     {
-        ReadOnlySpan<byte> firstFragment = value is { IsFragmented: true, StoredLength: > 0 }
-            ? ValueFragmentTree.GetFragmentAt(reader, fragmentRoot, value, 0)
+        ReadOnlySpan<byte> firstFragment = valueReference is { IsFragmented: true, StoredLength: > 0 }
+            ? ValueFragmentTree.GetFragmentAt(reader, fragmentRoot, valueReference, 0)
             : [];
-        if (!value.IsCompressed)
+        if (!valueReference.IsCompressed)
         {
-            ReadStoredBytes(reader, fragmentRoot, value, firstFragment, destination[..value.StoredLength]);
+            ReadStoredBytes(reader, fragmentRoot, valueReference, firstFragment, destination[..valueReference.StoredLength]);
             return;
         }
-        if (firstFragment.Length == value.StoredLength)
+        if (firstFragment.Length == valueReference.StoredLength)
         {
-            Decompress(reader.File, fragmentRoot, value, firstFragment, destination);
+            Decompress(reader.File, fragmentRoot, valueReference, firstFragment, destination);
             return;
         }
-        byte[] buffer = ArrayPool<byte>.Shared.Rent(value.StoredLength);
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(valueReference.StoredLength);
         try
         {
-            Span<byte> block = buffer.AsSpan(0, value.StoredLength);
-            ReadStoredBytes(reader, fragmentRoot, value, firstFragment, block);
-            Decompress(reader.File, fragmentRoot, value, block, destination);
+            Span<byte> compressedBytes = buffer.AsSpan(0, valueReference.StoredLength);
+            ReadStoredBytes(reader, fragmentRoot, valueReference, firstFragment, compressedBytes);
+            Decompress(reader.File, fragmentRoot, valueReference, compressedBytes, destination);
         }
         finally
         {
@@ -56,27 +56,29 @@ internal static class TreeValueReader
     /// <summary>Decompresses the stored bytes of a value.</summary>
     /// <inheritdoc cref="CopyCellValue" path="/exception"/>
     public static void Decompress(
-        PageFile file, PagePointer fragmentRoot, OutOfCellValueReference value, ReadOnlySpan<byte> block, Span<byte> destination)
+        PageFile file, PagePointer fragmentRoot, OutOfCellValueReference valueReference, ReadOnlySpan<byte> compressedBytes, Span<byte> destination)
     {
-        if (Lz4BlockCodec.Instance.TryDecompress(block, destination[..value.UncompressedLength]))
+        if (Lz4BlockCodec.Instance.TryDecompress(compressedBytes, destination[..valueReference.UncompressedLength]))
             return;
-        string location = value.IsFragmented ? $"fragment position {value.Location}" : $"page {value.Overflow.FirstPageNumber}";
-        throw file.ReportCorruption(value.IsFragmented ? fragmentRoot.PageNumber : value.Overflow.FirstPageNumber,
-            $"the compressed value at {location} is not an LZ4 block of {value.UncompressedLength} bytes");
+        string location = valueReference.IsFragmented
+            ? $"fragment position {valueReference.Location}"
+            : $"page {valueReference.Overflow.FirstPageNumber}";
+        throw file.ReportCorruption(valueReference.IsFragmented ? fragmentRoot.PageNumber : valueReference.Overflow.FirstPageNumber,
+            $"the compressed value at {location} is not an LZ4 block of {valueReference.UncompressedLength} bytes");
     }
 
     private static void ReadStoredBytes(
-        PageReader reader, PagePointer fragmentRoot, OutOfCellValueReference value, ReadOnlySpan<byte> firstFragment, Span<byte> destination)
+        PageReader reader, PagePointer fragmentRoot, OutOfCellValueReference valueReference, ReadOnlySpan<byte> firstFragment, Span<byte> destination)
     {
-        if (!value.IsFragmented)
+        if (!valueReference.IsFragmented)
         {
-            reader.File.ReadOverflow(value.Overflow, destination);
+            reader.File.ReadOverflow(valueReference.Overflow, destination);
             return;
         }
         firstFragment.CopyTo(destination);
         for (int copiedBytes = firstFragment.Length; copiedBytes < destination.Length;)
         {
-            ReadOnlySpan<byte> fragment = ValueFragmentTree.GetFragmentAt(reader, fragmentRoot, value, copiedBytes);
+            ReadOnlySpan<byte> fragment = ValueFragmentTree.GetFragmentAt(reader, fragmentRoot, valueReference, copiedBytes);
             fragment.CopyTo(destination[copiedBytes..]);
             copiedBytes += fragment.Length;
         }

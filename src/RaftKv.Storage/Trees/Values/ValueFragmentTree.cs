@@ -28,24 +28,25 @@ internal static class ValueFragmentTree
 
     /// <summary>Begins a new access of the reader, and returns the fragment that starts at an offset in a value's stored bytes.</summary>
     /// <exception cref="StorageCorruptException">There is no such fragment, or it extends beyond the value.</exception>
-    public static ReadOnlySpan<byte> GetFragmentAt(PageReader reader, PagePointer root, OutOfCellValueReference value, int offset)
+    public static ReadOnlySpan<byte> GetFragmentAt(PageReader reader, PagePointer root, OutOfCellValueReference valueReference, int offset)
     {
         Span<byte> key = stackalloc byte[KeyBytes];
-        WriteKey(key, value.Location + offset);
+        WriteKey(key, valueReference.Location + offset);
         reader.Pin();
         TreePointReader.TryGet(reader, root, key, out ReadOnlySpan<byte> fragment, out _);
-        VerifyFragmentLength(reader.File, root, value, offset, fragment.Length);
+        VerifyFragmentLength(reader.File, root, valueReference, offset, fragment.Length);
         return fragment;
     }
 
     /// <summary>Checks the length of the fragment that was found at an offset in a value. The length is 0 if none was found.</summary>
     /// <inheritdoc cref="GetFragmentAt" path="/exception"/>
-    public static void VerifyFragmentLength(PageFile file, PagePointer root, OutOfCellValueReference value, int offset, int length)
+    public static void VerifyFragmentLength(PageFile file, PagePointer root, OutOfCellValueReference valueReference, int offset, int length)
     {
-        if (length == 0 || length > value.StoredLength - offset)
+        if (length == 0 || length > valueReference.StoredLength - offset)
         {
             throw file.ReportCorruption(
-                root.PageNumber, $"the fragments at position {value.Location} do not add up to the value's {value.StoredLength} bytes");
+                root.PageNumber,
+                $"the fragments at position {valueReference.Location} do not add up to the value's {valueReference.StoredLength} bytes");
         }
     }
 }

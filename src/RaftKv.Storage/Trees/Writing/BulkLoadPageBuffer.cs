@@ -21,32 +21,32 @@ internal sealed unsafe class BulkLoadPageBuffer(int level, int pageSizeBytes) : 
     /// <summary>
     /// The first entry, including its key's run reference. A branch does not store its first key, so that key moves up to the parent.
     /// </summary>
-    public TreeNodeEntry First => _entries[0];
+    public TreeNodeEntry FirstEntry => _entries[0];
 
     /// <summary>Appends an entry. Returns false if the page is full.</summary>
     /// <param name="key">The inline part of the key.</param>
-    /// <param name="overflow">The reference to the key's overflow run, or empty.</param>
+    /// <param name="keyOverflowReference">The reference to the key's overflow run, or empty.</param>
     /// <param name="payload">Value, or child and summary.</param>
     /// <param name="lengthAndFlag">Length of the value with the run flag; 0 in a branch.</param>
-    public bool TryAdd(ReadOnlySpan<byte> key, ReadOnlySpan<byte> overflow, ReadOnlySpan<byte> payload, int lengthAndFlag)
+    public bool TryAdd(ReadOnlySpan<byte> key, ReadOnlySpan<byte> keyOverflowReference, ReadOnlySpan<byte> payload, int lengthAndFlag)
     {
-        int length = key.Length + overflow.Length + payload.Length;
+        int length = key.Length + keyOverflowReference.Length + payload.Length;
         if (_count == _entries.Length || _usedBufferBytes + length > BufferPages * pageSizeBytes)
             return false;
         byte* destination = _buffer + _usedBufferBytes;
         key.CopyTo(new Span<byte>(destination, key.Length));
-        overflow.CopyTo(new Span<byte>(destination + key.Length, overflow.Length));
-        payload.CopyTo(new Span<byte>(destination + key.Length + overflow.Length, payload.Length));
-        byte* overflowPointer = overflow.IsEmpty ? null : destination + key.Length;
+        keyOverflowReference.CopyTo(new Span<byte>(destination + key.Length, keyOverflowReference.Length));
+        payload.CopyTo(new Span<byte>(destination + key.Length + keyOverflowReference.Length, payload.Length));
+        byte* overflowPointer = keyOverflowReference.IsEmpty ? null : destination + key.Length;
         _entries[_count] = TreeNodeEntry.FromBytes(
-            destination, key.Length, overflowPointer, destination + key.Length + overflow.Length, payload.Length, lengthAndFlag);
-        int bytes = _usedPageBytes + NodePage.SlotBytes + _cellHeaderBytes + length;
+            destination, key.Length, overflowPointer, destination + key.Length + keyOverflowReference.Length, payload.Length, lengthAndFlag);
+        int pageBytesWithEntry = _usedPageBytes + NodePage.SlotBytes + _cellHeaderBytes + length;
         // The common prefix is stored once, so the entries may fit even if their sum exceeds a page.
-        if (bytes > pageSizeBytes && NodePageBuilder.MeasurePageBytes(_entries.AsSpan(0, _count + 1), level == 0) > pageSizeBytes)
+        if (pageBytesWithEntry > pageSizeBytes && NodePageBuilder.MeasurePageBytes(_entries.AsSpan(0, _count + 1), level == 0) > pageSizeBytes)
             return false;
         _count++;
         _usedBufferBytes += length;
-        _usedPageBytes = bytes;
+        _usedPageBytes = pageBytesWithEntry;
         return true;
     }
 

@@ -11,11 +11,11 @@ internal sealed unsafe class NodePageBuilder : IDisposable
     private readonly int _pageSizeBytes;
     private readonly byte* _scratchPages;
 
-    public NodePageBuilder(int pageSizeBytes, int scratchPages)
+    public NodePageBuilder(int pageSizeBytes, int scratchPageCount)
     {
         _pageSizeBytes = pageSizeBytes;
-        _scratchPages = (byte*)NativeMemory.Alloc((nuint)(pageSizeBytes * scratchPages));
-        ScratchEntries = new TreeNodeEntry[scratchPages * pageSizeBytes / NodePage.SlotBytes + scratchPages];
+        _scratchPages = (byte*)NativeMemory.Alloc((nuint)(pageSizeBytes * scratchPageCount));
+        ScratchEntries = new TreeNodeEntry[scratchPageCount * pageSizeBytes / NodePage.SlotBytes + scratchPageCount];
     }
 
     /// <summary>A buffer for the entries of as many pages as there are scratch pages, plus a few extra entries.</summary>
@@ -45,7 +45,7 @@ internal sealed unsafe class NodePageBuilder : IDisposable
         int cellHeaderBytes = isLeaf ? NodePage.LeafCellHeaderBytes : 0;
         int bytes = NodePage.HeaderBytes + prefixLength;
         for (int i = 0; i < entries.Length; i++)
-            bytes += NodePage.SlotBytes + cellHeaderBytes + StoredLength(entries[i], i, prefixLength, isLeaf) + entries[i].PayloadLength;
+            bytes += NodePage.SlotBytes + cellHeaderBytes + StoredKeyLengthOf(entries[i], i, prefixLength, isLeaf) + entries[i].PayloadLength;
         return bytes;
     }
 
@@ -57,8 +57,8 @@ internal sealed unsafe class NodePageBuilder : IDisposable
     }
 
     /// <summary>Writes the entries into a scratch page. Use it to rebuild several pages that exchange entries.</summary>
-    public NodePage BuildInScratch(int scratchPage, ReadOnlySpan<TreeNodeEntry> entries, uint pageNumber, int level, long transactionId)
-        => BuildInSeparatePage(new NodePage(_scratchPages + scratchPage * _pageSizeBytes), entries, pageNumber, level, transactionId);
+    public NodePage BuildInScratch(int scratchPageIndex, ReadOnlySpan<TreeNodeEntry> entries, uint pageNumber, int level, long transactionId)
+        => BuildInSeparatePage(new NodePage(_scratchPages + scratchPageIndex * _pageSizeBytes), entries, pageNumber, level, transactionId);
 
     /// <summary>Writes the entries into a page that stores none of them.</summary>
     public NodePage BuildInSeparatePage(NodePage page, ReadOnlySpan<TreeNodeEntry> entries, uint pageNumber, int level, long transactionId)
@@ -69,7 +69,7 @@ internal sealed unsafe class NodePageBuilder : IDisposable
         if (prefixLength > 0)
         {
             int offset = _pageSizeBytes - prefixLength;
-            entries[^1].CopyKey(page.Start + offset, prefixLength);
+            entries[^1].CopyKey(page.StartAddress + offset, prefixLength);
             page.PrefixOffset = offset;
             page.PrefixLength = prefixLength;
             page.CellsStart = offset;
@@ -84,8 +84,8 @@ internal sealed unsafe class NodePageBuilder : IDisposable
     }
 
     /// <summary>Copies a prepared scratch page to its destination.</summary>
-    public void CopyFromScratch(int scratchPage, NodePage page)
-        => Buffer.MemoryCopy(_scratchPages + scratchPage * _pageSizeBytes, page.Start, _pageSizeBytes, _pageSizeBytes);
+    public void CopyFromScratch(int scratchPageIndex, NodePage page)
+        => Buffer.MemoryCopy(_scratchPages + scratchPageIndex * _pageSizeBytes, page.StartAddress, _pageSizeBytes, _pageSizeBytes);
 
     private static void WriteLeafCells(NodePage page, ReadOnlySpan<TreeNodeEntry> entries, int prefixLength)
     {
@@ -97,8 +97,8 @@ internal sealed unsafe class NodePageBuilder : IDisposable
             int keyBytes = entry.StoredKeyLength(prefixLength);
             offset -= NodePage.LeafCellHeaderBytes + keyBytes + entry.PayloadLength;
             Invariant.Check(offset >= slotsEnd);
-            byte* suffix = page.Start + offset + NodePage.LeafCellHeaderBytes;
-            *(ushort*)(page.Start + offset) = (ushort)entry.ValueLengthAndFlag;
+            byte* suffix = page.StartAddress + offset + NodePage.LeafCellHeaderBytes;
+            *(ushort*)(page.StartAddress + offset) = (ushort)entry.ValueLengthAndFlag;
             page.SetSlot(i, entry.CopyStoredKey(prefixLength, suffix), entry.IsLongKey, offset);
             entry.CopyPayload(suffix + keyBytes);
         }
@@ -112,17 +112,17 @@ internal sealed unsafe class NodePageBuilder : IDisposable
         for (int i = 0; i < entries.Length; i++)
         {
             ref readonly TreeNodeEntry entry = ref entries[i];
-            int keyBytes = StoredLength(entry, i, prefixLength, isLeaf: false);
+            int keyBytes = StoredKeyLengthOf(entry, i, prefixLength, isLeaf: false);
             offset -= NodePage.BranchCellHeaderBytes + keyBytes;
             Invariant.Check(offset >= slotsEnd);
-            byte* suffix = page.Start + offset + NodePage.BranchCellHeaderBytes;
-            entry.Payload.CopyTo(new Span<byte>(page.Start + offset, NodePage.BranchCellHeaderBytes));
+            byte* suffix = page.StartAddress + offset + NodePage.BranchCellHeaderBytes;
+            entry.Payload.CopyTo(new Span<byte>(page.StartAddress + offset, NodePage.BranchCellHeaderBytes));
             page.SetSlot(i, keyBytes > 0 ? entry.CopyStoredKey(prefixLength, suffix) : default, entry.IsLongKey && keyBytes > 0, offset);
         }
         page.CellsStart = offset;
     }
 
-    private static int StoredLength(in TreeNodeEntry entry, int index, int prefixLength, bool isLeaf)
+    private static int StoredKeyLengthOf(in TreeNodeEntry entry, int index, int prefixLength, bool isLeaf)
         => !isLeaf && index == 0 ? 0 : entry.StoredKeyLength(prefixLength);
 
     private static int SharedPrefixLength(ReadOnlySpan<TreeNodeEntry> entries, bool isLeaf)

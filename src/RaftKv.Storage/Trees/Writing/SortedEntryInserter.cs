@@ -66,21 +66,21 @@ internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder bui
         splitPoints.Clear();
         int pagesMax = tailCount > 0 ? TreeNodeSplitter.PagesPerSplitMax - 1 : TreeNodeSplitter.PagesPerSplitMax;
         int end = PackIntoPages(
-            index, newEntries[..Math.Min(newEntries.Length, _entries.Length - existingCount)], splitPoints[..(pagesMax + 1)], out int fullPages);
+            index, newEntries[..Math.Min(newEntries.Length, _entries.Length - existingCount)], splitPoints[..(pagesMax + 1)], out int fullPageCount);
         int count = end - index;
         UpdateSubtreeSummaries(newEntries[..count]);
         tail.CopyTo(_entries.AsSpan(end));
         ReadOnlySpan<TreeNodeEntry> allEntries = _entries.AsSpan(0, end + tailCount);
-        if (fullPages == 0 && NodePageBuilder.MeasurePageBytes(allEntries, isLeaf: true) <= pageSizeBytes)
+        if (fullPageCount == 0 && NodePageBuilder.MeasurePageBytes(allEntries, isLeaf: true) <= pageSizeBytes)
         {
             builder.Build(leaf, allEntries, leaf.PageNumber, 0, path.Transaction.Id);
             return count;
         }
-        pagesMax = fullPages + 1;
+        pagesMax = fullPageCount + 1;
         splitPoints[pagesMax] = end;
         if (tailCount > 0)
             splitPoints[++pagesMax] = allEntries.Length;
-        splitter.DistributeAcrossPages(path.LeafDepth, allEntries, splitPoints[..(pagesMax + 1)], fullPages);
+        splitter.DistributeAcrossPages(path.LeafDepth, allEntries, splitPoints[..(pagesMax + 1)], fullPageCount);
         return count;
     }
 
@@ -93,26 +93,27 @@ internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder bui
             return 0;
         if (_mergedEntries.Length == 0)
             _mergedEntries = new TreeNodeEntry[_entries.Length];
-        int length = 0;
+        int mergedEntryCount = 0;
         for (int existingIndex = 0, newEntryIndex = 0; existingIndex < leaf.CellCount; existingIndex++)
         {
             // Long keys limit a page's prefix, which this path does not handle.
             if (leaf.IsLongKey(existingIndex))
                 return 0;
             while (newEntryIndex < count && _insertIndexes[newEntryIndex] == existingIndex)
-                _mergedEntries[length++] = newEntries[newEntryIndex++];
-            _mergedEntries[length++] = TreeNodeEntry.FromPage(leaf, existingIndex);
+                _mergedEntries[mergedEntryCount++] = newEntries[newEntryIndex++];
+            _mergedEntries[mergedEntryCount++] = TreeNodeEntry.FromPage(leaf, existingIndex);
         }
         Span<int> splitPoints = stackalloc int[TreeNodeSplitter.PagesPerSplitMax + 1];
         splitPoints.Clear();
-        if (PackIntoPages(0, _mergedEntries.AsSpan(0, length), splitPoints, out int fullPages) < length)
+        if (PackIntoPages(0, _mergedEntries.AsSpan(0, mergedEntryCount), splitPoints, out int fullPageCount) < mergedEntryCount)
             return 0;
         UpdateSubtreeSummaries(newEntries[..count]);
-        splitPoints[fullPages + 1] = length;
-        if (fullPages == 0)
-            builder.Build(leaf, _entries.AsSpan(0, length), leaf.PageNumber, 0, path.Transaction.Id);
+        splitPoints[fullPageCount + 1] = mergedEntryCount;
+        if (fullPageCount == 0)
+            builder.Build(leaf, _entries.AsSpan(0, mergedEntryCount), leaf.PageNumber, 0, path.Transaction.Id);
         else
-            splitter.DistributeAcrossPages(path.LeafDepth, _entries.AsSpan(0, length), splitPoints[..(fullPages + 2)], fullPages: 0);
+            splitter.DistributeAcrossPages(
+                path.LeafDepth, _entries.AsSpan(0, mergedEntryCount), splitPoints[..(fullPageCount + 2)], fullPageCount: 0);
         return count;
     }
 
@@ -134,9 +135,9 @@ internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder bui
     }
 
     // Appends entries until the allowed pages are full. Returns the end index, and reports the number of full pages and their split points.
-    private int PackIntoPages(int writeIndex, ReadOnlySpan<TreeNodeEntry> newEntries, Span<int> splitPoints, out int fullPages)
+    private int PackIntoPages(int writeIndex, ReadOnlySpan<TreeNodeEntry> newEntries, Span<int> splitPoints, out int fullPageCount)
     {
-        fullPages = 0;
+        fullPageCount = 0;
         int prefixBytesMax = int.MaxValue;
         int bytes = NodePage.HeaderBytes;
         foreach (ref readonly TreeNodeEntry entry in _entries.AsSpan(0, writeIndex))
@@ -146,16 +147,16 @@ internal sealed class SortedEntryInserter(int pageSizeBytes, NodePageBuilder bui
         }
         foreach (ref readonly TreeNodeEntry entry in newEntries)
         {
-            int firstIndexOnPage = splitPoints[fullPages];
+            int firstIndexOnPage = splitPoints[fullPageCount];
             bytes += EntryBytesInLeaf(entry);
             // A page's common prefix is stored only once.
             if (bytes > pageSizeBytes && writeIndex > firstIndexOnPage
                 && bytes - Math.Min(prefixBytesMax,
                     TreeNodeEntry.CommonPrefixLength(_entries[firstIndexOnPage], entry)) * (writeIndex - firstIndexOnPage) > pageSizeBytes)
             {
-                if (fullPages + 2 == splitPoints.Length)
+                if (fullPageCount + 2 == splitPoints.Length)
                     return writeIndex;
-                splitPoints[++fullPages] = writeIndex;
+                splitPoints[++fullPageCount] = writeIndex;
                 bytes = NodePage.HeaderBytes + EntryBytesInLeaf(entry);
                 prefixBytesMax = int.MaxValue;
             }

@@ -21,7 +21,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
     private (byte[] Key, byte[] Run) _leafSeparator = ([], []);    // the separator between the open leaf and the previous leaf
     private ClosedPage _lastClosedPage;
 
-    private readonly record struct ClosedPage(PagePointer Page, long SubtreeSummary, byte[] Key, byte[] KeyOverflow);
+    private readonly record struct ClosedPage(PagePointer Pointer, long SubtreeSummary, byte[] Key, byte[] KeyOverflow);
 
     public TreeBulkLoader(PageManager pageManager, TreeTransaction transaction, int treeId)
     {
@@ -71,7 +71,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
         for (int level = 0; level < _openPagesByLevel.Count; level++)
         {
             ClosePage(level);
-            root = _lastClosedPage.Page;
+            root = _lastClosedPage.Pointer;
             if (level + 1 < _openPagesByLevel.Count)
                 AddClosedPageToParent(level);
         }
@@ -114,26 +114,26 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
     {
         ClosedPage closedPage = _lastClosedPage;
         byte* payload = stackalloc byte[NodePage.BranchCellHeaderBytes];
-        NodePageBuilder.WriteChildPayload(payload, closedPage.Page, closedPage.SubtreeSummary);
-        var child = new ReadOnlySpan<byte>(payload, NodePage.BranchCellHeaderBytes);
+        NodePageBuilder.WriteChildPayload(payload, closedPage.Pointer, closedPage.SubtreeSummary);
+        var childPayload = new ReadOnlySpan<byte>(payload, NodePage.BranchCellHeaderBytes);
         BulkLoadPageBuffer branch = GetLevelBuffer(level + 1);
-        if (branch.TryAdd(closedPage.Key, closedPage.KeyOverflow, child, 0))
+        if (branch.TryAdd(closedPage.Key, closedPage.KeyOverflow, childPayload, 0))
             return;
         ClosePage(level + 1);
         AddClosedPageToParent(level + 1);
-        Invariant.Check(branch.TryAdd(closedPage.Key, closedPage.KeyOverflow, child, 0));
+        Invariant.Check(branch.TryAdd(closedPage.Key, closedPage.KeyOverflow, childPayload, 0));
     }
 
     private void ClosePage(int level)
     {
         BulkLoadPageBuffer openPage = _openPagesByLevel[level];
-        _pageManager.SpaceAllocator.EnsureSpace(1, fromReserve: false);
-        uint page = _pageManager.FreeList.TakePage();
-        _transaction.CreatedPages.Add(page);
-        NodePage stagedPage = _writeCoalescer.Stage(page);
-        _builder.Build(stagedPage, openPage.Entries, page, level, _transaction.Id);
-        var pointer = new PagePointer(page, PageChecksum.Compute(new ReadOnlySpan<byte>(stagedPage.Start, _pageSizeBytes)));
-        (byte[] key, byte[] overflow) = level == 0 ? _leafSeparator : KeyOf(openPage.First);
+        _pageManager.SpaceAllocator.EnsureSpace(1, mayUseReserve: false);
+        uint pageNumber = _pageManager.FreeList.TakePage();
+        _transaction.CreatedPages.Add(pageNumber);
+        NodePage stagedPage = _writeCoalescer.Stage(pageNumber);
+        _builder.Build(stagedPage, openPage.Entries, pageNumber, level, _transaction.Id);
+        var pointer = new PagePointer(pageNumber, PageChecksum.Compute(new ReadOnlySpan<byte>(stagedPage.StartAddress, _pageSizeBytes)));
+        (byte[] key, byte[] overflow) = level == 0 ? _leafSeparator : KeyOf(openPage.FirstEntry);
         _lastClosedPage = new ClosedPage(pointer, stagedPage.ComputeSubtreeSummary(), key, overflow);
         openPage.Clear();
     }
@@ -148,8 +148,8 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
 
     public void Dispose()
     {
-        foreach (BulkLoadPageBuffer level in _openPagesByLevel)
-            level.Dispose();
+        foreach (BulkLoadPageBuffer openPage in _openPagesByLevel)
+            openPage.Dispose();
         _builder.Dispose();
         _writeCoalescer.Dispose();
     }

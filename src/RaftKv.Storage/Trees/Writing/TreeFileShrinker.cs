@@ -22,9 +22,9 @@ internal sealed class TreeFileShrinker(PageManager pageManager, WritableTreePath
     private const int FreedPerRewrittenPageMin = 4;
     private const int FreePagesForMoveMin = 32;   // enough to copy one path, so that a move never grows the file
 
-    private readonly List<byte[]> _keysToMove = [];
+    private readonly List<byte[]> _keysOfPathsToMove = [];
     private byte[] _resumeKey = [];
-    private int _treeIndex;
+    private int _treeId;
     private uint _targetPageCount;
     private int _movesMax;
     private int _pageVisitsLeft;
@@ -47,15 +47,16 @@ internal sealed class TreeFileShrinker(PageManager pageManager, WritableTreePath
     /// value costs as much as putting it.
     /// </summary>
     public bool CanWaitForIdle =>
-        pageManager.FreeList.FreeCount <= UsedPages && 2 * pageManager.CurrentState.MetaFields[MetaPage.OverflowPageCountFieldIndex] > UsedPages;
+        pageManager.FreeList.FreeCount <= UsedPageCount
+            && 2 * pageManager.CurrentState.MetaFields[MetaPage.OverflowPageCountFieldIndex] > UsedPageCount;
 
     /// <summary>The number of unused pages if it exceeds what an idle store needs, and otherwise 0.</summary>
-    public long SurplusPages
+    public long SurplusPageCount
     {
         get
         {
             long unusedPages = pageManager.FreeList.FreeCount + pageManager.FreeList.PendingFreeCount;
-            return unusedPages > Math.Max(FreePagesKeptMin, UsedPages / IdleFreePagesKeptDivisor) ? unusedPages : 0;
+            return unusedPages > Math.Max(FreePagesKeptMin, UsedPageCount / IdleFreePagesKeptDivisor) ? unusedPages : 0;
         }
     }
 
@@ -66,15 +67,15 @@ internal sealed class TreeFileShrinker(PageManager pageManager, WritableTreePath
         => Math.Max(Math.Max(FreePagesKeptMin, pageManager.FreeList.PageCount / FreePagesKeptDivisor), PagesReservedForWrites);
 
     private long PagesReservedForWrites =>
-        Math.Min(_pagesReplacedByWrites + _pagesReplacedByWrites / 2, UsedPages) + Math.Min(_pagesFilledByHistory, UsedPages);
+        Math.Min(_pagesReplacedByWrites + _pagesReplacedByWrites / 2, UsedPageCount) + Math.Min(_pagesFilledByHistory, UsedPageCount);
 
-    private long UsedPages => pageManager.FreeList.PageCount - pageManager.FreeList.FreeCount - pageManager.FreeList.PendingFreeCount;
+    private long UsedPageCount => pageManager.FreeList.PageCount - pageManager.FreeList.FreeCount - pageManager.FreeList.PendingFreeCount;
 
     /// <summary>Whether an early checkpoint would free several surplus pages for each page that it writes an extra time.</summary>
     /// <param name="pagesReplaced">The pages that puts and deletions replaced since the last checkpoint.</param>
     public bool IsEarlyCheckpointWorthwhile(long pagesReplaced)
         => pageManager.FreeList.FreeCount
-            + pageManager.FreeList.PendingFreeCount - FreePagesToKeep > FreedPerRewrittenPageMin * Math.Min(pagesReplaced, UsedPages);
+            + pageManager.FreeList.PendingFreeCount - FreePagesToKeep > FreedPerRewrittenPageMin * Math.Min(pagesReplaced, UsedPageCount);
 
     /// <summary>Counts a transaction that was published. Writer only.</summary>
     public void OnCommit(TreeTransaction transaction) =>
@@ -92,12 +93,12 @@ internal sealed class TreeFileShrinker(PageManager pageManager, WritableTreePath
     /// <summary>Moves about <paramref name="pagesMax"/> pages. Returns true if the round is unfinished.</summary>
     public bool Step(TreeTransaction transaction, int pagesMax)
     {
-        if (_treeIndex == 0 && _resumeKey.Length == 0)
+        if (_treeId == 0 && _resumeKey.Length == 0)
             _targetPageCount = pageManager.FreeList.PageCount - pageManager.FreeList.FreeCount;
         // The store may have grown while the round waited for it to become idle.
-        _targetPageCount = (uint)Math.Max(_targetPageCount, UsedPages);
+        _targetPageCount = (uint)Math.Max(_targetPageCount, UsedPageCount);
         long replacedPagesBefore = transaction.CheckpointedPagesTouched;
-        transaction.BeginChange(usesReserve: true);
+        transaction.BeginChange(mayUseReserve: true);
         bool hasMore = WalkTreesAndMovePages(transaction, pagesMax);
         transaction.EndChange();
         _pagesMovedSinceCheckpoint += transaction.CheckpointedPagesTouched - replacedPagesBefore;
@@ -107,13 +108,13 @@ internal sealed class TreeFileShrinker(PageManager pageManager, WritableTreePath
     private bool WalkTreesAndMovePages(TreeTransaction transaction, int pagesMax)
     {
         _overflowPagesLeft = pagesMax;
-        for (_pageVisitsLeft = pagesMax * VisitsPerPageMoved; _treeIndex < MetaPage.RootCount; _treeIndex++, _resumeKey = [])
+        for (_pageVisitsLeft = pagesMax * VisitsPerPageMoved; _treeId < MetaPage.RootCount; _treeId++, _resumeKey = [])
         {
-            _keysToMove.Clear();
+            _keysOfPathsToMove.Clear();
             _movesMax = pagesMax;
-            TreeRoot root = transaction.Trees[_treeIndex];
-            bool isTreeFinished = root.Root.IsNone || CollectKeysToMove(transaction, root.Root, []);
-            foreach (byte[] key in _keysToMove)
+            TreeRoot root = transaction.Trees[_treeId];
+            bool isTreeFinished = root.Root.IsNone || CollectPathsToMove(transaction, root.Root, []);
+            foreach (byte[] key in _keysOfPathsToMove)
             {
                 MovePath(transaction, key);
                 if (_overflowPagesLeft > 0)
@@ -124,22 +125,22 @@ internal sealed class TreeFileShrinker(PageManager pageManager, WritableTreePath
             }
             if (!isTreeFinished)
                 return true;
-            pagesMax -= _keysToMove.Count;
+            pagesMax -= _keysOfPathsToMove.Count;
         }
-        _treeIndex = 0;
+        _treeId = 0;
         return false;
     }
 
     // Collects a key for each path that has a page beyond the target. Returns false if the slice is full, after saving the position to resume from.
-    private bool CollectKeysToMove(TreeTransaction transaction, PagePointer pointer, byte[] lowerBoundKey)
+    private bool CollectPathsToMove(TreeTransaction transaction, PagePointer pointer, byte[] lowerBoundKey)
     {
         transaction.Reader.Pin();
-        NodePage page = transaction.Reader.Get(pointer);
+        NodePage page = transaction.Reader.GetPage(pointer);
         if (page.IsLeaf)
         {
             long pagesToMove = CountOverflowPagesToMove(page);
             if (pointer.PageNumber >= _targetPageCount || pagesToMove > 0)
-                _keysToMove.Add(lowerBoundKey);
+                _keysOfPathsToMove.Add(lowerBoundKey);
             _movesMax = (int)Math.Max(0, _movesMax - pagesToMove);
             return true;
         }
@@ -147,23 +148,23 @@ internal sealed class TreeFileShrinker(PageManager pageManager, WritableTreePath
         {
             PagePointer child = page.Child(i);
             byte[] key = i == 0 ? lowerBoundKey : page.Key(i, pageManager.File);
-            if (--_pageVisitsLeft < 0 || _keysToMove.Count >= _movesMax)
+            if (--_pageVisitsLeft < 0 || _keysOfPathsToMove.Count >= _movesMax)
             {
                 _resumeKey = key;
                 return false;
             }
             // A branch is copied anyway if any page below it moves.
-            int moveCountBefore = _keysToMove.Count;
-            bool mustRead = page.Level > 1 || (transaction.OverflowPageCount > 0 && !page.SubtreeHasNoOverflow(i));
+            int moveCountBefore = _keysOfPathsToMove.Count;
+            bool mustReadChild = page.Level > 1 || (transaction.OverflowPageCount > 0 && !page.SubtreeHasNoOverflow(i));
             // Reading a leaf may need disk I/O, so count it like a move.
-            _pageVisitsLeft -= mustRead && page.Level == 1 ? VisitsPerPageMoved : 0;
-            if (mustRead && !CollectKeysToMove(transaction, child, key))
+            _pageVisitsLeft -= mustReadChild && page.Level == 1 ? VisitsPerPageMoved : 0;
+            if (mustReadChild && !CollectPathsToMove(transaction, child, key))
                 return false;
-            if (mustRead)
-                page = transaction.Reader.Get(pointer);     // the recursive call ended the access that found this page
+            if (mustReadChild)
+                page = transaction.Reader.GetPage(pointer);     // the recursive call ended the access that found this page
             bool isBeyondTarget = child.PageNumber >= _targetPageCount || (page.IsLongKey(i) && IsBeyondTargetFileEnd(page.GetKeyOverflow(i)));
-            if (isBeyondTarget && _keysToMove.Count == moveCountBefore)
-                _keysToMove.Add(key);
+            if (isBeyondTarget && _keysOfPathsToMove.Count == moveCountBefore)
+                _keysOfPathsToMove.Add(key);
         }
         return true;
     }
@@ -191,7 +192,7 @@ internal sealed class TreeFileShrinker(PageManager pageManager, WritableTreePath
             return;
         transaction.Reader.Pin();
         transaction.SpillIfNeeded();
-        path.Descend(transaction, _treeIndex, key);
+        path.Descend(transaction, _treeId, key);
         for (int depth = 0; transaction.OverflowPageCount > 0 && depth <= path.LeafDepth; depth++)
             MoveOverflowPages(transaction, path.PageAt(depth));
     }
@@ -200,22 +201,25 @@ internal sealed class TreeFileShrinker(PageManager pageManager, WritableTreePath
     {
         for (int i = 0; i < page.CellCount; i++)
         {
-            if (page.IsLongKey(i) && TryMove(transaction, page.GetKeyOverflow(i), out OverflowReference moved))
-                page.SetKeyOverflow(i, moved);
-            if (page.IsLeaf && TryMove(transaction, page.GetValueReference(i).Overflow, out moved))
+            if (page.IsLongKey(i) && TryMoveOverflow(transaction, page.GetKeyOverflow(i), out OverflowReference movedOverflow))
+                page.SetKeyOverflow(i, movedOverflow);
+            if (page.IsLeaf && TryMoveOverflow(transaction, page.GetValueReference(i).Overflow, out movedOverflow))
             {
                 page.SetValueReference(
-                    i, OutOfCellValueReference.ForOverflow(moved) with { FlagAndOriginalLength = page.GetValueReference(i).FlagAndOriginalLength });
+                    i, OutOfCellValueReference.ForOverflow(movedOverflow) with
+                    {
+                        FlagAndOriginalLength = page.GetValueReference(i).FlagAndOriginalLength,
+                    });
             }
         }
     }
 
-    private bool TryMove(TreeTransaction transaction, OverflowReference overflow, out OverflowReference moved)
+    private bool TryMoveOverflow(TreeTransaction transaction, OverflowReference overflow, out OverflowReference movedOverflow)
     {
-        moved = overflow;
+        movedOverflow = overflow;
         // Accept any earlier gap. The gaps before the target never fit all runs, and one unmoved run would prevent truncation.
         if (_overflowPagesLeft <= 0 || !IsBeyondTargetFileEnd(overflow)
-            || !transaction.TryMoveOverflow(ref moved, beforePage: overflow.FirstPageNumber))
+            || !transaction.TryMoveOverflow(ref movedOverflow, beforePage: overflow.FirstPageNumber))
             return false;
         _overflowPagesLeft -= overflow.PageCount(pageManager.PageSizeBytes);
         return true;

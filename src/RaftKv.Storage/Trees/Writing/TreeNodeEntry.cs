@@ -46,7 +46,7 @@ internal readonly unsafe struct TreeNodeEntry
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static TreeNodeEntry FromPage(NodePage page, int index)
     {
-        byte* cell = page.Start + page.CellOffset(index);
+        byte* cell = page.StartAddress + page.CellOffset(index);
         byte* suffix = cell + page.CellHeaderBytes;
         int suffixLength = page.InlineKeySuffixLength(index);
         byte* overflow = page.IsLongKey(index) ? suffix + suffixLength : null;
@@ -54,11 +54,11 @@ internal readonly unsafe struct TreeNodeEntry
         {
             int prefixLength = index == 0 ? 0 : page.PrefixLength;
             return new TreeNodeEntry(
-                page.Start + page.PrefixOffset, prefixLength, suffix, suffixLength, overflow, cell, NodePage.BranchCellHeaderBytes, 0);
+                page.StartAddress + page.PrefixOffset, prefixLength, suffix, suffixLength, overflow, cell, NodePage.BranchCellHeaderBytes, 0);
         }
         int lengthAndFlag = page.ValueLengthAndFlag(index);
         byte* value = suffix + suffixLength + (overflow == null ? 0 : OverflowReference.SizeBytes);
-        return new TreeNodeEntry(page.Start
+        return new TreeNodeEntry(page.StartAddress
             + page.PrefixOffset, page.PrefixLength, suffix, suffixLength, overflow, value, lengthAndFlag & ~NodePage.ValueOverflowFlag,
             lengthAndFlag);
     }
@@ -68,8 +68,9 @@ internal readonly unsafe struct TreeNodeEntry
         => new(null, 0, key, inlineLength, overflow, payload, payloadLength, lengthAndFlag);
 
     /// <summary>Returns an entry with this entry's child and another entry's key.</summary>
-    public TreeNodeEntry WithKey(in TreeNodeEntry key)
-        => new(key._keyPrefix, key._keyPrefixLength, key._keySuffix, key._keySuffixLength, key._keyOverflowReference, _payload, PayloadLength,
+    public TreeNodeEntry WithKeyOf(in TreeNodeEntry keySource)
+        => new(keySource._keyPrefix, keySource._keyPrefixLength, keySource._keySuffix, keySource._keySuffixLength, keySource._keyOverflowReference,
+            _payload, PayloadLength,
             ValueLengthAndFlag);
 
     /// <summary>Bytes that the key takes in the cell of a page whose prefix has <paramref name="prefixLength"/> bytes.</summary>
@@ -130,7 +131,7 @@ internal readonly unsafe struct TreeNodeEntry
         return key;
     }
 
-    public byte KeyByte(int index) => index < _keyPrefixLength ? _keyPrefix[index] : _keySuffix[index - _keyPrefixLength];
+    public byte KeyByteAt(int index) => index < _keyPrefixLength ? _keyPrefix[index] : _keySuffix[index - _keyPrefixLength];
 
     /// <summary>Returns the length of the common prefix of two keys' inline parts.</summary>
     public static int CommonPrefixLength(in TreeNodeEntry left, in TreeNodeEntry right)
@@ -141,7 +142,7 @@ internal readonly unsafe struct TreeNodeEntry
         int start = left._keyPrefix == right._keyPrefix ? Math.Min(shorterLength, Math.Min(left._keyPrefixLength, right._keyPrefixLength)) : 0;
         for (int i = start; i < shorterLength; i++)
         {
-            if (left.KeyByte(i) != right.KeyByte(i))
+            if (left.KeyByteAt(i) != right.KeyByteAt(i))
                 return i;
         }
         return shorterLength;

@@ -34,7 +34,7 @@ internal sealed unsafe class TreeNodeMerger(int pageSizeBytes, NodePageBuilder b
         int index = path.ChildIndexAt(depth - 1);
         if (page.CellCount > 0)
             return page.UsedBytes(pageSizeBytes) < pageSizeBytes / 2 && TryMerge(page, parent, index);
-        path.Transaction.Free(page.PageNumber, page.TransactionId);
+        path.Transaction.FreePage(page.PageNumber, page.TransactionId);
         RemoveChild(path.Transaction, parent, index);
         return true;
     }
@@ -53,15 +53,15 @@ internal sealed unsafe class TreeNodeMerger(int pageSizeBytes, NodePageBuilder b
 
     private void CollapseRoot()
     {
-        NodePage page = path.Transaction.Reader.Get(path.Root.Root);
+        NodePage page = path.Transaction.Reader.GetPage(path.Root.Root);
         while (page.CellCount == 0 || (!page.IsLeaf && page.CellCount == 1))
         {
             PagePointer newRoot = page.CellCount == 0 ? PagePointer.None : page.Child(0);
-            path.Transaction.Free(page.PageNumber, page.TransactionId);
+            path.Transaction.FreePage(page.PageNumber, page.TransactionId);
             path.Root = path.Root with { Root = newRoot };
             if (newRoot.IsNone)
                 return;
-            page = path.Transaction.Reader.Get(newRoot);
+            page = path.Transaction.Reader.GetPage(newRoot);
         }
     }
 
@@ -70,22 +70,22 @@ internal sealed unsafe class TreeNodeMerger(int pageSizeBytes, NodePageBuilder b
         || (index > 0 && TryMerge(page, parent, index, index - 1));
 
     // Merges a sibling into the page. The result uses the left page's slot in the parent.
-    private bool TryMerge(NodePage page, NodePage parent, int index, int neighbourIndex)
+    private bool TryMerge(NodePage page, NodePage parent, int index, int siblingIndex)
     {
-        NodePage neighbour = path.Transaction.Reader.Get(parent.Child(neighbourIndex));
-        int leftIndex = Math.Min(index, neighbourIndex);
-        (NodePage left, NodePage right) = leftIndex == index ? (page, neighbour) : (neighbour, page);
+        NodePage sibling = path.Transaction.Reader.GetPage(parent.Child(siblingIndex));
+        int leftIndex = Math.Min(index, siblingIndex);
+        (NodePage left, NodePage right) = leftIndex == index ? (page, sibling) : (sibling, page);
         int leftEntryCount = builder.CollectEntries(left, 0);
         int count = builder.CollectEntries(right, leftEntryCount);
         if (!page.IsLeaf)
-            _entries[leftEntryCount] = _entries[leftEntryCount].WithKey(TreeNodeEntry.FromPage(parent, leftIndex + 1));
+            _entries[leftEntryCount] = _entries[leftEntryCount].WithKeyOf(TreeNodeEntry.FromPage(parent, leftIndex + 1));
         var entries = new ReadOnlySpan<TreeNodeEntry>(_entries, 0, count);
         if (NodePageBuilder.MeasurePageBytes(entries, page.IsLeaf) > pageSizeBytes - pageSizeBytes / 8)
             return false;
         builder.Build(page, entries, page.PageNumber, page.Level, path.Transaction.Id);
         if (!page.IsLeaf)
             path.Transaction.BranchesNeedingChecksums.Add(page.PageNumber);
-        path.Transaction.Free(neighbour.PageNumber, neighbour.TransactionId);
+        path.Transaction.FreePage(sibling.PageNumber, sibling.TransactionId);
         parent.SetChild(leftIndex, new PagePointer(page.PageNumber, 0));
         parent.SetSubtreeSummary(leftIndex, page.ComputeSubtreeSummary());
         if (page.IsLeaf)

@@ -53,15 +53,15 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
 
     private static void Insert(NodePage page, int index, in TreeNodeEntry entry)
     {
-        int prefix = page.PrefixLength;
+        int prefixLength = page.PrefixLength;
         int cellLength = CellLength(page, entry);
-        byte* keySuffix = page.Start + page.CellsStart - cellLength + page.CellHeaderBytes;
+        byte* keySuffix = page.StartAddress + page.CellsStart - cellLength + page.CellHeaderBytes;
         // The cell can be filled first, because it is in the free space that the shifted slots do not reach.
-        entry.CopyStoredKey(prefix, keySuffix);
-        byte* cell = page.Insert(index, new ReadOnlySpan<byte>(keySuffix, entry.InlineKeyLength - prefix), entry.IsLongKey, cellLength);
+        entry.CopyStoredKey(prefixLength, keySuffix);
+        byte* cell = page.Insert(index, new ReadOnlySpan<byte>(keySuffix, entry.InlineKeyLength - prefixLength), entry.IsLongKey, cellLength);
         if (page.IsLeaf)
             *(ushort*)cell = (ushort)entry.ValueLengthAndFlag;
-        byte* payload = page.IsLeaf ? keySuffix + entry.StoredKeyLength(prefix) : cell;
+        byte* payload = page.IsLeaf ? keySuffix + entry.StoredKeyLength(prefixLength) : cell;
         entry.Payload.CopyTo(new Span<byte>(payload, entry.PayloadLength));
     }
 
@@ -72,7 +72,7 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
             return false;
         for (int i = 0; i < prefix.Length; i++)
         {
-            if (entry.KeyByte(i) != prefix[i])
+            if (entry.KeyByteAt(i) != prefix[i])
                 return false;
         }
         return true;
@@ -80,46 +80,48 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
 
     // Redistributes a full leaf's gathered entries. It prefers an adjacent sibling with room, and then the next sibling beyond that. Otherwise it
     // splits two full leaves into three.
-    private bool TryRedistributeToSiblings(int depth, int count)
+    private bool TryRedistributeToSiblings(int depth, int leafEntryCount)
     {
         NodePage parent = path.PageAt(depth - 1);
         int index = path.ChildIndexAt(depth - 1);
         int lastChildIndex = parent.CellCount - 1;
         if (index > 0 && SiblingHasRoom(parent, index - 1))
-            return TryRedistributeToSiblings(depth, count, index - 1, 2, 2);
+            return TryRedistributeToSiblings(depth, leafEntryCount, index - 1, 2, 2);
         if (index < lastChildIndex && SiblingHasRoom(parent, index + 1))
-            return TryRedistributeToSiblings(depth, count, index, 2, 2);
+            return TryRedistributeToSiblings(depth, leafEntryCount, index, 2, 2);
         if (index > 1 && SiblingHasRoom(parent, index - 2))
-            return TryRedistributeToSiblings(depth, count, index - 2, 3, 3);
+            return TryRedistributeToSiblings(depth, leafEntryCount, index - 2, 3, 3);
         if (index + 1 < lastChildIndex && SiblingHasRoom(parent, index + 2))
-            return TryRedistributeToSiblings(depth, count, index, 3, 3);
-        return lastChildIndex > 0 && TryRedistributeToSiblings(depth, count, Math.Max(index - 1, 0), 2, 3);
+            return TryRedistributeToSiblings(depth, leafEntryCount, index, 3, 3);
+        return lastChildIndex > 0 && TryRedistributeToSiblings(depth, leafEntryCount, Math.Max(index - 1, 0), 2, 3);
     }
 
     private bool SiblingHasRoom(NodePage parent, int index)
-        => path.Transaction.Reader.Get(parent.Child(index)).UsedBytes(pageSizeBytes) <= pageSizeBytes - pageSizeBytes / SiblingFreeSpaceDivisor;
+        => path.Transaction.Reader.GetPage(parent.Child(index)).UsedBytes(pageSizeBytes) <= pageSizeBytes - pageSizeBytes / SiblingFreeSpaceDivisor;
 
-    private bool TryRedistributeToSiblings(int depth, int count, int firstChildIndex, int oldLeafCount, int newPageCount)
+    private bool TryRedistributeToSiblings(int depth, int leafEntryCount, int firstChildIndex, int oldLeafCount, int newPageCount)
     {
         NodePage parent = path.PageAt(depth - 1);
         int index = path.ChildIndexAt(depth - 1);
         PageReader reader = path.Transaction.Reader;
         int entryIndex = 0;
         for (int i = firstChildIndex; i < index; i++)
-            entryIndex += reader.Get(parent.Child(i)).CellCount;
-        _entries.AsSpan(0, count).CopyTo(_entries.AsSpan(entryIndex));
+            entryIndex += reader.GetPage(parent.Child(i)).CellCount;
+        _entries.AsSpan(0, leafEntryCount).CopyTo(_entries.AsSpan(entryIndex));
         int totalEntryCount = 0;
         for (int i = firstChildIndex; i < firstChildIndex + oldLeafCount; i++)
-            totalEntryCount = i == index ? totalEntryCount + count : builder.CollectEntries(reader.Get(parent.Child(i)), totalEntryCount);
+            totalEntryCount = i == index
+                ? totalEntryCount + leafEntryCount
+                : builder.CollectEntries(reader.GetPage(parent.Child(i)), totalEntryCount);
         var entries = new ReadOnlySpan<TreeNodeEntry>(_entries, 0, totalEntryCount);
         Span<int> splitPoints = stackalloc int[newPageCount + 1];
         ChooseSplitPoints(entries, 0, splitPoints);
         if (AllPagesFit(entries, splitPoints))
         {
-            DistributeAcrossPages(depth, firstChildIndex, oldLeafCount, entries, splitPoints, fullPages: 0);
+            DistributeAcrossPages(depth, firstChildIndex, oldLeafCount, entries, splitPoints, fullPageCount: 0);
             return true;
         }
-        _entries.AsSpan(entryIndex, count).CopyTo(_entries);
+        _entries.AsSpan(entryIndex, leafEntryCount).CopyTo(_entries);
         return false;
     }
 
@@ -186,20 +188,20 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
             newPageCount = 1;
         }
         splitPoints[++newPageCount] = entries.Length;
-        DistributeAcrossPages(depth, entries, splitPoints[..(newPageCount + 1)], fullPages: 0);
+        DistributeAcrossPages(depth, entries, splitPoints[..(newPageCount + 1)], fullPageCount: 0);
     }
 
     /// <summary>Splits a page of the path into several pages.</summary>
     /// <param name="depth">The page's depth.</param>
     /// <param name="entries">The entries to distribute.</param>
     /// <param name="splitPoints">The first entry of each page, followed by the entry count.</param>
-    /// <param name="fullPages">How many leading pages are full and unlikely to change.</param>
-    public void DistributeAcrossPages(int depth, ReadOnlySpan<TreeNodeEntry> entries, ReadOnlySpan<int> splitPoints, int fullPages)
+    /// <param name="fullPageCount">How many leading pages are full and unlikely to change.</param>
+    public void DistributeAcrossPages(int depth, ReadOnlySpan<TreeNodeEntry> entries, ReadOnlySpan<int> splitPoints, int fullPageCount)
     {
         if (depth == 0)
             path.AddRootLevel();
         depth = Math.Max(depth, 1);
-        DistributeAcrossPages(depth, path.ChildIndexAt(depth - 1), 1, entries, splitPoints, fullPages);
+        DistributeAcrossPages(depth, path.ChildIndexAt(depth - 1), 1, entries, splitPoints, fullPageCount);
     }
 
     private static void AddSplitPoint(Span<int> splitPoints, ref int newPageCount, int entryIndex)
@@ -210,14 +212,14 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
 
     /// <summary>Rebuilds consecutive children of the path's page above a depth, and adds or frees pages until each piece has one.</summary>
     public void DistributeAcrossPages(
-        int depth, int firstChildIndex, int oldPageCount, ReadOnlySpan<TreeNodeEntry> entries, ReadOnlySpan<int> splitPoints, int fullPages)
+        int depth, int firstChildIndex, int oldPageCount, ReadOnlySpan<TreeNodeEntry> entries, ReadOnlySpan<int> splitPoints, int fullPageCount)
     {
         TreeTransaction transaction = path.Transaction;
         NodePage parent = path.PageAt(depth - 1);
         int level = parent.Level - 1;
         int newPageCount = splitPoints.Length - 1;
         int keyCapacity = TreeLimits.CellBytesMax(pageSizeBytes) + OverflowReference.SizeBytes;
-        byte* keys = stackalloc byte[PagesPerSplitMax * keyCapacity];
+        byte* separatorKeyBuffer = stackalloc byte[PagesPerSplitMax * keyCapacity];
         byte* payloads = stackalloc byte[PagesPerSplitMax * NodePage.BranchCellHeaderBytes];
         Span<bool> isInScratch = stackalloc bool[PagesPerSplitMax];
         for (int pageIndex = 0; pageIndex < newPageCount; pageIndex++)
@@ -226,31 +228,33 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
             PagePointer oldPage = pageIndex < oldPageCount ? parent.Child(firstChildIndex + pageIndex) : PagePointer.None;
             PagePointer pointer;
             if (oldPage.IsNone)
-                transaction.NewPage(out pointer);
+                transaction.AllocatePage(out pointer);
             else
                 pointer = transaction.ReuseOrAllocateReplacement(oldPage);
             if (level > 0)
                 transaction.BranchesNeedingChecksums.Add(pointer.PageNumber);
-            if (pageIndex < fullPages)
+            if (pageIndex < fullPageCount)
                 transaction.MarkLeafFull(pointer.PageNumber);
             isInScratch[pageIndex] = pointer.PageNumber == oldPage.PageNumber;
             NodePage builtPage = isInScratch[pageIndex]
                 ? builder.BuildInScratch(pageIndex, pageEntries, pointer.PageNumber, level, transaction.Id)
-                : builder.BuildInSeparatePage(transaction.Reader.Get(pointer), pageEntries, pointer.PageNumber, level, transaction.Id);
+                : builder.BuildInSeparatePage(transaction.Reader.GetPage(pointer), pageEntries, pointer.PageNumber, level, transaction.Id);
             byte* payload = payloads + pageIndex * NodePage.BranchCellHeaderBytes;
             NodePageBuilder.WriteChildPayload(payload, pointer, builtPage.ComputeSubtreeSummary());
             if (pageIndex > 0)
                 _separators[pageIndex - 1] = CreateSeparator(
-                    entries[splitPoints[pageIndex] - 1], pageEntries[0], level, keys + pageIndex * keyCapacity, payload);
+                    entries[splitPoints[pageIndex] - 1], pageEntries[0], level, separatorKeyBuffer + pageIndex * keyCapacity, payload);
         }
         // Overwrite the old pages only now, because the entries pointed into them.
         for (int pageIndex = 0; pageIndex < newPageCount; pageIndex++)
         {
             if (isInScratch[pageIndex])
-                builder.CopyFromScratch(pageIndex, transaction.Reader.Get(*(PagePointer*)(payloads + pageIndex * NodePage.BranchCellHeaderBytes)));
+                builder.CopyFromScratch(
+                    pageIndex, transaction.Reader.GetPage(*(PagePointer*)(payloads + pageIndex * NodePage.BranchCellHeaderBytes)));
         }
         for (int i = newPageCount; i < oldPageCount; i++)
-            transaction.Free(parent.Child(firstChildIndex + i).PageNumber, transaction.Reader.Get(parent.Child(firstChildIndex + i)).TransactionId);
+            transaction.FreePage(
+                parent.Child(firstChildIndex + i).PageNumber, transaction.Reader.GetPage(parent.Child(firstChildIndex + i)).TransactionId);
         parent.SetChild(firstChildIndex, *(PagePointer*)payloads);
         parent.SetSubtreeSummary(firstChildIndex, *(long*)(payloads + sizeof(PagePointer)));
         for (int i = 1; i < oldPageCount; i++)
@@ -269,31 +273,32 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
     }
 
     // Returns the shortest key that separates two leaves. For branches, it returns the right branch's first key, which that branch does not store.
-    private TreeNodeEntry CreateSeparator(in TreeNodeEntry left, in TreeNodeEntry right, int level, byte* key, byte* payload)
+    private TreeNodeEntry CreateSeparator(in TreeNodeEntry left, in TreeNodeEntry right, int level, byte* keyBuffer, byte* payload)
     {
         // A shortened key could fall inside the left leaf's last fragment, which may later be cut at a position beyond it.
         if (level > 0 || path.TreeId == MetaPage.FragmentTreeId)
         {
-            right.CopyStoredKey(0, key);
-            return TreeNodeEntry.FromBytes(key, right.InlineKeyLength, right.IsLongKey ? key + right.InlineKeyLength : null, payload,
+            right.CopyStoredKey(0, keyBuffer);
+            return TreeNodeEntry.FromBytes(keyBuffer, right.InlineKeyLength, right.IsLongKey ? keyBuffer + right.InlineKeyLength : null, payload,
                 NodePage.BranchCellHeaderBytes, 0);
         }
         int sharedLength = TreeNodeEntry.CommonPrefixLength(left, right);
         bool differsInline = sharedLength < right.InlineKeyLength && (sharedLength < left.InlineKeyLength || !left.IsLongKey);
         if (!differsInline || sharedLength >= TreeLimits.InlineKeyBytesMax(pageSizeBytes))
-            return CreateLongSeparator(left.CopyWholeKey(path.File), right.CopyWholeKey(path.File), key, payload);
-        right.CopyKey(key, sharedLength + 1);
-        return TreeNodeEntry.FromBytes(key, sharedLength + 1, null, payload, NodePage.BranchCellHeaderBytes, 0);
+            return CreateLongSeparator(left.CopyWholeKey(path.File), right.CopyWholeKey(path.File), keyBuffer, payload);
+        right.CopyKey(keyBuffer, sharedLength + 1);
+        return TreeNodeEntry.FromBytes(keyBuffer, sharedLength + 1, null, payload, NodePage.BranchCellHeaderBytes, 0);
     }
 
-    private TreeNodeEntry CreateLongSeparator(ReadOnlySpan<byte> left, ReadOnlySpan<byte> right, byte* key, byte* payload)
+    private TreeNodeEntry CreateLongSeparator(ReadOnlySpan<byte> left, ReadOnlySpan<byte> right, byte* keyBuffer, byte* payload)
     {
         int length = left.CommonPrefixLength(right) + 1;
         bool isLongKey = length > TreeLimits.InlineKeyBytesMax(pageSizeBytes);
         int inlineLength = isLongKey ? TreeLimits.LongKeyInlineBytes(pageSizeBytes) : length;
-        right[..inlineLength].CopyTo(new Span<byte>(key, inlineLength));
+        right[..inlineLength].CopyTo(new Span<byte>(keyBuffer, inlineLength));
         if (isLongKey)
-            path.Transaction.WriteOverflow(right[inlineLength..length]).Write(new Span<byte>(key + inlineLength, OverflowReference.SizeBytes));
-        return TreeNodeEntry.FromBytes(key, inlineLength, isLongKey ? key + inlineLength : null, payload, NodePage.BranchCellHeaderBytes, 0);
+            path.Transaction.WriteOverflow(right[inlineLength..length]).Write(new Span<byte>(keyBuffer + inlineLength, OverflowReference.SizeBytes));
+        return TreeNodeEntry.FromBytes(
+            keyBuffer, inlineLength, isLongKey ? keyBuffer + inlineLength : null, payload, NodePage.BranchCellHeaderBytes, 0);
     }
 }

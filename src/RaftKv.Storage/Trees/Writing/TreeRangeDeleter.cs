@@ -28,11 +28,11 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, WritableTreePath
         PagePointer pointer = originalRoot.Root;
         RemoveFromSubtree(ref pointer, new KeyRangeBounds(from, false, to, isUnbounded));
         ref TreeRoot root = ref transaction.Trees[treeId];
-        NodePage page = transaction.Reader.Get(pointer);
+        NodePage page = transaction.Reader.GetPage(pointer);
         root = new TreeRoot(pointer, page.CountLeafEntries());
         if (page.CellCount == 0)
         {
-            transaction.Free(pointer.PageNumber, page.TransactionId);
+            transaction.FreePage(pointer.PageNumber, page.TransactionId);
             root = default;
         }
         for (int round = 0; round < RebalanceRounds && !root.Root.IsNone; round++)
@@ -86,37 +86,37 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, WritableTreePath
 
     private void RemoveFromChild(PagePointer branch, int index, KeyRangeBounds bounds)
     {
-        PagePointer child = _transaction.Reader.Get(branch).Child(index);
+        PagePointer child = _transaction.Reader.GetPage(branch).Child(index);
         RemoveFromSubtree(ref child, bounds);
-        NodePage page = _transaction.Reader.Get(branch);
-        NodePage childPage = _transaction.Reader.Get(child);
+        NodePage page = _transaction.Reader.GetPage(branch);
+        NodePage childPage = _transaction.Reader.GetPage(child);
         page.SetChild(index, child);
         page.SetSubtreeSummary(index, childPage.ComputeSubtreeSummary());
         if (childPage.CellCount > 0)
             return;
-        _transaction.Free(child.PageNumber, childPage.TransactionId);
+        _transaction.FreePage(child.PageNumber, childPage.TransactionId);
         TreeNodeMerger.RemoveChild(_transaction, page, index);
     }
 
-    private void RemoveEntries(NodePage leaf, int from, int to)
+    private void RemoveEntries(NodePage leaf, int startIndex, int endIndex)
     {
-        for (int i = from; i < to; i++)
+        for (int i = startIndex; i < endIndex; i++)
             FreeOverflowData(leaf, i);
         int count = builder.CollectEntries(leaf, 0);
-        builder.ScratchEntries.AsSpan(to, count - to).CopyTo(builder.ScratchEntries.AsSpan(from));
-        int remainingCount = count - Math.Max(0, to - from);
+        builder.ScratchEntries.AsSpan(endIndex, count - endIndex).CopyTo(builder.ScratchEntries.AsSpan(startIndex));
+        int remainingCount = count - Math.Max(0, endIndex - startIndex);
         builder.Build(leaf, builder.ScratchEntries.AsSpan(0, remainingCount), leaf.PageNumber, 0, _transaction.Id);
     }
 
-    private void DropChildren(PagePointer branch, int from, int to)
+    private void DropChildren(PagePointer branch, int startIndex, int endIndex)
     {
-        NodePage page = _transaction.Reader.Get(branch);
+        NodePage page = _transaction.Reader.GetPage(branch);
         int level = page.Level - 1;
-        var droppedChildren = new List<(PagePointer Page, bool HasNoOverflow)>(to - from);
-        for (int i = from; i < to; i++)
+        var droppedChildren = new List<(PagePointer Page, bool HasNoOverflow)>(endIndex - startIndex);
+        for (int i = startIndex; i < endIndex; i++)
         {
-            droppedChildren.Add((page.Child(from), page.SubtreeHasNoOverflow(from)));
-            TreeNodeMerger.RemoveChild(_transaction, page, from);
+            droppedChildren.Add((page.Child(startIndex), page.SubtreeHasNoOverflow(startIndex)));
+            TreeNodeMerger.RemoveChild(_transaction, page, startIndex);
         }
         foreach ((PagePointer child, bool hasNoOverflow) in droppedChildren)
             DropSubtree(child, level, hasNoOverflow);
@@ -130,9 +130,9 @@ internal sealed class TreeRangeDeleter(NodePageBuilder builder, WritableTreePath
             return;
         }
         _transaction.Reader.Pin();
-        NodePage page = _transaction.Reader.Get(pointer);
+        NodePage page = _transaction.Reader.GetPage(pointer);
         Invariant.Check(page.Level == level);
-        _transaction.Free(pointer.PageNumber, page.TransactionId);
+        _transaction.FreePage(pointer.PageNumber, page.TransactionId);
         var children = new List<(PagePointer Page, bool HasNoOverflow)>(page.IsLeaf ? 0 : page.CellCount);
         for (int i = 0; i < page.CellCount; i++)
         {

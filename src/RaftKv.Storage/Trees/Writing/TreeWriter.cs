@@ -35,15 +35,15 @@ internal sealed unsafe class TreeWriter : IDisposable
     public OutOfCellValueWriter ValueWriter { get; }
 
     /// <summary>The value that the last put replaced or the last delete removed. Its length is 0 if it was inline, or if there was none.</summary>
-    public OutOfCellValueReference LastRemovedValue { get; private set; }
+    public OutOfCellValueReference LastRemovedValueReference { get; private set; }
 
     /// <summary>
     /// Stores a value outside any cell, within a change. It may begin a new access, and must not be called between <see cref="FindForUpdate"/> and
     /// <see cref="PutAtFoundPosition"/>.
     /// </summary>
     public OutOfCellValueReference WriteOutOfCellValue(TreeTransaction transaction, ReadOnlySpan<byte> value)
-        => ValueWriter.TryCompressOrFragment(transaction, value, out OutOfCellValueReference packed)
-            ? packed
+        => ValueWriter.TryCompressOrFragment(transaction, value, out OutOfCellValueReference packedReference)
+            ? packedReference
             : OutOfCellValueReference.ForOverflow(transaction.WriteOverflow(value));
 
     /// <summary>Puts a key with a value; <paramref name="isOverflow"/> means that the value ends with a run reference.</summary>
@@ -51,7 +51,7 @@ internal sealed unsafe class TreeWriter : IDisposable
     public bool Put(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isOverflow)
     {
         bool keyExists = FindForUpdate(transaction, treeId, key, out ReadOnlySpan<byte> oldValue, out bool wasOverflow);
-        LastRemovedValue = wasOverflow ? OutOfCellValueReference.ReadFromEnd(oldValue) : default;
+        LastRemovedValueReference = wasOverflow ? OutOfCellValueReference.ReadFromEnd(oldValue) : default;
         PutAtFoundPosition(key, value, isOverflow);
         return !keyExists;
     }
@@ -91,7 +91,7 @@ internal sealed unsafe class TreeWriter : IDisposable
         ref TreeRoot root = ref transaction.Trees[treeId];
         if (root.Root.IsNone)
         {
-            transaction.NewPage(out PagePointer firstLeaf).Clear(firstLeaf.PageNumber, PageKind.Leaf, 0, transaction.Id, _pageSizeBytes);
+            transaction.AllocatePage(out PagePointer firstLeaf).Clear(firstLeaf.PageNumber, PageKind.Leaf, 0, transaction.Id, _pageSizeBytes);
             root = new TreeRoot(firstLeaf, 0);
         }
         return Path.Descend(transaction, treeId, key);
@@ -125,13 +125,13 @@ internal sealed unsafe class TreeWriter : IDisposable
     /// <returns>Whether the key existed.</returns>
     public bool Delete(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> key)
     {
-        LastRemovedValue = default;
+        LastRemovedValueReference = default;
         if (!TreePointReader.TryGet(transaction.Reader, transaction.Trees[treeId].Root, key, out _, out _))
             return false;
         transaction.SpillIfNeeded();
         NodePage leaf = Path.Descend(transaction, treeId, key);
         int index = leaf.LowerBound(key, Path.File, out _);
-        LastRemovedValue = leaf.GetValueReference(index);
+        LastRemovedValueReference = leaf.GetValueReference(index);
         transaction.FreeKeyOverflow(leaf, index);
         leaf.Remove(index);
         Path.AdjustEntryCounts(-1);
@@ -178,8 +178,8 @@ internal sealed unsafe class TreeWriter : IDisposable
             return false;
         int valueOffset = leaf.CellOffset(index) + leaf.CellLength(index) - oldLength;
         leaf.FragmentedBytes += oldLength - value.Length;
-        *(ushort*)(leaf.Start + leaf.CellOffset(index)) = (ushort)lengthAndFlag;
-        value.CopyTo(new Span<byte>(leaf.Start + valueOffset, value.Length));
+        *(ushort*)(leaf.StartAddress + leaf.CellOffset(index)) = (ushort)lengthAndFlag;
+        value.CopyTo(new Span<byte>(leaf.StartAddress + valueOffset, value.Length));
         return true;
     }
 

@@ -25,13 +25,13 @@ internal sealed unsafe class ValueFragmentWriter(
     /// <summary>Appends bytes after the last fragment, and returns their position.</summary>
     public long Append(TreeTransaction transaction, ReadOnlySpan<byte> bytes)
     {
-        NodePage leaf = LastLeaf(transaction);
+        NodePage leaf = FindWritableLastLeaf(transaction);
         long startPosition = leaf.CellCount == 0
             ? 0
             : ValueFragmentTree.PositionOf(leaf, leaf.CellCount - 1, _path.File) + leaf.Value(leaf.CellCount - 1).Length
                 + ValueFragmentTree.UnusedPositionsBetweenValues;
         for (int writtenBytes = AppendFragment(leaf, startPosition, bytes); writtenBytes < bytes.Length;)
-            writtenBytes += AppendFragment(LastLeaf(transaction), startPosition + writtenBytes, bytes[writtenBytes..]);
+            writtenBytes += AppendFragment(FindWritableLastLeaf(transaction), startPosition + writtenBytes, bytes[writtenBytes..]);
         return startPosition;
     }
 
@@ -59,7 +59,7 @@ internal sealed unsafe class ValueFragmentWriter(
 
     public static bool HasRoom(int freeBytes, int bytes) => freeBytes >= EntryOverheadBytes + Math.Min(bytes, SplitFragmentBytesMin);
 
-    private NodePage LastLeaf(TreeTransaction transaction)
+    private NodePage FindWritableLastLeaf(TreeTransaction transaction)
     {
         transaction.Reader.Pin();
         return writer.FindWritableLeaf(transaction, TreeId, [byte.MaxValue]);
@@ -69,22 +69,23 @@ internal sealed unsafe class ValueFragmentWriter(
     private int AppendFragment(NodePage leaf, long position, ReadOnlySpan<byte> bytes)
     {
         int freeBytes = _leafCapacityBytes - UncompressedEntryBytes(leaf);
-        bool isFull = !HasRoom(freeBytes, bytes.Length);
-        int length = Math.Min(bytes.Length, (isFull ? _leafCapacityBytes : freeBytes) - EntryOverheadBytes);
+        bool isLeafFull = !HasRoom(freeBytes, bytes.Length);
+        int length = Math.Min(bytes.Length, (isLeafFull ? _leafCapacityBytes : freeBytes) - EntryOverheadBytes);
         byte* key = stackalloc byte[ValueFragmentTree.KeyBytes];
         ValueFragmentTree.WriteKey(new Span<byte>(key, ValueFragmentTree.KeyBytes), position);
         _path.AdjustEntryCounts(1);
         fixed (byte* bytesPointer = bytes)
         {
             TreeNodeEntry entry = TreeNodeEntry.FromBytes(key, ValueFragmentTree.KeyBytes, null, bytesPointer, length, length);
-            if (!isFull)
+            if (!isLeafFull)
             {
                 splitter.Insert(_path.LeafDepth, leaf.CellCount, [entry]);
                 return length;
             }
-            int count = builder.CollectEntries(leaf, 0);
-            builder.ScratchEntries[count] = entry;
-            splitter.DistributeAcrossPages(_path.LeafDepth, builder.ScratchEntries.AsSpan(0, count + 1), [0, count, count + 1], fullPages: 1);
+            int entryCount = builder.CollectEntries(leaf, 0);
+            builder.ScratchEntries[entryCount] = entry;
+            splitter.DistributeAcrossPages(
+                _path.LeafDepth, builder.ScratchEntries.AsSpan(0, entryCount + 1), [0, entryCount, entryCount + 1], fullPageCount: 1);
         }
         return length;
     }
@@ -96,11 +97,11 @@ internal sealed unsafe class ValueFragmentWriter(
             return false;
         int firstChildIndex = Math.Clamp(_path.ChildIndexAt(_path.LeafDepth - 1) - 1, 0, parent.CellCount - LeavesPerRepack);
         Span<NodePage> leaves = stackalloc NodePage[LeavesPerRepack];
-        (int bytes, int count) = (0, 0);
+        (int bytes, int entryCount) = (0, 0);
         for (int i = 0; i < leaves.Length; i++)
         {
             leaves[i] = TreePointReader.GetChild(_path.Transaction.Reader, parent, firstChildIndex + i);
-            (bytes, count) = (bytes + UncompressedEntryBytes(leaves[i]), count + leaves[i].CellCount);
+            (bytes, entryCount) = (bytes + UncompressedEntryBytes(leaves[i]), entryCount + leaves[i].CellCount);
         }
         // Each new page loses some bytes at its end, to a new fragment's header or because a cut would be too short.
         if (bytes > TreeNodeSplitter.PagesPerSplitMax * (_leafCapacityBytes - EntryOverheadBytes - SplitFragmentBytesMin))
@@ -109,11 +110,11 @@ internal sealed unsafe class ValueFragmentWriter(
         fixed (byte* buffer = ScratchBuffer.EnsureCapacity(ref _repackBuffer, TreeNodeSplitter.PagesPerSplitMax * pageSizeBytes))
         {
             int pageCount = ResplitValuesToFillPages(leaves, buffer, splitPoints);
-            _path.AdjustEntryCounts(splitPoints[pageCount] - count);
+            _path.AdjustEntryCounts(splitPoints[pageCount] - entryCount);
             splitter.DistributeAcrossPages(
                 _path.LeafDepth, firstChildIndex, LeavesPerRepack, builder.ScratchEntries.AsSpan(0, splitPoints[pageCount]),
                 splitPoints[..(pageCount + 1)],
-                fullPages: 0);
+                fullPageCount: 0);
         }
         return true;
     }
@@ -122,7 +123,7 @@ internal sealed unsafe class ValueFragmentWriter(
     // The cuts are the first entry of each page, followed by the entry count.
     private int ResplitValuesToFillPages(ReadOnlySpan<NodePage> leaves, byte* buffer, Span<int> splitPoints)
     {
-        (int count, int pageCount, int freeBytes, long endPosition) = (0, 0, 0, -1);
+        (int entryCount, int pageCount, int freeBytes, long endPosition) = (0, 0, 0, -1);
         byte* key = null;
         foreach (NodePage leaf in leaves)
         {
@@ -134,12 +135,12 @@ internal sealed unsafe class ValueFragmentWriter(
                     if (position != endPosition || freeBytes == 0)
                     {
                         if (!HasRoom(freeBytes, bytes.Length))
-                            (splitPoints[pageCount++], freeBytes) = (count, _leafCapacityBytes);
+                            (splitPoints[pageCount++], freeBytes) = (entryCount, _leafCapacityBytes);
                         key = buffer;
                         ValueFragmentTree.WriteKey(new Span<byte>(key, ValueFragmentTree.KeyBytes), position);
                         buffer += ValueFragmentTree.KeyBytes;
                         freeBytes -= EntryOverheadBytes;
-                        count++;
+                        entryCount++;
                     }
                     int bytesToCopy = Math.Min(freeBytes, bytes.Length);
                     bytes[..bytesToCopy].CopyTo(new Span<byte>(buffer, bytesToCopy));
@@ -148,12 +149,12 @@ internal sealed unsafe class ValueFragmentWriter(
                     freeBytes -= bytesToCopy;
                     endPosition = position += bytesToCopy;
                     int length = (int)(buffer - key) - ValueFragmentTree.KeyBytes;
-                    builder.ScratchEntries[count - 1] = TreeNodeEntry.FromBytes(
+                    builder.ScratchEntries[entryCount - 1] = TreeNodeEntry.FromBytes(
                         key, ValueFragmentTree.KeyBytes, null, key + ValueFragmentTree.KeyBytes, length, length);
                 }
             }
         }
-        splitPoints[pageCount] = count;
+        splitPoints[pageCount] = entryCount;
         return pageCount;
     }
 }

@@ -22,7 +22,7 @@ internal sealed unsafe class WritableTreePath(NodePageBuilder builder)
     public ref TreeRoot Root => ref Transaction.Trees[TreeId];
 
     /// <summary>The page at a depth.</summary>
-    public NodePage PageAt(int depth) => Transaction.Reader.Get(_pages[depth]);
+    public NodePage PageAt(int depth) => Transaction.Reader.GetPage(_pages[depth]);
 
     /// <summary>The slot that leads to the next depth.</summary>
     public int ChildIndexAt(int depth) => _childIndexes[depth];
@@ -94,7 +94,7 @@ internal sealed unsafe class WritableTreePath(NodePageBuilder builder)
         NodePage oldRoot = PageAt(0);
         byte* payload = stackalloc byte[NodePage.BranchCellHeaderBytes];
         NodePageBuilder.WriteChildPayload(payload, _pages[0], oldRoot.ComputeSubtreeSummary());
-        NodePage page = Transaction.NewPage(out PagePointer pointer);
+        NodePage page = Transaction.AllocatePage(out PagePointer pointer);
         TreeNodeEntry onlyChild = TreeNodeEntry.FromBytes(null, 0, null, payload, NodePage.BranchCellHeaderBytes, 0);
         builder.Build(page, new ReadOnlySpan<TreeNodeEntry>(in onlyChild), pointer.PageNumber, oldRoot.Level + 1, Transaction.Id);
         Root = Root with { Root = pointer };

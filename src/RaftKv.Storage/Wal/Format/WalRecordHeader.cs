@@ -120,7 +120,7 @@ internal readonly record struct WalRecordHeader
     }
 
     /// <summary>Reads the fields without checking the checksum; for bytes this process wrote.</summary>
-    public static WalRecordHeader ReadUnchecked(ReadOnlySpan<byte> header) => new()
+    public static WalRecordHeader DecodeUnchecked(ReadOnlySpan<byte> header) => new()
     {
         HeaderChecksum = BinaryPrimitives.ReadUInt32LittleEndian(header),
         PreviousHeaderChecksum = BinaryPrimitives.ReadUInt32LittleEndian(header[PreviousChecksumOffset..]),
@@ -172,14 +172,14 @@ internal readonly record struct WalRecordHeader
     /// <param name="seed">The segment's seed.</param>
     /// <param name="offset">The header's offset in the segment.</param>
     /// <param name="result">The fields, within their ranges.</param>
-    public static bool TryRead(ReadOnlySpan<byte> header, uint seed, long offset, out WalRecordHeader result)
+    public static bool TryDecode(ReadOnlySpan<byte> header, uint seed, long offset, out WalRecordHeader result)
     {
         result = default;
         if (header[TypeOffset] is 0 or > (byte)WalRecordType.Repair || header[FlagsOffset] > 3 || header[ZeroByteOffset] != 0)
             return false;
         if (BinaryPrimitives.ReadUInt32LittleEndian(header) != Crc32C.Compute(ChecksumSalt(seed, offset), header[ChecksumBytes..SizeBytes]))
             return false;
-        WalRecordHeader parsedHeader = ReadUnchecked(header);
+        WalRecordHeader parsedHeader = DecodeUnchecked(header);
         bool isValid = parsedHeader.PayloadLength is >= 0 and <= PayloadBytesMax && parsedHeader.UncompressedLength is >= 0 and <= PayloadBytesMax
             && parsedHeader.OffsetInWrite >= 0 && parsedHeader.OffsetInWrite <= offset - WalSegmentHeader.HeaderAreaBytes && parsedHeader.Index >= 0
             && parsedHeader.GroupId >= 0;

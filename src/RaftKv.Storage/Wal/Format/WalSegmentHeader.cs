@@ -42,7 +42,7 @@ internal readonly record struct WalSegmentHeader(long LogIdentity, long Sequence
 
     /// <summary>Writes both copies.</summary>
     /// <param name="headerArea">The first <see cref="HeaderAreaBytes"/> of the file.</param>
-    public void Write(Span<byte> headerArea)
+    public void Encode(Span<byte> headerArea)
     {
         headerArea.Clear();
         BinaryPrimitives.WriteUInt64LittleEndian(headerArea, Magic);
@@ -56,7 +56,7 @@ internal readonly record struct WalSegmentHeader(long LogIdentity, long Sequence
 
     /// <summary>Reads one copy from untrusted bytes.</summary>
     /// <returns>Whether the bytes are a header, whatever its version; the fields are set only for a version this code knows.</returns>
-    public static bool TryRead(ReadOnlySpan<byte> headerCopy, out WalSegmentHeader header, out int version)
+    public static bool TryDecode(ReadOnlySpan<byte> headerCopy, out WalSegmentHeader header, out int version)
     {
         header = default;
         version = 0;

@@ -21,7 +21,7 @@ internal sealed class BufferedSegmentReader(IStorageFile file, long length)
     /// <summary>Bytes of the file, valid until the next call.</summary>
     /// <param name="offset">The first byte.</param>
     /// <param name="count">How many; the range lies within <see cref="Length"/>.</param>
-    public ReadOnlySpan<byte> Get(long offset, int count)
+    public ReadOnlySpan<byte> GetBytes(long offset, int count)
     {
         if (offset < _bufferFileOffset || offset + count > _bufferFileOffset + _bufferedBytes)
             FillBuffer(offset, count);
@@ -33,7 +33,7 @@ internal sealed class BufferedSegmentReader(IStorageFile file, long length)
     /// <param name="countMin">The minimum number of bytes. The range must lie within <see cref="Length"/>.</param>
     public ReadOnlySpan<byte> GetAtLeast(long offset, int countMin)
     {
-        _ = Get(offset, countMin);
+        _ = GetBytes(offset, countMin);
         return _buffer.AsSpan((int)(offset - _bufferFileOffset), (int)(_bufferFileOffset + _bufferedBytes - offset));
     }
 
@@ -45,7 +45,7 @@ internal sealed class BufferedSegmentReader(IStorageFile file, long length)
     {
         while (offset < length)
         {
-            ReadOnlySpan<byte> chunk = Get(offset, (int)Math.Min(ChunkBytes, length - offset));
+            ReadOnlySpan<byte> chunk = GetBytes(offset, (int)Math.Min(ChunkBytes, length - offset));
             int nonZeroIndex = chunk.IndexOfAnyExcept((byte)0);
             if (nonZeroIndex >= 0)
                 return offset + (nonZeroIndex & -WalRecordHeader.AlignmentBytes);

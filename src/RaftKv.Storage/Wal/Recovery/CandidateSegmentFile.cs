@@ -99,8 +99,8 @@ internal sealed class CandidateSegmentFile : IDisposable
     {
         byte[] headerArea = new byte[WalSegmentHeader.HeaderAreaBytes + WalRecordHeader.SizeBytes];
         new BadSectorTolerantReader(File).Read(0, headerArea.AsSpan(0, (int)Math.Min(headerArea.Length, File.Length)));
-        if (!WalSegmentHeader.TryRead(headerArea.AsSpan(0, HeaderCopyBytes), out WalSegmentHeader header, out int version)
-            && !WalSegmentHeader.TryRead(headerArea.AsSpan(WalSegmentHeader.SecondCopyOffset, HeaderCopyBytes), out header, out version))
+        if (!WalSegmentHeader.TryDecode(headerArea.AsSpan(0, HeaderCopyBytes), out WalSegmentHeader header, out int version)
+            && !WalSegmentHeader.TryDecode(headerArea.AsSpan(WalSegmentHeader.SecondCopyOffset, HeaderCopyBytes), out header, out version))
         {
             SetDamage(WalDamageKind.UnreadableSegment, 0, "neither copy of the segment header is intact");
             return;

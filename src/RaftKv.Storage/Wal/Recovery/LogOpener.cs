@@ -10,22 +10,22 @@ internal static class LogOpener
         LogRecoveryReader reader = new(directory, options.UsesBackgroundThreads);
         try
         {
-            SegmentFileManager files = new(directory, options);
+            SegmentFileManager fileManager = new(directory, options);
             if (reader.IsNewLog)
-                return CreateLog(reader, files, options);
+                return CreateLog(reader, fileManager, options);
             reader.ReadAndReplaySegments(progress: null);
-            List<WalDamage> damage = reader.Damage;
-            if (damage.Count > 0 && !options.KeepWhatFollowsDamage)
-                throw new StorageCorruptException(damage[0].File, damage[0].Offset, damage[0].What);
-            damage.ForEach(finding => files.MarkDamaged(finding.File));
+            List<WalDamage> damageFindings = reader.Damage;
+            if (damageFindings.Count > 0 && !options.KeepWhatFollowsDamage)
+                throw new StorageCorruptException(damageFindings[0].File, damageFindings[0].Offset, damageFindings[0].What);
+            damageFindings.ForEach(finding => fileManager.MarkDamaged(finding.File));
             // A killed or failed process may have left records and a segment name unflushed. They are readable and will be treated as durable, so
             // flush them now. A seal must be durable before anything is written after it.
             if (!reader.SegmentScanResults[^1].WasWrittenTo && reader.Segments.Count > 1)
                 reader.Segments[^2].File.Flush();
             reader.Segments[^1].File.Flush();
             directory.Flush();
-            RecycleUnneededFiles(reader, files);
-            return BuildRecoveredLog(reader, files, damage);
+            RecycleUnneededFiles(reader, fileManager);
+            return BuildRecoveredLog(reader, fileManager, damageFindings);
         }
         catch
         {
@@ -34,19 +34,19 @@ internal static class LogOpener
         }
     }
 
-    private static RecoveredLog CreateLog(LogRecoveryReader reader, SegmentFileManager files, WalOptions options)
+    private static RecoveredLog CreateLog(LogRecoveryReader reader, SegmentFileManager fileManager, WalOptions options)
     {
         CandidateSegmentFile? unfinishedSegment = reader.CandidateFiles.FirstOrDefault();
         WalTornTail? tornTail = unfinishedSegment is null ? null : new WalTornTail(unfinishedSegment.File.Name, 0, unfinishedSegment.File.Length);
         reader.Dispose();
-        long identity = options.Identity != 0 ? options.Identity : SegmentFileManager.GenerateLogIdentity();
-        WalSegment segment = files.PrepareDurableSegment(identity, 1, 0);
+        long logIdentity = options.Identity != 0 ? options.Identity : SegmentFileManager.GenerateLogIdentity();
+        WalSegment segment = fileManager.PrepareDurableSegment(logIdentity, 1, 0);
         return new RecoveredLog
         {
-            LogIdentity = identity,
+            LogIdentity = logIdentity,
             Segments = [segment],
             Groups = [],
-            FileManager = files,
+            FileManager = fileManager,
             OldestNeededSegment = 1,
             NextRecordOffset = WalSegmentHeader.HeaderAreaBytes,
             LastHeaderChecksum = segment.Header.ChecksumSeed,
@@ -57,7 +57,7 @@ internal static class LogOpener
         };
     }
 
-    private static RecoveredLog BuildRecoveredLog(LogRecoveryReader reader, SegmentFileManager files, List<WalDamage> damage)
+    private static RecoveredLog BuildRecoveredLog(LogRecoveryReader reader, SegmentFileManager fileManager, List<WalDamage> damageFindings)
     {
         SegmentScanResult lastScan = reader.SegmentScanResults[^1];
         return new RecoveredLog
@@ -65,7 +65,7 @@ internal static class LogOpener
             LogIdentity = reader.Segments[^1].Header.LogIdentity,
             Segments = reader.Segments,
             Groups = reader.Groups,
-            FileManager = files,
+            FileManager = fileManager,
             OldestNeededSegment = reader.OldestNeededSegment,
             NextRecordOffset = lastScan.NextRecordOffset,
             LastHeaderChecksum = lastScan.LastHeaderChecksum,
@@ -78,15 +78,15 @@ internal static class LogOpener
                 Segments = reader.Segments.Count,
                 Bytes = reader.SegmentScanResults.Sum(scan => scan.NextRecordOffset),
                 TornTail = reader.TornTail,
-                Damage = damage,
+                Damage = damageFindings,
                 DoubtfulGroups = reader.GroupsWithPossibleLoss,
-                MayLackGroups = damage.Exists(finding => !finding.LossIsKnown),
+                MayLackGroups = damageFindings.Exists(finding => !finding.LossIsKnown),
             },
         };
     }
 
     /// <summary>Recycles the files that are not needed: released segments, and a segment that was prepared but never used.</summary>
-    private static void RecycleUnneededFiles(LogRecoveryReader reader, SegmentFileManager files)
+    private static void RecycleUnneededFiles(LogRecoveryReader reader, SegmentFileManager fileManager)
     {
         long lastSequence = reader.Segments[^1].Header.Sequence;
         foreach (CandidateSegmentFile candidate in reader.CandidateFiles)
@@ -96,7 +96,7 @@ internal static class LogOpener
                 continue;
             candidate.Dispose();
             if (!isNeeded)
-                files.RecycleOrDelete(candidate.File.Name);
+                fileManager.RecycleOrDelete(candidate.File.Name);
         }
     }
 }

@@ -77,7 +77,7 @@ internal sealed class LogRecoveryReader : IDisposable
     /// <exception cref="WalFormatException">A file belongs to another log or has a later format.</exception>
     public void ReadAndReplaySegments(Action<WalProgress>? progress)
     {
-        CheckFormat();
+        ThrowIfNewerFormatOrForeign();
         (OldestNeededSegment, long latestSequence) = FindSegmentRange();
         _replayer.OldestNeededSegment = OldestNeededSegment;
         for (long sequence = OldestNeededSegment; sequence <= latestSequence; sequence++)
@@ -143,8 +143,8 @@ internal sealed class LogRecoveryReader : IDisposable
     {
         if (Segments.Count == 0 || Segments[^1].Header.Sequence != sequence - 1 || !SegmentScanResults[^1].IsSealed || scan.Records.Count == 0)
             return false;
-        ScannedRecord first = scan.Records[0];
-        return first.Header.Type == WalRecordType.SegmentStart && first.Header.Tag != SegmentScanResults[^1].LastHeaderChecksum;
+        ScannedRecord firstRecord = scan.Records[0];
+        return firstRecord.Header.Type == WalRecordType.SegmentStart && firstRecord.Header.Tag != SegmentScanResults[^1].LastHeaderChecksum;
     }
 
     /// <summary>Reads the segment after a sealed last segment. It was prepared but has not been used yet.</summary>
@@ -159,17 +159,17 @@ internal sealed class LogRecoveryReader : IDisposable
         SegmentScanResults.Add(candidate.ReadRecords());
     }
 
-    private void CheckFormat()
+    private void ThrowIfNewerFormatOrForeign()
     {
-        CandidateSegmentFile? first = null;
+        CandidateSegmentFile? firstValidFile = null;
         foreach (CandidateSegmentFile candidate in _candidateFiles.Values)
         {
             if (candidate.Damage is { Kind: WalDamageKind.NewerFormat } damage)
                 throw new WalFormatException(damage);
             if (!candidate.IsValid)
                 continue;
-            first ??= candidate;
-            if (candidate.Header.LogIdentity == first.Header.LogIdentity)
+            firstValidFile ??= candidate;
+            if (candidate.Header.LogIdentity == firstValidFile.Header.LogIdentity)
                 continue;
             const string description = "the segment belongs to a different log than the previous segments";
             throw new WalFormatException(new WalDamage(WalDamageKind.ForeignSegment, candidate.File.Name, 0, 0, description, [], false));
@@ -194,13 +194,13 @@ internal sealed class LogRecoveryReader : IDisposable
                 return (oldestSequence, latestSequence);
         }
 
-        CandidateSegmentFile first = _candidateFiles.Values.First();
+        CandidateSegmentFile oldestFile = _candidateFiles.Values.First();
         if (latestSequence > 0)
-            return (first.Sequence, latestSequence);
-        if (first.Damage is { } damage)
+            return (oldestFile.Sequence, latestSequence);
+        if (oldestFile.Damage is { } damage)
             throw new StorageCorruptException(damage.File, damage.Offset, damage.What);
-        if (first.Sequence != 1)
-            throw new StorageCorruptException(WalSegmentHeader.FileName(first.Sequence - 1), 0, "the segment is missing");
+        if (oldestFile.Sequence != 1)
+            throw new StorageCorruptException(WalSegmentHeader.FileName(oldestFile.Sequence - 1), 0, "the segment is missing");
         return (1, 1);
     }
 }

@@ -14,15 +14,15 @@ internal sealed class SegmentScanner
     private readonly uint _checksumSeed;
     private readonly List<ScannedRecord> _records = [];
     private readonly List<DamagedRange> _damagedRanges = [];
-    private uint? _lastChecksum;
-    private long _latestWriteOffset;
+    private uint? _lastHeaderChecksum;
+    private long _latestWriteStartOffset;
     private long _validEndOffset = WalSegmentHeader.HeaderAreaBytes;
 
     private SegmentScanner(BufferedSegmentReader reader, uint seed)
     {
         _reader = reader;
         _checksumSeed = seed;
-        _lastChecksum = seed;
+        _lastHeaderChecksum = seed;
     }
 
     public static SegmentScanResult Scan(IStorageFile file, WalSegmentHeader header)
@@ -38,13 +38,13 @@ internal sealed class SegmentScanner
         while (true)
         {
             bool isHeaderValid = TryReadHeader(position, out WalRecordHeader header);
-            bool continuesChecksumChain = isHeaderValid && (_lastChecksum is null || header.PreviousHeaderChecksum == _lastChecksum);
+            bool continuesChecksumChain = isHeaderValid && (_lastHeaderChecksum is null || header.PreviousHeaderChecksum == _lastHeaderChecksum);
             if (continuesChecksumChain)
-                _latestWriteOffset = Math.Max(_latestWriteOffset, position - header.OffsetInWrite);
+                _latestWriteStartOffset = Math.Max(_latestWriteStartOffset, position - header.OffsetInWrite);
             if (continuesChecksumChain && TryReadPayload(position, header, out byte[]? payload))
             {
                 _records.Add(new ScannedRecord(position, header, payload));
-                _lastChecksum = header.HeaderChecksum;
+                _lastHeaderChecksum = header.HeaderChecksum;
                 position += header.RecordSize;
                 _validEndOffset = position;
                 if (header.Type == WalRecordType.Seal)
@@ -56,7 +56,7 @@ internal sealed class SegmentScanner
                 ? position + header.RecordSize
                 : FindNextHeaderOffset(isHeaderValid ? position : position + WalRecordHeader.AlignmentBytes);
             _damagedRanges.Add(new DamagedRange(position, nextOffset, continuesChecksumChain ? header : null, _records.Count));
-            _lastChecksum = continuesChecksumChain ? header.HeaderChecksum : null;
+            _lastHeaderChecksum = continuesChecksumChain ? header.HeaderChecksum : null;
             if (nextOffset >= _reader.Length)
                 return;
             position = nextOffset;
@@ -66,25 +66,25 @@ internal sealed class SegmentScanner
 
     private SegmentScanResult BuildResult()
     {
-        int tornIndex = _damagedRanges.FindIndex(range => range.Offset >= _latestWriteOffset);
-        int keptRecordCount = tornIndex >= 0 ? _damagedRanges[tornIndex].PrecedingRecordCount : _records.Count;
-        long firstInvalidOffset = tornIndex >= 0 ? _damagedRanges[tornIndex].Offset : _validEndOffset;
-        int recordsBeforeLastDamage = tornIndex > 0 ? _damagedRanges[tornIndex - 1].PrecedingRecordCount : 0;
-        if (tornIndex >= 0)
+        int firstTornRangeIndex = _damagedRanges.FindIndex(range => range.Offset >= _latestWriteStartOffset);
+        int keptRecordCount = firstTornRangeIndex >= 0 ? _damagedRanges[firstTornRangeIndex].PrecedingRecordCount : _records.Count;
+        long firstInvalidOffset = firstTornRangeIndex >= 0 ? _damagedRanges[firstTornRangeIndex].Offset : _validEndOffset;
+        int recordsBeforeLastDamage = firstTornRangeIndex > 0 ? _damagedRanges[firstTornRangeIndex - 1].PrecedingRecordCount : 0;
+        if (firstTornRangeIndex >= 0)
         {
             while (keptRecordCount > recordsBeforeLastDamage && !_records[keptRecordCount - 1].Header.EndsBatch)
                 keptRecordCount--;
-            _damagedRanges.RemoveRange(tornIndex, _damagedRanges.Count - tornIndex);
+            _damagedRanges.RemoveRange(firstTornRangeIndex, _damagedRanges.Count - firstTornRangeIndex);
         }
 
         bool hasDroppedRecords = keptRecordCount < _records.Count;
         _records.RemoveRange(keptRecordCount, _records.Count - keptRecordCount);
         long endOffset = keptRecordCount > 0 ? _records[^1].Offset + _records[^1].Header.RecordSize : WalSegmentHeader.HeaderAreaBytes;
-        uint lastChecksum = keptRecordCount > 0 ? _records[^1].Header.HeaderChecksum : _checksumSeed;
+        uint lastHeaderChecksum = keptRecordCount > 0 ? _records[^1].Header.HeaderChecksum : _checksumSeed;
         if (_damagedRanges.Count > 0 && _damagedRanges[^1].PrecedingRecordCount == keptRecordCount)
         {
             endOffset = _damagedRanges[^1].EndOffset;
-            lastChecksum = _damagedRanges[^1].IntactHeader?.HeaderChecksum ?? lastChecksum;
+            lastHeaderChecksum = _damagedRanges[^1].IntactHeader?.HeaderChecksum ?? lastHeaderChecksum;
         }
 
         bool isSealed = keptRecordCount > 0 && _records[^1].Header.Type == WalRecordType.Seal;
@@ -93,10 +93,10 @@ internal sealed class SegmentScanner
             Records = _records,
             DamagedRanges = _damagedRanges,
             NextRecordOffset = endOffset,
-            LastHeaderChecksum = lastChecksum,
+            LastHeaderChecksum = lastHeaderChecksum,
             TornWriteEnd = Math.Max(endOffset, _validEndOffset),
             HasUnreadableEnd = !isSealed && (IsUnreadable(endOffset) || IsUnreadable(firstInvalidOffset)),
-            HasTornWrite = !isSealed && (hasDroppedRecords || _validEndOffset > endOffset || !IsZero(endOffset)),
+            HasTornWrite = !isSealed && (hasDroppedRecords || _validEndOffset > endOffset || !IsHeaderZeroed(endOffset)),
         };
     }
 
@@ -109,23 +109,23 @@ internal sealed class SegmentScanner
         return _reader.IsUnreadable(offset, Math.Min(size, _reader.Length - offset));
     }
 
-    private bool IsZero(long offset)
+    private bool IsHeaderZeroed(long offset)
     {
         int count = (int)Math.Min(WalRecordHeader.SizeBytes, _reader.Length - offset);
-        return count <= 0 || _reader.Get(offset, count).IndexOfAnyExcept((byte)0) < 0;
+        return count <= 0 || _reader.GetBytes(offset, count).IndexOfAnyExcept((byte)0) < 0;
     }
 
     private bool TryReadHeader(long offset, out WalRecordHeader header)
     {
         header = default;
         return offset + WalRecordHeader.SizeBytes <= _reader.Length
-            && WalRecordHeader.TryRead(_reader.Get(offset, WalRecordHeader.SizeBytes), _checksumSeed, offset, out header)
+            && WalRecordHeader.TryDecode(_reader.GetBytes(offset, WalRecordHeader.SizeBytes), _checksumSeed, offset, out header)
             && offset + header.RecordSize <= _reader.Length;
     }
 
     private bool TryReadPayload(long offset, WalRecordHeader header, out byte[]? payload)
     {
-        ReadOnlySpan<byte> storedPayload = _reader.Get(offset, header.RecordSize)[WalRecordHeader.SizeBytes..];
+        ReadOnlySpan<byte> storedPayload = _reader.GetBytes(offset, header.RecordSize)[WalRecordHeader.SizeBytes..];
         payload = null;
         if (Crc32C.Compute(storedPayload) != header.PayloadChecksum)
             return false;

@@ -52,8 +52,8 @@ internal sealed class WalReplayer
             return;
         }
 
-        string payloadDescription = $"the payload of record {header.Type} of group {header.GroupId}, index {header.Index}, is damaged";
-        DamageCollector.Add(WalDamageKind.Records, segment.Name, range.Offset, bytes, payloadDescription, lossIsKnown: true);
+        string payloadDamageDescription = $"the payload of record {header.Type} of group {header.GroupId}, index {header.Index}, is damaged";
+        DamageCollector.Add(WalDamageKind.Records, segment.Name, range.Offset, bytes, payloadDamageDescription, lossIsKnown: true);
         if (header.Type == WalRecordType.Entry)
         {
             ApplyEntry(segment, new ScannedRecord(range.Offset, header, null));
@@ -67,7 +67,7 @@ internal sealed class WalReplayer
         {
             ApplyGroupStart(segment, range.Offset, header);
             // A segment start repeats the state, which may already be known from an earlier segment.
-            CheckStateWriteCount(GetOrAddGroup(header.GroupId), header.StateWriteCount);
+            ReconcileStateWriteCount(GetOrAddGroup(header.GroupId), header.StateWriteCount);
         }
     }
 
@@ -117,8 +117,8 @@ internal sealed class WalReplayer
         int lostEntryCount = (int)(header.EntryWriteCount - group.EntryWriteCount - 1);
         bool isCounterKnown = group.EntryWriteCount > 0 || _isFirstSegmentStartIntact == true;
         if (lostEntryCount > 0 && !DamageCollector.IsEmpty && isCounterKnown)
-            AddLostEntries(segment, record.Offset, group, header.Index - lostEntryCount, header.Index - 1);
-        CheckStateWriteCount(group, header.StateWriteCount);
+            AddHolesForLostEntries(segment, record.Offset, group, header.Index - lostEntryCount, header.Index - 1);
+        ReconcileStateWriteCount(group, header.StateWriteCount);
 
         // Restart the group's log at an entry below its first index. The entries before it were in segments that have been released.
         if (header.Index < group.FirstIndex)
@@ -129,7 +129,7 @@ internal sealed class WalReplayer
                 segment.Name, record.Offset, $"entry {header.Index} of group {header.GroupId} follows entry {group.LastIndex}");
         }
 
-        group.Add(segment, header.Index, header.Tag, record.Offset, header.PayloadLength);
+        group.AddEntry(segment, header.Index, header.Tag, record.Offset, header.PayloadLength);
         group.EntryWriteCount = header.EntryWriteCount;
         _damageCountAtLastCounterCheck[header.GroupId] = DamageCollector.Count;
     }
@@ -146,11 +146,11 @@ internal sealed class WalReplayer
             group.ResetToEmptyAfter(header.Tag);
             // Entries from before the oldest segment are not needed. Later entries that left no record are lost.
             if (segment.Header.Sequence > OldestNeededSegment && !DamageCollector.IsEmpty)
-                AddLostEntries(segment, offset, group, header.Index + 1, header.Tag);
+                AddHolesForLostEntries(segment, offset, group, header.Index + 1, header.Tag);
         }
         else if ((int)(header.EntryWriteCount - group.EntryWriteCount) is > 0 and int lostEntryCount && !DamageCollector.IsEmpty)
         {
-            AddLostEntries(segment, offset, group, header.Tag - lostEntryCount + 1, header.Tag);
+            AddHolesForLostEntries(segment, offset, group, header.Tag - lostEntryCount + 1, header.Tag);
         }
 
         group.ReleaseThrough(header.Index);
@@ -159,7 +159,7 @@ internal sealed class WalReplayer
     }
 
     /// <summary>Inserts holes for lost entries, so that reading them fails and later entries keep their indexes.</summary>
-    private void AddLostEntries(WalSegment segment, long offset, WalGroupIndex group, long firstIndex, long lastIndex)
+    private void AddHolesForLostEntries(WalSegment segment, long offset, WalGroupIndex group, long firstIndex, long lastIndex)
     {
         firstIndex = Math.Max(firstIndex, group.IsEmpty ? 1 : group.FirstIndex);
         if (group.IsEmpty || firstIndex > group.LastIndex + 1)
@@ -176,11 +176,11 @@ internal sealed class WalReplayer
         DamageCollector.MarkStateReplaced(group.GroupId);
     }
 
-    private void CheckStateWriteCount(WalGroupIndex group, uint stateCounter)
+    private void ReconcileStateWriteCount(WalGroupIndex group, uint stateWriteCount)
     {
-        if (stateCounter != group.StateWriteCount && !DamageCollector.IsEmpty)
+        if (stateWriteCount != group.StateWriteCount && !DamageCollector.IsEmpty)
             DamageCollector.RecordLostState(group.GroupId);
-        group.StateWriteCount = stateCounter;
+        group.StateWriteCount = stateWriteCount;
     }
 
     private WalGroupIndex GetOrAddGroup(long groupId)

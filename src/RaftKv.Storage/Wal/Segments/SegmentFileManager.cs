@@ -77,19 +77,19 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
     /// Creates a segment whose name, header and space are durable. A reused file keeps its old records, but the new seed invalidates them.
     /// </summary>
     /// <exception cref="StorageFullException">The disk is full. The log is unchanged, and the call can be retried.</exception>
-    public WalSegment PrepareDurableSegment(long identity, long sequence, long neededBytes)
+    public WalSegment PrepareDurableSegment(long logIdentity, long sequence, long neededBytes)
     {
         string name = WalSegmentHeader.FileName(sequence);
-        IStorageFile file = OpenForReuse(name);
+        IStorageFile file = ReuseOrCreateFile(name);
         try
         {
             long length = Math.Max(options.SegmentBytes, (neededBytes + WalSegmentHeader.HeaderAreaBytes - 1) & -WalSegmentHeader.HeaderAreaBytes);
             if (file.Length != length)
                 file.SetLength(length);
             _isLowOnSpace = directory.MeasureFreeBytes() < 2 * options.SegmentBytes;
-            WalSegmentHeader header = new(identity, sequence, length);
+            WalSegmentHeader header = new(logIdentity, sequence, length);
             byte[] headerArea = new byte[WalSegmentHeader.HeaderAreaBytes + WalRecordHeader.SizeBytes];
-            header.Write(headerArea.AsSpan(0, WalSegmentHeader.HeaderAreaBytes));
+            header.Encode(headerArea.AsSpan(0, WalSegmentHeader.HeaderAreaBytes));
             file.Write(0, headerArea);
             FlushNewSegment(file);
             directory.Flush();
@@ -159,7 +159,7 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
         }
     }
 
-    private IStorageFile OpenForReuse(string name)
+    private IStorageFile ReuseOrCreateFile(string name)
     {
         string? spareName;
         lock (_gate)
@@ -179,24 +179,24 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
     // busy spare is tried last in future.
     private bool TryRenameSpareFile(string spareName, string name)
     {
-        bool isTaken = true;
+        bool wasRenamed = true;
         try
         {
             directory.RenameNew(spareName, name);
         }
         catch (StorageIoException error) when (IsFileInUseError(error))
         {
-            isTaken = false;
+            wasRenamed = false;
         }
 
         lock (_gate)
         {
             _spareFileNames.Remove(spareName);
-            if (!isTaken)
+            if (!wasRenamed)
                 _spareFileNames.Insert(0, spareName);
         }
 
-        return isTaken;
+        return wasRenamed;
     }
 
     private static bool IsFileInUseError(StorageIoException error) =>

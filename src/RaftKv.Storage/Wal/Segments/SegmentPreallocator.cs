@@ -5,7 +5,7 @@ namespace RaftKv.Storage.Wal;
 /// Used by one writer at a time.
 /// </summary>
 /// <remarks>A prepared but unused file is not part of the log. The next open treats it as a spare.</remarks>
-internal sealed class SegmentPreallocator(SegmentFileManager files, long identity) : IDisposable
+internal sealed class SegmentPreallocator(SegmentFileManager fileManager, long logIdentity) : IDisposable
 {
     private Thread? _prepareThread;
     private WalSegment? _preparedSegment;
@@ -54,7 +54,7 @@ internal sealed class SegmentPreallocator(SegmentFileManager files, long identit
         if (preparedSegment is not null && preparedSegment.Header.FileBytes >= neededBytes)
             return preparedSegment;
         preparedSegment?.Dispose();
-        WalSegment newSegment = files.PrepareDurableSegment(identity, sequence, neededBytes);
+        WalSegment newSegment = fileManager.PrepareDurableSegment(logIdentity, sequence, neededBytes);
         _isDiskFull = false;
         return newSegment;
     }
@@ -82,7 +82,7 @@ internal sealed class SegmentPreallocator(SegmentFileManager files, long identit
     {
         try
         {
-            _preparedSegment = files.PrepareDurableSegment(identity, sequence, 0);
+            _preparedSegment = fileManager.PrepareDurableSegment(logIdentity, sequence, 0);
             _isDiskFull = false;
         }
         catch (StorageFailedException error)

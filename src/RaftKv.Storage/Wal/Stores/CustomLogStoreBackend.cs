@@ -18,8 +18,8 @@ internal sealed class CustomLogStoreBackend : ILogBackend
     private bool _disposed;
 
     private CustomLogStoreBackend(
-        FailStopLogStoreWrapper store, long identity, Dictionary<long, LogStoreGroupState> groups, WalRecoveryReport recovery) =>
-        (_store, LogIdentity, _groups, RecoveryReport) = (store, identity, new(groups), recovery);
+        FailStopLogStoreWrapper store, long identity, Dictionary<long, LogStoreGroupState> groups, WalRecoveryReport recoveryReport) =>
+        (_store, LogIdentity, _groups, RecoveryReport) = (store, identity, new(groups), recoveryReport);
 
     public WalRecoveryReport RecoveryReport { get; }
 
@@ -36,16 +36,16 @@ internal sealed class CustomLogStoreBackend : ILogBackend
 
     private FlushCountFile? FlushCountFile { get; init; }
 
-    public static CustomLogStoreBackend? OpenExisting(ILogStore logStore, IStorageDirectory? markDirectory)
+    public static CustomLogStoreBackend? OpenExisting(ILogStore logStore, IStorageDirectory? flushCountDirectory)
     {
         FailStopLogStoreWrapper store = new(logStore);
         LogStoreRecoveryScanner scanner = new(store);
-        if (scanner.ReadManifest() is not var (identity, groups))
+        if (scanner.ReadManifest() is not var (identity, groupIds))
             return null;
-        FlushCountFile? flushCountFile = markDirectory is null ? null : new FlushCountFile(markDirectory, identity);
+        FlushCountFile? flushCountFile = flushCountDirectory is null ? null : new FlushCountFile(flushCountDirectory, identity);
         if (flushCountFile is not null)
-            scanner.CheckFlushCount(flushCountFile, groups);
-        return new CustomLogStoreBackend(store, identity, groups.ToDictionary(group => group, scanner.ReadGroup), scanner.Report)
+            scanner.DetectLostFlushes(flushCountFile, groupIds);
+        return new CustomLogStoreBackend(store, identity, groupIds.ToDictionary(group => group, scanner.ReadGroup), scanner.Report)
         {
             FlushCountFile = flushCountFile,
         };
@@ -59,7 +59,7 @@ internal sealed class CustomLogStoreBackend : ILogBackend
         {
             foreach (long group in source?.GroupIds ?? [])
                 CopyGroup(source!, group, store);
-            store.WriteHardState(LogStoreCodec.ManifestGroupId, LogStoreCodec.WriteManifest(identity, source?.GroupIds ?? []));
+            store.WriteHardState(LogStoreCodec.ManifestGroupId, LogStoreCodec.EncodeManifest(identity, source?.GroupIds ?? []));
         });
     }
 
@@ -113,7 +113,7 @@ internal sealed class CustomLogStoreBackend : ILogBackend
             if (throughIndex < GetGroupOrEmpty(groupId).FirstIndex)
                 return;
             LogStoreGroupState updatedGroup = CopyForUpdate(groupId);
-            updatedGroup.Release(throughIndex);
+            updatedGroup.ReleaseThrough(throughIndex);
             Commit(new() { [groupId] = updatedGroup }, () => _store.Release(groupId, throughIndex));
         }
     }
@@ -156,15 +156,15 @@ internal sealed class CustomLogStoreBackend : ILogBackend
             foreach (WalEntry entry in entries)
             {
                 store.Append(groupId, entry.Index, entry.Tag, entry.Kind, entry.Payload.Span);
-                group.Add(entry.Index, entry.Tag);
+                group.AddEntry(entry.Index, entry.Tag);
             }
         }
-        store.WriteHardState(groupId, LogStoreCodec.WriteState(groupId, group));
+        store.WriteHardState(groupId, LogStoreCodec.EncodeState(groupId, group));
     }
 
     private static WalRecordHeader ReadNextRecord(ref ReadOnlySpan<byte> remainingBytes, out ReadOnlySpan<byte> payload)
     {
-        WalRecordHeader header = WalRecordHeader.ReadUnchecked(remainingBytes);
+        WalRecordHeader header = WalRecordHeader.DecodeUnchecked(remainingBytes);
         payload = remainingBytes.Slice(WalRecordHeader.SizeBytes, header.PayloadLength);
         remainingBytes = remainingBytes[header.RecordSize..];
         return header;
@@ -204,7 +204,7 @@ internal sealed class CustomLogStoreBackend : ILogBackend
             if (header.Type == WalRecordType.State)
                 group.StateBlob = payload.ToArray();
             else
-                group.Add(header.Index, header.Tag);
+                group.AddEntry(header.Index, header.Tag);
         }
         return changedGroups;
     }
@@ -224,19 +224,19 @@ internal sealed class CustomLogStoreBackend : ILogBackend
         }
     }
 
-    private void Commit(Dictionary<long, LogStoreGroupState> changedGroups, Action changeEntries)
+    private void Commit(Dictionary<long, LogStoreGroupState> changedGroups, Action applyEntryChanges)
     {
         _store.ApplyAndFlush(() =>
         {
             foreach (long groupId in changedGroups.Keys.Where(groupId => GetGroupOrEmpty(groupId).MayHaveOrphanEntries))
                 _store.Truncate(groupId, 1);
-            changeEntries();
+            applyEntryChanges();
             foreach ((long groupId, LogStoreGroupState group) in changedGroups)
-                _store.WriteHardState(groupId, LogStoreCodec.WriteState(groupId, group));
+                _store.WriteHardState(groupId, LogStoreCodec.EncodeState(groupId, group));
             if (!changedGroups.Keys.All(_groups.ContainsKey))
             {
                 _store.WriteHardState(
-                    LogStoreCodec.ManifestGroupId, LogStoreCodec.WriteManifest(LogIdentity, [.. _groups.Keys.Union(changedGroups.Keys).Order()]));
+                    LogStoreCodec.ManifestGroupId, LogStoreCodec.EncodeManifest(LogIdentity, [.. _groups.Keys.Union(changedGroups.Keys).Order()]));
             }
         });
         foreach ((long groupId, LogStoreGroupState group) in changedGroups)

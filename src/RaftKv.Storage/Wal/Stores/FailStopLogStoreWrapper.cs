@@ -20,7 +20,7 @@ internal sealed class FailStopLogStoreWrapper(ILogStore store)
     /// <returns>How many of the flushes in the mark the store has lost.</returns>
     public long StartCountingFlushes(FlushCountFile flushCountFile)
     {
-        long storedFlushCount = LogStoreCodec.ReadFlushCount(ReadHardState(LogStoreCodec.FlushCountGroupId));
+        long storedFlushCount = LogStoreCodec.DecodeFlushCount(ReadHardState(LogStoreCodec.FlushCountGroupId));
         (_flushCountFile, _flushCount) = (flushCountFile, Math.Max(storedFlushCount, flushCountFile.FlushCount));
         return _flushCount - storedFlushCount;
     }
@@ -31,9 +31,9 @@ internal sealed class FailStopLogStoreWrapper(ILogStore store)
     {
         change();
         if (_flushCountFile is not null)
-            WriteHardState(LogStoreCodec.FlushCountGroupId, LogStoreCodec.WriteFlushCount(++_flushCount));
+            WriteHardState(LogStoreCodec.FlushCountGroupId, LogStoreCodec.EncodeFlushCount(++_flushCount));
         CallStore(nameof(store.Flush), store.Flush);
-        RecordFlush();
+        UpdateFlushCountFile();
         if (_recordBuffer.Length > RetainedBufferBytesMax)
             _recordBuffer = [];
     }
@@ -41,13 +41,13 @@ internal sealed class FailStopLogStoreWrapper(ILogStore store)
     public void Append(long groupId, long index, long tag, byte kind, ReadOnlySpan<byte> payload)
     {
         ThrowIfFailed();
-        int bytes = LogStoreCodec.EntryBytes(payload.Length);
-        if (_recordBuffer.Length < bytes)
-            _recordBuffer = new byte[bytes];
-        LogStoreCodec.WriteEntry(_recordBuffer.AsSpan(0, bytes), groupId, index, tag, kind, payload);
+        int recordLength = LogStoreCodec.GetEncodedEntrySize(payload.Length);
+        if (_recordBuffer.Length < recordLength)
+            _recordBuffer = new byte[recordLength];
+        LogStoreCodec.EncodeEntry(_recordBuffer.AsSpan(0, recordLength), groupId, index, tag, kind, payload);
         try
         {
-            store.Append(groupId, index, _recordBuffer.AsSpan(0, bytes));
+            store.Append(groupId, index, _recordBuffer.AsSpan(0, recordLength));
         }
         catch (Exception e)
         {
@@ -95,7 +95,7 @@ internal sealed class FailStopLogStoreWrapper(ILogStore store)
         {
             foreach (byte[] record in store.Read(groupId, firstIndex, lastIndex))
             {
-                if (LogStoreCodec.ReadEntry(record, groupId, nextIndex) is not { } entry)
+                if (LogStoreCodec.DecodeEntry(record, groupId, nextIndex) is not { } entry)
                     break;
                 if (!onEntry(entry) || nextIndex == lastIndex)
                     return null;
@@ -113,7 +113,7 @@ internal sealed class FailStopLogStoreWrapper(ILogStore store)
         }
     }
 
-    private void RecordFlush()
+    private void UpdateFlushCountFile()
     {
         try
         {

@@ -19,9 +19,9 @@ internal static class LogStoreCodec
     private const int StateHeaderBytes = ChecksumBytes + 16;
     private const int ManifestHeaderBytes = ChecksumBytes + 9;
 
-    public static int EntryBytes(int payloadBytes) => EntryHeaderBytes + payloadBytes;
+    public static int GetEncodedEntrySize(int payloadBytes) => EntryHeaderBytes + payloadBytes;
 
-    public static void WriteEntry(Span<byte> record, long groupId, long index, long tag, byte kind, ReadOnlySpan<byte> payload)
+    public static void EncodeEntry(Span<byte> record, long groupId, long index, long tag, byte kind, ReadOnlySpan<byte> payload)
     {
         BinaryPrimitives.WriteInt64LittleEndian(record[ChecksumBytes..], tag);
         record[EntryHeaderBytes - 1] = kind;
@@ -30,11 +30,11 @@ internal static class LogStoreCodec
     }
 
     /// <summary>Decodes an entry. Returns null if the record is damaged or belongs elsewhere.</summary>
-    public static WalEntry? ReadEntry(byte[]? record, long groupId, long index) => IsIntact(record, EntryHeaderBytes, groupId, index)
+    public static WalEntry? DecodeEntry(byte[]? record, long groupId, long index) => IsIntact(record, EntryHeaderBytes, groupId, index)
         ? new WalEntry(index, ReadInt64(record, ChecksumBytes), record![EntryHeaderBytes - 1], record.AsMemory(EntryHeaderBytes))
         : null;
 
-    public static byte[] WriteState(long groupId, LogStoreGroupState group)
+    public static byte[] EncodeState(long groupId, LogStoreGroupState group)
     {
         byte[] record = [.. new byte[StateHeaderBytes], .. group.StateBlob.Span];
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(ChecksumBytes), group.FirstIndex);
@@ -43,13 +43,13 @@ internal static class LogStoreCodec
         return record;
     }
 
-    /// <inheritdoc cref="ReadEntry"/>
-    public static (long First, long Last, ReadOnlyMemory<byte> State)? ReadState(byte[]? record, long groupId) =>
+    /// <inheritdoc cref="DecodeEntry"/>
+    public static (long First, long Last, ReadOnlyMemory<byte> State)? DecodeState(byte[]? record, long groupId) =>
         IsIntact(record, StateHeaderBytes, groupId, 0)
             ? (ReadInt64(record, ChecksumBytes), ReadInt64(record, ChecksumBytes + 8), record.AsMemory(StateHeaderBytes))
             : null;
 
-    public static byte[] WriteManifest(long identity, IReadOnlyList<long> groupIds)
+    public static byte[] EncodeManifest(long identity, IReadOnlyList<long> groupIds)
     {
         byte[] record = new byte[ManifestHeaderBytes + (groupIds.Count * sizeof(long))];
         record[ChecksumBytes] = FormatVersion;
@@ -60,8 +60,8 @@ internal static class LogStoreCodec
         return record;
     }
 
-    /// <inheritdoc cref="ReadEntry"/>
-    public static (byte Version, long Identity, long[] Groups)? ReadManifest(byte[] record)
+    /// <inheritdoc cref="DecodeEntry"/>
+    public static (byte Version, long Identity, long[] Groups)? DecodeManifest(byte[] record)
     {
         if (!IsIntact(record, ManifestHeaderBytes, ManifestGroupId, 0))
             return null;
@@ -70,7 +70,7 @@ internal static class LogStoreCodec
             [.. slots.Select(i => ReadInt64(record, ManifestHeaderBytes + (i * 8)))]);
     }
 
-    public static byte[] WriteFlushCount(long flushCount)
+    public static byte[] EncodeFlushCount(long flushCount)
     {
         byte[] record = new byte[ChecksumBytes + sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(ChecksumBytes), flushCount);
@@ -79,18 +79,18 @@ internal static class LogStoreCodec
     }
 
     /// <summary>Decodes the flush count. Returns 0 if the record is missing or damaged.</summary>
-    public static long ReadFlushCount(byte[]? record) =>
+    public static long DecodeFlushCount(byte[]? record) =>
         IsIntact(record, ChecksumBytes + sizeof(long), FlushCountGroupId, 0) ? ReadInt64(record, ChecksumBytes) : 0;
 
     private static long ReadInt64(ReadOnlySpan<byte> record, int offset) => BinaryPrimitives.ReadInt64LittleEndian(record[offset..]);
 
     private static void WriteChecksum(Span<byte> record, long groupId, long index) =>
-        BinaryPrimitives.WriteUInt32LittleEndian(record, Checksum(record, groupId, index));
+        BinaryPrimitives.WriteUInt32LittleEndian(record, ComputeChecksum(record, groupId, index));
 
     private static bool IsIntact(ReadOnlySpan<byte> record, int headerBytes, long groupId, long index) =>
-        record.Length >= headerBytes && BinaryPrimitives.ReadUInt32LittleEndian(record) == Checksum(record, groupId, index);
+        record.Length >= headerBytes && BinaryPrimitives.ReadUInt32LittleEndian(record) == ComputeChecksum(record, groupId, index);
 
-    private static uint Checksum(ReadOnlySpan<byte> record, long groupId, long index)
+    private static uint ComputeChecksum(ReadOnlySpan<byte> record, long groupId, long index)
     {
         Span<byte> groupAndIndexBytes = stackalloc byte[2 * sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(groupAndIndexBytes, groupId);

@@ -27,7 +27,7 @@ internal sealed class LogStoreGroupState(long firstIndex, ReadOnlyMemory<byte> s
 
     /// <summary>Adds an entry, which replaces any entries at or after its index.</summary>
     /// <exception cref="ArgumentException">The entry would leave a gap, or its index was released.</exception>
-    public void Add(long index, long tag)
+    public void AddEntry(long index, long tag)
     {
         bool isEmpty = LastIndex < FirstIndex;
         if (index < FirstIndex || (index > LastIndex + 1 && !isEmpty))
@@ -42,7 +42,7 @@ internal sealed class LogStoreGroupState(long firstIndex, ReadOnlyMemory<byte> s
     }
 
     /// <summary>Releases the entries through an index, which must not be released already.</summary>
-    public void Release(long throughIndex)
+    public void ReleaseThrough(long throughIndex)
     {
         _tagRuns = throughIndex >= LastIndex
             ? []

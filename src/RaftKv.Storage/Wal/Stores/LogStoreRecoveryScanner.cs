@@ -20,7 +20,7 @@ internal sealed class LogStoreRecoveryScanner(FailStopLogStoreWrapper store)
     {
         if (store.ReadHardState(LogStoreCodec.ManifestGroupId) is not { } record)
             return null;
-        (byte version, long identity, long[] groupIds) = LogStoreCodec.ReadManifest(record)
+        (byte version, long identity, long[] groupIds) = LogStoreCodec.DecodeManifest(record)
             ?? throw new StorageCorruptException(
                 store.StoreTypeName, 0, $"the list of groups (stored as the hard state of group {LogStoreCodec.ManifestGroupId}) is damaged");
         if (version == LogStoreCodec.FormatVersion)
@@ -32,7 +32,7 @@ internal sealed class LogStoreRecoveryScanner(FailStopLogStoreWrapper store)
     /// <summary>
     /// Compares the store's flush count with the recorded one. If the store has lost flushes, any group may lack entries or have an old hard state.
     /// </summary>
-    public void CheckFlushCount(FlushCountFile flushCountFile, long[] groupIds)
+    public void DetectLostFlushes(FlushCountFile flushCountFile, long[] groupIds)
     {
         if (store.StartCountingFlushes(flushCountFile) is not (> 0 and var lostFlushCount))
             return;
@@ -46,7 +46,7 @@ internal sealed class LogStoreRecoveryScanner(FailStopLogStoreWrapper store)
 
     public LogStoreGroupState ReadGroup(long groupId)
     {
-        if (LogStoreCodec.ReadState(store.ReadHardState(groupId), groupId) is not var (firstIndex, lastIndex, state))
+        if (LogStoreCodec.DecodeState(store.ReadHardState(groupId), groupId) is not var (firstIndex, lastIndex, state))
         {
             _groupsWithPossibleLoss.Add(groupId);
             AddDamage(0, $"the hard state of group {groupId} is missing or damaged", new WalLoss(groupId, 1, 0, State: true));
@@ -55,14 +55,14 @@ internal sealed class LogStoreRecoveryScanner(FailStopLogStoreWrapper store)
         LogStoreGroupState group = new(firstIndex, state);
         while (group.LastIndex < lastIndex && store.ReadIntactEntries(groupId, group.LastIndex + 1, lastIndex, AddEntry) is { } lostIndex)
         {
-            group.Add(lostIndex, WriteAheadLog.UnknownTag);
+            group.AddEntry(lostIndex, WriteAheadLog.UnknownTag);
             RecordLostEntry(groupId, lostIndex);
         }
         return group;
 
         bool AddEntry(WalEntry entry)
         {
-            group.Add(entry.Index, entry.Tag);
+            group.AddEntry(entry.Index, entry.Tag);
             return true;
         }
     }

@@ -45,9 +45,9 @@ internal sealed class DurableWalState(RecoveredLog recovered)
     }
 
     /// <summary>Makes the durable copies of a group's entries visible. The next write frees the segments of the originals.</summary>
-    public void Publish(WalGroupIndex copy)
+    public void Publish(WalGroupIndex relocatedGroup)
     {
-        Groups[copy.GroupId].AdoptLocationsFrom(copy);
+        Groups[relocatedGroup.GroupId].AdoptLocationsFrom(relocatedGroup);
         _hasUnwrittenRelease = true;
     }
 
@@ -92,13 +92,13 @@ internal sealed class DurableWalState(RecoveredLog recovered)
                 continue;
             group.HasUnwrittenRelease = false;
             releases.ReleasedGroups.Add(group);
-            releases.Batch.Add(WalRecordType.Release, group.GroupId, group.FirstIndex - 1, 0, 0, []);
+            releases.Batch.AddRecord(WalRecordType.Release, group.GroupId, group.FirstIndex - 1, 0, 0, []);
         }
 
         if (oldestSequence > RecordedOldestSegment)
         {
             releases.NewOldestNeededSegment = oldestSequence;
-            releases.Batch.Add(WalRecordType.Oldest, 0, oldestSequence, 0, 0, []);
+            releases.Batch.AddRecord(WalRecordType.Oldest, 0, oldestSequence, 0, 0, []);
         }
 
         return releases;
@@ -117,7 +117,7 @@ internal sealed class DurableWalState(RecoveredLog recovered)
     {
         for (int offset = 0; offset < records.Length;)
         {
-            WalRecordHeader header = WalRecordHeader.ReadUnchecked(records[offset..]);
+            WalRecordHeader header = WalRecordHeader.DecodeUnchecked(records[offset..]);
             if (header.Type is WalRecordType.Entry or WalRecordType.State or WalRecordType.Repair)
                 ApplyRecord(segment, position + offset, header, records.Slice(offset + WalRecordHeader.SizeBytes, header.PayloadLength));
             offset += header.RecordSize;
@@ -145,7 +145,7 @@ internal sealed class DurableWalState(RecoveredLog recovered)
         else if (header.Type == WalRecordType.Repair)
             group.ReplaceEntryLocation(segment, header.Index, header.Tag, offset, header.PayloadLength);
         else if (header.Index >= group.FirstIndex)
-            group.Add(segment, header.Index, header.Tag, offset, header.PayloadLength);
+            group.AddEntry(segment, header.Index, header.Tag, offset, header.PayloadLength);
         else if (header.Index <= group.LastIndex)
             group.ResetToEmptyAfter(group.FirstIndex - 1); // released during the write, but it still replaces the later entries
     }

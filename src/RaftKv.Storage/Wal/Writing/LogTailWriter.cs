@@ -62,33 +62,33 @@ internal sealed class LogTailWriter
     /// <param name="records">Encoded records of whole batches.</param>
     /// <param name="batchEnds">Offsets in <paramref name="records"/> after the last record of each batch, ascending.</param>
     /// <param name="pendingGroups">Counts the groups' records.</param>
-    /// <param name="start">Where the records begin in their write.</param>
+    /// <param name="offsetInWrite">Where the records begin in their write.</param>
     /// <param name="lastChecksum">The header checksum of the preceding record.</param>
     /// <returns>The header checksum of the last record.</returns>
-    public uint FinalizeHeaders(Span<byte> records, List<int> batchEnds, PendingGroupStates pendingGroups, int start, uint lastChecksum)
+    public uint FinalizeHeaders(Span<byte> records, List<int> batchEnds, PendingGroupStates pendingGroups, int offsetInWrite, uint lastChecksum)
     {
-        int batch = 0;
+        int batchIndex = 0;
         for (int offset = 0; offset < records.Length;)
         {
             Span<byte> record = records[offset..];
-            WalRecordHeader header = WalRecordHeader.ReadUnchecked(record);
+            WalRecordHeader header = WalRecordHeader.DecodeUnchecked(record);
             int nextOffset = offset + header.RecordSize;
-            bool endsBatch = nextOffset == batchEnds[batch];
-            batch += endsBatch ? 1 : 0;
+            bool endsBatch = nextOffset == batchEnds[batchIndex];
+            batchIndex += endsBatch ? 1 : 0;
             bool advancesCounter = header.Type is WalRecordType.Entry or WalRecordType.State or WalRecordType.Repair;
-            (uint entryCounter, uint stateCounter) = advancesCounter
-                ? pendingGroups.CountRecord(header.Type, header.GroupId)
+            (uint entryWriteCount, uint stateWriteCount) = advancesCounter
+                ? pendingGroups.IncrementWriteCount(header.Type, header.GroupId)
                 : (header.EntryWriteCount, header.StateWriteCount);
             header = header with
             {
                 PreviousHeaderChecksum = lastChecksum,
-                OffsetInWrite = start + offset,
-                EntryWriteCount = entryCounter,
-                StateWriteCount = stateCounter,
+                OffsetInWrite = offsetInWrite + offset,
+                EntryWriteCount = entryWriteCount,
+                StateWriteCount = stateWriteCount,
                 Flags = endsBatch ? header.Flags | WalRecordFlags.EndOfBatch : header.Flags & ~WalRecordFlags.EndOfBatch,
             };
             header.WriteWithoutChecksum(record);
-            lastChecksum = WalRecordHeader.WriteChecksum(record, Segment.Header.ChecksumSeed, NextRecordOffset + start + offset);
+            lastChecksum = WalRecordHeader.WriteChecksum(record, Segment.Header.ChecksumSeed, NextRecordOffset + offsetInWrite + offset);
             offset = nextOffset;
         }
 
@@ -96,25 +96,25 @@ internal sealed class LogTailWriter
     }
 
     /// <summary>Writes stamped records and makes them durable.</summary>
-    /// <param name="recordsAndZeros">The records and a zero header after them, which the next write overwrites.</param>
+    /// <param name="recordsWithTerminator">The records and a zero header after them, which the next write overwrites.</param>
     /// <param name="lastChecksum">What <see cref="FinalizeHeaders"/> returned.</param>
-    public void Commit(ReadOnlySpan<byte> recordsAndZeros, uint lastChecksum)
+    public void Commit(ReadOnlySpan<byte> recordsWithTerminator, uint lastChecksum)
     {
-        WriteWithoutFlush(0, recordsAndZeros);
-        if (recordsAndZeros.Length <= ZeroAheadTriggerBytesMax && _unflushedEndOffset > _everWrittenEndOffset)
+        WriteWithoutFlush(0, recordsWithTerminator);
+        if (recordsWithTerminator.Length <= ZeroAheadTriggerBytesMax && _unflushedEndOffset > _everWrittenEndOffset)
             WriteZerosAhead();
-        Commit(recordsAndZeros.Length - WalRecordHeader.SizeBytes, lastChecksum);
+        Commit(recordsWithTerminator.Length - WalRecordHeader.SizeBytes, lastChecksum);
     }
 
     /// <summary>Writes one part of a group of records that are flushed together; see <see cref="Commit(int, uint)"/>.</summary>
-    /// <param name="start">The part's offset within the whole write.</param>
+    /// <param name="offsetInWrite">The part's offset within the whole write.</param>
     /// <param name="records">Stamped records. The last part ends with a zero header.</param>
-    public void WriteWithoutFlush(int start, ReadOnlySpan<byte> records)
+    public void WriteWithoutFlush(int offsetInWrite, ReadOnlySpan<byte> records)
     {
         // A write begins where nothing is left of a failed one, and its parts have no gaps.
-        Invariant.Check(start == 0 ? IsFlushed : _unflushedEndOffset == NextRecordOffset + start);
-        _unflushedEndOffset = NextRecordOffset + start + records.Length;
-        Segment.File.Write(NextRecordOffset + start, records);
+        Invariant.Check(offsetInWrite == 0 ? IsFlushed : _unflushedEndOffset == NextRecordOffset + offsetInWrite);
+        _unflushedEndOffset = NextRecordOffset + offsetInWrite + records.Length;
+        Segment.File.Write(NextRecordOffset + offsetInWrite, records);
     }
 
     /// <summary>Makes what was written durable.</summary>
@@ -135,7 +135,7 @@ internal sealed class LogTailWriter
         Invariant.Check(HasSegmentStartRecords && next.Header.Sequence == Segment.Header.Sequence + 1);
         ZeroTornWrite();
         WalBatch sealBatch = new();
-        sealBatch.Add(WalRecordType.Seal, 0, next.Header.Sequence, 0, 0, []);
+        sealBatch.AddRecord(WalRecordType.Seal, 0, next.Header.Sequence, 0, 0, []);
         uint lastChecksum = FinalizeHeaders(
             sealBatch.EncodedWithTerminator[..sealBatch.EncodedBytes], [sealBatch.EncodedBytes], pendingGroups, 0, LastHeaderChecksum);
         Commit(sealBatch.EncodedWithTerminator, lastChecksum);

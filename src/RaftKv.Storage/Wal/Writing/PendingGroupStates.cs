@@ -8,7 +8,7 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
     public void Clear() => _statesByGroup.Clear();
 
     /// <summary>Adds a group whose bounds the write does not change.</summary>
-    public void Add(long groupId) => GetOrAdd(groupId);
+    public void AddGroup(long groupId) => GetOrAdd(groupId);
 
     /// <summary>Adds a batch, or returns the reason that it is invalid. After a rejection, the caller must rebuild the pending state.</summary>
     public string? AddOrGetRejectionReason(WalBatch batch)
@@ -16,12 +16,12 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
         ReadOnlySpan<byte> remainingBytes = batch.EncodedWithTerminator[..batch.EncodedBytes];
         while (!remainingBytes.IsEmpty)
         {
-            WalRecordHeader header = WalRecordHeader.ReadUnchecked(remainingBytes);
+            WalRecordHeader header = WalRecordHeader.DecodeUnchecked(remainingBytes);
             remainingBytes = remainingBytes[header.RecordSize..];
             PendingGroupState group = GetOrAdd(header.GroupId);
             string? validationError = header.Type switch
             {
-                WalRecordType.Entry => group.ValidateIndex(header.GroupId, header.Index),
+                WalRecordType.Entry => group.GetIndexRejectionReason(header.GroupId, header.Index),
                 WalRecordType.Repair when header.Index < group.FirstIndex || header.Index > group.LastIndex =>
                     $"Entry {header.Index} of group {header.GroupId} cannot be repaired: "
                         + $"the log has only entries {group.FirstIndex} to {group.LastIndex}.",
@@ -37,7 +37,7 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
     }
 
     /// <summary>Counts a record of a group that was already added, and returns the group's counters.</summary>
-    public (uint Entries, uint States) CountRecord(WalRecordType type, long groupId)
+    public (uint Entries, uint States) IncrementWriteCount(WalRecordType type, long groupId)
     {
         PendingGroupState group = _statesByGroup[groupId];
         if (type == WalRecordType.Entry)
@@ -71,7 +71,7 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
 
         public uint StateWriteCount { get; set; }
 
-        public string? ValidateIndex(long groupId, long index)
+        public string? GetIndexRejectionReason(long groupId, long index)
         {
             if (index < FirstIndex)
                 return $"Entry {index} of group {groupId} was already released: the group's log begins at {FirstIndex}.";

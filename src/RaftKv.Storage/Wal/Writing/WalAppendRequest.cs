@@ -18,7 +18,7 @@ internal sealed class WalAppendRequest
 
     public WalBatch Batch { get; private set; } = new();
 
-    public StorageException? Error { get; set; }
+    public StorageException? StorageError { get; set; }
 
     public ArgumentException? ValidationError { get; set; }
 
@@ -32,7 +32,7 @@ internal sealed class WalAppendRequest
     public void Reset(WalBatch batch)
     {
         Batch = batch;
-        Error = null;
+        StorageError = null;
         ValidationError = null;
         _state = StateWaiting;
     }

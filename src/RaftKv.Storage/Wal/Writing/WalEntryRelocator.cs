@@ -29,7 +29,7 @@ internal sealed class WalEntryRelocator(LogTailWriter tail, PendingGroupStates p
                     Type = WalRecordType.Entry,
                 };
                 header.WriteWithoutChecksum(record);
-                copy.Add(tail.Segment, index, header.Tag, tail.NextRecordOffset + _bytesWritten + offset, header.PayloadLength);
+                copy.AddEntry(tail.Segment, index, header.Tag, tail.NextRecordOffset + _bytesWritten + offset, header.PayloadLength);
                 offset += record.Length;
             }
             _lastChecksum = tail.FinalizeHeaders(records, [totalBytes - _bytesWritten], pendingGroups, _bytesWritten, _lastChecksum);

@@ -12,7 +12,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
 
     private readonly Lock _writeLock = new();
     private readonly DurableWalState _state;
-    private readonly SegmentFileManager _files;
+    private readonly SegmentFileManager _fileManager;
     private readonly SegmentPreallocator _preallocator;
     private readonly LogTailWriter _tail;
     private readonly WalOptions _options;
@@ -26,10 +26,10 @@ internal sealed class WalGroupCommitWriter : IDisposable
     public WalGroupCommitWriter(DurableWalState state, RecoveredLog recovered, WalOptions options)
     {
         _state = state;
-        _files = recovered.FileManager;
+        _fileManager = recovered.FileManager;
         _tail = new LogTailWriter(recovered);
         _options = options;
-        _preallocator = new SegmentPreallocator(_files, recovered.LogIdentity);
+        _preallocator = new SegmentPreallocator(_fileManager, recovered.LogIdentity);
         _pendingGroups = new PendingGroupStates(state.Groups);
         _tail.ZeroTornWrite();
     }
@@ -38,7 +38,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
     public SegmentPreallocator Preallocator => _preallocator;
 
     /// <summary>Bytes of waiting batches to take into the next write.</summary>
-    public long WriteBytesMax() => Math.Min(_options.WriteBytesMax, Math.Max(_tail.FreeBytesInSegment, 1));
+    public long GetNextWriteBytesMax() => Math.Min(_options.WriteBytesMax, Math.Max(_tail.FreeBytesInSegment, 1));
 
     /// <summary>Gives every request an outcome: durable, rejected or failed.</summary>
     public void Commit(List<WalAppendRequest> requests)
@@ -54,13 +54,13 @@ internal sealed class WalGroupCommitWriter : IDisposable
             if (error is StorageFailedException failure)
                 _failure ??= failure;
             foreach (WalAppendRequest request in requests)
-                request.Error = request.ValidationError is null ? error : null;
+                request.StorageError = request.ValidationError is null ? error : null;
         }
         catch
         {
             _failure ??= new StorageFailedException("The log has stopped, because an internal invariant was violated.");
             foreach (WalAppendRequest request in requests)
-                request.Error = _failure;
+                request.StorageError = _failure;
             throw;
         }
     }
@@ -95,21 +95,21 @@ internal sealed class WalGroupCommitWriter : IDisposable
     // The originals need no pins, because only a write frees segments.
     private void WriteRelocatedEntries(IEnumerable<long> groupIds)
     {
-        List<WalGroupIndex> sources;
+        List<WalGroupIndex> groupsToRelocate;
         _pendingGroups.Clear();
         lock (_state.Gate)
         {
-            sources = [.. groupIds.Select(group => _state.Groups[group].CopyLocations()).Where(static group => !group.IsEmpty)];
-            sources.ForEach(source => _pendingGroups.Add(source.GroupId));
+            groupsToRelocate = [.. groupIds.Select(group => _state.Groups[group].CopyLocations()).Where(static group => !group.IsEmpty)];
+            groupsToRelocate.ForEach(source => _pendingGroups.AddGroup(source.GroupId));
         }
-        int size = checked((int)sources.Sum(static source => source.StoredBytes));
+        int size = checked((int)groupsToRelocate.Sum(static source => source.StoredBytes));
         _tail.ZeroTornWrite();
         EnsureSegmentSpace(size);
         if (!_tail.HasSegmentStartRecords)
             WriteSingleBatch(BuildSegmentStartBatch());
-        WalEntryRelocator copier = new(_tail, _pendingGroups, size);
-        List<WalGroupIndex> copies = sources.ConvertAll(copier.CopyEntriesToTail);
-        copier.FlushCopies();
+        WalEntryRelocator relocator = new(_tail, _pendingGroups, size);
+        List<WalGroupIndex> copies = groupsToRelocate.ConvertAll(relocator.CopyEntriesToTail);
+        relocator.FlushCopies();
         Invariant.Check(_tail.IsFlushed);
         lock (_state.Gate)
             copies.ForEach(_state.Publish);
@@ -133,7 +133,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
             return;
         try
         {
-            Write(releases);
+            WriteAcceptedBatches(releases);
         }
         catch
         {
@@ -158,7 +158,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
             _pendingGroups.AddOrGetRejectionReason(acceptedBatch);
     }
 
-    private void Write(UnwrittenReleaseRecords releases)
+    private void WriteAcceptedBatches(UnwrittenReleaseRecords releases)
     {
         _tail.ZeroTornWrite();
         long size = releases.Batch.EncodedBytes;
@@ -195,7 +195,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
     }
 
     // Called under the gate. Readers must never see a record that a crash could still lose.
-    private void Publish(long position, ReadOnlySpan<byte> records)
+    private void PublishDurableRecords(long position, ReadOnlySpan<byte> records)
     {
         Invariant.Check(_tail.IsFlushed && position + records.Length <= _tail.NextRecordOffset);
         _state.Publish(_tail.Segment, position, records);
@@ -207,7 +207,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
         Span<byte> records = encodedBytes[..^WalRecordHeader.SizeBytes];
         _tail.Commit(encodedBytes, _tail.FinalizeHeaders(records, _batchEndOffsets, _pendingGroups, 0, _tail.LastHeaderChecksum));
         lock (_state.Gate)
-            Publish(position, records);
+            PublishDurableRecords(position, records);
     }
 
     // Writes large batches from their own buffers, because an extra system call for each costs less than a copy.
@@ -231,7 +231,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
         {
             foreach (WalBatch batch in _batches)
             {
-                Publish(position, batch.EncodedWithTerminator[..^WalRecordHeader.SizeBytes]);
+                PublishDurableRecords(position, batch.EncodedWithTerminator[..^WalRecordHeader.SizeBytes]);
                 position += batch.EncodedBytes;
             }
         }
@@ -248,7 +248,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
     {
         try
         {
-            freedFileNames.ForEach(_files.RecycleOrDelete);
+            freedFileNames.ForEach(_fileManager.RecycleOrDelete);
         }
         catch (StorageException)
         {
@@ -285,8 +285,8 @@ internal sealed class WalGroupCommitWriter : IDisposable
         lock (_state.Gate)
             firstRetainedSegment = _state.FirstRetainedSegment;
         _preallocator.DiscardPreparedSegment();
-        _files.StopReusingSegments(currentSequence);
-        _files.DeleteSegmentsOutside(firstRetainedSegment, currentSequence);
+        _fileManager.StopReusingSegments(currentSequence);
+        _fileManager.DeleteSegmentsOutside(firstRetainedSegment, currentSequence);
         MoveToNextSegment(size + BuildSegmentStartBatch().EncodedBytes);
     }
 
@@ -295,7 +295,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
         WalBatch startBatch = new();
         lock (_state.Gate)
         {
-            startBatch.Add(WalRecordType.SegmentStart, 0, _state.RecordedOldestSegment, _tail.PreviousSegmentSealChecksum, 0, []);
+            startBatch.AddRecord(WalRecordType.SegmentStart, 0, _state.RecordedOldestSegment, _tail.PreviousSegmentSealChecksum, 0, []);
             // Skip groups that exist only through an unwritten release. They can appear after the space for this block was computed.
             foreach (WalGroupIndex group in _state.Groups.Values.Where(group => !group.HasOnlyUnwrittenRelease))
                 startBatch.AddGroupStartRecord(group);

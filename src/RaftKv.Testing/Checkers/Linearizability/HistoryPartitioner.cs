@@ -6,34 +6,34 @@ namespace RaftKv.Testing.Checkers;
 internal static class HistoryPartitioner
 {
     public static IEnumerable<List<TimedCall<TCall, TAnswer>>> Split<TCall, TAnswer>(
-        IEnumerable<TimedCall<TCall, TAnswer>> history, Func<TCall, IEnumerable<string>> parts)
+        IEnumerable<TimedCall<TCall, TAnswer>> history, Func<TCall, IEnumerable<string>> getStateParts)
     {
-        SortedDictionary<string, string> parents = new(StringComparer.Ordinal);
+        SortedDictionary<string, string> unionFindParents = new(StringComparer.Ordinal);
         List<(TimedCall<TCall, TAnswer> Call, string Part)> calls = [];
         List<List<TimedCall<TCall, TAnswer>>> singleCallPartitions = [];
         foreach (TimedCall<TCall, TAnswer> call in history)
         {
             string? firstPart = null;
-            foreach (string part in parts(call.Call))
+            foreach (string part in getStateParts(call.Call))
             {
-                parents.TryAdd(part, part);
+                unionFindParents.TryAdd(part, part);
                 firstPart ??= part;
-                parents[FindRoot(parents, part)] = FindRoot(parents, firstPart);
+                unionFindParents[FindRoot(unionFindParents, part)] = FindRoot(unionFindParents, firstPart);
             }
             if (firstPart is not null)
                 calls.Add((call, firstPart));
             else
                 singleCallPartitions.Add([call]);
         }
-        return calls.GroupBy(call => FindRoot(parents, call.Part), call => call.Call, StringComparer.Ordinal)
+        return calls.GroupBy(call => FindRoot(unionFindParents, call.Part), call => call.Call, StringComparer.Ordinal)
             .Select(group => group.ToList()).Concat(singleCallPartitions);
     }
 
-    private static string FindRoot(SortedDictionary<string, string> parents, string part)
+    private static string FindRoot(SortedDictionary<string, string> unionFindParents, string part)
     {
-        while (parents[part] is var parent && parent != part)
+        while (unionFindParents[part] is var parent && parent != part)
         {
-            parents[part] = parents[parent];
+            unionFindParents[part] = unionFindParents[parent];
             part = parent;
         }
         return part;

@@ -151,7 +151,7 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
 
     private void BuildEventList()
     {
-        List<CallEventNode> entries = [];
+        List<CallEventNode> eventNodes = [];
         foreach (int callIndex in Enumerable.Range(0, _calls.Length).OrderBy(callIndex => _calls[callIndex].Started))
         {
             if (_calls[callIndex].IsPending)
@@ -161,16 +161,17 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
             }
             CallEventNode startEvent = new(callIndex, isEnd: false);
             startEvent.MatchingEvent = new CallEventNode(callIndex, isEnd: true) { MatchingEvent = startEvent };
-            entries.Add(startEvent);
-            entries.Add(startEvent.MatchingEvent);
+            eventNodes.Add(startEvent);
+            eventNodes.Add(startEvent.MatchingEvent);
         }
         CallEventNode lastNode = _eventListHead;
         // Starts sort before ends, so a call that begins when another ends overlaps it.
-        foreach (CallEventNode entry in entries.OrderBy(entry => entry.IsEnd ? _calls[entry.CallIndex].Ended : _calls[entry.CallIndex].Started)
-            .ThenBy(entry => entry.IsEnd))
+        foreach (CallEventNode eventNode in eventNodes.OrderBy(
+            eventNode => eventNode.IsEnd ? _calls[eventNode.CallIndex].Ended : _calls[eventNode.CallIndex].Started)
+            .ThenBy(eventNode => eventNode.IsEnd))
         {
-            (lastNode.Next, entry.Previous) = (entry, lastNode);
-            lastNode = entry;
+            (lastNode.Next, eventNode.Previous) = (eventNode, lastNode);
+            lastNode = eventNode;
         }
     }
 

@@ -7,14 +7,14 @@ namespace RaftKv.Testing.Network;
 public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapshotSink
 {
     private readonly Lock _lock = new();
-    private readonly TaskCompletionSource<string?> _endReasonSource = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<string?> _fetchCompletion = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly List<long> _startOffsets = [];
     private byte[] _expectedBuffer = [];
     private SnapshotDescription? _description;
     private SnapshotHolding _receivedPrefix = held ?? default;
 
     /// <summary>Completes with null when the snapshot is complete, or with the reason for the failure. Ending twice is an error.</summary>
-    public Task<string?> Ended => _endReasonSource.Task;
+    public Task<string?> Ended => _fetchCompletion.Task;
 
     /// <summary>The offsets at which deliveries began, in order.</summary>
     public IReadOnlyList<long> Begins
@@ -109,13 +109,13 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
 
     private void ThrowIfEnded()
     {
-        if (_endReasonSource.Task.IsCompleted)
+        if (_fetchCompletion.Task.IsCompleted)
             throw new TransportFaultException("The transport called the snapshot sink after the fetch had ended.");
     }
 
     private void EndFetch(string? reason)
     {
-        if (!_endReasonSource.TrySetResult(reason))
+        if (!_fetchCompletion.TrySetResult(reason))
             throw new TransportFaultException("The transport reported the end of a snapshot fetch twice.");
     }
 }

@@ -37,16 +37,16 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
     /// <param name="destination">The buffer to fill completely.</param>
     public static void Fill(long id, long offset, Span<byte> destination)
     {
-        Span<byte> numberBytes = stackalloc byte[sizeof(long)];
+        Span<byte> blockMarkerBytes = stackalloc byte[sizeof(long)];
         while (destination.Length > 0)
         {
             int blockOffset = (int)(offset % BlockBytes);
             int count = Math.Min(destination.Length, BlockBytes - blockOffset);
             PatternBlock.AsSpan(blockOffset, count).CopyTo(destination);
             // Each block begins with its own number, so that no two are equal.
-            BinaryPrimitives.WriteInt64LittleEndian(numberBytes, offset / BlockBytes * 31 + id);
-            for (int i = blockOffset; i < numberBytes.Length && i - blockOffset < count; i++)
-                destination[i - blockOffset] = numberBytes[i];
+            BinaryPrimitives.WriteInt64LittleEndian(blockMarkerBytes, offset / BlockBytes * 31 + id);
+            for (int i = blockOffset; i < blockMarkerBytes.Length && i - blockOffset < count; i++)
+                destination[i - blockOffset] = blockMarkerBytes[i];
             destination = destination[count..];
             offset += count;
         }

@@ -27,10 +27,10 @@ public sealed class TransportConformance
         ["Messages_to_strangers_are_dropped"] = conformance => conformance.TestUnknownPeers(),
         ["Threads_may_send_side_by_side"] = conformance => conformance.TestConcurrentSends(),
         ["Progress_reaches_every_peer_with_its_group"] = conformance => conformance.TestProgressReports(),
-        ["Notices_of_members_reach_whom_they_are_sent_to"] = conformance => conformance.TestMemberNotices(),
-        ["Notices_about_damaged_logs_reach_whom_they_are_sent_to"] = conformance => conformance.TestRepairNotices(),
+        ["Notices_of_members_reach_whom_they_are_sent_to"] = conformance => conformance.TestConfigurationAnnouncements(),
+        ["Notices_about_damaged_logs_reach_whom_they_are_sent_to"] = conformance => conformance.TestLogRepairMessages(),
         ["Datagrams_reach_whom_they_are_sent_to"] = conformance => conformance.TestDatagrams(),
-        ["Notices_about_slices_of_states_reach_whom_they_are_sent_to"] = conformance => conformance.TestAttestations(),
+        ["Notices_about_slices_of_states_reach_whom_they_are_sent_to"] = conformance => conformance.TestConsistencyChecks(),
         ["A_peer_that_does_not_run_is_reported_and_nothing_blocks"] = conformance => conformance.TestStoppedPeer(),
         ["A_peer_that_comes_back_is_reached_again"] = conformance => conformance.TestReconnect(),
         ["A_peer_that_takes_nothing_does_not_hold_up_others"] = conformance => conformance.TestBlockedPeer(),
@@ -144,23 +144,23 @@ public sealed class TransportConformance
                 && reportedIndex.Value <= appliedIndex + 100;
     }
 
-    private async Task TestMemberNotices()
+    private async Task TestConfigurationAnnouncements()
     {
         await StartAllAsync().ConfigureAwait(false);
-        MemberNotice notice = new(Group, new LogIndex(12), true, new Configuration([Node1, Node3]));
+        MemberNotice announcement = new(Group, new LogIndex(12), true, new Configuration([Node1, Node3]));
         await WaitUntilAsync(
-            () => _recorders[Node2].Notices.Any(item => item.From == Node1 && item.Notice.Index == notice.Index
-                && item.Notice.Configuration.Voters.SequenceEqual(notice.Configuration.Voters)),
+            () => _recorders[Node2].Notices.Any(item => item.From == Node1 && item.Notice.Index == announcement.Index
+                && item.Notice.Configuration.Voters.SequenceEqual(announcement.Configuration.Voters)),
             "the notice arrives",
             () =>
             {
-                _transports[Node1].SendMembers(Node2, notice);
+                _transports[Node1].SendMembers(Node2, announcement);
                 _transports[Node1].Flush();
             }).ConfigureAwait(false);
         Require(_recorders[Node3].Notices.IsEmpty, "no other member receives the notice");
     }
 
-    private async Task TestRepairNotices()
+    private async Task TestLogRepairMessages()
     {
         await StartAllAsync().ConfigureAwait(false);
         LogHole hole = new(new LogIndex(5), new LogIndex(6), new LogPosition(new Term(2), new LogIndex(7)));
@@ -197,7 +197,7 @@ public sealed class TransportConformance
         Require(_recorders[Node3].Datagrams.IsEmpty, "no other member receives the datagram");
     }
 
-    private async Task TestAttestations()
+    private async Task TestConsistencyChecks()
     {
         await StartAllAsync().ConfigureAwait(false);
         LogPosition position = new(new Term(3), new LogIndex(9));
@@ -295,10 +295,11 @@ public sealed class TransportConformance
         {
             PatternSnapshotSource source = CreateSnapshotSource(length);
             await StartAllAsync(source).ConfigureAwait(false);
-            PatternSnapshotSink sink = FetchSnapshot(Group);
+            PatternSnapshotSink sink = StartSnapshotFetch(Group);
             await ExpectFetchEndAsync(sink, null).ConfigureAwait(false);
             Require(
-                sink.Holding.Bytes == length && sink.Description!.Position == Position(10), "the whole snapshot and its log position are received");
+                sink.Holding.Bytes == length
+                    && sink.Description!.Position == CreateLogPosition(10), "the whole snapshot and its log position are received");
             await WaitUntilAsync(() => source.Open == 0, "the snapshot is closed").ConfigureAwait(false);
             foreach (NodeId member in _transports.Keys.ToList())
                 await StopAsync(member).ConfigureAwait(false);
@@ -308,7 +309,7 @@ public sealed class TransportConformance
     private async Task TestConcurrentSnapshots()
     {
         await StartAllAsync(CreateSnapshotSource(2_000_000)).ConfigureAwait(false);
-        PatternSnapshotSink[] sinks = [FetchSnapshot(Group), FetchSnapshot(default), FetchSnapshot(new GroupId(8))];
+        PatternSnapshotSink[] sinks = [StartSnapshotFetch(Group), StartSnapshotFetch(default), StartSnapshotFetch(new GroupId(8))];
         foreach (PatternSnapshotSink sink in sinks)
             await ExpectFetchEndAsync(sink, null).ConfigureAwait(false);
     }
@@ -317,11 +318,14 @@ public sealed class TransportConformance
     {
         PatternSnapshotSource source = CreateSnapshotSource(3_000_000);
         await StartAllAsync(source).ConfigureAwait(false);
-        PatternSnapshotSink firstSink = new() { Writing = end => _ = end > 2_000_000 ? throw new TransportFaultException("full") : end };
-        FetchSnapshot(Group, firstSink);
+        PatternSnapshotSink firstSink = new()
+        {
+            Writing = endOffset => _ = endOffset > 2_000_000 ? throw new TransportFaultException("full") : endOffset,
+        };
+        StartSnapshotFetch(Group, firstSink);
         await ExpectFetchEndAsync(firstSink, "full").ConfigureAwait(false);
         PatternSnapshotSink secondSink = new(firstSink.Holding);
-        FetchSnapshot(Group, secondSink);
+        StartSnapshotFetch(Group, secondSink);
         await ExpectFetchEndAsync(secondSink, null).ConfigureAwait(false);
         Require(secondSink.Begins is [> 1_000_000], "the transfer resumes instead of restarting");
         Require(source.Opened == 1, "the snapshot was kept open");
@@ -333,14 +337,14 @@ public sealed class TransportConformance
         PatternSnapshotSink sink = new();
         using SemaphoreSlim pausedSignal = new(0);
         using SemaphoreSlim resumeSignal = new(0);
-        sink.Writing = end =>
+        sink.Writing = endOffset =>
         {
-            if (end <= 1_000_000 || sink.Begins.Count > 1)
+            if (endOffset <= 1_000_000 || sink.Begins.Count > 1)
                 return;
             pausedSignal.Release();
             resumeSignal.Wait();
         };
-        FetchSnapshot(Group, sink);
+        StartSnapshotFetch(Group, sink);
         if (!await pausedSignal.WaitAsync(WaitTimeout).ConfigureAwait(false))
             throw new TransportFaultException("Timed out waiting for the first megabyte of the snapshot.");
         Task stopTask = StopAsync(Node2);
@@ -354,10 +358,10 @@ public sealed class TransportConformance
     {
         await StartAllAsync(CreateSnapshotSource(1)).ConfigureAwait(false);
         PatternSnapshotSink sink = new();
-        _transports[Node1].FetchSnapshot(Group, new SnapshotOrder(Node2, Position(11), WithoutState: false), sink);
+        _transports[Node1].FetchSnapshot(Group, new SnapshotOrder(Node2, CreateLogPosition(11), WithoutState: false), sink);
         await ExpectFetchEndAsync(sink, "2").ConfigureAwait(false);
         PatternSnapshotSink noSourceSink = new();
-        _transports[Node1].FetchSnapshot(Group, new SnapshotOrder(Node3, Position(1), WithoutState: false), noSourceSink);
+        _transports[Node1].FetchSnapshot(Group, new SnapshotOrder(Node3, CreateLogPosition(1), WithoutState: false), noSourceSink);
         await ExpectFetchEndAsync(noSourceSink, "3").ConfigureAwait(false);
     }
 
@@ -366,7 +370,7 @@ public sealed class TransportConformance
         PatternSnapshotSource source = CreateSnapshotSource(3_000_000);
         source.Reading = offset => _ = offset > 0 ? throw new IOException("bad sector") : offset;
         await StartAllAsync(source).ConfigureAwait(false);
-        await ExpectFetchEndAsync(FetchSnapshot(Group), "bad sector").ConfigureAwait(false);
+        await ExpectFetchEndAsync(StartSnapshotFetch(Group), "bad sector").ConfigureAwait(false);
         await WaitUntilAsync(() => source.Open == 0, "the snapshot is closed").ConfigureAwait(false);
     }
 
@@ -374,21 +378,21 @@ public sealed class TransportConformance
     {
         PatternSnapshotSource source = CreateSnapshotSource(long.MaxValue / 2);
         await StartAllAsync(source).ConfigureAwait(false);
-        PatternSnapshotSink firstSink = FetchSnapshot(Group);
+        PatternSnapshotSink firstSink = StartSnapshotFetch(Group);
         await WaitUntilAsync(() => firstSink.Begins.Count > 0, "the first fetch has started").ConfigureAwait(false);
-        PatternSnapshotSink secondSink = FetchSnapshot(Group);
+        PatternSnapshotSink secondSink = StartSnapshotFetch(Group);
         await ExpectFetchEndAsync(firstSink, "").ConfigureAwait(false);
         await WaitUntilAsync(() => secondSink.Begins.Count > 0, "the second fetch has started").ConfigureAwait(false);
         _transports[Node1].StopFetching(Group);
         await ExpectFetchEndAsync(secondSink, "").ConfigureAwait(false);
-        PatternSnapshotSink thirdSink = FetchSnapshot(Group);
+        PatternSnapshotSink thirdSink = StartSnapshotFetch(Group);
         await StopAsync(Node1).ConfigureAwait(false);
         await ExpectFetchEndAsync(thirdSink, "").ConfigureAwait(false);
     }
 
-    private static PatternSnapshotSource CreateSnapshotSource(long length) => new(3, Position(10), length);
+    private static PatternSnapshotSource CreateSnapshotSource(long length) => new(3, CreateLogPosition(10), length);
 
-    private static LogPosition Position(long index) => new(new Term(2), new LogIndex(index));
+    private static LogPosition CreateLogPosition(long index) => new(new Term(2), new LogIndex(index));
 
     private static Heartbeat NewHeartbeat(NodeId from, NodeId to, long round) =>
         new() { Header = new(Group, from, to, new Term(1)), Commit = LogIndex.Zero, Round = round };
@@ -396,9 +400,9 @@ public sealed class TransportConformance
     private static AppendRequest NewAppendRequest(NodeId from, NodeId to, byte[] payload) => new()
     {
         Header = new(Group, from, to, new Term(2)),
-        Previous = Position(9),
+        Previous = CreateLogPosition(9),
         Commit = LogIndex.Zero,
-        Entries = new Entry[] { new(Position(10), EntryKind.Command, payload) },
+        Entries = new Entry[] { new(CreateLogPosition(10), EntryKind.Command, payload) },
     };
 
     private static ReadOnlySpan<byte> PayloadOf(AppendRequest message) => message.Entries.Span[0].Payload.Span;
@@ -409,13 +413,13 @@ public sealed class TransportConformance
             throw new TransportFaultException($"Expected that {description}.");
     }
 
-    private static async Task WaitUntilAsync(Func<bool> condition, string description, Action? retry = null)
+    private static async Task WaitUntilAsync(Func<bool> condition, string description, Action? resend = null)
     {
         using CancellationTokenSource deadline = new(WaitTimeout, TimeProvider.System);
         using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(5), TimeProvider.System);
         while (!condition())
         {
-            retry?.Invoke();
+            resend?.Invoke();
             try
             {
                 await timer.WaitForNextTickAsync(deadline.Token).ConfigureAwait(false);
@@ -428,11 +432,13 @@ public sealed class TransportConformance
     }
 
     // Expects the fetch to fail with a reason that contains the given text, or to succeed if the text is null.
-    private static async Task ExpectFetchEndAsync(PatternSnapshotSink sink, string? reason)
+    private static async Task ExpectFetchEndAsync(PatternSnapshotSink sink, string? expectedFailureText)
     {
         string? failureReason = await sink.Ended.WaitAsync(WaitTimeout, TimeProvider.System).ConfigureAwait(false);
-        bool isExpected = reason is null ? failureReason is null : failureReason?.Contains(reason, StringComparison.Ordinal) == true;
-        Require(isExpected, $"a fetch ends with \"{reason}\" (it ended with \"{failureReason}\")");
+        bool isExpected = expectedFailureText is null
+            ? failureReason is null
+            : failureReason?.Contains(expectedFailureText, StringComparison.Ordinal) == true;
+        Require(isExpected, $"a fetch ends with \"{expectedFailureText}\" (it ended with \"{failureReason}\")");
     }
 
     private async Task StartAllAsync(ISnapshotSource? node2Snapshots = null)
@@ -464,15 +470,15 @@ public sealed class TransportConformance
         _transports[message.From].Flush();
     }
 
-    private PatternSnapshotSink FetchSnapshot(GroupId group)
+    private PatternSnapshotSink StartSnapshotFetch(GroupId group)
     {
         PatternSnapshotSink sink = new();
-        FetchSnapshot(group, sink);
+        StartSnapshotFetch(group, sink);
         return sink;
     }
 
-    private void FetchSnapshot(GroupId group, PatternSnapshotSink sink) =>
-        _transports[Node1].FetchSnapshot(group, new SnapshotOrder(Node2, Position(5), WithoutState: false), sink);
+    private void StartSnapshotFetch(GroupId group, PatternSnapshotSink sink) =>
+        _transports[Node1].FetchSnapshot(group, new SnapshotOrder(Node2, CreateLogPosition(5), WithoutState: false), sink);
 
     private async Task ExpectDeliveryAsync(NodeId from, NodeId to)
     {

@@ -6,7 +6,7 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Testing.Network;
 
 /// <summary>The link from one member to another: a bounded queue and the task that drains it. Messages are dropped when the queue is full.</summary>
-internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport from, NodeId to)
+internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport senderTransport, NodeId peerId)
 {
     private const int QueueCapacity = 4096;
 
@@ -20,15 +20,16 @@ internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport from, No
         MessageCodec.Write(message, encodedMessage);
         if (MessageCodec.TryRead(encodedMessage.WrittenSpan, out Message? decodedMessage) != OperationStatus.Done)
             throw new TransportFaultException("An encoded message could not be decoded.");
-        bool isQueued = _queue.Writer.TryWrite((member, stoppingToken) => member.Receiver.ReceiveAsync([decodedMessage!], stoppingToken));
+        bool isQueued = _queue.Writer.TryWrite(
+            (peerTransport, stoppingToken) => peerTransport.Receiver.ReceiveAsync([decodedMessage!], stoppingToken));
         if (!isQueued)
-            from.Receiver.PeerUnreachable(to);
+            senderTransport.Receiver.PeerUnreachable(peerId);
     }
 
     /// <summary>Queues a notice other than a Raft message. It is dropped if the queue is full.</summary>
-    public void EnqueueNotification(Action<MemoryTransport> deliver) => _queue.Writer.TryWrite((member, _) =>
+    public void EnqueueNotification(Action<MemoryTransport> deliver) => _queue.Writer.TryWrite((peerTransport, _) =>
     {
-        deliver(member);
+        deliver(peerTransport);
         return ValueTask.CompletedTask;
     });
 
@@ -49,10 +50,10 @@ internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport from, No
             await foreach (Func<MemoryTransport, CancellationToken, ValueTask> deliver
                 in _queue.Reader.ReadAllAsync(stoppingToken).ConfigureAwait(false))
             {
-                if (network.FindReachable(from.Self, to) is { } member)
-                    await deliver(member, stoppingToken).ConfigureAwait(false);
+                if (network.FindReachable(senderTransport.Self, peerId) is { } peerTransport)
+                    await deliver(peerTransport, stoppingToken).ConfigureAwait(false);
                 else
-                    from.Receiver.PeerUnreachable(to);
+                    senderTransport.Receiver.PeerUnreachable(peerId);
             }
         }
         catch (OperationCanceledException)

@@ -12,7 +12,7 @@ namespace RaftKv.Testing.Network;
 /// <param name="time">The clock. Default <see cref="TimeProvider.System"/>.</param>
 public sealed class MemoryNetwork(TimeProvider? time = null)
 {
-    private readonly ConcurrentDictionary<NodeId, MemoryTransport> _members = new();
+    private readonly ConcurrentDictionary<NodeId, MemoryTransport> _transportsByMember = new();
     private readonly ConcurrentDictionary<(NodeId From, NodeId To), bool> _cutLinks = new();
 
     /// <summary>A placeholder address for a member.</summary>
@@ -23,7 +23,7 @@ public sealed class MemoryNetwork(TimeProvider? time = null)
     {
         ArgumentNullException.ThrowIfNull(receiver);
         MemoryTransport transport = new(this, member, receiver, snapshots, time ?? TimeProvider.System);
-        return _members.TryAdd(member, transport)
+        return _transportsByMember.TryAdd(member, transport)
             ? transport
             : throw new ArgumentException($"Member {member} is already open.", nameof(member));
     }
@@ -36,11 +36,13 @@ public sealed class MemoryNetwork(TimeProvider? time = null)
 
     internal bool IsCut(NodeId from, NodeId to) => _cutLinks.ContainsKey((from, to));
 
-    internal void Close(MemoryTransport transport) => _members.TryRemove(KeyValuePair.Create(transport.Self, transport));
+    internal void RemoveTransport(MemoryTransport transport) => _transportsByMember.TryRemove(KeyValuePair.Create(transport.Self, transport));
 
     // Returns the receiver's transport if it is open, has the sender as a peer, and is reachable.
     internal MemoryTransport? FindReachable(NodeId from, NodeId to) =>
-        !_cutLinks.ContainsKey((from, to)) && _members.TryGetValue(to, out MemoryTransport? member) && member.IsPeer(from) ? member : null;
+        !_cutLinks.ContainsKey((from, to)) && _transportsByMember.TryGetValue(to, out MemoryTransport? peerTransport) && peerTransport.IsPeer(from)
+            ? peerTransport
+            : null;
 
     internal MemoryTransport? FindMutuallyReachable(NodeId from, NodeId to) => _cutLinks.ContainsKey((to, from)) ? null : FindReachable(from, to);
 }

@@ -5,7 +5,7 @@ namespace RaftKv.Testing.Network;
 
 /// <summary>One snapshot fetch over a <see cref="MemoryNetwork"/>. Like the real transport, it resumes after interruptions.</summary>
 internal sealed class MemorySnapshotFetch(
-    MemoryNetwork network, MemoryTransport to, GroupId group, SnapshotOrder request, ISnapshotSink sink, TimeProvider timeProvider)
+    MemoryNetwork network, MemoryTransport receiverTransport, GroupId group, SnapshotOrder request, ISnapshotSink sink, TimeProvider timeProvider)
 {
     private const int ChunkBytes = 64 * 1024;
 
@@ -16,23 +16,23 @@ internal sealed class MemorySnapshotFetch(
 
     public async Task RunAsync(CancellationToken stoppingToken)
     {
-        string? reason;
+        string? failureReason;
         try
         {
             _receivedPrefix = sink.Held ?? default;
-            reason = await FetchAsync(stoppingToken).ConfigureAwait(false);
+            failureReason = await FetchAsync(stoppingToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
-            reason = "the fetch was cancelled";
+            failureReason = "the fetch was cancelled";
         }
         catch (Exception e)
         {
             // The sink threw.
-            reason = e.Message;
+            failureReason = e.Message;
         }
-        if (reason is not null)
-            sink.Abort(reason);
+        if (failureReason is not null)
+            sink.Abort(failureReason);
     }
 
     // Returns null on success, or the reason for the failure.
@@ -42,11 +42,11 @@ internal sealed class MemorySnapshotFetch(
         while (timeProvider.GetElapsedTime(lastProgressAt) < StallTimeout)
         {
             long bytesBefore = _receivedPrefix.Bytes;
-            if (network.FindMutuallyReachable(to.Self, request.From) is { } member)
+            if (network.FindMutuallyReachable(receiverTransport.Self, request.From) is { } senderTransport)
             {
-                (bool isFinished, string? reason) = TransferSnapshot(member, stoppingToken);
+                (bool isFinished, string? failureReason) = TransferSnapshot(senderTransport, stoppingToken);
                 if (isFinished)
-                    return reason;
+                    return failureReason;
             }
             if (_receivedPrefix.Bytes > bytesBefore)
                 lastProgressAt = timeProvider.GetTimestamp();
@@ -55,12 +55,12 @@ internal sealed class MemorySnapshotFetch(
         return $"nothing has come for {StallTimeout}";
     }
 
-    private (bool IsFinished, string? Reason) TransferSnapshot(MemoryTransport member, CancellationToken stoppingToken)
+    private (bool IsFinished, string? Reason) TransferSnapshot(MemoryTransport senderTransport, CancellationToken stoppingToken)
     {
         SnapshotDescription? description;
         try
         {
-            description = member.Snapshots.Open(to.Self, group, request.AtLeast, _receivedPrefix);
+            description = senderTransport.Snapshots.Open(receiverTransport.Self, group, request.AtLeast, _receivedPrefix);
         }
         catch (Exception e)
         {
@@ -72,29 +72,29 @@ internal sealed class MemorySnapshotFetch(
             _receivedPrefix = new SnapshotHolding(description.Id, 0);
         sink.Begin(description, _receivedPrefix.Bytes);
         byte[] chunk = new byte[ChunkBytes];
-        while (network.FindMutuallyReachable(to.Self, request.From) == member)
+        while (network.FindMutuallyReachable(receiverTransport.Self, request.From) == senderTransport)
         {
             stoppingToken.ThrowIfCancellationRequested();
-            int? count;
+            int? bytesRead;
             try
             {
-                count = member.Snapshots.Read(to.Self, group, description.Id, _receivedPrefix.Bytes, chunk);
+                bytesRead = senderTransport.Snapshots.Read(receiverTransport.Self, group, description.Id, _receivedPrefix.Bytes, chunk);
             }
             catch (Exception e)
             {
-                member.Snapshots.Close(to.Self, group);
+                senderTransport.Snapshots.Close(receiverTransport.Self, group);
                 return (true, $"member {request.From} refused: its state cannot be read: {e.Message}");
             }
-            if (count is null)
+            if (bytesRead is null)
                 return (false, null);
-            if (count == 0)
+            if (bytesRead == 0)
             {
                 sink.Complete();
-                member.Snapshots.Close(to.Self, group);
+                senderTransport.Snapshots.Close(receiverTransport.Self, group);
                 return (true, null);
             }
-            sink.Write(_receivedPrefix.Bytes, chunk.AsSpan(0, count.Value));
-            _receivedPrefix = _receivedPrefix with { Bytes = _receivedPrefix.Bytes + count.Value };
+            sink.Write(_receivedPrefix.Bytes, chunk.AsSpan(0, bytesRead.Value));
+            _receivedPrefix = _receivedPrefix with { Bytes = _receivedPrefix.Bytes + bytesRead.Value };
         }
         return (false, null);
     }

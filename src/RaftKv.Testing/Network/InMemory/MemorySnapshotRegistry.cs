@@ -18,7 +18,7 @@ internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvid
     {
         lock (_lock)
         {
-            CloseUnused();
+            CloseIdleSnapshots();
             if (_openSnapshots.TryGetValue((peer, group), out (ISnapshotReader Reader, long UsedAt) openSnapshot))
             {
                 SnapshotDescription description = openSnapshot.Reader.Description;
@@ -65,7 +65,7 @@ internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvid
         }
     }
 
-    private void CloseUnused()
+    private void CloseIdleSnapshots()
     {
         foreach (((NodeId peer, GroupId group), (_, long usedAt)) in _openSnapshots.ToList())
         {

@@ -164,7 +164,7 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
     /// <summary>Removes the member from the network, and cancels its pending sends and fetches.</summary>
     public async ValueTask DisposeAsync()
     {
-        _network.Close(this);
+        _network.RemoveTransport(this);
         Task[] tasks;
         lock (_lock)
         {

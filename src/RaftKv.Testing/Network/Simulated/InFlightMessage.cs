@@ -8,7 +8,7 @@ internal sealed class InFlightMessage
     private byte[] _bytes = new byte[256];
     private int _length;
 
-    public InFlightMessage(Action<InFlightMessage> arrive) => ArrivalCallback = () => arrive(this);
+    public InFlightMessage(Action<InFlightMessage> onArrival) => ArrivalCallback = () => onArrival(this);
 
     public NodeId From { get; private set; }
 
@@ -19,7 +19,7 @@ internal sealed class InFlightMessage
     /// <summary>The arrival callback. It is created once, so that scheduling a message allocates nothing.</summary>
     public Action ArrivalCallback { get; }
 
-    public void Fill(NodeId from, NodeId to, ReadOnlySpan<byte> bytes)
+    public void SetContent(NodeId from, NodeId to, ReadOnlySpan<byte> bytes)
     {
         (From, To, _length) = (from, to, bytes.Length);
         if (_bytes.Length < _length)

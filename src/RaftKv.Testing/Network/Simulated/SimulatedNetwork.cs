@@ -28,13 +28,14 @@ public sealed class SimulatedNetwork
     private readonly ArrayBufferWriter<byte> _encodeBuffer = new(1024);
     private readonly Stack<InFlightMessage> _messagePool = new();
 
-    internal SimulatedNetwork(VirtualTimeEventQueue events, SplittableRandom random, TraceHash trace, Func<NodeId, ISimulatedNetworkMember> member)
+    internal SimulatedNetwork(
+        VirtualTimeEventQueue events, SplittableRandom random, TraceHash traceHash, Func<NodeId, ISimulatedNetworkMember> member)
     {
         _events = events;
         _random = random;
-        _traceHash = trace;
+        _traceHash = traceHash;
         _getMember = member;
-        OpenSnapshots = new SimulatedSnapshotRegistry(events);
+        SnapshotRegistry = new SimulatedSnapshotRegistry(events);
         BandwidthLimiter = new LinkBandwidthLimiter(events);
     }
 
@@ -133,10 +134,10 @@ public sealed class SimulatedNetwork
         {
             if (DropAtRandom())
                 continue;
-            if (!_messagePool.TryPop(out InFlightMessage? packet))
-                packet = new InFlightMessage(HandleArrival);
-            packet.Fill(message.From, message.To, bytes);
-            _events.ScheduleAfter(queueDelayMicros + RandomDelayMicros(), packet.ArrivalCallback);
+            if (!_messagePool.TryPop(out InFlightMessage? inFlightMessage))
+                inFlightMessage = new InFlightMessage(HandleArrival);
+            inFlightMessage.SetContent(message.From, message.To, bytes);
+            _events.ScheduleAfter(queueDelayMicros + RandomDelayMicros(), inFlightMessage.ArrivalCallback);
         }
     }
 
@@ -158,7 +159,7 @@ public sealed class SimulatedNetwork
         Transmit(from, to, () => _getMember(to).PostInput(notice.Group, new RepairHeardInput(from, notice)));
     }
 
-    internal void SendAttestation(NodeId from, NodeId to, AttestationNotice notice)
+    internal void SendConsistencyCheck(NodeId from, NodeId to, AttestationNotice notice)
     {
         _traceHash.Add(_events.NowMicros, from.Value, to.Value, notice.Position.Index.Value);
         Transmit(from, to, () => _getMember(to).PostInput(notice.Group, new AttestationHeardInput(from, notice)));
@@ -193,17 +194,17 @@ public sealed class SimulatedNetwork
     {
         foreach ((NodeId To, GroupId Group) key in _snapshotFetches.Keys.Where(key => key.To == member).ToList())
             _snapshotFetches.Remove(key);
-        OpenSnapshots.RemoveSnapshotsOf(member);
+        SnapshotRegistry.RemoveSnapshotsOf(member);
     }
 
-    internal SimulatedSnapshotRegistry OpenSnapshots { get; }
+    internal SimulatedSnapshotRegistry SnapshotRegistry { get; }
 
-    internal bool IsActive(SimulatedSnapshotFetch fetch) =>
+    internal bool IsFetchActive(SimulatedSnapshotFetch fetch) =>
         _snapshotFetches.TryGetValue((fetch.Receiver, fetch.Group), out SimulatedSnapshotFetch? activeFetch) && activeFetch == fetch;
 
     internal void OnFetchEnded(SimulatedSnapshotFetch fetch)
     {
-        if (IsActive(fetch))
+        if (IsFetchActive(fetch))
             _snapshotFetches.Remove((fetch.Receiver, fetch.Group));
     }
 
@@ -244,7 +245,7 @@ public sealed class SimulatedNetwork
     }
 
     private bool InvolvesRestrictedMember(NodeId from, NodeId to) =>
-        SinglePeerRestriction is { } quarantine && (from == quarantine.Member || to == quarantine.Member);
+        SinglePeerRestriction is { } restriction && (from == restriction.Member || to == restriction.Member);
 
     private int RandomDeliveryCount() => _random.Chance(Faults.RepeatChance) ? 2 : 1;
 
@@ -278,13 +279,13 @@ public sealed class SimulatedNetwork
             onArrival();
     }
 
-    private void HandleArrival(InFlightMessage packet)
+    private void HandleArrival(InFlightMessage inFlightMessage)
     {
-        if (TryDeferOnCloggedLink(packet.From, packet.To, packet.ArrivalCallback))
+        if (TryDeferOnCloggedLink(inFlightMessage.From, inFlightMessage.To, inFlightMessage.ArrivalCallback))
             return;
-        if (CheckLinkAndCountDelivery(packet.From, packet.To))
-            Deliver(packet);
-        _messagePool.Push(packet);
+        if (CheckLinkAndCountDelivery(inFlightMessage.From, inFlightMessage.To))
+            Deliver(inFlightMessage);
+        _messagePool.Push(inFlightMessage);
     }
 
     private bool TryDeferOnCloggedLink(NodeId from, NodeId to, Action onArrival)
@@ -299,8 +300,8 @@ public sealed class SimulatedNetwork
     // A message in flight is lost if its link is cut, as on a broken connection.
     private bool CheckLinkAndCountDelivery(NodeId from, NodeId to)
     {
-        bool isLinkUp = SinglePeerRestriction is { } quarantine && InvolvesRestrictedMember(from, to)
-            ? from == quarantine.Only || to == quarantine.Only
+        bool isLinkUp = SinglePeerRestriction is { } restriction && InvolvesRestrictedMember(from, to)
+            ? from == restriction.Only || to == restriction.Only
             : _cutLinks.Count == 0 || !_cutLinks.Contains((from, to));
         Delivered += isLinkUp ? 1 : 0;
         Lost += isLinkUp ? 0 : 1;
@@ -315,9 +316,9 @@ public sealed class SimulatedNetwork
         _ = MessageCodec.TryRead(bytes, out _);
     }
 
-    private void Deliver(InFlightMessage packet)
+    private void Deliver(InFlightMessage inFlightMessage)
     {
-        if (MessageCodec.TryRead(packet.Bytes, out Message? message) != OperationStatus.Done)
+        if (MessageCodec.TryRead(inFlightMessage.Bytes, out Message? message) != OperationStatus.Done)
             throw new SimulationException("An encoded message could not be decoded.");
         _getMember(message!.To).Receive(message);
     }

@@ -49,10 +49,10 @@ internal sealed class SimulatedSnapshotFetch(
     private void Connect() => SimulateRoundTrip(bytes: 0, () =>
     {
         if (!network.TryRunOnSnapshotSource(request.From, OpenSnapshot))
-            Retry();
+            RetryOrAbort();
     });
 
-    private void Retry()
+    private void RetryOrAbort()
     {
         if (events.NowMicros - _lastProgressMicros >= Math.Max(UnreachableTimeoutMicros, _lastProgressMicros - _startedAtMicros))
             Abort($"member {request.From} has been away for as long as the transfer had run");
@@ -62,7 +62,7 @@ internal sealed class SimulatedSnapshotFetch(
 
     private void OpenSnapshot(ISimulatedNetworkMember source)
     {
-        ISnapshotReader? existingReader = network.OpenSnapshots.Find(request.From, Receiver, Group);
+        ISnapshotReader? existingReader = network.SnapshotRegistry.Find(request.From, Receiver, Group);
         if (existingReader is not null && existingReader.Description.Id == _snapshotId
             && existingReader.Description.Position.Index >= request.AtLeast.Index)
         {
@@ -70,21 +70,21 @@ internal sealed class SimulatedSnapshotFetch(
             return;
         }
         bool isWaitingForOpen = true;
-        bool TryEndWaitForOpen() => Interlocked.Exchange(ref isWaitingForOpen, false) && network.IsActive(this);
-        void Fail()
+        bool TryEndWaitForOpen() => Interlocked.Exchange(ref isWaitingForOpen, false) && network.IsFetchActive(this);
+        void OnOpenFailed()
         {
             if (TryEndWaitForOpen())
-                Retry();
+                RetryOrAbort();
         }
-        events.ScheduleAfter(OpenTimeoutMicros, Fail);
-        source.OpenSnapshot(Group, request.AtLeast, opened => OnOpened(opened, TryEndWaitForOpen()), Fail);
+        events.ScheduleAfter(OpenTimeoutMicros, OnOpenFailed);
+        source.OpenSnapshot(Group, request.AtLeast, openedReader => OnOpened(openedReader, TryEndWaitForOpen()), OnOpenFailed);
     }
 
     private void OnOpened(ISnapshotReader? reader, bool isWaitingForOpen)
     {
         if (isWaitingForOpen && reader is not null && network.MaySendSnapshot?.Invoke(request.From, Receiver) != false)
         {
-            network.OpenSnapshots.Add(request.From, Receiver, Group, reader);
+            network.SnapshotRegistry.Add(request.From, Receiver, Group, reader);
             BeginTransfer(reader.Description);
             return;
         }
@@ -105,13 +105,13 @@ internal sealed class SimulatedSnapshotFetch(
     private void FetchNextChunk() => SimulateRoundTrip(ChunkBytes, () =>
     {
         byte[] chunk = new byte[ChunkBytes];
-        int? count = null;
+        int? bytesRead = null;
         string? refusalReason = null;
         network.TryRunOnSnapshotSource(request.From, _ =>
         {
             try
             {
-                count = network.OpenSnapshots.Find(request.From, Receiver, Group)?.Read(_receivedBytes, chunk);
+                bytesRead = network.SnapshotRegistry.Find(request.From, Receiver, Group)?.Read(_receivedBytes, chunk);
             }
             catch (Exception e) when (e is OperationCanceledException or StorageCorruptException)
             {
@@ -120,16 +120,16 @@ internal sealed class SimulatedSnapshotFetch(
         });
         if (refusalReason is not null)
         {
-            network.OpenSnapshots.Close(request.From, Receiver, Group);
+            network.SnapshotRegistry.Close(request.From, Receiver, Group);
             Abort($"member {request.From} refused: {refusalReason}");
             return;
         }
-        if (count is null)
+        if (bytesRead is null)
             OnDisconnected();
-        else if (count == 0)
+        else if (bytesRead == 0)
             Complete();
         else
-            WriteChunk(chunk.AsMemory(0, count.Value));
+            WriteChunk(chunk.AsMemory(0, bytesRead.Value));
     });
 
     private void WriteChunk(ReadOnlyMemory<byte> chunk)
@@ -151,8 +151,8 @@ internal sealed class SimulatedSnapshotFetch(
         });
         if (!isAccepted)
             network.TryRunOnSnapshotSource(
-                request.From, _ => (network.OpenSnapshots.Find(request.From, Receiver, Group) as IVerifiableSnapshot)?.Verify());
-        network.OpenSnapshots.Close(request.From, Receiver, Group);
+                request.From, _ => (network.SnapshotRegistry.Find(request.From, Receiver, Group) as IVerifiableSnapshot)?.Verify());
+        network.SnapshotRegistry.Close(request.From, Receiver, Group);
     }
 
     private void OnDisconnected()
@@ -168,7 +168,7 @@ internal sealed class SimulatedSnapshotFetch(
 
     private Action WrapWithActiveCheck(Action work) => () =>
     {
-        if (network.IsActive(this))
+        if (network.IsFetchActive(this))
             work();
     };
 }

@@ -63,7 +63,7 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
                 CorruptStateMachineFile(node, number);
                 return true;
             case "logrot" when node.UsesCustomLogStore:
-                CorruptLogStore(node, number);
+                CorruptCustomLogStore(node, number);
                 return true;
             case "logrot":
                 CorruptLog(node, plan, number);
@@ -83,13 +83,13 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
     }
 
     // Flips a bit in the next command before it is applied. The log stays correct, but the member's state diverges.
-    private void CorruptNextCommand(SimulatedNode node, long bit) => node.CommandCorruptor = command =>
+    private void CorruptNextCommand(SimulatedNode node, long bitIndex) => node.CommandCorruptor = command =>
     {
         if (command.Payload.IsEmpty || node.CorruptionBlockingActionCount > 0 || !faultTracker.TryMarkDiverged(node.Id, command.Position.Index))
             return command;
         node.CommandCorruptor = null;
         byte[] bytes = command.Payload.ToArray();
-        bytes[bit / 8 % bytes.Length] ^= (byte)(1 << (int)(bit % 8));
+        bytes[bitIndex / 8 % bytes.Length] ^= (byte)(1 << (int)(bitIndex % 8));
         cluster.TraceEvent(node.Id, "applies something else at", command.Position.Index.Value);
         return new Command(command.Position, bytes, command.Format);
     };
@@ -97,11 +97,11 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
     // Flips a bit of the log before its last batch.
     private void CorruptLog(SimulatedNode node, DiskFaultPlan plan, long offset)
     {
-        List<(string File, long Bytes)> ranges = [.. RangesBeforeLastBatch(node, plan)];
-        if (ranges.Sum(part => part.Bytes) is not (> 0 and var bytes) || !faultTracker.TryMarkDamaged(node.Id))
+        List<(string File, long Bytes)> detectableRanges = [.. RangesBeforeLastBatch(node, plan)];
+        if (detectableRanges.Sum(part => part.Bytes) is not (> 0 and var totalBytes) || !faultTracker.TryMarkDamaged(node.Id))
             return;
-        offset %= bytes;
-        foreach ((string file, long length) in ranges)
+        offset %= totalBytes;
+        foreach ((string file, long length) in detectableRanges)
         {
             if (offset < length)
             {
@@ -113,7 +113,7 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
     }
 
     // Flips a bit in the log store's file. At its next start, the store silently loses every flush from that point on.
-    private void CorruptLogStore(SimulatedNode node, long offset)
+    private void CorruptCustomLogStore(SimulatedNode node, long offset)
     {
         (long startOffset, long endOffset) = SimulatedLogStore.DetectableDamageRange(node.Disk.CopyWithOnlyFlushedData());
         if (endOffset > startOffset && faultTracker.TryMarkDamaged(node.Id))

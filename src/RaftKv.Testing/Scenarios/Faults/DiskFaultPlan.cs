@@ -49,7 +49,7 @@ internal sealed class DiskFaultPlan
         return fault;
     }
 
-    public void Clear()
+    public void CancelScheduledFaults()
     {
         (CrashAtOperation, StoreOperationsUntilCrash, StoreFlushesUntilCrash, FailsNextFlush, FailsNextWrite) = (0, 0, 0, false, false);
         (ShouldDamageNextStoreWrite, ShouldDamageNextLogWrite) = (null, null);
@@ -62,16 +62,16 @@ internal sealed class DiskFaultPlan
     private DiskFault ChooseFault(DiskOperation operation)
     {
         bool isWrite = operation.Kind == DiskOperationKind.Write;
-        bool isLog = operation.Path.StartsWith(LogPathPrefix, StringComparison.Ordinal);
-        if (isWrite && isLog)
+        bool isLogFile = operation.Path.StartsWith(LogPathPrefix, StringComparison.Ordinal);
+        if (isWrite && isLogFile)
             RecordLogWrite(operation);
         if (operation.Number != 0 && operation.Number == CrashAtOperation)
             return DiskFault.Crash;
-        bool isStore = operation.Path.StartsWith(StorePathPrefix, StringComparison.Ordinal);
-        if (isStore && StoreOperationsUntilCrash > 0 && --StoreOperationsUntilCrash == 0)
+        bool isStoreFile = operation.Path.StartsWith(StorePathPrefix, StringComparison.Ordinal);
+        if (isStoreFile && StoreOperationsUntilCrash > 0 && --StoreOperationsUntilCrash == 0)
             return DiskFault.Crash;
         bool isFlush = operation.Kind == DiskOperationKind.Flush;
-        if (isStore && isFlush && StoreFlushesUntilCrash > 0 && --StoreFlushesUntilCrash == 0)
+        if (isStoreFile && isFlush && StoreFlushesUntilCrash > 0 && --StoreFlushesUntilCrash == 0)
             return DiskFault.Crash;
         if (FailsNextFlush && isFlush)
         {
@@ -85,9 +85,9 @@ internal sealed class DiskFaultPlan
             FailsNextWrite = false;
             return DiskFault.Fail;
         }
-        if (isLog)
+        if (isLogFile)
             return ChooseLogFault(operation);
-        if (ShouldDamageNextStoreWrite is not { } mayDamage || !isStore)
+        if (ShouldDamageNextStoreWrite is not { } mayDamage || !isStoreFile)
             return DiskFault.None;
         ShouldDamageNextStoreWrite = null;
         return !mayDamage() ? DiskFault.None : MisdirectsStoreWrite ? DiskFault.Stray : DiskFault.Lose;

@@ -71,25 +71,25 @@ internal sealed class FaultInjector
     private readonly SimulatedCluster _cluster;
     private readonly FaultTracker _faultTracker;
     private readonly DataDamageInjector _damageInjector;
-    private readonly MembershipStepRunner _membershipSteps;
+    private readonly MembershipStepRunner _membershipStepRunner;
     private readonly GracefulRestarter _restarter;
     private readonly Func<int, LogFormatRange> _formatsOfBuild;
-    private readonly List<DiskFaultPlan> _diskPlans = [];
+    private readonly List<DiskFaultPlan> _diskFaultPlans = [];
 
     // The newest build that was installed on any member. The final healing upgrades all members to it.
     private int _newestInstalledBuild;
 
     public FaultInjector(
-        SimulatedCluster cluster, FaultTracker faultTracker, Func<int, LogFormatRange> formatsOfBuild, Func<SimulatedNode, Task> drain)
+        SimulatedCluster cluster, FaultTracker faultTracker, Func<int, LogFormatRange> formatsOfBuild, Func<SimulatedNode, Task> drainApplication)
     {
         _cluster = cluster;
         _formatsOfBuild = formatsOfBuild;
         _faultTracker = faultTracker;
         _damageInjector = new DataDamageInjector(cluster, faultTracker);
-        _membershipSteps = new MembershipStepRunner(cluster, faultTracker);
-        _restarter = new GracefulRestarter(cluster, drain, CancelCrashesAndStart);
+        _membershipStepRunner = new MembershipStepRunner(cluster, faultTracker);
+        _restarter = new GracefulRestarter(cluster, drainApplication, CancelCrashesAndStart);
         _newestInstalledBuild = SimulatedBuildCatalog.BuildNumberOf(cluster.Options.Formats);
-        GetDiskPlan(cluster.Nodes[0]);
+        GetDiskFaultPlan(cluster.Nodes[0]);
     }
 
     /// <summary>Whether a newer log format was ever requested.</summary>
@@ -103,20 +103,20 @@ internal sealed class FaultInjector
     public void RunStep(string step)
     {
         string[] parts = step.Split(' ', StringSplitOptions.RemoveEmptyEntries);
-        long[] numbers = [.. parts.Skip(1).Select(number => long.Parse(number, CultureInfo.InvariantCulture))];
-        switch (parts[0], numbers)
+        long[] arguments = [.. parts.Skip(1).Select(number => long.Parse(number, CultureInfo.InvariantCulture))];
+        switch (parts[0], arguments)
         {
             case ("mend", []):
                 _cluster.Network.Heal();
                 break;
             case ("come", []):
-                _membershipSteps.AddMember();
+                _membershipStepRunner.AddMember();
                 break;
             case ("learner", []):
-                _membershipSteps.AddMember(asLearner: true);
+                _membershipStepRunner.AddMember(asLearner: true);
                 break;
             case ("witness", []):
-                _membershipSteps.AddWitness();
+                _membershipStepRunner.AddWitness();
                 break;
             case ("activate", []):
                 ActivateNewestLogFormat();
@@ -138,10 +138,10 @@ internal sealed class FaultInjector
             case ("cut", [var from, var to]):
                 _cluster.Network.Cut(new NodeId(from), new NodeId(to));
                 break;
-            case ("reject", [var first, var other]) when IsMember(first) && IsMember(other):
+            case ("reject", [var first, var other]) when NodeExists(first) && NodeExists(other):
                 _cluster.Network.RejectConnections(new NodeId(first), new NodeId(other));
                 break;
-            case ("refuse", [var member, var peer]) when IsMember(member):
+            case ("refuse", [var member, var peer]) when NodeExists(member):
                 GetNode(member).PostInput(new PeerGoneInput(new NodeId(peer)));
                 break;
             case ("narrow" or "bandwidth", [var member, var bytesPerSecond]):
@@ -150,11 +150,11 @@ internal sealed class FaultInjector
             case ("clog", [var from, var to]):
                 _cluster.Network.Clog(new NodeId(from), new NodeId(to));
                 break;
-            case (var verb, [var member]) when IsMember(member):
-                ApplyStepToMember(verb, GetNode(member), GetDiskPlan(GetNode(member)));
+            case (var verb, [var member]) when NodeExists(member):
+                ApplyStepToMember(verb, GetNode(member), GetDiskFaultPlan(GetNode(member)));
                 break;
-            case (var verb, [var member, var number]) when IsMember(member):
-                ApplyStepToMember(verb, GetNode(member), GetDiskPlan(GetNode(member)), number);
+            case (var verb, [var member, var number]) when NodeExists(member):
+                ApplyStepToMember(verb, GetNode(member), GetDiskFaultPlan(GetNode(member)), number);
                 break;
             case (_, [> 0 and var absentMemberId, ..]) when absentMemberId > _cluster.Options.Members:
                 break;
@@ -167,14 +167,14 @@ internal sealed class FaultInjector
     public void ActivateNewestLogFormat()
     {
         WasFormatActivationRequested = true;
-        _membershipSteps.ActivateNewestLogFormat();
+        _membershipStepRunner.ActivateNewestLogFormat();
     }
 
     /// <summary>Clears all faults of a member, and makes sure that it runs the newest build.</summary>
     /// <remarks>An <c>installpower</c> fault stays armed, because most snapshots are sent when absent members return.</remarks>
     public void HealAndUpgrade(SimulatedNode node)
     {
-        GetDiskPlan(node).Clear();
+        GetDiskFaultPlan(node).CancelScheduledFaults();
         node.CommandCorruptor = null;
         node.Disk.CapacityBytes = long.MaxValue;
         node.Conditions.TickMicros = _cluster.Options.TickMicros;
@@ -184,7 +184,7 @@ internal sealed class FaultInjector
         node.EndHang();
         node.Resume();
         InstallBuild(node, _newestInstalledBuild);
-        Start(node);
+        StartNode(node);
     }
 
     private static NetworkFaults CreateNetworkFaults(
@@ -198,11 +198,11 @@ internal sealed class FaultInjector
     };
 
     // A step for a member that was never added does nothing.
-    private bool IsMember(long memberId) => memberId >= 1 && memberId <= _cluster.Nodes.Count;
+    private bool NodeExists(long memberId) => memberId >= 1 && memberId <= _cluster.Nodes.Count;
 
     private SimulatedNode GetNode(long memberId) => _cluster.Node(new NodeId(memberId));
 
-    private void ApplyStepToMember(string verb, SimulatedNode node, DiskFaultPlan diskPlan)
+    private void ApplyStepToMember(string verb, SimulatedNode node, DiskFaultPlan diskFaultPlan)
     {
         switch (verb)
         {
@@ -249,32 +249,32 @@ internal sealed class FaultInjector
                 node.Disk.CapacityBytes = verb == "fill" ? node.Disk.UsedBytes : long.MaxValue;
                 break;
             case "flushfails":
-                diskPlan.FailsNextFlush = true;
+                diskFaultPlan.FailsNextFlush = true;
                 break;
             case "writefails":
-                diskPlan.FailsNextWrite = true;
+                diskFaultPlan.FailsNextWrite = true;
                 break;
             case "crash" or "kill" or "stop" or "transfer":
                 break;
             default:
-                if (!_damageInjector.TryRunStep(verb, node, diskPlan) && !_membershipSteps.TryRunMemberStep(verb, node.Id))
+                if (!_damageInjector.TryRunStep(verb, node, diskFaultPlan) && !_membershipStepRunner.TryRunMemberStep(verb, node.Id))
                     throw new FormatException($"'{verb} {node.Id}' is not a valid fault.");
                 break;
         }
     }
 
-    private void ApplyStepToMember(string verb, SimulatedNode node, DiskFaultPlan diskPlan, long number)
+    private void ApplyStepToMember(string verb, SimulatedNode node, DiskFaultPlan diskFaultPlan, long number)
     {
         switch (verb)
         {
             case "power":
-                diskPlan.CrashAtOperation = node.Disk.Operations + number;
+                diskFaultPlan.CrashAtOperation = node.Disk.Operations + number;
                 break;
             case "storepower":
-                diskPlan.StoreOperationsUntilCrash = number;
+                diskFaultPlan.StoreOperationsUntilCrash = number;
                 break;
             case "flushpower":
-                diskPlan.StoreFlushesUntilCrash = number;
+                diskFaultPlan.StoreFlushesUntilCrash = number;
                 break;
             case "clock":
                 node.Conditions.TickMicros = _cluster.Options.TickMicros * number / 100;
@@ -298,7 +298,7 @@ internal sealed class FaultInjector
                 node.Conditions.DiskMicrosMax = number;
                 break;
             default:
-                if (_damageInjector.TryRunStep(verb, node, diskPlan, number))
+                if (_damageInjector.TryRunStep(verb, node, diskFaultPlan, number))
                     break;
                 throw new FormatException($"'{verb} {node.Id} {number}' is not a valid fault.");
         }
@@ -308,7 +308,7 @@ internal sealed class FaultInjector
     {
         foreach (SimulatedNode node in _cluster.Nodes)
             node.BeforeSnapshotInstall = null;
-        GetDiskPlan(installingNode).CrashAtOperation = installingNode.Disk.Operations + operationsUntilCrash;
+        GetDiskFaultPlan(installingNode).CrashAtOperation = installingNode.Disk.Operations + operationsUntilCrash;
         OnPowerCutDuringInstall?.Invoke(installingNode.Id);
     }
 
@@ -332,24 +332,24 @@ internal sealed class FaultInjector
         if (!node.IsUp || node.Formats == node.ProcessSupportedFormats)
             return;
         node.Kill();
-        Start(node);
+        StartNode(node);
     }
 
     // Starts a member, and cancels the power failures that were scheduled by operation count. One scheduled by flush count stays, because a start
     // performs few flushes.
     private void CancelCrashesAndStart(SimulatedNode node)
     {
-        DiskFaultPlan diskPlan = GetDiskPlan(node);
-        (diskPlan.CrashAtOperation, diskPlan.StoreOperationsUntilCrash) = (0, 0);
-        Start(node);
+        DiskFaultPlan diskFaultPlan = GetDiskFaultPlan(node);
+        (diskFaultPlan.CrashAtOperation, diskFaultPlan.StoreOperationsUntilCrash) = (0, 0);
+        StartNode(node);
     }
 
     // Like a supervisor, kills a faulted process before starting it again.
-    private void Start(SimulatedNode node)
+    private void StartNode(SimulatedNode node)
     {
         if (node.IsUp && !node.IsWorking)
             node.Kill();
-        _ = GetDiskPlan(node);
+        _ = GetDiskFaultPlan(node);
         try
         {
             node.Start();
@@ -363,14 +363,14 @@ internal sealed class FaultInjector
     }
 
     // Returns a disk's fault plan, and creates the plans for new members.
-    private DiskFaultPlan GetDiskPlan(SimulatedNode node)
+    private DiskFaultPlan GetDiskFaultPlan(SimulatedNode node)
     {
-        while (_diskPlans.Count < _cluster.Nodes.Count)
+        while (_diskFaultPlans.Count < _cluster.Nodes.Count)
         {
-            _diskPlans.Add(new DiskFaultPlan());
-            _cluster.Nodes[_diskPlans.Count - 1].Disk.Faults = _diskPlans[^1].NextFault;
+            _diskFaultPlans.Add(new DiskFaultPlan());
+            _cluster.Nodes[_diskFaultPlans.Count - 1].Disk.Faults = _diskFaultPlans[^1].NextFault;
         }
-        return _diskPlans[(int)node.Id.Value - 1];
+        return _diskFaultPlans[(int)node.Id.Value - 1];
     }
 
     /// <summary>Replaces a disk that prevents its member from working, as an operator would.</summary>
@@ -392,5 +392,5 @@ internal sealed class FaultInjector
     /// The failure. Corruption is expected only after injected damage, because a failed operation leaves the files intact.
     /// </param>
     public bool IsFailureExpected(SimulatedNode node, StorageException? reason) => _faultTracker.AreFilesDamaged(node.Id)
-        || (reason is not StorageCorruptException && (node.Disk.CapacityBytes != long.MaxValue || GetDiskPlan(node).HasEverFailedOperation));
+        || (reason is not StorageCorruptException && (node.Disk.CapacityBytes != long.MaxValue || GetDiskFaultPlan(node).HasEverFailedOperation));
 }

@@ -24,13 +24,13 @@ internal sealed class FaultTracker
     private readonly HashSet<NodeId> _membersWithLostDisk = [];
 
     // The members whose state machine applied a corrupted command, each with the first such index.
-    private readonly SortedDictionary<NodeId, LogIndex> _divergedAtIndex = [];
+    private readonly SortedDictionary<NodeId, LogIndex> _divergenceIndexByMember = [];
 
     // The members that are fetching a snapshot from a member whose state has diverged.
     private readonly SortedSet<NodeId> _membersFetchingDivergedState = [];
     private readonly SortedDictionary<NodeId, long> _divergenceChangeCounts = [];
     private readonly SortedSet<NodeId> _membersRequestedForRemoval = [];
-    private readonly SortedSet<NodeId> _allTimeMembers = [];
+    private readonly SortedSet<NodeId> _pastAndPresentMembers = [];
     private readonly List<(SimulatedMembership Request, SimulatedNode Node, long Boot)> _pendingMembershipChanges = [];
 
     // The members whose incarnation is in every voter's configuration, so that a replaced disk is detected.
@@ -45,24 +45,24 @@ internal sealed class FaultTracker
         _supportsSnapshots = cluster.Nodes[0].Machine is ISnapshotMachine;
         _comparesStates = _supportsSnapshots && cluster.Nodes[0].Machine is IAttestedMachine && cluster.Options.AttestationTicks > 0;
         _settledConfig = _latestConfig = new Configuration([.. cluster.Nodes.Select(node => node.Id)]);
-        _allTimeMembers.UnionWith(_settledConfig.Members());
+        _pastAndPresentMembers.UnionWith(_settledConfig.Members());
     }
 
     /// <summary>The members whose stored state was damaged or lost. They may refuse to work, but must never give wrong results.</summary>
     public IReadOnlyCollection<NodeId> DamagedMembers => _damagedMembers.Keys;
 
     /// <summary>Whether a member's stored state was damaged or lost, and the cluster has not accepted a new disk for it since.</summary>
-    public bool IsDamaged(NodeId member) => _damagedMembers.ContainsKey(member) || _divergedAtIndex.ContainsKey(member);
+    public bool IsDamaged(NodeId member) => _damagedMembers.ContainsKey(member) || _divergenceIndexByMember.ContainsKey(member);
 
     /// <summary>Whether the files on a member's current disk are damaged. A replacement disk starts out undamaged.</summary>
     public bool AreFilesDamaged(NodeId member) =>
-        (_damagedMembers.TryGetValue(member, out bool isDiskReplaced) && !isDiskReplaced) || _divergedAtIndex.ContainsKey(member);
+        (_damagedMembers.TryGetValue(member, out bool isDiskReplaced) && !isDiskReplaced) || _divergenceIndexByMember.ContainsKey(member);
 
     /// <summary>Whether a member's state has diverged through a corrupted command, and has not been repaired.</summary>
-    public bool IsDiverged(NodeId member) => _divergedAtIndex.ContainsKey(member);
+    public bool IsDiverged(NodeId member) => _divergenceIndexByMember.ContainsKey(member);
 
     /// <summary>Whether any member's state has diverged.</summary>
-    public bool IsAnyDiverged => _divergedAtIndex.Count > 0;
+    public bool IsAnyMemberDiverged => _divergenceIndexByMember.Count > 0;
 
     /// <summary>How often a member's state has diverged or been repaired.</summary>
     public long DivergenceChangeCount(NodeId member) => _divergenceChangeCounts.GetValueOrDefault(member);
@@ -113,7 +113,7 @@ internal sealed class FaultTracker
 
     /// <summary>A description of the damage.</summary>
     public string DamageDescription => string.Join(' ', _damagedMembers.Select(member => $"{member.Key}{(member.Value ? " (new disk)" : "")}")
-        .Concat(_divergedAtIndex.Select(member => $"{member.Key} (distorted at {member.Value})")));
+        .Concat(_divergenceIndexByMember.Select(member => $"{member.Key} (distorted at {member.Value})")));
 
     /// <summary>Whether a node is a member in the last settled configuration.</summary>
     public bool IsMember(NodeId node) => _settledConfig.IsMember(node);
@@ -127,7 +127,7 @@ internal sealed class FaultTracker
     /// <summary>
     /// Whether a node was a member in any settled configuration. A node whose addition was overwritten in the log may wrongly believe that it was.
     /// </summary>
-    public bool WasEverMember(NodeId node) => _allTimeMembers.Contains(node);
+    public bool WasEverMember(NodeId node) => _pastAndPresentMembers.Contains(node);
 
     /// <summary>The number of voters in the last settled configuration.</summary>
     public int VoterCount => _settledConfig.Voters.Length;
@@ -151,15 +151,15 @@ internal sealed class FaultTracker
             && _cluster.Nodes.Any(node => SimulatedBuildCatalog.SupportsStateComparison(SimulatedBuildCatalog.BuildNumberOf(node.Formats)));
         if (!isDetectable || ProtectedQuorum.Contains(member) || !IsDamageTolerated(member))
             return false;
-        if (_divergedAtIndex.TryAdd(member, index))
-            CountDivergenceChange(member);
+        if (_divergenceIndexByMember.TryAdd(member, index))
+            RecordDivergenceChange(member);
         return true;
     }
 
     /// <summary>Whether a member may send its snapshot to another. A snapshot of a diverged state makes its receiver diverge too.</summary>
     public bool MaySendSnapshot(NodeId from, NodeId to)
     {
-        if (!_divergedAtIndex.TryGetValue(from, out LogIndex index))
+        if (!_divergenceIndexByMember.TryGetValue(from, out LogIndex index))
             _membersFetchingDivergedState.Remove(to);
         else if (TryMarkDiverged(to, index))
             _membersFetchingDivergedState.Add(to);
@@ -172,7 +172,7 @@ internal sealed class FaultTracker
     public void OnSnapshotInstalled(NodeId member)
     {
         if (!_membersFetchingDivergedState.Remove(member))
-            MarkRepaired(member);
+            MarkDivergenceRepaired(member);
     }
 
     /// <summary>
@@ -181,8 +181,8 @@ internal sealed class FaultTracker
     public void OnRestarted(SimulatedNode node)
     {
         _membersFetchingDivergedState.Remove(node.Id);
-        if (_divergedAtIndex.TryGetValue(node.Id, out LogIndex index) && node.Machine!.Applied.Index < index)
-            MarkRepaired(node.Id);
+        if (_divergenceIndexByMember.TryGetValue(node.Id, out LogIndex index) && node.Machine!.Applied.Index < index)
+            MarkDivergenceRepaired(node.Id);
     }
 
     /// <summary>
@@ -197,7 +197,7 @@ internal sealed class FaultTracker
             return false;
         _damagedMembers[node.Id] = true;
         _membersWithLostDisk.Add(node.Id);
-        MarkRepaired(node.Id);
+        MarkDivergenceRepaired(node.Id);
         return true;
     }
 
@@ -249,7 +249,7 @@ internal sealed class FaultTracker
         if (!isSettled)
             return;
         (_settledConfig, _isMembershipChanging) = (config, false);
-        _allTimeMembers.UnionWith(config.Members());
+        _pastAndPresentMembers.UnionWith(config.Members());
         foreach (NodeId member in _damagedMembers.Keys.ToArray())
         {
             // A member is intact again once all voters have recorded its new disk. A voter without that record would refuse to vote for the member.
@@ -273,13 +273,13 @@ internal sealed class FaultTracker
     }
 
     /// <summary>Records that a member's state is correct again.</summary>
-    public void MarkRepaired(NodeId member)
+    public void MarkDivergenceRepaired(NodeId member)
     {
-        if (_divergedAtIndex.Remove(member))
-            CountDivergenceChange(member);
+        if (_divergenceIndexByMember.Remove(member))
+            RecordDivergenceChange(member);
     }
 
-    private void CountDivergenceChange(NodeId member) => _divergenceChangeCounts[member] = DivergenceChangeCount(member) + 1;
+    private void RecordDivergenceChange(NodeId member) => _divergenceChangeCounts[member] = DivergenceChangeCount(member) + 1;
 
     // Whether a voter's current disk holds the configuration. The leader's match index counts only if it refers to that disk.
     private bool HasReplicatedConfiguration(PeerStatus peer, RaftStatus status) =>

@@ -4,9 +4,9 @@ namespace RaftKv.Testing.Scenarios;
 
 /// <summary>Restarts a member as a deployment does: the application drains, the member stops, and a new process starts after a downtime.</summary>
 /// <param name="cluster">The cluster.</param>
-/// <param name="drain">Stops the application on a member.</param>
-/// <param name="start">Starts a member.</param>
-internal sealed class GracefulRestarter(SimulatedCluster cluster, Func<SimulatedNode, Task> drain, Action<SimulatedNode> start)
+/// <param name="drainApplication">Stops the application on a member.</param>
+/// <param name="startNode">Starts a member.</param>
+internal sealed class GracefulRestarter(SimulatedCluster cluster, Func<SimulatedNode, Task> drainApplication, Action<SimulatedNode> startNode)
 {
     private const long PollMicros = 10_000;
 
@@ -16,7 +16,7 @@ internal sealed class GracefulRestarter(SimulatedCluster cluster, Func<Simulated
         if (!node.IsWorking || node.IsPaused)
             return;
         long bootNumber = node.BootNumber;
-        Task drainTask = drain(node);
+        Task drainTask = drainApplication(node);
         PollUntil(node, bootNumber, () => drainTask.IsCompleted, () =>
         {
             drainTask.GetAwaiter().GetResult();
@@ -29,7 +29,7 @@ internal sealed class GracefulRestarter(SimulatedCluster cluster, Func<Simulated
     {
         node.Exit();
         long restartAtMicros = cluster.NowMicros + downtimeMicros;
-        PollUntil(node, node.BootNumber, () => cluster.NowMicros >= restartAtMicros, () => start(node));
+        PollUntil(node, node.BootNumber, () => cluster.NowMicros >= restartAtMicros, () => startNode(node));
     }
 
     private void PollUntil(SimulatedNode node, long bootNumber, Func<bool> condition, Action continuation) => cluster.Events.ScheduleAfter(

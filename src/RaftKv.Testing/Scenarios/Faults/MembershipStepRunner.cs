@@ -16,7 +16,7 @@ internal sealed class MembershipStepRunner(SimulatedCluster cluster, FaultTracke
     /// <summary>Starts a new node, and asks the leader to add it.</summary>
     public void AddMember(bool asLearner = false)
     {
-        if (!faultTracker.MayAddMember() || FindLeader() is not { } leader || NewNode(leader) is not { } node)
+        if (!faultTracker.MayAddMember() || FindLeader() is not { } leader || TryStartNewNode(leader) is not { } node)
             return;
         EndPoint address = SimulatedCluster.AddressOf(node.Id);
         RequestChange(leader, asLearner ? MembershipChange.AddLearner(node.Id, address) : MembershipChange.Add(node.Id, address), NodeId.None);
@@ -57,7 +57,7 @@ internal sealed class MembershipStepRunner(SimulatedCluster cluster, FaultTracke
                 return true;
             case "replace":
                 if (faultTracker.MayRemoveVoter(member, isReplaced: true) && FindLeader() is { } leaderForReplacement
-                    && NewNode(leaderForReplacement) is { } node)
+                    && TryStartNewNode(leaderForReplacement) is { } node)
                     RequestChange(leaderForReplacement, MembershipChange.Replace(member, node.Id, SimulatedCluster.AddressOf(node.Id)), member);
                 return true;
             case "demote":
@@ -77,7 +77,7 @@ internal sealed class MembershipStepRunner(SimulatedCluster cluster, FaultTracke
     private SimulatedNode? FindLeader() => cluster.Leader is { IsWorking: true, IsPaused: false } leader ? leader : null;
 
     // A new node runs the leader's build.
-    private SimulatedNode? NewNode(SimulatedNode leader) =>
+    private SimulatedNode? TryStartNewNode(SimulatedNode leader) =>
         cluster.Nodes.Count < cluster.Options.Members + NewNodesMax ? cluster.AddNode(leader.Formats) : null;
 
     private void RequestChange(SimulatedNode leader, MembershipChange change, NodeId leavingMember) =>

@@ -12,14 +12,14 @@ internal sealed class ResponseTrustTracker
     private readonly FaultTracker _faultTracker;
     private readonly SimulatedNode _node;
     private readonly long _divergenceChangesAtStart;
-    private readonly long _bootNumber;
+    private readonly long _bootNumberAtStart;
     private readonly bool _wasAwaitingRebuildAtStart;
     private readonly bool _wasCorrectAtStart;
 
     /// <summary>Starts tracking at the beginning of a call to a member.</summary>
     public ResponseTrustTracker(FaultTracker faultTracker, SimulatedNode node)
     {
-        (_faultTracker, _node, _divergenceChangesAtStart, _bootNumber, _wasAwaitingRebuildAtStart) =
+        (_faultTracker, _node, _divergenceChangesAtStart, _bootNumberAtStart, _wasAwaitingRebuildAtStart) =
             (faultTracker, node, faultTracker.DivergenceChangeCount(node.Id), node.BootNumber, node.IsAwaitingRebuild);
         _wasCorrectAtStart = !faultTracker.IsDiverged(node.Id);
     }
@@ -29,9 +29,9 @@ internal sealed class ResponseTrustTracker
 
     /// <summary>Call this when the member has responded.</summary>
     /// <exception cref="SimulationException">The member knew throughout the call that its state had diverged.</exception>
-    public void OnResponse()
+    public void CheckMemberMayRespond()
     {
-        if (_wasAwaitingRebuildAtStart && _node.IsAwaitingRebuild && _node.BootNumber == _bootNumber)
+        if (_wasAwaitingRebuildAtStart && _node.IsAwaitingRebuild && _node.BootNumber == _bootNumberAtStart)
             throw new SimulationException($"Member {_node.Id} served a request after it learned that its state differs from the majority's.");
     }
 }

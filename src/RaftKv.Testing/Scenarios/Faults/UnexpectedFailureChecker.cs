@@ -15,8 +15,8 @@ internal sealed class UnexpectedFailureChecker(SimulatedCluster cluster, FaultTr
     public void SubscribeToClusterEvents()
     {
         cluster.OnFaulted = OnFaulted;
-        cluster.SnapshotRejected = OnSnapshotRejected;
-        cluster.StateQuarantined = OnStateQuarantined;
+        cluster.OnSnapshotRejected = OnSnapshotRejected;
+        cluster.OnStateQuarantined = OnStateQuarantined;
         cluster.OnStateEvent = OnStateEvent;
     }
 

@@ -7,24 +7,24 @@ namespace RaftKv.Backups.Buckets;
 /// <remarks>The SDK's exception is never the inner exception, because it can quote the request and its signature.</remarks>
 internal static class BucketErrorMapper
 {
-    /// <param name="action">What failed, such as "Cannot list s3://bucket".</param>
+    /// <param name="messagePrefix">What failed, such as "Cannot list s3://bucket".</param>
     /// <param name="status">The HTTP status of the response.</param>
     /// <param name="code">The service's error code.</param>
-    public static Exception FromResponse(string action, int status, string? code) => (status, code) switch
+    public static Exception FromResponse(string messagePrefix, int status, string? code) => (status, code) switch
     {
-        (_, "NoSuchKey" or "BlobNotFound") => new FileNotFoundException($"{action}: the file does not exist."),
+        (_, "NoSuchKey" or "BlobNotFound") => new FileNotFoundException($"{messagePrefix}: the file does not exist."),
         (_, "InvalidObjectState" or "BlobArchived" or "BlobBeingRehydrated") => new InvalidDataException(
             $"it is in an archive tier ({code}). Rehydrate the file to read it, and exclude the backups from archiving lifecycle rules"),
-        (429 or 503, _) => new IOException($"{action}: the service is throttling requests or is unavailable ({status} {code})."),
-        (408 or (>= 500 and not 501), _) or (_, "RequestTimeout") => new IOException($"{action}: the service responded with {status} {code}."),
-        _ => new TargetRefusedException($"{action}: {DescribeErrorResponse(status, code)}"),
+        (429 or 503, _) => new IOException($"{messagePrefix}: the service is throttling requests or is unavailable ({status} {code})."),
+        (408 or (>= 500 and not 501), _) or (_, "RequestTimeout") => new IOException($"{messagePrefix}: the service responded with {status} {code}."),
+        _ => new TargetRefusedException($"{messagePrefix}: {DescribeErrorResponse(status, code)}"),
     };
 
     /// <summary>Translates a failure without a response, such as a broken connection or missing credentials.</summary>
-    public static IOException FromClientFailure(string action, Exception failure)
+    public static IOException FromClientFailure(string messagePrefix, Exception failure)
     {
         string causeMessage = UrlRedactor.RedactAllUrls(((failure as AggregateException)?.InnerException ?? failure).Message.ReplaceLineEndings(" "));
-        string message = $"{action}: {causeMessage.TrimEnd('.')}.";
+        string message = $"{messagePrefix}: {causeMessage.TrimEnd('.')}.";
         List<Exception> exceptionChain = [];
         for (Exception? exception = failure; exception is not null; exception = exception.InnerException)
             exceptionChain.Add(exception);

@@ -14,14 +14,14 @@ internal sealed class BucketRequest : IDisposable
     private const int NetworkBufferedBytesMax = 16 << 20;
 
     private readonly Lock _lock = new();
-    private readonly BackupProgressContext? _transferContext = BackupProgressContext.Current;
+    private readonly BackupProgressContext? _progressContext = BackupProgressContext.Current;
     private readonly CancellationTokenSource _timeoutSource;
     private readonly CancellationTokenSource _linkedSource;
     private bool _isDisposed;
 
-    public BucketRequest(TimeProvider time, CancellationToken cancellationToken)
+    public BucketRequest(TimeProvider timeProvider, CancellationToken cancellationToken)
     {
-        _timeoutSource = new CancellationTokenSource(IdleTimeMax, time);
+        _timeoutSource = new CancellationTokenSource(IdleTimeMax, timeProvider);
         _linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _timeoutSource.Token);
     }
 
@@ -58,7 +58,7 @@ internal sealed class BucketRequest : IDisposable
             _timeoutSource.CancelAfter(IdleTimeMax + transitTime);
 #pragma warning restore RS0030
         }
-        _transferContext?.ReportProgress(transitTime);
+        _progressContext?.ReportProgress(transitTime);
     }
 
     public void Dispose()

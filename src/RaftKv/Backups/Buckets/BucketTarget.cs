@@ -5,9 +5,9 @@ namespace RaftKv.Backups.Buckets;
 /// The SDKs retry throttled and failed requests. Writes are unconditional, because each name is used only once. A conditional write would fail on
 /// retry if its first attempt succeeded but the response was lost.
 /// </remarks>
-/// <param name="bucket">The bucket's URL for messages, without any secret.</param>
+/// <param name="bucketUrl">The bucket's URL for messages, without any secret.</param>
 /// <param name="prefix">The folder in the bucket; may be empty.</param>
-internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarget
+internal abstract class BucketTarget(string bucketUrl, string prefix) : IBackupTarget
 {
     // S3 needs parts of at least 5 MiB and allows 10,000 of them. R2 also needs parts of equal size, so the size is computed from the file's expected
     // length. The parts grow only if a file is much longer than expected, which allows files of 500 GB.
@@ -37,7 +37,8 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
     }
 
     public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) =>
-        RangeRequestStream.OpenAsync((offset, buffer, token) => ReadAsync(ObjectKeyPrefix + name, offset, buffer, token), cancellationToken);
+        RangeRequestStream.OpenAsync(
+            (offset, buffer, token) => ReadRangeWithRetriesAsync(ObjectKeyPrefix + name, offset, buffer, token), cancellationToken);
 
     public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
     {
@@ -57,7 +58,7 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
 
     public Task DeleteAsync(string name, CancellationToken cancellationToken) => DeleteObjectAsync(ObjectKeyPrefix + name, cancellationToken);
 
-    public override string ToString() => $"{bucket}/{ObjectKeyPrefix}".TrimEnd('/');
+    public override string ToString() => $"{bucketUrl}/{ObjectKeyPrefix}".TrimEnd('/');
 
     /// <summary>Stores an object with one request.</summary>
     protected abstract Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken);
@@ -80,7 +81,7 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
     /// <exception cref="FileNotFoundException">The object does not exist.</exception>
     /// <exception cref="InvalidDataException">The object is archived.</exception>
     /// <exception cref="IOException">The request failed for another reason.</exception>
-    protected async Task<T> SendWithTimeoutAsync<T>(string verb, Func<BucketRequest, Task<T>> send, CancellationToken cancellationToken)
+    protected async Task<T> SendWithTimeoutAsync<T>(string operationName, Func<BucketRequest, Task<T>> send, CancellationToken cancellationToken)
     {
         using BucketRequest request = new(TimeProvider, cancellationToken);
         try
@@ -92,12 +93,12 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
         catch (Exception failure)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            string action = $"Cannot {verb} {this}";
+            string messagePrefix = $"Cannot {operationName} {this}";
             if (request.HasTimedOut)
-                throw new IOException($"{action}: the service did not respond within {BucketRequest.IdleTimeMax.TotalSeconds} s.");
+                throw new IOException($"{messagePrefix}: the service did not respond within {BucketRequest.IdleTimeMax.TotalSeconds} s.");
             throw GetErrorResponse(failure) is var (status, code)
-                ? BucketErrorMapper.FromResponse(action, status, code)
-                : BucketErrorMapper.FromClientFailure(action, failure);
+                ? BucketErrorMapper.FromResponse(messagePrefix, status, code)
+                : BucketErrorMapper.FromClientFailure(messagePrefix, failure);
         }
     }
 
@@ -128,7 +129,8 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
         }
     }
 
-    private Task<long> ReadAsync(string key, long offset, Memory<byte> buffer, CancellationToken cancellationToken) => SendWithTimeoutAsync(
+    private Task<long> ReadRangeWithRetriesAsync(
+        string key, long offset, Memory<byte> buffer, CancellationToken cancellationToken) => SendWithTimeoutAsync(
         "read from",
         async request =>
         {

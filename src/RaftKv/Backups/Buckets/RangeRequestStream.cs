@@ -19,9 +19,9 @@ internal sealed class RangeRequestStream : Stream
     private int _prefetchDepth;
 
     private RangeRequestStream(
-        Func<long, Memory<byte>, CancellationToken, Task<long>> fetchRange, byte[] firstRange, long length, CancellationToken cancellationToken)
+        Func<long, Memory<byte>, CancellationToken, Task<long>> fetchRange, byte[] firstRangeBuffer, long length, CancellationToken cancellationToken)
     {
-        (_fetchRange, _buffer, _bufferedRange, Length) = (fetchRange, firstRange, (0, Math.Min(firstRange.Length, length)), length);
+        (_fetchRange, _buffer, _bufferedRange, Length) = (fetchRange, firstRangeBuffer, (0, Math.Min(firstRangeBuffer.Length, length)), length);
         _disposeCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
     }
 
@@ -40,9 +40,9 @@ internal sealed class RangeRequestStream : Stream
     public static async Task<Stream> OpenAsync(
         Func<long, Memory<byte>, CancellationToken, Task<long>> fetchRange, CancellationToken cancellationToken)
     {
-        byte[] firstRange = new byte[FirstRangeBytes];
+        byte[] firstRangeBuffer = new byte[FirstRangeBytes];
         return new RangeRequestStream(
-            fetchRange, firstRange, await fetchRange(0, firstRange, cancellationToken).ConfigureAwait(false), cancellationToken);
+            fetchRange, firstRangeBuffer, await fetchRange(0, firstRangeBuffer, cancellationToken).ConfigureAwait(false), cancellationToken);
     }
 
     public override int Read(Span<byte> buffer)

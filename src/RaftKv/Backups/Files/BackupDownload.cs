@@ -17,11 +17,11 @@ internal sealed class BackupDownload(IBackupTarget target, string name, BackupRe
 
     private readonly Lock _lock = new();
     private readonly Queue<ReadOnlyMemory<byte>> _prefetchedPieces = new();
-    private ExceptionDispatchInfo? _failure;
+    private ExceptionDispatchInfo? _readAheadFailure;
     private BackupReadAttempt? _attempt;
     private Stream? _file;
     private byte[] _buffer = [];
-    private long _offset;
+    private long _fileOffset;
     private bool _hasReaderStarted;
     private bool _isAtEndOfFile;
 
@@ -34,12 +34,13 @@ internal sealed class BackupDownload(IBackupTarget target, string name, BackupRe
         {
             try
             {
-                while (!_hasReaderStarted && !_isAtEndOfFile && _offset < ReadAheadBytesMax)
-                    _prefetchedPieces.Enqueue(FillBuffer(new byte[Math.Min(ReadAheadBytesMax - _offset, Math.Max(SmallPieceBytes, _offset))]));
+                while (!_hasReaderStarted && !_isAtEndOfFile && _fileOffset < ReadAheadBytesMax)
+                    _prefetchedPieces.Enqueue(
+                        FillBuffer(new byte[Math.Min(ReadAheadBytesMax - _fileOffset, Math.Max(SmallPieceBytes, _fileOffset))]));
             }
             catch (Exception e)
             {
-                _failure = ExceptionDispatchInfo.Capture(e);
+                _readAheadFailure = ExceptionDispatchInfo.Capture(e);
             }
         }
     }
@@ -51,7 +52,7 @@ internal sealed class BackupDownload(IBackupTarget target, string name, BackupRe
             _hasReaderStarted = true;
         while (_prefetchedPieces.TryDequeue(out ReadOnlyMemory<byte> piece))
             yield return piece;
-        _failure?.Throw();
+        _readAheadFailure?.Throw();
         for (bool isFirst = true; !_isAtEndOfFile; isFirst = false)
             yield return FillBuffer(isFirst ? new byte[PieceBytes] : _buffer);
     }
@@ -71,13 +72,13 @@ internal sealed class BackupDownload(IBackupTarget target, string name, BackupRe
         while (filledBytes < _buffer.Length && !_isAtEndOfFile)
         {
             int bytesRead = retryPolicy.RunWithRetries(
-                () => Read(_buffer, filledBytes), () => $"Cannot read {name} at offset {_offset}", cancellationToken);
-            (filledBytes, _offset, _isAtEndOfFile) = (filledBytes + bytesRead, _offset + bytesRead, bytesRead == 0);
+                () => ReadOnce(_buffer, filledBytes), () => $"Cannot read {name} at offset {_fileOffset}", cancellationToken);
+            (filledBytes, _fileOffset, _isAtEndOfFile) = (filledBytes + bytesRead, _fileOffset + bytesRead, bytesRead == 0);
         }
         return _buffer.AsMemory(0, filledBytes);
     }
 
-    private int Read(byte[] buffer, int start)
+    private int ReadOnce(byte[] buffer, int bufferOffset)
     {
         try
         {
@@ -85,10 +86,10 @@ internal sealed class BackupDownload(IBackupTarget target, string name, BackupRe
             if (_file is null)
             {
                 _file = _attempt.Open(target, name);
-                Skip(_file, _offset);
+                Skip(_file, _fileOffset);
             }
             Stream file = _file;
-            return _attempt.CallWithTimeout(() => file.Read(buffer, start, buffer.Length - start));
+            return _attempt.CallWithTimeout(() => file.Read(buffer, bufferOffset, buffer.Length - bufferOffset));
         }
         catch
         {

@@ -6,19 +6,19 @@ namespace RaftKv.Backups;
 internal static class BackupFileCodec
 {
     /// <inheritdoc cref="BackupFrameCodec.EncodeFrames"/>
-    public static IEnumerable<ReadOnlyMemory<byte>> Encode(string name, IEnumerable<ReadOnlyMemory<byte>> content, BackupKeyRing keys) =>
-        FileEncryptor.Encrypt(keys.Current, name, BackupFrameCodec.EncodeFrames(name, content));
+    public static IEnumerable<ReadOnlyMemory<byte>> Encode(string name, IEnumerable<ReadOnlyMemory<byte>> content, BackupKeyRing keyRing) =>
+        FileEncryptor.Encrypt(keyRing.Current, name, BackupFrameCodec.EncodeFrames(name, content));
 
     /// <summary>Returns a file's content in verified chunks. Each chunk is valid until the next is requested.</summary>
     /// <param name="name">The file's name.</param>
     /// <param name="file">The file's bytes.</param>
-    /// <param name="keys">The keys to choose from.</param>
+    /// <param name="keyRing">The keys to choose from.</param>
     /// <param name="onKeyId">Receives the ID of the file's key, or 0 for a plain file.</param>
     /// <exception cref="InvalidDataException">The file is truncated or damaged. The message includes the offset.</exception>
     /// <exception cref="RaftKvException">The file needs another key.</exception>
-    public static IEnumerable<ReadOnlyMemory<byte>> DecodeAndVerify(string name, Stream file, BackupKeyRing keys, Action<long>? onKeyId = null)
+    public static IEnumerable<ReadOnlyMemory<byte>> DecodeAndVerify(string name, Stream file, BackupKeyRing keyRing, Action<long>? onKeyId = null)
     {
-        using DecryptingStream decryptedStream = new(file, name, keys);
+        using DecryptingStream decryptedStream = new(file, name, keyRing);
         onKeyId?.Invoke(decryptedStream.KeyId);
         foreach (ReadOnlyMemory<byte> piece in BackupFrameCodec.ReadVerifiedPayloads(name, decryptedStream))
             yield return piece;

@@ -53,9 +53,9 @@ internal sealed class BackupHistory
     /// <summary>Returns the change files that are not on a side branch, oldest first.</summary>
     public BackupFileName[] MainBranchChangeFiles()
     {
-        HashSet<BackupFileName> mainChainFiles =
+        HashSet<BackupFileName> mainBranchFiles =
             [.. ChangeFiles.Reverse().DistinctBy(file => _treePositions[file.Id].Root).SelectMany(SelfAndAncestors)];
-        return [.. ChangeFiles.Where(mainChainFiles.Contains)];
+        return [.. ChangeFiles.Where(mainBranchFiles.Contains)];
     }
 
     /// <summary>Returns the full backups from which a change file can be restored, newest first.</summary>
@@ -69,11 +69,12 @@ internal sealed class BackupHistory
     /// <summary>Returns each restorable change file, oldest first, with the oldest full backup that it can be restored from.</summary>
     public IEnumerable<(BackupFileName Changes, BackupFileName Full)> RestorableFiles()
     {
-        Dictionary<long, BackupFileName> baseBackups = [];
+        Dictionary<long, BackupFileName> baseBackupsByChangeFileId = [];
         foreach (BackupFileName file in ChangeFiles)
         {
-            if (((ParentOf(file) is { } parent ? baseBackups.GetValueOrDefault(parent.Id) : null) ?? FullBackupOf(file)) is { } fullBackup)
-                yield return (file, baseBackups[file.Id] = fullBackup);
+            if (((ParentOf(file) is { } parent ? baseBackupsByChangeFileId.GetValueOrDefault(parent.Id) : null)
+                ?? FullBackupOf(file)) is { } fullBackup)
+                yield return (file, baseBackupsByChangeFileId[file.Id] = fullBackup);
         }
     }
 

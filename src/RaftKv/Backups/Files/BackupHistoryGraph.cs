@@ -5,12 +5,12 @@ internal sealed class BackupHistoryGraph
 {
     private readonly HistoryReplacementMarker[] _replacementMarkers;
 
-    public BackupHistoryGraph(IReadOnlyList<string> names)
+    public BackupHistoryGraph(IReadOnlyList<string> fileNames)
     {
-        _replacementMarkers = [.. names.Select(HistoryReplacementMarker.Parse).OfType<HistoryReplacementMarker>()];
+        _replacementMarkers = [.. fileNames.Select(HistoryReplacementMarker.Parse).OfType<HistoryReplacementMarker>()];
         Histories =
         [
-            .. names.Select(BackupFileName.Parse).OfType<BackupFileName>().GroupBy(static file => file.HistoryId)
+            .. fileNames.Select(BackupFileName.Parse).OfType<BackupFileName>().GroupBy(static file => file.HistoryId)
                 .Select(static files => new BackupHistory(files.Key, files)).Where(static history => history.ChangeFiles.Count > 0)
                 .OrderBy(history => SelfAndPredecessorIds(history.Id).Count).ThenBy(static history => history.NewestChangeFile.CapturedAt)
                 .ThenBy(static history => history.Id),
@@ -25,7 +25,7 @@ internal sealed class BackupHistoryGraph
     /// <summary>Whether another history has replaced the given one, and the given one has had no new file since.</summary>
     public bool IsReplaced(BackupHistory history) => history.ChangeFiles.Count > 0
         && Array.Exists(
-            _replacementMarkers, marker => (marker.PredecessorHistoryId, marker.PredecessorHeadId) == (history.Id, history.NewestChangeFile.Id)
+            _replacementMarkers, marker => (marker.PredecessorHistoryId, marker.PredecessorLastFileId) == (history.Id, history.NewestChangeFile.Id)
             && GetHistory(marker.HistoryId).ChangeFiles.Count > 0);
 
     /// <summary>Returns a history and the histories that it replaces, newest first.</summary>
@@ -38,7 +38,7 @@ internal sealed class BackupHistoryGraph
 
     /// <summary>Returns the last revision that has the same meaning in a history and in all its successors.</summary>
     public long LastRevisionBeforeFork(BackupHistory history) =>
-        _replacementMarkers.Where(marker => marker.PredecessorHistoryId == history.Id).Min(static marker => (long?)marker.SharedRevision)
+        _replacementMarkers.Where(marker => marker.PredecessorHistoryId == history.Id).Min(static marker => (long?)marker.LastSharedRevision)
             ?? long.MaxValue;
 
     /// <summary>
@@ -51,7 +51,7 @@ internal sealed class BackupHistoryGraph
             .Max(id => GetHistory(id).NewestChangeFile.Revision);
 
     /// <summary>Returns the replacement markers that a new history must still write in order to replace its origin.</summary>
-    public IEnumerable<HistoryReplacementMarker> MissingReplacementMarkers(ulong successorHistoryId, ulong originHistoryId, long sharedRevision)
+    public IEnumerable<HistoryReplacementMarker> MissingReplacementMarkers(ulong successorHistoryId, ulong originHistoryId, long lastSharedRevision)
     {
         HashSet<ulong> relatedHistoryIds = TransitiveClosure(
             originHistoryId, id => _replacementMarkers.Where(marker => marker.HistoryId == id || marker.PredecessorHistoryId == id)
@@ -61,7 +61,7 @@ internal sealed class BackupHistoryGraph
         bool isSingleLineage = lineage.Count(history => !IsReplaced(history)) <= 1;
         return lineage.Where(
             history => (isSingleLineage || history.Id == originHistoryId) && !SelfAndPredecessorIds(successorHistoryId).Contains(history.Id))
-            .Select(history => new HistoryReplacementMarker(successorHistoryId, history.Id, history.NewestChangeFile.Id, sharedRevision));
+            .Select(history => new HistoryReplacementMarker(successorHistoryId, history.Id, history.NewestChangeFile.Id, lastSharedRevision));
     }
 
     private static HashSet<ulong> TransitiveClosure(ulong startId, Func<ulong, IEnumerable<ulong>> getNeighbors)

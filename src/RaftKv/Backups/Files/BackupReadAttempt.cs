@@ -11,7 +11,7 @@ internal sealed class BackupReadAttempt : IDisposable
 {
     private readonly Lock _lock = new();
     private readonly bool _hasTimeout;
-    private readonly CancellationToken _cancellation;
+    private readonly CancellationToken _restoreCancellation;
     private readonly CancellationTokenSource _timeoutSource;
     private readonly CancellationTokenSource _linkedSource;
     private Task _callTask = Task.CompletedTask;
@@ -22,12 +22,13 @@ internal sealed class BackupReadAttempt : IDisposable
     /// <param name="cancellationToken">Cancels the restore.</param>
     public BackupReadAttempt(TimeProvider? clock, CancellationToken cancellationToken)
     {
-        (_hasTimeout, _cancellation) = (clock is not null, cancellationToken);
+        (_hasTimeout, _restoreCancellation) = (clock is not null, cancellationToken);
         _timeoutSource = new CancellationTokenSource(Timeout.InfiniteTimeSpan, clock ?? TimeProvider.System);
         _linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _timeoutSource.Token);
     }
 
-    public IReadOnlyList<string> List(IBackupTarget target) => CallWithTimeout(() => target.ListAsync(_linkedSource.Token).GetAwaiter().GetResult());
+    public IReadOnlyList<string> ListFileNames(IBackupTarget target) =>
+        CallWithTimeout(() => target.ListAsync(_linkedSource.Token).GetAwaiter().GetResult());
 
     /// <summary>Opens a file, which this attempt owns.</summary>
     public Stream Open(IBackupTarget target, string name) =>
@@ -36,7 +37,7 @@ internal sealed class BackupReadAttempt : IDisposable
     /// <summary>Runs a call that may block. If this method throws, the call may still be running.</summary>
     public T CallWithTimeout<T>(Func<T> call)
     {
-        _cancellation.ThrowIfCancellationRequested();
+        _restoreCancellation.ThrowIfCancellationRequested();
         if (!_hasTimeout)
             return call();
         T result = default!;
@@ -56,7 +57,7 @@ internal sealed class BackupReadAttempt : IDisposable
         }
         catch (Exception) when (_linkedSource.IsCancellationRequested)
         {
-            _cancellation.ThrowIfCancellationRequested();
+            _restoreCancellation.ThrowIfCancellationRequested();
             throw new IOException($"The backup target made no progress for {BucketRequest.IdleTimeMax.TotalSeconds} s.");
         }
         finally
@@ -84,13 +85,13 @@ internal sealed class BackupReadAttempt : IDisposable
     }
 
     // The timeout runs only during a call, because a prefetched file may be idle for a long time before the restore reads it.
-    private void SetCallInFlight(bool isWaiting)
+    private void SetCallInFlight(bool isInFlight)
     {
         lock (_lock)
         {
-            _isCallInFlight = isWaiting;
+            _isCallInFlight = isInFlight;
 #pragma warning disable RS0030 // The source has a TimeProvider.
-            _timeoutSource.CancelAfter(isWaiting ? BucketRequest.IdleTimeMax : Timeout.InfiniteTimeSpan);
+            _timeoutSource.CancelAfter(isInFlight ? BucketRequest.IdleTimeMax : Timeout.InfiniteTimeSpan);
 #pragma warning restore RS0030
         }
     }

@@ -66,7 +66,7 @@ internal sealed class BackupReader
     }
 
     /// <inheritdoc cref="BackupFileCodec.DecodeAndVerify" path="/*[not(self::param)]"/>
-    public IEnumerable<ReadOnlyMemory<byte>> Read(BackupFileName name)
+    public IEnumerable<ReadOnlyMemory<byte>> ReadFile(BackupFileName name)
     {
         using BackupDownload download = new(_target, name, _retryPolicy, _cancellation);
         foreach (ReadOnlyMemory<byte> piece in ReadVerified(name, download))
@@ -74,7 +74,7 @@ internal sealed class BackupReader
     }
 
     /// <summary>Returns the files in order, and reads the following ones in parallel. Read each content before you request the next file.</summary>
-    public IEnumerable<(BackupFileName Name, IEnumerable<ReadOnlyMemory<byte>> Content)> ReadAll(IReadOnlyList<BackupFileName> names)
+    public IEnumerable<(BackupFileName Name, IEnumerable<ReadOnlyMemory<byte>> Content)> ReadFiles(IReadOnlyList<BackupFileName> names)
     {
         using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(_cancellation);
         Queue<(BackupDownload Download, Task Ahead)> readAheadQueue = new();
@@ -106,20 +106,21 @@ internal sealed class BackupReader
         Scheduler.FromTimeProvider(timeProvider) is ThreadScheduler && target is not FolderBackupTarget ? TimeProvider.System : null;
 
     // Does not wait for the thread, which may hang in the target.
-    private static void CloseDownload((BackupDownload Download, Task Ahead) file) =>
-        _ = file.Ahead.ContinueWith(_ => file.Download.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+    private static void CloseDownload((BackupDownload Download, Task Ahead) readAhead) =>
+        _ = readAhead.Ahead.ContinueWith(
+            _ => readAhead.Download.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
 
     private IEnumerable<ReadOnlyMemory<byte>> ReadVerified(BackupFileName name, BackupDownload download)
     {
         using IEnumerator<ReadOnlyMemory<byte>> pieces = download.ReadPieces().GetEnumerator();
         using ChunkEnumeratorStream file = new(pieces);
-        foreach (ReadOnlyMemory<byte> piece in BackupFileCodec.DecodeAndVerify(name, file, DecryptionKeys, keyId => RecordKeyId(name, keyId)))
+        foreach (ReadOnlyMemory<byte> piece in BackupFileCodec.DecodeAndVerify(name, file, DecryptionKeys, keyId => OnKeyIdRead(name, keyId)))
             yield return piece;
     }
 
     // Accepts unencrypted files, so that encryption can be enabled for existing backups. Warns about the first such file, because anyone who can
     // write to the target could forge one.
-    private void RecordKeyId(BackupFileName name, long keyId)
+    private void OnKeyIdRead(BackupFileName name, long keyId)
     {
         if (keyId == 0 && DecryptionKeys.Current is not null && !_hasReadUnencryptedFile)
             Reporter?.Warn($"{name} is not encrypted, so its authenticity cannot be verified with the encryption key.");
@@ -129,7 +130,7 @@ internal sealed class BackupReader
     private IReadOnlyList<string> ListOnce()
     {
         using BackupReadAttempt attempt = _retryPolicy.BeginAttempt(_cancellation);
-        return attempt.List(_target);
+        return attempt.ListFileNames(_target);
     }
 
     // Each download gets its own thread, because a target may block.

@@ -12,9 +12,9 @@ internal sealed record BackupState
 {
     public const string RecordName = BlobNames.BackupRecordName;
 
-    private const byte Format = 1;
+    private const byte FormatVersion = 1;
 
-    public static ReadOnlyMemory<byte> BlobName { get; } = BlobNames.Record(KeyRange.ToUtf8(RecordName));
+    public static ReadOnlyMemory<byte> BlobName { get; } = BlobNames.ForRecord(KeyRange.ToUtf8(RecordName));
 
     /// <summary>The version of the record, or 0 if it does not exist yet.</summary>
     public long RecordVersion { get; init; }
@@ -51,7 +51,7 @@ internal sealed record BackupState
     /// <summary>The history that this history replaces. Reset to 0 once the <see cref="HistoryReplacementMarker"/> files are written.</summary>
     public ulong ReplacedHistoryId { get; init; }
 
-    /// <inheritdoc cref="HistoryReplacementMarker.SharedRevision"/>
+    /// <inheritdoc cref="HistoryReplacementMarker.LastSharedRevision"/>
     public long LastRevisionBeforeFork { get; init; }
 
     /// <summary>The ID of the encryption key of <see cref="LastChangeFile"/>, or 0 if it is plain. A new history inherits it.</summary>
@@ -76,7 +76,7 @@ internal sealed record BackupState
     {
         Records.StoreRecord record = StoredRecordTable.Decode(RecordName, blob);
         FieldReader reader = new(record.Value);
-        bool isKnownFormat = reader.ReadByte() == Format;
+        bool isKnownFormat = reader.ReadByte() == FormatVersion;
         BackupState state = new()
         {
             RecordVersion = record.Version,
@@ -116,7 +116,7 @@ internal sealed record BackupState
 
     public ReadOnlyMemory<byte> Encode() => FieldWriter.MeasureAndWrite(writer =>
     {
-        writer.WriteByte(Format);
+        writer.WriteByte(FormatVersion);
         writer.WriteInt64((long)HistoryId);
         writer.WriteBytes(Encoding.UTF8.GetBytes(LastChangeFile?.ToString() ?? ""));
         writer.WriteBytes(Encoding.UTF8.GetBytes(LastFullBackup?.ToString() ?? ""));

@@ -59,7 +59,7 @@ internal static class ChangeFileCompressor
         CompressedBlockReader blockReader, ref ReadOnlyMemory<byte> remainingInput, out ReadOnlyMemory<byte> decompressedBlock)
     {
         ReadOnlySpan<byte> bytes = remainingInput.Span;
-        bool hasReadBlock = blockReader.TryRead(ref bytes, out decompressedBlock);
+        bool hasReadBlock = blockReader.TryReadBlock(ref bytes, out decompressedBlock);
         remainingInput = remainingInput[^bytes.Length..];
         return hasReadBlock;
     }

@@ -8,7 +8,7 @@ internal static class ChangeFileParser
 {
     /// <summary>Returns the entries. Each is valid until the next is read.</summary>
     /// <exception cref="InvalidDataException">The content is truncated or damaged.</exception>
-    public static IEnumerable<BackupEntry> Read(IEnumerable<ReadOnlyMemory<byte>> content)
+    public static IEnumerable<BackupEntry> ParseEntries(IEnumerable<ReadOnlyMemory<byte>> content)
     {
         ArrayBufferWriter<byte> buffer = new();
         foreach (ReadOnlyMemory<byte> piece in ChangeFileCompressor.Decompress(content))
@@ -32,8 +32,8 @@ internal static class ChangeFileParser
     public static bool HaveDifferentWrites(
         IEnumerable<ReadOnlyMemory<byte>> left, IEnumerable<ReadOnlyMemory<byte>> right, long afterRevision, long lastRevision)
     {
-        IEnumerable<BackupEntry> ReadKeyVersions(IEnumerable<ReadOnlyMemory<byte>> content) => Read(content)
-            .TakeWhile(entry => entry.Kind == BackupEntryKind.Version && entry.Revision <= lastRevision).Where(
+        IEnumerable<BackupEntry> ReadKeyVersions(IEnumerable<ReadOnlyMemory<byte>> content) => ParseEntries(content)
+            .TakeWhile(entry => entry.Kind == BackupEntryKind.KeyVersion && entry.Revision <= lastRevision).Where(
                 entry => entry.Revision > afterRevision);
 
         try

@@ -28,7 +28,7 @@ internal sealed class FolderBackupTarget(string folder) : IBackupTarget
             OwnerOnlyFiles.Create(path + PartialSuffix).Dispose();
             using (IStorageDirectory directory = OsDirectory.Open(_folder))
             using (IStorageFile file = directory.Open(name + PartialSuffix))
-                Copy(content, file);
+                CopyAndFlush(content, file);
             OwnerOnlyFiles.MoveDurably(path + PartialSuffix, path);
         }
         finally
@@ -44,9 +44,9 @@ internal sealed class FolderBackupTarget(string folder) : IBackupTarget
         {
             return Task.FromResult<Stream>(new CacheEvictingFileStream(Path.Combine(_folder, name)));
         }
-        catch (DirectoryNotFoundException missing)
+        catch (DirectoryNotFoundException missingFolderError)
         {
-            throw new FileNotFoundException(missing.Message, name, missing);
+            throw new FileNotFoundException(missingFolderError.Message, name, missingFolderError);
         }
     }
 
@@ -76,14 +76,14 @@ internal sealed class FolderBackupTarget(string folder) : IBackupTarget
 
     public override string ToString() => _folder;
 
-    private static void Copy(Stream content, IStorageFile file)
+    private static void CopyAndFlush(Stream content, IStorageFile file)
     {
-        byte[] piece = new byte[CopyBufferBytes];
+        byte[] copyBuffer = new byte[CopyBufferBytes];
         (long flushedOffset, long evictedOffset) = (0, 0);
         // Full buffers keep the writes aligned, which halves their cost in the page cache.
-        while (content.ReadAtLeast(piece, piece.Length, throwOnEndOfStream: false) is > 0 and var bytesRead)
+        while (content.ReadAtLeast(copyBuffer, copyBuffer.Length, throwOnEndOfStream: false) is > 0 and var bytesRead)
         {
-            file.Write(file.Length, piece.AsSpan(0, bytesRead));
+            file.Write(file.Length, copyBuffer.AsSpan(0, bytesRead));
             if (file.Length - flushedOffset < FlushIntervalBytes)
                 continue;
             if (OperatingSystem.IsLinux())

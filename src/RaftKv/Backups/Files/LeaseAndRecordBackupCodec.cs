@@ -30,36 +30,36 @@ internal static class LeaseAndRecordBackupCodec
     /// <param name="listBlobs">Lists the blobs.</param>
     /// <param name="clusterTime">The cluster's clock. Null omits the remaining times, which builds before machine format 6 cannot read.</param>
     public static IEnumerable<ReadOnlyMemory<byte>> EncodeLeases(BlobLister listBlobs, ClusterTime? clusterTime) =>
-        EncodeTable(BackupEntryKind.LeaseTableStart, ListPages(listBlobs, BlobNames.LeasePrefix, LeasesPerPage), (entries, blob) =>
+        EncodeTable(BackupEntryKind.LeaseTableStart, ListPages(listBlobs, BlobNames.LeasePrefix, LeasesPerPage), (entryWriter, blob) =>
         {
             (long leaseId, LeaseRecord lease) = (BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value));
-            entries.WriteLease(
+            entryWriter.WriteLease(
                 leaseId, lease.TimeToLiveMillis, clusterTime is { } now ? RoundedRemainingMillis(lease, now.MillisOnClockOfLease(leaseId)) : null);
         });
 
     /// <summary>Encodes the leases that ended after a log entry. The lease table must follow, because it replaces them in a whole file.</summary>
-    public static ReadOnlyMemory<byte> EncodeLeasesEndedAfter(BlobLister listBlobs, long index)
+    public static ReadOnlyMemory<byte> EncodeLeasesEndedAfter(BlobLister listBlobs, long logIndex)
     {
-        BackupEntryWriter entries = new();
+        BackupEntryWriter entryWriter = new();
         foreach (NamedBlob blob in ListPages(listBlobs, BlobNames.EndedLeaseSlotPrefix, LeasesPerPage).SelectMany(static page => page))
         {
-            if (EndedLeaseRingBuffer.Decode(blob.Value) is var lease && lease.Index > index)
-                entries.WriteLease(lease.Id, lease.TimeToLive);
+            if (EndedLeaseRingBuffer.Decode(blob.Value) is var lease && lease.Index > logIndex)
+                entryWriter.WriteLease(lease.Id, lease.TimeToLive);
         }
-        return entries.WrittenMemory;
+        return entryWriter.WrittenMemory;
     }
 
     /// <summary>Encodes all records except <see cref="BackupState"/>, which changes with every backup.</summary>
     public static IEnumerable<ReadOnlyMemory<byte>> EncodeRecords(BlobLister listBlobs) =>
-        EncodeTable(BackupEntryKind.RecordTableStart, ListPages(listBlobs, BlobNames.Record([]), RecordsPerPage), static (entries, record) =>
+        EncodeTable(BackupEntryKind.RecordTableStart, ListPages(listBlobs, BlobNames.ForRecord([]), RecordsPerPage), static (entryWriter, record) =>
         {
             if (!record.Name.Span.SequenceEqual(BackupState.BlobName.Span))
-                entries.WriteRecord(BlobNames.ParseRecordName(record.Name.Span).ToArray(), StoredRecordTable.Decode("", record.Value).Value);
+                entryWriter.WriteRecord(BlobNames.ParseRecordName(record.Name.Span).ToArray(), StoredRecordTable.Decode("", record.Value).Value);
         });
 
     public static void PutLease(MvccWriteTransaction batch, long leaseId, long timeToLiveMillis, long? remainingMillis = null) =>
         batch.PutBlob(
-            BlobNames.Lease(leaseId),
+            BlobNames.ForLease(leaseId),
             new LeaseRecord(timeToLiveMillis, RestoreChunkApplier.RestoredRecordVersion, remainingMillis ?? timeToLiveMillis).Encode().Span);
 
     /// <summary>Gives every lease its full time to live.</summary>
@@ -70,7 +70,7 @@ internal static class LeaseAndRecordBackupCodec
     }
 
     public static void PutRecord(MvccWriteTransaction batch, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
-        batch.PutBlob(BlobNames.Record(name), StoredRecordTable.Encode(value, RestoreChunkApplier.RestoredRecordVersion));
+        batch.PutBlob(BlobNames.ForRecord(name), StoredRecordTable.Encode(value, RestoreChunkApplier.RestoredRecordVersion));
 
     /// <summary>Deletes all blobs whose names begin with the prefix.</summary>
     public static void ClearTable(MvccWriteTransaction batch, ReadOnlyMemory<byte> prefix)
@@ -82,10 +82,10 @@ internal static class LeaseAndRecordBackupCodec
         }
     }
 
-    public static long ComputeDigest(IEnumerable<ReadOnlyMemory<byte>> table)
+    public static long ComputeDigest(IEnumerable<ReadOnlyMemory<byte>> encodedTable)
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        foreach (ReadOnlyMemory<byte> piece in table)
+        foreach (ReadOnlyMemory<byte> piece in encodedTable)
             hash.AppendData(piece.Span);
         return BinaryPrimitives.ReadInt64LittleEndian(hash.GetHashAndReset());
     }
@@ -106,19 +106,19 @@ internal static class LeaseAndRecordBackupCodec
     }
 
     private static IEnumerable<ReadOnlyMemory<byte>> EncodeTable(
-        BackupEntryKind kind, IEnumerable<IReadOnlyList<NamedBlob>> pages, Action<BackupEntryWriter, NamedBlob> write)
+        BackupEntryKind startMarkerKind, IEnumerable<IReadOnlyList<NamedBlob>> pages, Action<BackupEntryWriter, NamedBlob> writeEntry)
     {
-        BackupEntryWriter entries = new();
-        entries.WriteMarker(kind);
+        BackupEntryWriter entryWriter = new();
+        entryWriter.WriteMarker(startMarkerKind);
         foreach (IReadOnlyList<NamedBlob> page in pages)
         {
             foreach (NamedBlob blob in page)
-                write(entries, blob);
-            if (entries.WrittenMemory.Length < BackupFrameCodec.PayloadBytesMax)
+                writeEntry(entryWriter, blob);
+            if (entryWriter.WrittenMemory.Length < BackupFrameCodec.PayloadBytesMax)
                 continue;
-            yield return entries.WrittenMemory;
-            entries.Clear();
+            yield return entryWriter.WrittenMemory;
+            entryWriter.Clear();
         }
-        yield return entries.WrittenMemory;
+        yield return entryWriter.WrittenMemory;
     }
 }

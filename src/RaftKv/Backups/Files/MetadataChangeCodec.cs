@@ -12,13 +12,13 @@ internal static class MetadataChangeCodec
     private static readonly byte[] ReservedRecordName = KeyRange.ToUtf8("raftkv/journal");
 
     /// <summary>Encodes the journal. An empty first entry marks that the file has a complete journal.</summary>
-    public static IEnumerable<ReadOnlyMemory<byte>> Write(IEnumerable<MetadataChange> changes)
+    public static IEnumerable<ReadOnlyMemory<byte>> Encode(IEnumerable<MetadataChange> changes)
     {
-        BackupEntryWriter entries = new();
-        entries.WriteRecord(ReservedRecordName, default);
+        BackupEntryWriter entryWriter = new();
+        entryWriter.WriteRecord(ReservedRecordName, default);
         foreach (MetadataChange change in changes)
         {
-            entries.WriteRecord(ReservedRecordName, FieldWriter.MeasureAndWrite(writer =>
+            entryWriter.WriteRecord(ReservedRecordName, FieldWriter.MeasureAndWrite(writer =>
             {
                 writer.WriteByte((byte)change.Kind);
                 writer.WriteVarint(change.Revision);
@@ -28,12 +28,12 @@ internal static class MetadataChangeCodec
                 writer.WriteVarint(change.TimeToLiveMillis);
             }));
         }
-        yield return entries.WrittenMemory;
+        yield return entryWriter.WrittenMemory;
     }
 
     /// <summary>Decodes a record entry that precedes the record table. Returns null for the empty marker.</summary>
     /// <exception cref="InvalidDataException">The entry is not a valid journal entry.</exception>
-    public static MetadataChange? Read(in BackupEntry entry)
+    public static MetadataChange? Decode(in BackupEntry entry)
     {
         if (entry.Value.IsEmpty)
             return null;

@@ -42,7 +42,7 @@ internal sealed class BootstrapRestoreRunner(
         if (IsRestorePending(out _))
             return _jobRunner.Run(RunAsync);
         // Do not warn in a cluster that was restored, where the setting may stay in place. Such a cluster's revision is at least RevisionBump.
-        if (options.Restore is not null && machine.Signal.Revision is < StoreRecovery.RevisionBump and var revision)
+        if (options.Restore is not null && machine.RevisionSignal.Revision is < StoreRecovery.RevisionBump and var revision)
             BackupLog.RestoreIgnored(StoreLogMessages.CreateLogger(options), node.Status.NodeId, revision);
         return Task.CompletedTask;
     }
@@ -56,7 +56,7 @@ internal sealed class BootstrapRestoreRunner(
             progress = BackupLoadProgress.Decode(view.GetBlob(BlobNames.RestoreProgress.Span));
             if (progress is not null && progress.Revision != view.Revision)
             {
-                throw BackupCatalog.RestoreError(
+                throw BackupCatalog.CreateRestoreError(
                     "The restore failed, because a member without the setting Restore wrote to the store before it finished. Set Restore on all "
                     + "members, and restart them with empty directories.");
             }
@@ -100,7 +100,7 @@ internal sealed class BootstrapRestoreRunner(
                 return;
             if (options.Restore is not { } restoreOptions)
             {
-                throw BackupCatalog.RestoreError(
+                throw BackupCatalog.CreateRestoreError(
                     "The cluster is only partially restored, and the setting Restore was removed. Set Restore to its previous value, or restart all "
                     + "members with empty directories.");
             }
@@ -108,18 +108,19 @@ internal sealed class BootstrapRestoreRunner(
                 await RestoreAsync(restoreOptions, progress is null ? null : RestoreStreamPosition.Decode(progress)).InPlace();
             else if (!options.ActivatesFormats)
             {
-                throw BackupCatalog.RestoreError("The backup cannot be restored, because the newest data format is not active: bootstrap the cluster "
+                throw BackupCatalog.CreateRestoreError(
+                    "The backup cannot be restored, because the newest data format is not active: bootstrap the cluster "
                     + "with ActivatesFormats enabled.");
             }
         }
-        catch (RaftKvException transient) when (transient.Error != RaftKvError.Storage)
+        catch (RaftKvException transientError) when (transientError.Error != RaftKvError.Storage)
         {
             // The error is transient. The next leader resumes from the last applied piece.
         }
         catch (Exception e) when (e is not (RaftKvException or OperationCanceledException))
         {
             // The target may be application code, so it can throw any exception.
-            throw BackupCatalog.RestoreError($"The backup cannot be restored: {e.Message}", e);
+            throw BackupCatalog.CreateRestoreError($"The backup cannot be restored: {e.Message}", e);
         }
     }
 
@@ -128,20 +129,20 @@ internal sealed class BootstrapRestoreRunner(
         RestoreProgressReporter reporter = new(_jobRunner.Scheduler, LogStep, Warn);
         BackupReader reader = new(BackupReader.ResolveTarget(restoreOptions.Folder, restoreOptions.Target), node.Time, reporter, cancellationToken)
         {
-            DecryptionKeys = restoreOptions.ReadEncryptionKeys().Union(options.ReadBackupKeys()),
+            DecryptionKeys = restoreOptions.CreateKeyRing().Union(options.CreateBackupKeyRing()),
         };
         BackupCatalog catalog = new(reader);
         RestorePlan plan = resumePosition is null
             ? catalog.ChoosePlan(restoreOptions, options.TimeProvider.GetUtcNow())
-            : catalog.RebuildInterruptedPlan(resumePosition.LastFile, resumePosition.Revision, resumePosition.NewestRevision);
+            : catalog.RebuildInterruptedPlan(resumePosition.LastChangeFile, resumePosition.Revision, resumePosition.HighestKnownRevision);
         if (plan.SkippedHistoryWarning is { } warning)
             Warn(warning);
-        LogStep($"restores revision {plan.Revision} of {BackupFileName.Describe(plan.LastChangeFile.CapturedAt)} from {reader}");
-        StoreMemory memory = options.DivideMemoryBudget();
+        LogStep($"restores revision {plan.Revision} of {BackupFileName.ToDisplayString(plan.LastChangeFile.CapturedAt)} from {reader}");
+        StoreMemory memoryBudget = options.DivideMemoryBudget();
         // Every attempt builds this store again, and the log makes its content durable.
         using NonFlushingDirectory scratchDirectory = new(machine.Directory.OpenDirectory(ScratchFolder));
         using MvccStore store = new RestoredStoreBuilder(
-            reader, plan, new MvccOptions { CacheBytes = memory.CacheBytes }, null).Build(scratchDirectory, false);
+            reader, plan, new MvccOptions { CacheBytes = memoryBudget.CacheBytes }, null).Build(scratchDirectory, false);
         using (MvccWriteTransaction batch = store.BeginWrite())
         {
             RestoredStateCleaner.RemoveOldClusterState(batch);
@@ -150,13 +151,15 @@ internal sealed class BootstrapRestoreRunner(
         }
         // A resumed restore must send the same bytes, even if the format was raised meanwhile.
         RestoreStreamPosition startPosition = resumePosition
-            ?? new(plan.LastChangeFile, plan.Revision, plan.NewestRevision, HasLeaseTimes: node.Status.ActiveFormat.Machine >= MachineFormat.Sixth,
+            ?? new(
+                plan.LastChangeFile, plan.Revision, plan.HighestKnownRevision, HasLeaseTimes: node.Status.ActiveFormat.Machine >= MachineFormat.Sixth,
                 Offset: 0);
         using MvccReadTransaction view = store.BeginRead();
-        long revision = plan.NewestRevision + StoreRecovery.RevisionBump;
+        long initialRevision = plan.HighestKnownRevision + StoreRecovery.RevisionBump;
         await ProposePiecesAsync(
-            SplitIntoCommands(Encode(view, revision, startPosition.HasLeaseTimes, memory.AnswerBytes), startPosition, reporter)).InPlace();
-        LogStep($"has restored the backup; the cluster begins at revision {revision}");
+            SplitIntoCommands(EncodeRestoredState(view, initialRevision, startPosition.HasLeaseTimes, memoryBudget.AnswerBytes), startPosition,
+                reporter)).InPlace();
+        LogStep($"has restored the backup; the cluster begins at revision {initialRevision}");
     }
 
     private async Task ProposePiecesAsync(IEnumerable<EncodedLoadCommand> pieces)
@@ -172,36 +175,38 @@ internal sealed class BootstrapRestoreRunner(
     }
 
     // Produces identical bytes on any member for the same plan, so that a new leader can resume at an offset. Each chunk is valid until the next.
-    private IEnumerable<ReadOnlyMemory<byte>> Encode(MvccReadTransaction view, long revision, bool hasLeaseTimes, long sortBytes)
+    private IEnumerable<ReadOnlyMemory<byte>> EncodeRestoredState(
+        MvccReadTransaction view, long initialRevision, bool hasLeaseTimes, long sortBufferBytes)
     {
         Invariant.Check(view.CompactedRevision == view.Revision);
-        BackupEntryWriter entries = new();
-        CompactedVersionCursor versionCursor = view.ScanCompactedVersions(sortBytes);
+        BackupEntryWriter entryWriter = new();
+        CompactedVersionCursor versionCursor = view.ScanCompactedVersions(sortBufferBytes);
         while (versionCursor.TryCopyNext(out StoredVersion version))
         {
             if (!version.IsDeletion)
-                entries.WriteKeyVersion(version);
-            if (entries.WrittenMemory.Length < _pieceBytes / 8 * 7)
+                entryWriter.WriteKeyVersion(version);
+            if (entryWriter.WrittenMemory.Length < _pieceBytes / 8 * 7)
                 continue;
-            yield return entries.WrittenMemory;
-            entries.Clear();
+            yield return entryWriter.WrittenMemory;
+            entryWriter.Clear();
         }
-        entries.WriteRecord(KeyRange.ToUtf8(BackupState.RecordName), BackupState.Read(view).Encode());
-        yield return entries.WrittenMemory;
+        entryWriter.WriteRecord(KeyRange.ToUtf8(BackupState.RecordName), BackupState.Read(view).Encode());
+        yield return entryWriter.WrittenMemory;
         ClusterTime? clusterTime = hasLeaseTimes ? ClusterClockRecord.Read(view).Reading.Time : null;
-        foreach (ReadOnlyMemory<byte> table in LeaseAndRecordBackupCodec.EncodeLeases(LeaseAndRecordBackupCodec.ListerFor(view), clusterTime).Concat(
+        foreach (ReadOnlyMemory<byte> tableChunk in LeaseAndRecordBackupCodec.EncodeLeases(
+            LeaseAndRecordBackupCodec.ListerFor(view), clusterTime).Concat(
             LeaseAndRecordBackupCodec.EncodeRecords(LeaseAndRecordBackupCodec.ListerFor(view))))
-            yield return table;
-        entries.Clear();
-        entries.WriteEnd(revision);
-        yield return entries.WrittenMemory;
+            yield return tableChunk;
+        entryWriter.Clear();
+        entryWriter.WriteEnd(initialRevision);
+        yield return entryWriter.WrittenMemory;
     }
 
     // Skips the bytes that are already applied, and splits the rest into commands that fit a request.
     private IEnumerable<EncodedLoadCommand> SplitIntoCommands(
         IEnumerable<ReadOnlyMemory<byte>> chunks, RestoreStreamPosition startPosition, RestoreProgressReporter reporter)
     {
-        byte[] source = startPosition.EncodeStreamId();
+        byte[] streamId = startPosition.EncodeStreamId();
         long offset = 0;
         foreach (ReadOnlyMemory<byte> chunk in chunks)
         {
@@ -210,7 +215,7 @@ internal sealed class BootstrapRestoreRunner(
             {
                 ReadOnlyMemory<byte> bytes = chunk.Slice(chunkOffset, Math.Min(_pieceBytes, chunk.Length - chunkOffset));
                 yield return new EncodedLoadCommand(
-                    source, offset + chunkOffset, bytes.Length, CommandCodec.Write(new LoadBackupCommand(source, offset + chunkOffset, bytes)));
+                    streamId, offset + chunkOffset, bytes.Length, CommandCodec.Encode(new LoadBackupCommand(streamId, offset + chunkOffset, bytes)));
             }
             offset += chunk.Length;
             reporter.ReportProgress(() => $"has sent {FindingFormatter.FormatSize(offset)} of the restored state to the cluster");
@@ -236,7 +241,7 @@ internal sealed class BootstrapRestoreRunner(
         {
             (EncodedLoadCommand piece, Task proposalTask) = inFlightProposals.Dequeue();
             await _jobRunner.Wait(proposalTask);
-            if (CheckApplied(piece))
+            if (IsAppliedOrThrowIfTakenOver(piece))
                 continue;
             await RetryProposalAsync(piece).InPlace();
             inFlightMax = 0;
@@ -246,35 +251,35 @@ internal sealed class BootstrapRestoreRunner(
     // A member that has lost leadership keeps proposing through the new leader, which is faster than having that leader rebuild the state.
     private async Task RetryProposalAsync(EncodedLoadCommand piece)
     {
-        while (!CheckApplied(piece))
+        while (!IsAppliedOrThrowIfTakenOver(piece))
         {
             try
             {
                 await _jobRunner.Wait(node.ProposeAsync(piece.Command, cancellationToken));
             }
-            catch (RaftKvException noSpace) when (noSpace.Error == RaftKvError.NoSpace)
+            catch (RaftKvException noSpaceError) when (noSpaceError.Error == RaftKvError.NoSpace)
             {
-                throw BackupCatalog.RestoreError($"The backup cannot be restored: {noSpace.Message}", noSpace);
+                throw BackupCatalog.CreateRestoreError($"The backup cannot be restored: {noSpaceError.Message}", noSpaceError);
             }
             catch (RaftKvException) when (node.Status.StopReason is null)
             {
                 await _jobRunner.Pause(PollInterval, cancellationToken);
                 continue;
             }
-            if (!CheckApplied(piece))
-                throw BackupCatalog.RestoreError($"The store rejected the backup data at offset {piece.Offset}.");
+            if (!IsAppliedOrThrowIfTakenOver(piece))
+                throw BackupCatalog.CreateRestoreError($"The store rejected the backup data at offset {piece.Offset}.");
         }
     }
 
     private bool IsApplied(EncodedLoadCommand piece, out BackupLoadProgress? progress) => !IsRestorePending(out progress)
-        || (progress?.AppliedBytes >= piece.Offset + piece.Length && progress.Source.Span.SequenceEqual(piece.Source.Span));
+        || (progress?.AppliedBytes >= piece.Offset + piece.Length && progress.StreamId.Span.SequenceEqual(piece.StreamId.Span));
 
     // Returns true if the piece was applied, and false if the store expects it next or no load has begun. Throws otherwise.
-    private bool CheckApplied(EncodedLoadCommand piece)
+    private bool IsAppliedOrThrowIfTakenOver(EncodedLoadCommand piece)
     {
         if (IsApplied(piece, out BackupLoadProgress? progress))
             return true;
-        if (progress is null || (progress.AppliedBytes == piece.Offset && progress.Source.Span.SequenceEqual(piece.Source.Span)))
+        if (progress is null || (progress.AppliedBytes == piece.Offset && progress.StreamId.Span.SequenceEqual(piece.StreamId.Span)))
             return false;
         throw new RaftKvException("This member stopped restoring the backup, because a new leader continues the restore.",
             WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
@@ -285,5 +290,5 @@ internal sealed class BootstrapRestoreRunner(
     private void Warn(string warning) => BackupLog.RestoreWarning(StoreLogMessages.CreateLogger(options), node.Status.NodeId, warning);
 
     // An encoded LoadBackupCommand, and its place in the stream.
-    private sealed record EncodedLoadCommand(ReadOnlyMemory<byte> Source, long Offset, int Length, ReadOnlyMemory<byte> Command);
+    private sealed record EncodedLoadCommand(ReadOnlyMemory<byte> StreamId, long Offset, int Length, ReadOnlyMemory<byte> Command);
 }

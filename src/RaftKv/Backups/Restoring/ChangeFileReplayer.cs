@@ -24,14 +24,14 @@ internal sealed class ChangeFileReplayer(MvccStore store, long targetRevision, b
     /// <exception cref="InvalidDataException">The file is truncated or damaged.</exception>
     public void Apply(BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content)
     {
-        ChangeFilePrefixReplayer? partialReplayer = file.Revision <= targetRevision
+        PartialChangeFileReplayer? partialReplayer = file.Revision <= targetRevision
             ? null
-            : new ChangeFilePrefixReplayer(file, targetRevision, Math.Max(file.FromRevision, _fullBackupRevision));
+            : new PartialChangeFileReplayer(file, targetRevision, Math.Max(file.FromRevision, _fullBackupRevision));
         bool hasEndEntry = false;
-        foreach (BackupEntry entry in ChangeFileParser.Read(content))
+        foreach (BackupEntry entry in ChangeFileParser.ParseEntries(content))
         {
             hasEndEntry = entry.Kind == BackupEntryKind.End && entry.Revision == file.Revision;
-            if (entry.Kind == BackupEntryKind.Version && entry.Revision > _fullBackupRevision && entry.Revision <= targetRevision)
+            if (entry.Kind == BackupEntryKind.KeyVersion && entry.Revision > _fullBackupRevision && entry.Revision <= targetRevision)
                 LoadVersion(entry);
             if (partialReplayer is null)
                 ApplyLeaseOrRecordEntry(entry);
@@ -74,7 +74,7 @@ internal sealed class ChangeFileReplayer(MvccStore store, long targetRevision, b
         if (entry.Kind == BackupEntryKind.LeaseTableStart)
             LeaseAndRecordBackupCodec.ClearTable(_batch, BlobNames.LeasePrefix);
         else if (entry.Kind == BackupEntryKind.RecordTableStart)
-            LeaseAndRecordBackupCodec.ClearTable(_batch, BlobNames.Record([]));
+            LeaseAndRecordBackupCodec.ClearTable(_batch, BlobNames.ForRecord([]));
         else if (entry.Kind == BackupEntryKind.Lease)
             LeaseAndRecordBackupCodec.PutLease(_batch, entry.LeaseId, entry.TimeToLiveMillis, entry.LeaseRemainingMillis);
         else if (entry.Kind == BackupEntryKind.Record)

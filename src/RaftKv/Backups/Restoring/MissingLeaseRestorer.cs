@@ -13,32 +13,32 @@ internal sealed class MissingLeaseRestorer
     private const int LeaseIdsInWarningMax = 100;
 
     private readonly SortedSet<long> _missingLeaseIds = [];
-    private readonly HashSet<long> _contenderLeaseIds = [];
+    private readonly HashSet<long> _lockKeyLeaseIds = [];
 
     /// <summary>Notes the lease of a key version that was just loaded.</summary>
     public void TrackLeaseOfKeyVersion(MvccWriteTransaction batch, in BackupEntry version)
     {
-        if (batch.GetBlob(BlobNames.Lease(version.LeaseId)) is not null)
+        if (batch.GetBlob(BlobNames.ForLease(version.LeaseId)) is not null)
             return;
         _missingLeaseIds.Add(version.LeaseId);
         if (LockKeyMatcher.Matches(version.Key.Span, version.LeaseId))
-            _contenderLeaseIds.Add(version.LeaseId);
+            _lockKeyLeaseIds.Add(version.LeaseId);
     }
 
     /// <summary>Uses a time to live from a file without a journal. If an ID was granted several times, the longest time applies.</summary>
-    public void RestoreLeaseWithLongestTtl(MvccWriteTransaction batch, long leaseId, long timeToLive)
+    public void RestoreLeaseWithLongestTtl(MvccWriteTransaction batch, long leaseId, long timeToLiveMillis)
     {
-        if (batch.GetBlob(BlobNames.Lease(leaseId)) is { } blob
-            ? LeaseRecord.Decode(blob).TimeToLiveMillis < timeToLive
+        if (batch.GetBlob(BlobNames.ForLease(leaseId)) is { } blob
+            ? LeaseRecord.Decode(blob).TimeToLiveMillis < timeToLiveMillis
             : _missingLeaseIds.Contains(leaseId))
-            LeaseAndRecordBackupCodec.PutLease(batch, leaseId, timeToLive);
+            LeaseAndRecordBackupCodec.PutLease(batch, leaseId, timeToLiveMillis);
     }
 
     /// <summary>Keeps the keys of the leases whose time to live is still unknown. Returns a warning if there are any.</summary>
     public string? ResolveLeasesWithUnknownTtl(MvccWriteTransaction batch)
     {
         List<long> nonExpiringLeaseIds = [];
-        foreach (long leaseId in _missingLeaseIds.Where(leaseId => batch.GetBlob(BlobNames.Lease(leaseId)) is null))
+        foreach (long leaseId in _missingLeaseIds.Where(leaseId => batch.GetBlob(BlobNames.ForLease(leaseId)) is null))
         {
             if (batch.KeysOfLease(leaseId, default, bytesMax: 1).Count == 0)
                 continue;
@@ -61,5 +61,5 @@ internal sealed class MissingLeaseRestorer
     private bool IsLockOrClaimLease(MvccWriteTransaction batch, long leaseId) => batch.KeysOfLease(leaseId, default, int.MaxValue).All(
         key => LockKeyMatcher.Matches(key.Span, leaseId)
         || (batch.Get(key.Span) is { Value: var value }
-            && (QueueConsumerKeyMatcher.Matches(key.Span, value.Span) || (value.IsEmpty && _contenderLeaseIds.Contains(leaseId)))));
+            && (QueueConsumerKeyMatcher.Matches(key.Span, value.Span) || (value.IsEmpty && _lockKeyLeaseIds.Contains(leaseId)))));
 }

@@ -4,8 +4,8 @@ namespace RaftKv.Backups;
 /// <param name="History">The backup history that contains the files.</param>
 /// <param name="LastChangeFile">The change file that contains the requested state.</param>
 /// <param name="Revision">The revision to restore: the file's last revision, or one within the file.</param>
-/// <param name="NewestRevision">The highest known revision of the cluster, or of any cluster restored from it.</param>
-internal sealed record RestorePlan(BackupHistory History, BackupFileName LastChangeFile, long Revision, long NewestRevision)
+/// <param name="HighestKnownRevision">The highest known revision of the cluster, or of any cluster restored from it.</param>
+internal sealed record RestorePlan(BackupHistory History, BackupFileName LastChangeFile, long Revision, long HighestKnownRevision)
 {
     /// <summary>The histories that <see cref="History"/> replaces, newest first.</summary>
     public IReadOnlyList<BackupHistory> ReplacedHistories { get; init; } = [];
@@ -28,9 +28,9 @@ internal sealed record RestorePlan(BackupHistory History, BackupFileName LastCha
             return "No earlier state can be restored.";
         string hint = fallbackFile.HistoryId == History.Id
             ? ""
-            : $" To restore it, name the earlier history {BackupFileName.Describe(fallbackFile.HistoryId)} (--history, or Restore:History).";
+            : $" To restore it, name the earlier history {BackupFileName.ToDisplayString(fallbackFile.HistoryId)} (--history, or Restore:History).";
         return $"The last state that can be restored is revision {fallbackFile.Revision} of "
-            + $"{BackupFileName.Describe(fallbackFile.CapturedAt)}.{hint}";
+            + $"{BackupFileName.ToDisplayString(fallbackFile.CapturedAt)}.{hint}";
 
         BackupFileName? LastRestorableFile(BackupHistory history) =>
             history.RestorableFiles().LastOrDefault(entry => history.Id != History.Id || entry.Changes.Revision <= Revision).Changes;

@@ -20,20 +20,20 @@ internal static class RestoredDirectoryBuilder
         List<DirectoryInfo> newFolders = [];
         for (DirectoryInfo? folder = root; folder is { Exists: false }; folder = folder.Parent)
             newFolders.Add(folder);
-        (long revision, bool hasFailed) = (0, false);
+        (long revision, bool needsCleanupOnFailure) = (0, false);
         try
         {
             ClusterRecovery.Found(options.ToNodeOptions(), directory =>
             {
                 // ClusterRecovery.Found has checked that the directory holds no data, so it is safe to clean it up after a failure from here on.
-                hasFailed = true;
+                needsCleanupOnFailure = true;
                 using MvccStore store = restoreStore(directory);
-                (revision, hasFailed) = (store.Revision, false);
+                (revision, needsCleanupOnFailure) = (store.Revision, false);
                 return new LogPosition(new Term(store.Applied.Term), new LogIndex(store.Applied.Index));
             });
             return revision;
         }
-        catch (Exception failure) when (hasFailed && root is not null)
+        catch (Exception failure) when (needsCleanupOnFailure && root is not null)
         {
             RemovePartialRestore(root, newFolders, failure);
             throw;
@@ -43,20 +43,20 @@ internal static class RestoredDirectoryBuilder
     /// <summary>Finishes the state, bumps the revision, marks a single member's store as restored, and makes the store durable.</summary>
     /// <param name="store">The restored store.</param>
     /// <param name="options">The options that the member will be opened with.</param>
-    /// <param name="skippedRevisions">The amount to add to the revision. 0 keeps the revision and the history.</param>
-    public static MvccStore FinalizeRestoredStore(MvccStore store, KeyValueStoreOptions options, long skippedRevisions)
+    /// <param name="revisionBump">The amount to add to the revision. 0 keeps the revision and the history.</param>
+    public static MvccStore FinalizeRestoredStore(MvccStore store, KeyValueStoreOptions options, long revisionBump)
     {
         try
         {
             using (MvccWriteTransaction batch = store.BeginWrite())
             {
                 RestoredStateCleaner.RemoveOldClusterState(batch);
-                if (skippedRevisions > 0)
+                if (revisionBump > 0)
                 {
-                    batch.SkipRevisions(skippedRevisions);
+                    batch.SkipRevisions(revisionBump);
                     batch.Compact(batch.Revision);
                 }
-                if (options.Members.Count <= 1 && (skippedRevisions > 0 || options.Peers is not null || options.PeerSource is not null))
+                if (options.Members.Count <= 1 && (revisionBump > 0 || options.Peers is not null || options.PeerSource is not null))
                     LeaseAndRecordBackupCodec.PutRecord(batch, KeyRange.ToUtf8(HistoryLimitPolicy.RestoredRecordName), []);
                 batch.Commit(store.Applied);
             }
@@ -86,7 +86,7 @@ internal static class RestoredDirectoryBuilder
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw BackupCatalog.RestoreError($"{failure.Message} Delete the incomplete directory {root.FullName}: {e.Message}", failure);
+            throw BackupCatalog.CreateRestoreError($"{failure.Message} Delete the incomplete directory {root.FullName}: {e.Message}", failure);
         }
     }
 }

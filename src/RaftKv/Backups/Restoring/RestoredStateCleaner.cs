@@ -16,13 +16,13 @@ internal static class RestoredStateCleaner
         LeaseAndRecordBackupCodec.ClearTable(batch, BlobNames.AlarmPrefix);
         LeaseAndRecordBackupCodec.ClearTable(batch, BlobNames.NextEndedLeaseSlot);
         ClusterClockRecord.ForgetWallClocks(batch);
-        batch.DeleteBlob(BlobNames.Record(KeyRange.ToUtf8(MemberRecordName)));
-        if (batch.GetBlob(BackupState.BlobName.Span) is { } state)
-            RecordOriginBackupHistory(batch, BackupState.Decode(state));
+        batch.DeleteBlob(BlobNames.ForRecord(KeyRange.ToUtf8(MemberRecordName)));
+        if (batch.GetBlob(BackupState.BlobName.Span) is { } backupStateBlob)
+            RecordOriginBackupHistory(batch, BackupState.Decode(backupStateBlob));
     }
 
     /// <summary>Records the old cluster's backup history, from which the new cluster derives its own, and the ID of its encryption key.</summary>
-    public static void RecordOriginBackupHistory(MvccWriteTransaction batch, BackupState previousState) => LeaseAndRecordBackupCodec.PutRecord(
+    public static void RecordOriginBackupHistory(MvccWriteTransaction batch, BackupState oldClusterState) => LeaseAndRecordBackupCodec.PutRecord(
         batch, KeyRange.ToUtf8(BackupState.RecordName),
-        new BackupState { HistoryId = previousState.HistoryId, EncryptionKeyId = previousState.EncryptionKeyId }.Encode().Span);
+        new BackupState { HistoryId = oldClusterState.HistoryId, EncryptionKeyId = oldClusterState.EncryptionKeyId }.Encode().Span);
 }

@@ -26,11 +26,11 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
         try
         {
             using ChangeFileReplayer replayer = new(store, plan.Revision, keepsHistory);
-            foreach ((int fileIndex, (BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content)) in reader.ReadAll(changeFiles).Index())
+            foreach ((int fileIndex, (BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content)) in reader.ReadFiles(changeFiles).Index())
             {
                 reportProgress?.Invoke(fileIndex + 1, changeFiles.Count + 1);
                 ApplyChangeFile(replayer, file, WithProgress(
-                    content, size => $"has applied {fileIndex} of {changeFiles.Count} change files, and has read {size} of {file}"));
+                    content, sizeText => $"has applied {fileIndex} of {changeFiles.Count} change files, and has read {sizeText} of {file}"));
             }
             replayer.FinishAndPersist(new BackupState { HistoryId = plan.History.Id, EncryptionKeyId = reader.LastFileEncryptionKeyId });
             Warning = UndoneErasureDetector.BuildWarning(reader, plan) is { } erasureWarning
@@ -95,22 +95,23 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
     {
         reportProgress?.Invoke(0, 1);
         using StoreImporter importer = new(directory);
-        foreach (ReadOnlyMemory<byte> piece in WithProgress(reader.Read(fullBackup), size => $"has read {size} of the full backup {fullBackup}"))
+        foreach (ReadOnlyMemory<byte> piece in WithProgress(
+            reader.ReadFile(fullBackup), sizeText => $"has read {sizeText} of the full backup {fullBackup}"))
             importer.Write(piece.Span);
         importer.FlushAndVerify().Complete();
     }
 
     private IEnumerable<ReadOnlyMemory<byte>> WithProgress(IEnumerable<ReadOnlyMemory<byte>> content, Func<string, string> describe)
     {
-        long bytes = 0;
+        long bytesRead = 0;
         foreach (ReadOnlyMemory<byte> piece in content)
         {
-            bytes += piece.Length;
-            reader.Reporter?.ReportProgress(() => describe(FindingFormatter.FormatSize(bytes)));
+            bytesRead += piece.Length;
+            reader.Reporter?.ReportProgress(() => describe(FindingFormatter.FormatSize(bytesRead)));
             yield return piece;
         }
     }
 
-    private RaftKvException UnusableFileError(List<BackupFileName> files, Exception cause) => BackupCatalog.RestoreError(
+    private RaftKvException UnusableFileError(List<BackupFileName> files, Exception cause) => BackupCatalog.CreateRestoreError(
         $"{files[0]} in {reader} cannot be restored: {cause.Message.TrimEnd('.')}. {plan.DescribeNewestStateWithout(files)}", cause);
 }

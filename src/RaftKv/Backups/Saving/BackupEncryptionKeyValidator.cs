@@ -17,7 +17,7 @@ internal static class BackupEncryptionKeyValidator
             && (keys.IsEmpty || (await job.ListFiles()).Any(static name => BackupFileName.Parse(name) is not null)))
         {
             throw new IOException(
-                $"{DescribeMissingKey(state, keys)} Nothing is saved or deleted until you configure that key on the leader, as the "
+                $"{DescribeMissingKey(state, keys)} No backup is saved or deleted until you configure that key on the leader, as the "
                 + "current or previous key.");
         }
         return state.EncryptionKeyId == keys.CurrentId
@@ -32,7 +32,7 @@ internal static class BackupEncryptionKeyValidator
             ? "The backups are not encrypted, because the leader has no backup encryption key or runs an earlier release."
             : null;
 
-    public static string DescribeChange(long oldKeyId, long newKeyId) => (oldKeyId, newKeyId) switch
+    public static string DescribeKeyChange(long oldKeyId, long newKeyId) => (oldKeyId, newKeyId) switch
     {
         (0, _) => $"the backups so far are not encrypted, and it encrypts them with key {BackupKey.FormatId(newKeyId)}",
         (_, 0) => "only PreviousBackupEncryptionKey is set, so backups are no longer encrypted",

@@ -14,7 +14,7 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
 
     private readonly Queue<BackupFileName> _uncheckedFiles = new();
     private volatile BackupJob? _job;
-    private BackupFileName? _fullBackup;
+    private BackupFileName? _fullBackupToOpen;
     private (BackupFileName File, Exception Cause)? _failedCheck;
     private (BackupFileName File, int Attempts)? _fileToRetry;
     private bool _isResultWanted;
@@ -35,7 +35,7 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
     /// </summary>
     public void EnqueueFilesIfQueueEmpty(BackupFileName fullBackup, IEnumerable<BackupFileName> changeFiles)
     {
-        _fullBackup = fullBackup;
+        _fullBackupToOpen = fullBackup;
         if (_uncheckedFiles.Count > 0)
             return;
         foreach (BackupFileName file in changeFiles.Prepend(fullBackup))
@@ -46,7 +46,7 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
     public void Clear()
     {
         _uncheckedFiles.Clear();
-        (_fullBackup, _fileToRetry, _isResultWanted) = (null, null, false);
+        (_fullBackupToOpen, _fileToRetry, _isResultWanted) = (null, null, false);
     }
 
     /// <summary>Returns the defect that the finished job found, or null. Each result is returned only once.</summary>
@@ -77,17 +77,17 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
         BackupFileName[] files = _fileToRetry is var (suspectFile, _)
             ? [suspectFile]
             : [.. Enumerable.Range(0, Math.Min(fileCount, _uncheckedFiles.Count)).Select(_ => _uncheckedFiles.Dequeue())];
-        BackupFileName? openOnlyFile = _fileToRetry is not null || files.Contains(_fullBackup) ? null : _fullBackup;
-        _fullBackup = null;
-        if (files.Length == 0 && openOnlyFile is null)
+        BackupFileName? fileToOpenWithoutReading = _fileToRetry is not null || files.Contains(_fullBackupToOpen) ? null : _fullBackupToOpen;
+        _fullBackupToOpen = null;
+        if (files.Length == 0 && fileToOpenWithoutReading is null)
             return;
         BackupJob job = createJob();
         (_failedCheck, _bytesRead, _isResultWanted) = (null, 0, true);
-        job.Start(() => RunAsync(job, openOnlyFile is null ? files : [openOnlyFile, .. files], openOnlyFile));
+        job.Start(() => RunAsync(job, fileToOpenWithoutReading is null ? files : [fileToOpenWithoutReading, .. files], fileToOpenWithoutReading));
         _job = job;
     }
 
-    private async Task RunAsync(BackupJob job, BackupFileName[] files, BackupFileName? openOnlyFile)
+    private async Task RunAsync(BackupJob job, BackupFileName[] files, BackupFileName? fileToOpenWithoutReading)
     {
         foreach (BackupFileName name in files)
         {
@@ -96,7 +96,7 @@ internal sealed class BackupFileChecker(BackupSettings settings, Func<BackupJob>
             {
                 // Skip a missing file. The next audit detects it.
                 using Stream? file = await job.TryOpenFileAsync(name).InPlace();
-                if (file is null || name == openOnlyFile)
+                if (file is null || name == fileToOpenWithoutReading)
                     continue;
                 if (!file.CanSeek)
                     _bytesRead += job.ReadFile(name, file).Sum(static piece => (long)piece.Length);

@@ -14,7 +14,7 @@ internal sealed class BackupJob
 {
     private readonly CancellationTokenSource _cancellation = new();
     private readonly Lock _lock = new();
-    private readonly StoreReader _reader;
+    private readonly StoreReader _storeReader;
     private readonly IBackupTarget _target;
     private readonly BackupKeyRing _encryptionKeys;
     private readonly BlockingJobRunner _jobRunner;
@@ -22,10 +22,12 @@ internal sealed class BackupJob
     private readonly long _startTimestamp;
     private (MvccStore Store, IDisposable View)? _openView;
 
-    public BackupJob(IBackupTarget target, BackupKeyRing keys, StoreReader reader, BlockingJobRunner jobRunner)
+    public BackupJob(IBackupTarget target, BackupKeyRing keys, StoreReader storeReader, BlockingJobRunner jobRunner)
     {
-        (_target, _encryptionKeys, _reader, _jobRunner, _startTimestamp) = (target, keys, reader, jobRunner, jobRunner.Clock.GetTimestamp());
-        _throttle = new WorkThrottle(jobRunner.Clock, length => jobRunner.Sleep(length, _cancellation.Token), jobRunner.Scheduler.ProcessorCount);
+        (_target, _encryptionKeys, _storeReader, _jobRunner, _startTimestamp) =
+            (target, keys, storeReader, jobRunner, jobRunner.Clock.GetTimestamp());
+        _throttle = new WorkThrottle(
+            jobRunner.Clock, pauseDuration => jobRunner.Sleep(pauseDuration, _cancellation.Token), jobRunner.Scheduler.ProcessorCount);
     }
 
     /// <summary>Completes when the work has finished. Null until <see cref="Start"/> is called.</summary>
@@ -59,7 +61,7 @@ internal sealed class BackupJob
 
     /// <summary>Opens a view of the store. The view's pages are not reused until <see cref="CloseView"/> is called.</summary>
     public T OpenView<T>(Func<MvccStore, T> open)
-        where T : IDisposable => _reader.WithPinnedStore(store =>
+        where T : IDisposable => _storeReader.WithPinnedStore(store =>
     {
         lock (_lock)
         {
@@ -72,7 +74,7 @@ internal sealed class BackupJob
     });
 
     /// <summary>Reads from the held view. Throws if the view was released, or if the store was replaced since the view was opened.</summary>
-    public T ReadFromOpenView<T>(Func<T> read) => _reader.WithPinnedStore(store =>
+    public T ReadFromOpenView<T>(Func<T> read) => _storeReader.WithPinnedStore(store =>
     {
         lock (_lock)
         {
@@ -171,10 +173,11 @@ internal sealed class BackupJob
             foreach (ReadOnlyMemory<byte> _ in BackupFileCodec.DecodeAndVerify(name, file, _encryptionKeys))
                 RecordProgressAndThrottle();
         }
-        catch (InvalidDataException damage)
+        catch (InvalidDataException verificationError)
         {
             throw new IOException(
-                $"{name} failed verification when it was read back: {damage.Message}. {await TryDeleteAsync(name).InPlace()}".TrimEnd(), damage);
+                $"{name} failed verification when it was read back: {verificationError.Message}. {await TryDeleteAsync(name).InPlace()}".TrimEnd(),
+                verificationError);
         }
     }
 

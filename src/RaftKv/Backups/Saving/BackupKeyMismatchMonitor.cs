@@ -18,7 +18,7 @@ internal sealed class BackupKeyMismatchMonitor : IDisposable
     private Task _checkTask = Task.CompletedTask;
     private string? _lastLoggedMismatch;
 
-    public BackupKeyMismatchMonitor(IRaftNode node, BackupSettings settings, BlockingJobRunner threads, Func<BackupState> readState)
+    public BackupKeyMismatchMonitor(IRaftNode node, BackupSettings settings, BlockingJobRunner jobRunner, Func<BackupState> readState)
     {
         (_node, _settings) = (node, settings);
         if (settings.EncryptionKeys.Current is null)
@@ -26,7 +26,7 @@ internal sealed class BackupKeyMismatchMonitor : IDisposable
         TimeSpan period = settings.Interval > CheckIntervalMin ? settings.Interval : CheckIntervalMin;
         // Run the check on another thread, because reading the state may block on the disk, and a timer callback must not block.
         _timer = node.Time.CreateTimer(
-            _ => _checkTask = _checkTask.IsCompleted ? threads.Run(() => LogNewMismatch(readState())) : _checkTask, null, period, period);
+            _ => _checkTask = _checkTask.IsCompleted ? jobRunner.Run(() => LogNewMismatch(readState())) : _checkTask, null, period, period);
     }
 
     /// <summary>Describes the mismatch, or returns null. The leader reports its own problems as the failure of a backup.</summary>

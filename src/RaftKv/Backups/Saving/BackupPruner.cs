@@ -6,7 +6,7 @@ namespace RaftKv.Backups;
 /// Deletes the files that <see cref="BackupRetentionPolicy"/> no longer needs, concurrently with the backup rounds. If the target refuses a deletion,
 /// the pruner continues with the older files, because a bucket's retention lock expires for those first. A refused deletion never fails a backup.
 /// </summary>
-internal sealed class BackupPruner(BackupSettings settings, Func<BackupJob> createJob, TimeProvider timeProvider, NodeId self)
+internal sealed class BackupPruner(BackupSettings settings, Func<BackupJob> createJob, TimeProvider timeProvider, NodeId localNodeId)
 {
     private volatile BackupJob? _job;
     private volatile string? _failure;
@@ -23,7 +23,7 @@ internal sealed class BackupPruner(BackupSettings settings, Func<BackupJob> crea
         : _failure;
 
     /// <summary>Whether a pass was requested and can begin.</summary>
-    public bool IsPruningRequested => _isPruningRequested && IsIdle;
+    public bool CanStartRequestedPruning => _isPruningRequested && IsIdle;
 
     private bool IsIdle => _job is not { Completion.IsCompleted: false };
 
@@ -50,7 +50,7 @@ internal sealed class BackupPruner(BackupSettings settings, Func<BackupJob> crea
     public void RecordFailure(string? failure)
     {
         if (failure is not null && Interlocked.Exchange(ref _failure, failure) is null)
-            BackupLog.PruningFailed(settings.Logger, self, failure);
+            BackupLog.PruningFailed(settings.Logger, localNodeId, failure);
     }
 
     private async Task RunAsync(BackupJob job, BackupFileName[] files)

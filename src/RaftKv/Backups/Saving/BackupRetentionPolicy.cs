@@ -24,8 +24,8 @@ internal static class BackupRetentionPolicy
         int oldestKeptIndex = IndexOfOldestKept(fullBackups, BackupFileName.NextGeneration(state.FullBackupGeneration), keepCount);
         BackupFileName[] outdatedFullBackups =
         [
-            .. history.FullBackups.TakeWhile(full => full != fullBackups[oldestKeptIndex]),
-            .. fullBackups[oldestKeptIndex..].Where(static full => full.FullBackupGeneration == 0).SkipLast(UnscheduledFullBackupsMax),
+            .. history.FullBackups.TakeWhile(fullBackup => fullBackup != fullBackups[oldestKeptIndex]),
+            .. fullBackups[oldestKeptIndex..].Where(static fullBackup => fullBackup.FullBackupGeneration == 0).SkipLast(UnscheduledFullBackupsMax),
         ];
         IEnumerable<BackupFileName> unreachableFiles = history.RestorableFiles().Select(static entry => entry.Changes)
             .Except(history.Without(outdatedFullBackups).RestorableFiles().Select(static entry => entry.Changes));

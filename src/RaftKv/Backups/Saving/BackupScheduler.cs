@@ -34,7 +34,7 @@ internal sealed class BackupScheduler : IDisposable
     private readonly BackupSettings _settings;
     private readonly BlockingJobRunner _jobRunner;
     private readonly Func<BackupWriter> _createWriter;
-    private readonly BackupKeyMismatchMonitor _keyMonitor;
+    private readonly BackupKeyMismatchMonitor _keyMismatchMonitor;
     private readonly MissingBackupFolderPolicy _missingFolderPolicy;
     private readonly ITimer _timer;
     private readonly Lock _lock = new();
@@ -48,14 +48,14 @@ internal sealed class BackupScheduler : IDisposable
     private bool _isClosed;
     private volatile bool _wasLastLeader;
     private (long Revision, long Since)? _compactionDelay;
-    private volatile BackupState _state = new();
+    private volatile BackupState _lastKnownState = new();
 
     public BackupScheduler(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
     {
         (_node, _machine, _reader, _settings, _lastObservedSuccess) = (node, machine, reader, settings, (null, settings.MonotonicTimestamp));
         settings.WarnIfInsideDataDirectory();
         _jobRunner = new BlockingJobRunner(node.Time);
-        _keyMonitor = new BackupKeyMismatchMonitor(node, settings, _jobRunner, ReadState);
+        _keyMismatchMonitor = new BackupKeyMismatchMonitor(node, settings, _jobRunner, RefreshState);
         _missingFolderPolicy = new MissingBackupFolderPolicy(settings, node.Time);
         _createWriter = () => new BackupWriter(node, machine, reader, records, settings, _jobRunner, _missingFolderPolicy);
         TimeSpan period = settings.Interval / 2 < TickIntervalMax ? settings.Interval / 2 : TickIntervalMax;
@@ -66,7 +66,7 @@ internal sealed class BackupScheduler : IDisposable
     {
         get
         {
-            BackupState state = ReadState();
+            BackupState state = RefreshState();
             TimeSpan age = TimeSinceLastSuccess(state);
             bool isOverdue = age > (IntervalsUntilOverdue * _settings.Interval) + _settings.Timeout;
             return new BackupStatus
@@ -78,7 +78,8 @@ internal sealed class BackupScheduler : IDisposable
                 Failure = isOverdue && _node.Status is { Raft.Configuration.Identity: 0, StopReason: null } && _node.Leader is not null
                     ? "The cluster's format is too old for backups: upgrade all members, and activate the format."
                     : state.Failure
-                        ?? _keyMonitor.FindMismatch(state) ?? (state is { LastFullBackup: null, LastSuccessTime: not null } ? GapMessage : null),
+                        ?? _keyMismatchMonitor.FindMismatch(state)
+                        ?? (state is { LastFullBackup: null, LastSuccessTime: not null } ? GapMessage : null),
                 FailedAt = state.FailedAt,
                 PruningFailure = Volatile.Read(ref _writer)?.Pruner.Failure,
             };
@@ -115,8 +116,8 @@ internal sealed class BackupScheduler : IDisposable
     {
         lock (_lock)
         {
-            long savedRevision = _state.LastChangeFile?.Revision ?? 0;
-            if (dueRevision <= savedRevision || _state.Failure is not null)
+            long savedRevision = _lastKnownState.LastChangeFile?.Revision ?? 0;
+            if (dueRevision <= savedRevision || _lastKnownState.Failure is not null)
             {
                 _compactionDelay = null;
                 return dueRevision;
@@ -133,9 +134,9 @@ internal sealed class BackupScheduler : IDisposable
     public async Task SaveFinalBackupAsync(TimeSpan timeout)
     {
         long startTimestamp = _node.Time.GetTimestamp();
-        TimeSpan formatWait = FormatActivationWaitMax < timeout / 2 ? FormatActivationWaitMax : timeout / 2;
+        TimeSpan formatWaitMax = FormatActivationWaitMax < timeout / 2 ? FormatActivationWaitMax : timeout / 2;
         while (_node.Status is { StopReason: null, Raft.Role: Role.Leader } currentStatus && !IsBackupLeader(currentStatus)
-            && _node.Time.GetElapsedTime(startTimestamp) < formatWait)
+            && _node.Time.GetElapsedTime(startTimestamp) < formatWaitMax)
             await Task.Delay(FormatPollInterval, _node.Time).InPlace();
         RaftNodeStatus status = _node.Status;
         TrackLeader(status);
@@ -158,7 +159,7 @@ internal sealed class BackupScheduler : IDisposable
         {
             // WarnIfUnsaved reports the missing revisions, unless another leader takes over.
         }
-        ReadState();
+        RefreshState();
     }
 
     /// <summary>Called after the member has stopped. Warns if it was the last leader, and has not saved its newest writes.</summary>
@@ -167,15 +168,15 @@ internal sealed class BackupScheduler : IDisposable
         RaftNodeStatus status = _node.Status;
         TrackLeader(status);
         // Without a quorum, a file can be saved but not recorded in the backup state. A restore still finds it.
-        long savedRevision = Math.Max(Math.Max(1, _state.LastSuccessRevision), _writer?.NewestRestorableRevision ?? 0);
-        if (_wasLastLeader && _machine.Signal.Revision is var revision && revision > savedRevision)
+        long savedRevision = Math.Max(Math.Max(1, _lastKnownState.LastSuccessRevision), _writer?.NewestRestorableRevision ?? 0);
+        if (_wasLastLeader && _machine.RevisionSignal.Revision is var revision && revision > savedRevision)
             BackupLog.LastUnsaved(_settings.Logger, status.NodeId, savedRevision + 1, revision);
     }
 
     public void Dispose()
     {
         _timer.Dispose();
-        _keyMonitor.Dispose();
+        _keyMismatchMonitor.Dispose();
         Task jobsEndedTask;
         lock (_lock)
         {
@@ -206,21 +207,21 @@ internal sealed class BackupScheduler : IDisposable
             long now = _settings.MonotonicTimestamp;
             if (_lastObservedSuccess.LastGood != state.LastSuccessTime)
                 _lastObservedSuccess = (state.LastSuccessTime, now);
-            TimeSpan measuredAge = _settings.ElapsedBetween(_lastObservedSuccess.SeenAt, now);
-            return _settings.WallClockNow - state.LastSuccessTime is { } timestampAge && timestampAge > measuredAge ? timestampAge : measuredAge;
+            TimeSpan monotonicAge = _settings.ElapsedBetween(_lastObservedSuccess.SeenAt, now);
+            return _settings.WallClockNow - state.LastSuccessTime is { } wallClockAge && wallClockAge > monotonicAge ? wallClockAge : monotonicAge;
         }
     }
 
-    private BackupState ReadState()
+    private BackupState RefreshState()
     {
         try
         {
-            return _state = _reader.Read(BackupState.Read);
+            return _lastKnownState = _reader.Read(BackupState.Read);
         }
         catch (RaftKvException)
         {
             // The member is not open, has stopped, or is being rebuilt. Report the last known state, whose age keeps growing.
-            return _state;
+            return _lastKnownState;
         }
     }
 
@@ -266,8 +267,8 @@ internal sealed class BackupScheduler : IDisposable
 
     private bool IsRoundDue(BackupWriter writer) =>
         _roundJob is not { } lastRoundJob || lastRoundJob.Elapsed >= _settings.Interval
-            || _missingFolderPolicy.IsRetryDue(_state, lastRoundJob.Elapsed)
-            || (writer.FullBackupJob is { Completion.IsCompleted: true } && _state.Failure is null);
+            || _missingFolderPolicy.IsRetryDue(_lastKnownState, lastRoundJob.Elapsed)
+            || (writer.FullBackupJob is { Completion.IsCompleted: true } && _lastKnownState.Failure is null);
 
     // A deletion that hangs is reported by the pruner, and does not fail the backup.
     private bool HasStalled(BackupWriter writer) => Array.Exists(
@@ -314,27 +315,28 @@ internal sealed class BackupScheduler : IDisposable
         }
 
         bool IsCompactedHistorySaved() =>
-            _state is { LastFullBackup: not null, LastChangeFile: { } lastChangeFile } && lastChangeFile.Revision >= _machine.Store.CompactedRevision;
+            _lastKnownState is { LastFullBackup: not null, LastChangeFile: { } lastChangeFile }
+                && lastChangeFile.Revision >= _machine.Store.CompactedRevision;
     }
 
     private async Task RunRoundAsync(BackupWriter writer, BackupJob job, bool isFinalRound)
     {
         TraceSuppressor.Suppress();
-        bool isDamaged;
+        bool isStoreDamaged;
         try
         {
-            _state = await writer.RunRoundAsync(job, isFinalRound).InPlace();
-            isDamaged = writer.HasFoundStoreDamage;
+            _lastKnownState = await writer.RunRoundAsync(job, isFinalRound).InPlace();
+            isStoreDamaged = writer.HasFoundStoreDamage;
         }
         catch (Exception e)
         {
-            isDamaged = e is RaftKvException { Error: RaftKvError.Storage, InnerException: StorageCorruptException or StorageIoException };
+            isStoreDamaged = e is RaftKvException { Error: RaftKvError.Storage, InnerException: StorageCorruptException or StorageIoException };
             // The target may be application code, so catch everything. Cluster failures are not recorded: requests report them, and the backup's age
             // grows.
             if (!job.IsCancelled && e is not RaftKvException { Error: not RaftKvError.Storage })
                 await RecordFailureAsync(writer, e.Message).InPlace();
         }
-        if (isDamaged && !isFinalRound)
+        if (isStoreDamaged && !isFinalRound)
             await StepDownAsync().InPlace();
     }
 
@@ -359,7 +361,7 @@ internal sealed class BackupScheduler : IDisposable
         TraceSuppressor.Suppress();
         try
         {
-            _state = await writer.RecordFailureAsync(failure).InPlace();
+            _lastKnownState = await writer.RecordFailureAsync(failure).InPlace();
         }
         catch (RaftKvException)
         {

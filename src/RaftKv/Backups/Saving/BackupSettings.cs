@@ -9,7 +9,7 @@ internal sealed class BackupSettings(KeyValueStoreOptions storeOptions, BackupOp
 {
     public IBackupTarget Target { get; } = BackupReader.ResolveTarget(options.Folder, options.Target);
 
-    public BackupKeyRing EncryptionKeys { get; } = storeOptions.ReadBackupKeys();
+    public BackupKeyRing EncryptionKeys { get; } = storeOptions.CreateBackupKeyRing();
 
     public TimeSpan Interval { get; } = options.Interval;
 

@@ -10,12 +10,12 @@ namespace RaftKv.Backups;
 
 /// <summary>Reads and writes the <see cref="BackupState"/> for one term, and decides which history the cluster's files belong to.</summary>
 internal sealed class BackupStateRepository(
-    IRaftNode node, StoreReader reader, StoreRecords records, BackupSettings settings, BlockingJobRunner threads)
+    IRaftNode node, StoreReader reader, StoreRecords records, BackupSettings settings, BlockingJobRunner jobRunner)
 {
     // Stores the cluster's name. Unlike BackupState, this record is included in backups, so a restored cluster can tell whether it was renamed.
     private const string ClusterRecordName = "raftkv/backup-cluster";
 
-    private static readonly byte[] ClusterBlobName = BlobNames.Record(KeyRange.ToUtf8(ClusterRecordName));
+    private static readonly byte[] ClusterBlobName = BlobNames.ForRecord(KeyRange.ToUtf8(ClusterRecordName));
 
     private readonly byte[] _clusterIdBytes = KeyRange.ToUtf8(settings.ClusterId);
 
@@ -54,12 +54,12 @@ internal sealed class BackupStateRepository(
     /// Starts a new history, because the current one has files from another copy of this cluster. Keeps the lower 32 bits of the ID, which earlier
     /// builds check.
     /// </summary>
-    public Task<BackupState> ForkHistoryAsync(BackupState state, long sharedRevision) => WriteAsync(new BackupState
+    public Task<BackupState> ForkHistoryAsync(BackupState state, long lastSharedRevision) => WriteAsync(new BackupState
     {
         RecordVersion = state.RecordVersion,
         HistoryId = ((ulong)node.DrawNumber() << 32) | (uint)state.HistoryId,
         ReplacedHistoryId = state.HistoryId,
-        LastRevisionBeforeFork = sharedRevision,
+        LastRevisionBeforeFork = lastSharedRevision,
         EncryptionKeyId = state.EncryptionKeyId,
     });
 
@@ -68,7 +68,7 @@ internal sealed class BackupStateRepository(
     {
         RequireLeadership();
         RecordChange change = new() { Name = BackupState.RecordName, Value = state.Encode(), Version = state.RecordVersion };
-        return await threads.Wait(records.ChangeAsync([change, .. extraChanges])) is { } version
+        return await jobRunner.Wait(records.ChangeAsync([change, .. extraChanges])) is { } version
             ? state with { RecordVersion = version }
             : throw NotLeaderError();
     }

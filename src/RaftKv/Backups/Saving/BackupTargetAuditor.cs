@@ -8,9 +8,9 @@ internal sealed class BackupTargetAuditor(BackupJob job, StoreReader reader, IRe
     // A diverged copy of the cluster nearly always differs in the first overlapping file.
     private const int ComparedFilesMax = 3;
 
-    private readonly BackupHistoryGraph _listing = new(fileNames);
+    private readonly BackupHistoryGraph _historyGraph = new(fileNames);
 
-    public BackupHistory History => field ??= _listing.GetHistory(state.HistoryId);
+    public BackupHistory History => field ??= _historyGraph.GetHistory(state.HistoryId);
 
     /// <summary>The last revision that the cluster knows to be in the target.</summary>
     public long LastSavedRevision => state.LastChangeFile?.Revision ?? state.LastSuccessRevision;
@@ -22,13 +22,13 @@ internal sealed class BackupTargetAuditor(BackupJob job, StoreReader reader, IRe
 
     /// <summary>Whether a restore would choose a file other than the recorded last one. If so, a new file is needed even without changes.</summary>
     public bool IsRecordedLastFileSuperseded =>
-        History.ChangeFiles.Count > 0 && (History.NewestChangeFile != state.LastChangeFile || _listing.IsReplaced(History));
+        History.ChangeFiles.Count > 0 && (History.NewestChangeFile != state.LastChangeFile || _historyGraph.IsReplaced(History));
 
     /// <summary>The replacement markers that must still be written if this history replaces another.</summary>
     public IEnumerable<HistoryReplacementMarker> MissingReplacementMarkers =>
         state.ReplacedHistoryId == 0
             ? []
-            : _listing.MissingReplacementMarkers(state.HistoryId, state.ReplacedHistoryId, state.LastRevisionBeforeFork);
+            : _historyGraph.MissingReplacementMarkers(state.HistoryId, state.ReplacedHistoryId, state.LastRevisionBeforeFork);
 
     /// <summary>
     /// Whether the history has files that this cluster cannot have written. That happens if its data directories were cloned or replaced with a copy.
@@ -38,23 +38,24 @@ internal sealed class BackupTargetAuditor(BackupJob job, StoreReader reader, IRe
     {
         if (History.ChangeFiles.Count == 0 || History.NewestChangeFile == state.LastChangeFile)
             return false;
-        (BackupFileName newestChangeFile, long revision) = (History.NewestChangeFile, reader.WithPinnedStore(static store => store.Revision));
-        if (newestChangeFile.Revision > revision)
+        (BackupFileName newestChangeFile, long storeRevision) = (History.NewestChangeFile, reader.WithPinnedStore(static store => store.Revision));
+        if (newestChangeFile.Revision > storeRevision)
             return true;
         // Two branches at one revision differ only in leases and records. That is a divergence too: a restore would choose the other, longer branch.
-        if (newestChangeFile.Revision == revision && IsChainComplete && newestChangeFile.ParentId != state.LastChangeFile!.Id
+        if (newestChangeFile.Revision == storeRevision && IsChainComplete && newestChangeFile.ParentId != state.LastChangeFile!.Id
             && (newestChangeFile.ParentId == 0 || newestChangeFile.ParentId != state.LastChangeFile.ParentId))
             return true;
-        ChangeFileEncoder localChanges = new(job);
+        ChangeFileEncoder localChangeEncoder = new(job);
         foreach (BackupFileName unrecordedFile in History.ChangeFiles
-            .Where(file => file.Revision > Math.Max(Math.Max(LastSavedRevision, localChanges.CompactedRevision), file.FromRevision))
+            .Where(file => file.Revision > Math.Max(Math.Max(LastSavedRevision, localChangeEncoder.CompactedRevision), file.FromRevision))
             .Take(ComparedFilesMax))
         {
-            long afterRevision = Math.Max(unrecordedFile.FromRevision, localChanges.CompactedRevision);
+            long afterRevision = Math.Max(unrecordedFile.FromRevision, localChangeEncoder.CompactedRevision);
             using Stream? file = await OpenUnlessArchivedAsync(unrecordedFile).InPlace();
             if (file is not null
                 && ChangeFileParser.HaveDifferentWrites(
-                    job.ReadFile(unrecordedFile, file), localChanges.EncodeKeyVersionsAfter(afterRevision), afterRevision, unrecordedFile.Revision))
+                    job.ReadFile(unrecordedFile, file), localChangeEncoder.EncodeKeyVersionsAfter(afterRevision), afterRevision,
+                    unrecordedFile.Revision))
                 return true;
         }
         return false;

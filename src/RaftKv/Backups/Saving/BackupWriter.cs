@@ -39,13 +39,13 @@ internal sealed class BackupWriter
     private readonly BackupStateRepository _stateRepository;
     private readonly BackupFileChecker _fileChecker;
     private readonly MissingBackupFolderPolicy _missingFolderPolicy;
-    private volatile FullBackupUpload? _fullBackup;
+    private volatile FullBackupUpload? _fullBackupUpload;
 
     // A full backup that is verified but not yet recorded in the backup state.
     private FullBackupUpload? _verifiedFullBackup;
     private long? _stateRecordedAt;
     private int _roundsSinceAudit = RoundsPerTargetAuditMax;
-    private int _roundsPerBusyAudit;
+    private int _roundsPerAuditWhileBusy;
     private bool _hasSavedInLastRound;
     private (long Since, TimeSpan Time) _fullBackupCooldown;
     private string? _fullBackupFailure;
@@ -53,18 +53,18 @@ internal sealed class BackupWriter
 
     public BackupWriter(
         IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings, BlockingJobRunner jobRunner,
-        MissingBackupFolderPolicy missingFolder)
+        MissingBackupFolderPolicy missingFolderPolicy)
     {
-        (_node, _machine, _reader, _settings, _jobRunner, _missingFolderPolicy) = (node, machine, reader, settings, jobRunner, missingFolder);
+        (_node, _machine, _reader, _settings, _jobRunner, _missingFolderPolicy) = (node, machine, reader, settings, jobRunner, missingFolderPolicy);
         _stateRepository = new BackupStateRepository(node, reader, records, settings, jobRunner);
         _fileChecker = new BackupFileChecker(settings, NewJob, node.Time);
-        Pruner = new BackupPruner(settings, NewJob, node.Time, Self);
+        Pruner = new BackupPruner(settings, NewJob, node.Time, LocalNodeId);
     }
 
     public Term Term => _stateRepository.Term;
 
     /// <summary>The full backup that is running, or that has ended since the last round.</summary>
-    public BackupJob? FullBackupJob => _fullBackup?.Job;
+    public BackupJob? FullBackupJob => _fullBackupUpload?.Job;
 
     /// <summary>The jobs that run concurrently with the rounds.</summary>
     public IEnumerable<BackupJob> BackgroundJobs => ((BackupJob?[])[FullBackupJob, _fileChecker.Job, Pruner.Job]).OfType<BackupJob>();
@@ -77,7 +77,7 @@ internal sealed class BackupWriter
     /// <summary>The newest revision that this leader knows to be restorable, even if that could not be recorded.</summary>
     public long NewestRestorableRevision { get; private set; }
 
-    private NodeId Self => _node.Status.NodeId;
+    private NodeId LocalNodeId => _node.Status.NodeId;
 
     private bool IsCompressionEnabled => MachineFormat.CompressesSnapshots(_node.Status.ActiveFormat.Machine);
 
@@ -102,11 +102,11 @@ internal sealed class BackupWriter
                 CollectFullBackupResult(
                     AdvanceFullBackupAge(await BackupEncryptionKeyValidator.SwitchToCurrentKeyAsync(
                         stateBefore, _settings.EncryptionKeys, job).InPlace(), timestamp)));
-            bool isBusy = _hasSavedInLastRound || state.LastChangeFile?.Revision != _reader.WithPinnedStore(static store => store.Revision);
-            BackupTargetAuditor? audit = null;
-            if (await IsAuditDueAsync(job, state, isBusy, isFinalRound).InPlace())
-                (state, audit) = await AuditTargetAsync(job, state, isFinalRound).InPlace();
-            state = await SaveAsync(job, state, audit, startedAt, isFinalRound).InPlace();
+            bool hasRecentWrites = _hasSavedInLastRound || state.LastChangeFile?.Revision != _reader.WithPinnedStore(static store => store.Revision);
+            BackupTargetAuditor? auditor = null;
+            if (await IsAuditDueAsync(job, state, hasRecentWrites, isFinalRound).InPlace())
+                (state, auditor) = await AuditTargetAsync(job, state, isFinalRound).InPlace();
+            state = await SaveChangesAsync(job, state, auditor, startedAt, isFinalRound).InPlace();
             NewestRestorableRevision = state.LastSuccessRevision;
             if (isFinalRound && (state.LastChangeFile, state.LastFullBackup) == (stateBefore.LastChangeFile, stateBefore.LastFullBackup))
                 return stateBefore;
@@ -115,13 +115,14 @@ internal sealed class BackupWriter
             (_stateRecordedAt, _verifiedFullBackup) = (timestamp, null);
             if (state.EncryptionKeyId != stateBefore.EncryptionKeyId && (stateBefore.LastChangeFile is not null || stateBefore.EncryptionKeyId != 0))
                 BackupLog.Gap(
-                    _settings.Logger, Self, BackupEncryptionKeyValidator.DescribeChange(stateBefore.EncryptionKeyId, state.EncryptionKeyId));
-            if (_fullBackup is { Job.Completion: null } dueFullBackup)
+                    _settings.Logger, LocalNodeId,
+                    BackupEncryptionKeyValidator.DescribeKeyChange(stateBefore.EncryptionKeyId, state.EncryptionKeyId));
+            if (_fullBackupUpload is { Job.Completion: null } dueFullBackup)
                 dueFullBackup.Start();
-            if (audit is not null && !isFinalRound)
-                Pruner.StartPruningIfDue(audit.History, state);
-            if ((isBusy || audit is not null) && !isFinalRound)
-                _fileChecker.StartCheckJob(isBusy ? FileChecksPerBusyRound : FileChecksPerIdleAudit);
+            if (auditor is not null && !isFinalRound)
+                Pruner.StartPruningIfDue(auditor.History, state);
+            if ((hasRecentWrites || auditor is not null) && !isFinalRound)
+                _fileChecker.StartCheckJob(hasRecentWrites ? FileChecksPerBusyRound : FileChecksPerIdleAudit);
             return state;
         }
         catch
@@ -132,10 +133,10 @@ internal sealed class BackupWriter
         finally
         {
             // Discard a full backup that was not started. It is useless unless its first change file is recorded.
-            if (_fullBackup is { Job.Completion: null } unstartedFullBackup)
+            if (_fullBackupUpload is { Job.Completion: null } unstartedFullBackup)
             {
                 unstartedFullBackup.Job.CloseView();
-                _fullBackup = null;
+                _fullBackupUpload = null;
             }
         }
     }
@@ -149,46 +150,46 @@ internal sealed class BackupWriter
         {
             state = _reader.Read(BackupState.Read);
         }
-        catch (RaftKvException unreadable) when (unreadable.Error == RaftKvError.Storage)
+        catch (RaftKvException readFailure) when (readFailure.Error == RaftKvError.Storage)
         {
-            _unrecordedFailure = LogNewFailure(failure, _unrecordedFailure);
+            _unrecordedFailure = TruncateAndLogIfFirst(failure, _unrecordedFailure);
             throw;
         }
-        return _stateRepository.WriteAsync(state with { Failure = LogNewFailure(failure, state.Failure), FailedAt = _settings.WallClockNow });
+        return _stateRepository.WriteAsync(state with { Failure = TruncateAndLogIfFirst(failure, state.Failure), FailedAt = _settings.WallClockNow });
     }
 
-    private string LogNewFailure(string failure, string? previousFailure)
+    private string TruncateAndLogIfFirst(string failure, string? previousFailure)
     {
         failure = failure.Length > FailureMessageLengthMax ? failure[..FailureMessageLengthMax] : failure;
         if (previousFailure is null)
-            BackupLog.Failed(_settings.Logger, Self, failure);
+            BackupLog.Failed(_settings.Logger, LocalNodeId, failure);
         return failure;
     }
 
     // Each leader adds the time from its monotonic clock, because wall clocks can jump and differ between members.
     private BackupState AdvanceFullBackupAge(BackupState state, long timestamp)
     {
-        TimeSpan firstRoundAge = _settings.Interval < FirstRoundAgeIncrementMax ? _settings.Interval : FirstRoundAgeIncrementMax;
+        TimeSpan firstRoundAgeIncrement = _settings.Interval < FirstRoundAgeIncrementMax ? _settings.Interval : FirstRoundAgeIncrementMax;
         return state with
         {
             LeaderTimeSinceFullBackup = state.LeaderTimeSinceFullBackup
-                + (_stateRecordedAt is { } stateRecordedAt ? _settings.ElapsedBetween(stateRecordedAt, timestamp) : firstRoundAge),
+                + (_stateRecordedAt is { } stateRecordedAt ? _settings.ElapsedBetween(stateRecordedAt, timestamp) : firstRoundAgeIncrement),
         };
     }
 
     private BackupState CollectFullBackupResult(BackupState state)
     {
-        if (_fullBackup is { Job.Completion.IsCompleted: true } finishedFullBackup)
+        if (_fullBackupUpload is { Job.Completion.IsCompleted: true } finishedFullBackup)
         {
-            (_fullBackup, HasFoundStoreDamage) = (null, finishedFullBackup.HasFoundStoreDamage);
+            (_fullBackupUpload, HasFoundStoreDamage) = (null, finishedFullBackup.HasFoundStoreDamage);
             _fullBackupCooldown = (_node.Time.GetTimestamp(), FullBackupCooldownFactor * finishedFullBackup.Job.FinalDuration);
             if (finishedFullBackup.Job.Completion!.Exception?.GetBaseException() is { } failure)
             {
-                _fullBackupFailure = LogNewFailure(failure.Message, _fullBackupFailure);
+                _fullBackupFailure = TruncateAndLogIfFirst(failure.Message, _fullBackupFailure);
                 _fullBackupCooldown.Time += _settings.Interval;
                 return state;
             }
-            BackupLog.FullSaved(_settings.Logger, Self, finishedFullBackup.Name);
+            BackupLog.FullSaved(_settings.Logger, LocalNodeId, finishedFullBackup.Name);
             (_verifiedFullBackup, _fullBackupFailure, _roundsSinceAudit) = (finishedFullBackup, null, RoundsPerTargetAuditMax);
             Pruner.RequestPruning();
             _fileChecker.Clear();
@@ -209,21 +210,23 @@ internal sealed class BackupWriter
             || file.Revision < fullBackup.Revision)
             return state;
         _fileChecker.Clear();
-        BackupLog.Gap(_settings.Logger, Self, $"{file} in {_settings.Target} cannot be restored: {defect}");
+        BackupLog.Gap(_settings.Logger, LocalNodeId, $"{file} in {_settings.Target} cannot be restored: {defect}");
         return state with { LastChangeFile = null, LastFullBackup = null };
     }
 
-    private async Task<bool> IsAuditDueAsync(BackupJob job, BackupState state, bool isBusy, bool isFinalRound)
+    private async Task<bool> IsAuditDueAsync(BackupJob job, BackupState state, bool hasRecentWrites, bool isFinalRound)
     {
         // There is nothing to audit until the first full backup is complete.
-        if (_fullBackup is not null && state.LastFullBackup is null)
+        if (_fullBackupUpload is not null && state.LastFullBackup is null)
             return false;
-        double roundsPerAudit = isBusy ? _roundsPerBusyAudit : Math.Min(RoundsPerTargetAuditMax, IdleAuditPauseMax / _settings.Interval);
-        if (isFinalRound || ++_roundsSinceAudit >= roundsPerAudit || _fileChecker.HasFileToRetry || Pruner.IsPruningRequested
+        double roundsPerAudit = hasRecentWrites
+            ? _roundsPerAuditWhileBusy
+            : Math.Min(RoundsPerTargetAuditMax, IdleAuditPauseMax / _settings.Interval);
+        if (isFinalRound || ++_roundsSinceAudit >= roundsPerAudit || _fileChecker.HasFileToRetry || Pruner.CanStartRequestedPruning
             || state is not { LastChangeFile: { } lastChangeFile, LastFullBackup: { } fullBackup })
             return true;
         // While the store is idle, check for the files only in a folder. Requests to a bucket cost money.
-        return (isBusy || _settings.Target is FolderBackupTarget)
+        return (hasRecentWrites || _settings.Target is FolderBackupTarget)
             && !(await job.CanOpenAsync(lastChangeFile).InPlace() && await job.CanOpenAsync(fullBackup).InPlace());
     }
 
@@ -231,31 +234,33 @@ internal sealed class BackupWriter
     {
         IReadOnlyList<string> names = await job.ListFiles();
         _missingFolderPolicy.ThrowIfOutage(names, state, isErasurePending: _machine.AppliedErasureRecord.PendingRequestRevision > 0, isFinalRound);
-        (_roundsSinceAudit, _roundsPerBusyAudit) = (0, Math.Min(RoundsPerTargetAuditMax, names.Count / ListedFilesPerRound));
-        BackupTargetAuditor audit = new(job, _reader, names, state);
-        if (await audit.HasForeignFilesAsync().InPlace())
+        (_roundsSinceAudit, _roundsPerAuditWhileBusy) = (0, Math.Min(RoundsPerTargetAuditMax, names.Count / ListedFilesPerRound));
+        BackupTargetAuditor auditor = new(job, _reader, names, state);
+        if (await auditor.HasForeignFilesAsync().InPlace())
         {
-            BackupLog.Diverged(_settings.Logger, Self, _settings.Target.ToString(), audit.History.NewestChangeFile);
+            BackupLog.Diverged(_settings.Logger, LocalNodeId, _settings.Target.ToString(), auditor.History.NewestChangeFile);
             _fileChecker.Clear();
-            state = await _stateRepository.ForkHistoryAsync(state, audit.LastSavedRevision).InPlace();
-            audit = new BackupTargetAuditor(job, _reader, names, state);
+            state = await _stateRepository.ForkHistoryAsync(state, auditor.LastSavedRevision).InPlace();
+            auditor = new BackupTargetAuditor(job, _reader, names, state);
         }
-        foreach (string name in audit.AbandonedPartialFiles(_fullBackup?.Name))
+        foreach (string name in auditor.AbandonedPartialFiles(_fullBackupUpload?.Name))
             Pruner.RecordFailure(await job.TryDeleteAsync(name).InPlace());
-        foreach (HistoryReplacementMarker marker in audit.MissingReplacementMarkers)
+        foreach (HistoryReplacementMarker marker in auditor.MissingReplacementMarkers)
             await job.WriteAndVerifyFileAsync(marker.ToString(), []).InPlace();
         state = state with { ReplacedHistoryId = 0, LastRevisionBeforeFork = 0 };
-        if (!audit.IsChainComplete)
+        if (!auditor.IsChainComplete)
         {
             if (state.LastFullBackup is not null)
             {
                 BackupLog.Gap(
-                    _settings.Logger, Self, $"{_settings.Target} lacks files that lead to {state.LastChangeFile}; is it shared by all members?");
+                    _settings.Logger, LocalNodeId,
+                    $"{_settings.Target} lacks files that lead to {state.LastChangeFile}; is it shared by all members?");
             }
-            return (state with { LastChangeFile = null, LastFullBackup = null }, audit);
+            return (state with { LastChangeFile = null, LastFullBackup = null }, auditor);
         }
-        _fileChecker.EnqueueFilesIfQueueEmpty(state.LastFullBackup!, audit.History.ChangeFilesBetween(state.LastFullBackup!, state.LastChangeFile!));
-        return (state.FullBackupGeneration != 0 ? state : InferFullBackupSchedule(state, audit.History), audit);
+        _fileChecker.EnqueueFilesIfQueueEmpty(
+            state.LastFullBackup!, auditor.History.ChangeFilesBetween(state.LastFullBackup!, state.LastChangeFile!));
+        return (state.FullBackupGeneration != 0 ? state : InferFullBackupSchedule(state, auditor.History), auditor);
     }
 
     // Leaders of earlier builds do not record the full backup schedule, so derive it from the file names.
@@ -266,28 +271,29 @@ internal sealed class BackupWriter
             Math.Clamp((_settings.WallClockNow - state.LastFullBackup!.CapturedAt).Ticks, 0, _settings.FullBackupInterval.Ticks)),
     };
 
-    private async Task<BackupState> SaveAsync(
-        BackupJob job, BackupState state, BackupTargetAuditor? audit, DateTimeOffset startedAt, bool isFinalRound)
+    private async Task<BackupState> SaveChangesAsync(
+        BackupJob job, BackupState state, BackupTargetAuditor? auditor, DateTimeOffset startedAt, bool isFinalRound)
     {
         ChangeFileEncoder encoder = new(job);
         BackupFileName? lastChangeFile = state.LastChangeFile is { } recordedFile && recordedFile.Revision >= encoder.CompactedRevision
             ? recordedFile
             : null;
         bool hasChanges = lastChangeFile?.Revision != encoder.Revision || state.LeaseAndRecordDigests != encoder.LeaseAndRecordDigests
-            || audit is { IsRecordedLastFileSuperseded: true };
+            || auditor is { IsRecordedLastFileSuperseded: true };
         bool isFullBackupDue = state.FullBackupGeneration == 0 || state.LeaderTimeSinceFullBackup >= _settings.FullBackupInterval;
-        bool mayBeginFullBackup = _fullBackup is null
+        bool mayBeginFullBackup = _fullBackupUpload is null
             && (isFinalRound || _node.Time.GetElapsedTime(_fullBackupCooldown.Since) >= _fullBackupCooldown.Time);
-        bool followsErasure = _machine.Store.ErasedRevision > state.ErasedRevision;
+        bool hasUnsavedErasure = _machine.Store.ErasedRevision > state.ErasedRevision;
         FullBackupUpload? fullBackup = null;
         if (mayBeginFullBackup && (lastChangeFile is null || state.LastFullBackup is null
-            || (!isFinalRound && ((hasChanges && isFullBackupDue) || state.HasKeyChangedSinceFullBackup || followsErasure))))
+            || (!isFinalRound && ((hasChanges && isFullBackupDue) || state.HasKeyChangedSinceFullBackup || hasUnsavedErasure))))
         {
             if (lastChangeFile is null && state.LastChangeFile is { } lastSavedFile)
                 BackupLog.Gap(
-                    _settings.Logger, Self, $"revisions {lastSavedFile.Revision + 1} to {encoder.CompactedRevision} were compacted unsaved");
+                    _settings.Logger, LocalNodeId, $"revisions {lastSavedFile.Revision + 1} to {encoder.CompactedRevision} were compacted unsaved");
             job.CloseView();
-            _fullBackup = fullBackup = BeginFullBackup(state, isFullBackupDue ? BackupFileName.NextGeneration(state.FullBackupGeneration) : 0);
+            _fullBackupUpload = fullBackup = PrepareFullBackup(
+                state, isFullBackupDue ? BackupFileName.NextGeneration(state.FullBackupGeneration) : 0);
             encoder = new ChangeFileEncoder(job);
         }
         long fromRevision = lastChangeFile?.Revision ?? fullBackup?.Name.Revision ?? 0;
@@ -301,11 +307,11 @@ internal sealed class BackupWriter
             // A deposed leader must not save: it may have applied writes that its successor has not saved yet.
             _stateRepository.RequireLeadership();
             BackupFileName name = new(
-                state.HistoryId, NextTimestamp(state.LastChangeFile), fromRevision, encoder.Revision, fullBackup?.Name.Id
+                state.HistoryId, NextCaptureTime(state.LastChangeFile), fromRevision, encoder.Revision, fullBackup?.Name.Id
                     ?? NewFileId(), lastChangeFile?.Id ?? 0);
-            long afterIndex = lastChangeFile is null ? fullBackup!.LastLogIndex : state.LastBackedUpLogIndex;
+            long afterLogIndex = lastChangeFile is null ? fullBackup!.LastLogIndex : state.LastBackedUpLogIndex;
             IEnumerable<ReadOnlyMemory<byte>> content =
-                encoder.Encode(fromRevision, fullBackup is null ? state.LeaseAndRecordDigests : null, _machine.Settings.Journal!, afterIndex);
+                encoder.Encode(fromRevision, fullBackup is null ? state.LeaseAndRecordDigests : null, _machine.ApplyOptions.Journal!, afterLogIndex);
             await job.WriteAndVerifyFileAsync(name, IsCompressionEnabled ? ChangeFileCompressor.Compress(content) : content).InPlace();
             state = state with
             {
@@ -315,7 +321,7 @@ internal sealed class BackupWriter
                 LastBackedUpLogIndex = encoder.AppliedIndex,
             };
             // A restore would still prefer a side branch to the new file. Audit again, so that the next round writes a file that wins.
-            if (audit is { IsRecordedLastFileSuperseded: true } && audit.History.With(name).NewestChangeFile != name)
+            if (auditor is { IsRecordedLastFileSuperseded: true } && auditor.History.With(name).NewestChangeFile != name)
             {
                 _roundsSinceAudit = RoundsPerTargetAuditMax;
                 return state;
@@ -324,7 +330,7 @@ internal sealed class BackupWriter
         return state.LastFullBackup is null ? state : state with { LastSuccessTime = startedAt, LastSuccessRevision = encoder.Revision };
     }
 
-    private FullBackupUpload BeginFullBackup(BackupState state, long generation)
+    private FullBackupUpload PrepareFullBackup(BackupState state, long generation)
     {
         _reader.WithPinnedStore(_ =>
         {
@@ -333,12 +339,13 @@ internal sealed class BackupWriter
         });
         long id = BackupFileName.CreateFullBackupId(generation, _node.DrawNumber());
         return new FullBackupUpload(
-            NewJob(), IsCompressionEnabled, revision => new BackupFileName(state.HistoryId, NextTimestamp(state.LastChangeFile), 0, revision, id, 0));
+            NewJob(), IsCompressionEnabled, revision =>
+                new BackupFileName(state.HistoryId, NextCaptureTime(state.LastChangeFile), 0, revision, id, 0));
     }
 
     // Keeps timestamps increasing despite small clock skew between leaders. After a large skew, uses the current time, so that the error does not
     // persist.
-    private DateTimeOffset NextTimestamp(BackupFileName? lastChangeFile) =>
+    private DateTimeOffset NextCaptureTime(BackupFileName? lastChangeFile) =>
         _settings.WallClockNow is var now && now <= lastChangeFile?.CapturedAt && lastChangeFile.CapturedAt - now < BackupFileName.ClockSkewMax
             ? lastChangeFile.CapturedAt.AddMilliseconds(1)
             : now;

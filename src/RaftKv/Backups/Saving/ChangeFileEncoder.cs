@@ -38,25 +38,27 @@ internal sealed class ChangeFileEncoder
     /// <param name="fromRevision">The revision after which the changes begin.</param>
     /// <param name="savedDigests">The digests of the tables as last saved, so that unchanged tables are skipped. Null writes both tables.</param>
     /// <param name="journal">Provides the revisions at which the tables changed.</param>
-    /// <param name="afterIndex">The index of the last log entry in the preceding backup file.</param>
+    /// <param name="afterLogIndex">The index of the last log entry in the preceding backup file.</param>
     public IEnumerable<ReadOnlyMemory<byte>> Encode(
-        long fromRevision, (long Leases, long Records)? savedDigests, MetadataChangeJournal journal, long afterIndex)
+        long fromRevision, (long Leases, long Records)? savedDigests, MetadataChangeJournal journal, long afterLogIndex)
     {
         BackupEntryWriter endEntryWriter = new();
         endEntryWriter.WriteEnd(Revision);
         bool areLeasesUnchanged = savedDigests?.Leases == LeaseAndRecordDigests.Leases;
         bool writesRecords = savedDigests?.Records != LeaseAndRecordDigests.Records;
-        TransientValues[] rules = _job.ReadFromOpenView(() => TransientValueRuleRecords.Read(_view));
-        MetadataChange[]? changes = journal.Read(_store!, afterIndex, Revision)?.Where(change => change.Kind != MetadataChangeKind.EmptyPut
+        TransientValues[] rules = _job.ReadFromOpenView(() => TransientValueRuleRecords.ReadAll(_view));
+        MetadataChange[]? metadataChanges = journal.TryGetChanges(_store!, afterLogIndex, Revision)?.Where(
+            change => change.Kind != MetadataChangeKind.EmptyValueWritten
             || Array.Exists(rules, rule => change.RecordNameOrKey.AsSpan().StartsWith(rule.KeyPrefix.Span))).ToArray();
-        bool writesJournal = changes is not null && fromRevision < Revision && (changes.Length > 0 || writesRecords || !areLeasesUnchanged);
-        ReadOnlyMemory<byte> endedLeases = changes is null && fromRevision < Revision
-            ? LeaseAndRecordBackupCodec.EncodeLeasesEndedAfter(ListBlobs, afterIndex)
+        bool writesJournal = metadataChanges is not null && fromRevision < Revision
+            && (metadataChanges.Length > 0 || writesRecords || !areLeasesUnchanged);
+        ReadOnlyMemory<byte> encodedEndedLeases = metadataChanges is null && fromRevision < Revision
+            ? LeaseAndRecordBackupCodec.EncodeLeasesEndedAfter(ListBlobs, afterLogIndex)
             : default;
         return EncodeKeyVersionsAfter(fromRevision)
-            .Concat(writesJournal ? MetadataChangeCodec.Write(changes!) : [])
-            .Concat(endedLeases.IsEmpty ? [] : [endedLeases])
-            .Concat(areLeasesUnchanged && endedLeases.IsEmpty ? [] : LeaseAndRecordBackupCodec.EncodeLeases(ListBlobs, _clusterTime))
+            .Concat(writesJournal ? MetadataChangeCodec.Encode(metadataChanges!) : [])
+            .Concat(encodedEndedLeases.IsEmpty ? [] : [encodedEndedLeases])
+            .Concat(areLeasesUnchanged && encodedEndedLeases.IsEmpty ? [] : LeaseAndRecordBackupCodec.EncodeLeases(ListBlobs, _clusterTime))
             .Concat(writesRecords || writesJournal ? LeaseAndRecordBackupCodec.EncodeRecords(ListBlobs) : [])
             .Append(endEntryWriter.WrittenMemory);
     }
@@ -64,20 +66,20 @@ internal sealed class ChangeFileEncoder
     /// <summary>Encodes the key versions after a revision.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> EncodeKeyVersionsAfter(long fromRevision)
     {
-        BackupEntryWriter entries = new();
+        BackupEntryWriter entryWriter = new();
         (long Revision, int SubRevision) nextPosition = (fromRevision + 1, 0);
-        while (_job.ReadFromOpenView(ReadPiece))
-            yield return entries.WrittenMemory;
+        while (_job.ReadFromOpenView(TryEncodeNextPiece))
+            yield return entryWriter.WrittenMemory;
 
-        bool ReadPiece()
+        bool TryEncodeNextPiece()
         {
-            entries.Clear();
+            entryWriter.Clear();
             _view.ReadVersionsFrom(nextPosition.Revision, nextPosition.SubRevision, PieceBytes, (in version) =>
             {
-                entries.WriteKeyVersion(version);
+                entryWriter.WriteKeyVersion(version);
                 nextPosition = (version.Revision, version.Order + 1);
             });
-            return !entries.WrittenMemory.IsEmpty;
+            return !entryWriter.WrittenMemory.IsEmpty;
         }
     }
 

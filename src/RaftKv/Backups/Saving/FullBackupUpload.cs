@@ -9,9 +9,9 @@ internal sealed class FullBackupUpload
     private readonly StoreExporter _exporter;
 
     /// <summary>Pins the checkpoint until the job is released.</summary>
-    public FullBackupUpload(BackupJob job, bool isDump, Func<long, BackupFileName> createName)
+    public FullBackupUpload(BackupJob job, bool usesDumpFormat, Func<long, BackupFileName> createName)
     {
-        (Job, _exporter) = (job, job.OpenView(store => new StoreExporter(store.BeginBackup(), isDump)));
+        (Job, _exporter) = (job, job.OpenView(store => new StoreExporter(store.BeginBackup(), usesDumpFormat)));
         Name = createName(_exporter.Backup.Revision);
     }
 
@@ -30,9 +30,9 @@ internal sealed class FullBackupUpload
 
     // Check the copied pages now, because a restore might find the damage only after the good backups were deleted. The check follows the copy, so
     // that it also finds damage that occurred during the copy.
-    public void Start() => Job.Start(() => Job.WriteAndVerifyFileAsync(Name, ReadPieces(), FindDefect), _exporter.Backup.Length);
+    public void Start() => Job.Start(() => Job.WriteAndVerifyFileAsync(Name, ReadPieces(), FindStoreDefect), _exporter.Backup.Length);
 
-    private string? FindDefect()
+    private string? FindStoreDefect()
     {
         IReadOnlyList<string> defects = Job.ReadFromOpenView(() => _exporter.FindDefects(Job.RecordProgressAndThrottle));
         HasFoundStoreDamage = defects.Count > 0;

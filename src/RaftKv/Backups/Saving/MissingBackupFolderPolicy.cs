@@ -5,7 +5,7 @@ namespace RaftKv.Backups;
 /// so only time can tell them apart. A new chain gives up the unsaved revisions, and an erasure would then no longer wait for them.
 /// </summary>
 /// <remarks>Outlives a term, so that elections do not restart the wait. Only one backup round uses it at a time.</remarks>
-internal sealed class MissingBackupFolderPolicy(BackupSettings settings, TimeProvider time)
+internal sealed class MissingBackupFolderPolicy(BackupSettings settings, TimeProvider timeProvider)
 {
     // The next leader recognizes the outage by this text in the recorded failure.
     private const string OutageMessagePrefix = "The backup folder is missing or empty.";
@@ -27,11 +27,11 @@ internal sealed class MissingBackupFolderPolicy(BackupSettings settings, TimePro
 
     /// <summary>Checks a listing of the target before it is compared with the recorded chain.</summary>
     /// <exception cref="IOException">The folder may still return, so the chain must be kept.</exception>
-    public void ThrowIfOutage(IReadOnlyList<string> names, BackupState state, bool isErasurePending, bool isFinalRound)
+    public void ThrowIfOutage(IReadOnlyList<string> fileNames, BackupState state, bool isErasurePending, bool isFinalRound)
     {
         if (settings.Target is not FolderBackupTarget)
             return;
-        if (names.Any(static name => BackupFileName.Parse(name) is not null))
+        if (fileNames.Any(static name => BackupFileName.Parse(name) is not null))
         {
             (_hasSeenBackups, _outage) = (true, null);
             return;
@@ -44,8 +44,8 @@ internal sealed class MissingBackupFolderPolicy(BackupSettings settings, TimePro
         if (state.LastFullBackup is null || !shouldWait)
             return;
         if (_outage is not { } outage || outage.LastGoodTime != state.LastSuccessTime)
-            _outage = outage = (state.LastSuccessTime, time.GetTimestamp());
-        if (time.GetElapsedTime(outage.Since) < _outageDurationMax)
+            _outage = outage = (state.LastSuccessTime, timeProvider.GetTimestamp());
+        if (timeProvider.GetElapsedTime(outage.Since) < _outageDurationMax)
             throw new IOException(
                 $"{OutageMessagePrefix} Mount {settings.Target} or move it back. After {_outageDurationMax}, a new full backup is saved there.");
     }

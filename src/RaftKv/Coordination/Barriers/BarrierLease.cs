@@ -13,19 +13,19 @@ internal sealed class BarrierLease(LeasePool leasePool, TimeSpan timeToLive, int
     private Task<HeldLease>? _grantTask;
     private int _keyCount;
     private int _participantCount;
-    private bool _hasEnded;
+    private bool _isRevoked;
 
     public bool IsShared => keysMax > 1;
 
-    public static string KeyOf(string name, HeldLease lease, int index) =>
-        $"{name}/{new string('0', index)}{lease.Id.ToString("x", CultureInfo.InvariantCulture)}";
+    public static string KeyOf(string barrierName, HeldLease lease, int keyIndex) =>
+        $"{barrierName}/{new string('0', keyIndex)}{lease.Id.ToString("x", CultureInfo.InvariantCulture)}";
 
     /// <summary>Adds a user, and returns the index of its key. Returns null if the lease is full or has ended.</summary>
     public int? TryAddParticipant()
     {
         lock (_lock)
         {
-            if (_hasEnded || _keyCount == keysMax)
+            if (_isRevoked || _keyCount == keysMax)
                 return null;
             _participantCount++;
             return _keyCount++;
@@ -56,9 +56,9 @@ internal sealed class BarrierLease(LeasePool leasePool, TimeSpan timeToLive, int
     {
         lock (_lock)
         {
-            if (_hasEnded)
+            if (_isRevoked)
                 return;
-            _hasEnded = true;
+            _isRevoked = true;
         }
         if (_grantTask is { IsCompletedSuccessfully: true })
             await leasePool.DiscardAndRevokeAsync(await _grantTask.InPlace()).InPlace();

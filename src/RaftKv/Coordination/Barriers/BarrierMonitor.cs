@@ -11,14 +11,14 @@ namespace RaftKv.Coordination;
 /// <param name="store">The store.</param>
 /// <param name="name">The barrier's name.</param>
 /// <param name="waitQueue">The participants' keys.</param>
-/// <param name="participantCount">The size of a group.</param>
+/// <param name="groupSize">The size of a group.</param>
 /// <param name="closedToken">Canceled when the last participant of this process has left.</param>
 internal sealed class BarrierMonitor(
-    IKeyValueStore store, string name, DistributedWaitQueue waitQueue, int participantCount, CancellationToken closedToken)
+    IKeyValueStore store, string name, DistributedWaitQueue waitQueue, int groupSize, CancellationToken closedToken)
 {
     private readonly Lock _lock = new();
     private TaskCompletionSource<BarrierCheckResult>? _nextCheck;
-    private long _nextArrivalRevision;
+    private long _nextCheckArrivalRevision;
     private bool _isChecking;
     private Lazy<Task>? _markerChangedTask;
 
@@ -31,7 +31,7 @@ internal sealed class BarrierMonitor(
         lock (_lock)
         {
             nextCheck = (_nextCheck ??= new TaskCompletionSource<BarrierCheckResult>()).Task;
-            _nextArrivalRevision = Math.Max(_nextArrivalRevision, arrivalRevision);
+            _nextCheckArrivalRevision = Math.Max(_nextCheckArrivalRevision, arrivalRevision);
             (wasChecking, _isChecking) = (_isChecking, true);
         }
         if (!wasChecking)
@@ -46,8 +46,8 @@ internal sealed class BarrierMonitor(
         {
             try
             {
-                BarrierCheckResult state = await ReadAsync(arrivalRevision).InPlace();
-                InlineCompletionRunner.RunAsLibraryThread(store, () => nextCheck.SetResult(state));
+                BarrierCheckResult checkResult = await CheckBarrierAsync(arrivalRevision).InPlace();
+                InlineCompletionRunner.RunAsLibraryThread(store, () => nextCheck.SetResult(checkResult));
             }
             catch (Exception error)
             {
@@ -62,13 +62,13 @@ internal sealed class BarrierMonitor(
     {
         lock (_lock)
         {
-            (TaskCompletionSource<BarrierCheckResult>? nextCheck, long arrivalRevision) = (_nextCheck, _nextArrivalRevision);
-            (_nextCheck, _nextArrivalRevision, _isChecking) = (null, 0, nextCheck is not null);
+            (TaskCompletionSource<BarrierCheckResult>? nextCheck, long arrivalRevision) = (_nextCheck, _nextCheckArrivalRevision);
+            (_nextCheck, _nextCheckArrivalRevision, _isChecking) = (null, 0, nextCheck is not null);
             return (nextCheck, arrivalRevision);
         }
     }
 
-    private async ValueTask<BarrierCheckResult> ReadAsync(long arrivalRevision)
+    private async ValueTask<BarrierCheckResult> CheckBarrierAsync(long arrivalRevision)
     {
         Transaction readTransaction = Transaction.Always(
             Operation.Get(name), Operation.Range(BarrierProgressMarker.FallbackKey(name)),
@@ -78,21 +78,21 @@ internal sealed class BarrierMonitor(
         BarrierProgressMarker marker = new(name, primaryMarker, fallbackMarker);
         // List the participants only if enough may have arrived. The count is an upper bound, because it includes other keys under the name.
         bool mayOpen = arrivalRevision > marker.LastPassedArrivalRevision
-            && ((RangeResult)result.Results[2]).Count - (fallbackMarker is null ? 0 : 1) >= participantCount;
-        bool isDeferred = mayOpen && await HasLaterArrivalAsync(arrivalRevision).InPlace();
-        if (mayOpen && !isDeferred && await TryReleaseFullGroupsAsync(marker).InPlace())
-            return new BarrierCheckResult(marker.LastPassedArrivalRevision, MarkerChangedTask: null, IsDeferred: false);
+            && ((RangeResult)result.Results[2]).Count - (fallbackMarker is null ? 0 : 1) >= groupSize;
+        bool isLeftToLaterArrival = mayOpen && await HasLaterArrivalAsync(arrivalRevision).InPlace();
+        if (mayOpen && !isLeftToLaterArrival && await TryReleaseFullGroupsAsync(marker).InPlace())
+            return new BarrierCheckResult(marker.LastPassedArrivalRevision, MarkerChangedTask: null, IsLeftToLaterArrival: false);
         // Reuse a pending watch from an earlier check, because it also reports every change after this check.
         if (_markerChangedTask is null or { IsValueCreated: true, Value.IsCompleted: true })
             _markerChangedTask = new Lazy<Task>(
                 () => KeyChangeWaiter.WaitForAnyChangeAsync(store, marker.WatchedKeys, result.Revision, closedToken).AsTask());
-        return new BarrierCheckResult(marker.LastPassedArrivalRevision, _markerChangedTask, isDeferred);
+        return new BarrierCheckResult(marker.LastPassedArrivalRevision, _markerChangedTask, isLeftToLaterArrival);
     }
 
     private async ValueTask<bool> HasLaterArrivalAsync(long arrivalRevision)
     {
-        RangeOptions newestOptions = new() { SortBy = SortBy.CreateRevision, Descending = true, Limit = 1 };
-        RangeResult rangeResult = await store.RangeAsync(waitQueue.Keys, newestOptions, closedToken).InPlace();
+        RangeOptions newestArrivalQuery = new() { SortBy = SortBy.CreateRevision, Descending = true, Limit = 1 };
+        RangeResult rangeResult = await store.RangeAsync(waitQueue.Keys, newestArrivalQuery, closedToken).InPlace();
         return rangeResult.Items is [var newestArrival] && newestArrival.CreateRevision > arrivalRevision
             && waitQueue.IsWaiterOrHolderKey(newestArrival);
     }
@@ -100,15 +100,15 @@ internal sealed class BarrierMonitor(
     // Lets all complete groups of participants pass. Returns false if no group is complete.
     private async ValueTask<bool> TryReleaseFullGroupsAsync(BarrierProgressMarker marker)
     {
-        RangeOptions waitingOptions = new()
+        RangeOptions waitingArrivalsQuery = new()
         {
             SortBy = SortBy.CreateRevision,
             KeysOnly = true,
             CreateRevisionMin = marker.LastPassedArrivalRevision + 1,
         };
-        RangeResult rangeResult = await store.RangeAsync(waitQueue.Keys, waitingOptions, closedToken).InPlace();
+        RangeResult rangeResult = await store.RangeAsync(waitQueue.Keys, waitingArrivalsQuery, closedToken).InPlace();
         List<KeyValue> arrivals = await waitQueue.SelectContendersAsync(rangeResult, closedToken).InPlace();
-        int passingCount = arrivals.Count / participantCount * participantCount;
+        int passingCount = arrivals.Count / groupSize * groupSize;
         if (passingCount > 0)
             await marker.AdvanceIfUnchangedAsync(store, waitQueue, arrivals[passingCount - 1].CreateRevision, closedToken).InPlace();
         return passingCount > 0;
@@ -118,6 +118,6 @@ internal sealed class BarrierMonitor(
 
     /// <param name="LastPassedArrivalRevision">Participants with this create revision or an older one have passed.</param>
     /// <param name="MarkerChangedTask">Completes when the marker may have changed. Null if it has changed already.</param>
-    /// <param name="IsDeferred">Whether a group may be complete, and a later participant is expected to open the barrier.</param>
-    internal sealed record BarrierCheckResult(long LastPassedArrivalRevision, Lazy<Task>? MarkerChangedTask, bool IsDeferred);
+    /// <param name="IsLeftToLaterArrival">Whether a group may be complete, and a later participant is expected to open the barrier.</param>
+    internal sealed record BarrierCheckResult(long LastPassedArrivalRevision, Lazy<Task>? MarkerChangedTask, bool IsLeftToLaterArrival);
 }

@@ -8,25 +8,28 @@ namespace RaftKv.Coordination;
 /// The marker's key is the barrier's name, where earlier releases look for it. If the application may have written that key, the barrier leaves it
 /// alone and uses a fallback key. The larger of the two values applies.
 /// </remarks>
-/// <param name="name">The barrier's name.</param>
+/// <param name="barrierName">The barrier's name.</param>
 /// <param name="primaryMarker">The pair under that name, or null.</param>
 /// <param name="fallbackMarker">The pair under the fallback key, or null.</param>
-internal sealed class BarrierProgressMarker(string name, KeyValue? primaryMarker, KeyValue? fallbackMarker)
+internal sealed class BarrierProgressMarker(string barrierName, KeyValue? primaryMarker, KeyValue? fallbackMarker)
 {
     /// <summary>Participants with this create revision or an older one have passed.</summary>
     public long LastPassedArrivalRevision => Math.Max(ParseRevision(primaryMarker), ParseRevision(fallbackMarker));
 
     /// <summary>The keys in which the marker's next change may appear.</summary>
-    public KeyRange[] WatchedKeys => primaryMarker is null ? [KeyRange.Single(name)] : [KeyRange.Single(name), FallbackKey(name)];
+    public KeyRange[] WatchedKeys =>
+        primaryMarker is null ? [KeyRange.Single(barrierName)] : [KeyRange.Single(barrierName), FallbackKey(barrierName)];
 
-    public static KeyRange FallbackKey(string name) => KeyRange.Single($"{name}/.raftkv-barrier");
+    public static KeyRange FallbackKey(string barrierName) => KeyRange.Single($"{barrierName}/.raftkv-barrier");
 
     /// <summary>Moves the marker to a revision, unless another participant has moved it since it was read.</summary>
     public async ValueTask AdvanceIfUnchangedAsync(
         IKeyValueStore store, DistributedWaitQueue waitQueue, long revision, CancellationToken cancellationToken)
     {
-        (KeyRange primaryKey, KeyRange fallbackKey) = (KeyRange.Single(name), FallbackKey(name));
-        KeyRange key = primaryMarker is null || await IsMarkerAsync(store, waitQueue, cancellationToken).InPlace() ? primaryKey : fallbackKey;
+        (KeyRange primaryKey, KeyRange fallbackKey) = (KeyRange.Single(barrierName), FallbackKey(barrierName));
+        KeyRange key = primaryMarker is null || await PrimaryKeyHoldsMarkerAsync(store, waitQueue, cancellationToken).InPlace()
+            ? primaryKey
+            : fallbackKey;
         Transaction advanceTransaction = Transaction
             .When(
                 Compare.ModRevision(primaryKey).Equal(primaryMarker?.ModRevision ?? 0),
@@ -43,7 +46,8 @@ internal sealed class BarrierProgressMarker(string name, KeyValue? primaryMarker
             : 0;
 
     // The application may have stored a number under this key. Treat it as a marker only if a participant arrived at that revision.
-    private async ValueTask<bool> IsMarkerAsync(IKeyValueStore store, DistributedWaitQueue waitQueue, CancellationToken cancellationToken)
+    private async ValueTask<bool> PrimaryKeyHoldsMarkerAsync(
+        IKeyValueStore store, DistributedWaitQueue waitQueue, CancellationToken cancellationToken)
     {
         long revision = ParseRevision(primaryMarker);
         try

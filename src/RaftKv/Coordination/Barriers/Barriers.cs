@@ -29,7 +29,7 @@ public sealed class Barriers
         string name, int participants, WaitOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        CoordinationRules.ValidateParticipantCount(participants, nameof(participants));
+        CoordinationRules.ValidatePositiveCount(participants, nameof(participants));
         WaitOptions settings = options ?? WaitOptions.Default;
         CoordinationRules.ValidateOptions(settings);
         WaitDeadline deadline = new(_timeProvider, settings.WaitTimeout);

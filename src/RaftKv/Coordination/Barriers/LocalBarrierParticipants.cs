@@ -26,15 +26,15 @@ internal sealed class LocalBarrierParticipants
     private readonly WaitDeadline _noDeadline;
     private readonly CancellationTokenSource _closeSource = new();
     private readonly Lock _lock = new();
-    private readonly Dictionary<TimeSpan, BarrierLease> _newestLeases = [];
+    private readonly Dictionary<TimeSpan, BarrierLease> _newestLeaseByTtl = [];
 
     public LocalBarrierParticipants(
         IKeyValueStore store, TimeProvider timeProvider, LeasePool leasePool, WaiterConcurrencyLimiter waiterLimiter, DistributedWaitQueue waitQueue,
         string name,
-        int participants)
+        int groupSize)
     {
         (_store, _timeProvider, _leasePool, _waiterLimiter, _name) = (store, timeProvider, leasePool, waiterLimiter, name);
-        _monitor = new BarrierMonitor(store, name, waitQueue, participants, _closeSource.Token);
+        _monitor = new BarrierMonitor(store, name, waitQueue, groupSize, _closeSource.Token);
         _noDeadline = new WaitDeadline(timeProvider, Timeout.InfiniteTimeSpan);
     }
 
@@ -48,25 +48,26 @@ internal sealed class LocalBarrierParticipants
     public async ValueTask<bool> TryPassAsync(TimeSpan timeToLive, WaitDeadline deadline, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        ParticipantRegistration? arrival = await ArriveAsync(timeToLive, cancellationToken).InPlace();
-        if (arrival is null)
+        ParticipantRegistration? registration = await ArriveAsync(timeToLive, cancellationToken).InPlace();
+        if (registration is null)
             return false;
         using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(
-            cancellationToken, arrival.HeldLease.InternalLostToken);
+            cancellationToken, registration.HeldLease.InternalLostToken);
         try
         {
-            await WaitUntilOpenAsync(arrival.Revision, deadline, linkedSource.Token).InPlace();
+            await WaitUntilOpenAsync(registration.ArrivalRevision, deadline, linkedSource.Token).InPlace();
             return true;
         }
         catch (OperationCanceledException) when (linkedSource.IsCancellationRequested)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            return await new ExpiredBarrierArrival(_store, _name, arrival.Key, arrival.Revision).RemoveAndCheckIfPassedAsync(cancellationToken)
+            return await new ExpiredBarrierArrival(_store, _name, registration.Key, registration.ArrivalRevision)
+                .RemoveAndCheckIfPassedAsync(cancellationToken)
                 .InPlace();
         }
         finally
         {
-            await LeaveAsync(arrival).InPlace();
+            await LeaveAsync(registration).InPlace();
         }
     }
 
@@ -74,21 +75,21 @@ internal sealed class LocalBarrierParticipants
     {
         using WaiterConcurrencyLimiter.AdmissionTicket ticket = _waiterLimiter.Enqueue(_name + "/", isExclusive: false);
         await ticket.WaitForAdmissionAsync(_noDeadline, cancellationToken).InPlace();
-        (BarrierLease lease, int index) = JoinOrCreateLease(timeToLive);
+        (BarrierLease lease, int keyIndex) = JoinOrCreateLease(timeToLive);
         // Do not cancel a write with a shared lease. Undoing it would require revoking the lease, which would remove the other participants too.
         CancellationToken token = lease.IsShared ? CancellationToken.None : cancellationToken;
-        ParticipantRegistration? arrival = null;
+        ParticipantRegistration? registration = null;
         try
         {
             HeldLease heldLease = await lease.GetOrGrantAsync(token).InPlace();
-            string key = BarrierLease.KeyOf(_name, heldLease, index);
+            string key = BarrierLease.KeyOf(_name, heldLease, keyIndex);
             Transaction putTransaction = Transaction.Always(Operation.Put(key, "", new PutOptions { Lease = heldLease.Id }));
-            long? revision = (await _store.TryCommitAsync(putTransaction, token).InPlace())?.Revision
+            long? arrivalRevision = (await _store.TryCommitAsync(putTransaction, token).InPlace())?.Revision
                 ?? (await _store.GetAsync(key, cancellationToken: token).InPlace())?.CreateRevision;
-            if (revision is not null)
-                arrival = new ParticipantRegistration(lease, heldLease, key, revision.Value);
+            if (arrivalRevision is not null)
+                registration = new ParticipantRegistration(lease, heldLease, key, arrivalRevision.Value);
         }
-        catch (RaftKvException expired) when (expired.Error == RaftKvError.LeaseNotFound)
+        catch (RaftKvException leaseExpiredError) when (leaseExpiredError.Error == RaftKvError.LeaseNotFound)
         {
             // The lease expired unnoticed, during a process pause.
         }
@@ -99,32 +100,33 @@ internal sealed class LocalBarrierParticipants
         }
         finally
         {
-            if (arrival is null)
+            if (registration is null)
                 await lease.RevokeAsync().InPlace();
         }
-        return arrival;
+        return registration;
     }
 
     private (BarrierLease Lease, int Index) JoinOrCreateLease(TimeSpan timeToLive)
     {
         lock (_lock)
         {
-            if (_newestLeases.GetValueOrDefault(timeToLive) is { } newestLease && newestLease.TryAddParticipant() is { } index)
-                return (newestLease, index);
-            BarrierLease lease = _newestLeases[timeToLive] = new BarrierLease(
+            if (_newestLeaseByTtl.GetValueOrDefault(timeToLive) is { } newestLease && newestLease.TryAddParticipant() is { } keyIndex)
+                return (newestLease, keyIndex);
+            BarrierLease lease = _newestLeaseByTtl[timeToLive] = new BarrierLease(
                 _leasePool, timeToLive, ActiveCallCount > WaiterConcurrencyLimiter.AdmittedWaitersMax ? KeysPerLease : 1);
             return (lease, lease.TryAddParticipant()!.Value);
         }
     }
 
-    private async ValueTask WaitUntilOpenAsync(long revision, WaitDeadline deadline, CancellationToken cancellationToken)
+    private async ValueTask WaitUntilOpenAsync(long arrivalRevision, WaitDeadline deadline, CancellationToken cancellationToken)
     {
-        for (bool hasTimedOut = false, mayDefer = true; ;)
+        for (bool hasTimedOut = false, mayLeaveToLaterArrival = true; ;)
         {
-            BarrierMonitor.BarrierCheckResult checkResult = await _monitor.WaitForNextCheckAsync(mayDefer ? revision : long.MaxValue)
+            BarrierMonitor.BarrierCheckResult checkResult = await _monitor.WaitForNextCheckAsync(
+                mayLeaveToLaterArrival ? arrivalRevision : long.MaxValue)
                 .WaitAsync(cancellationToken)
                 .InPlace();
-            if (revision <= checkResult.LastPassedArrivalRevision)
+            if (arrivalRevision <= checkResult.LastPassedArrivalRevision)
                 return;
             if (checkResult.MarkerChangedTask is not { } markerChangedTask)
                 continue;
@@ -135,25 +137,25 @@ internal sealed class LocalBarrierParticipants
             }
             // After the timeout the marker is read once more, because others may have opened the barrier and left since the last read.
             hasTimedOut = deadline.IsExpired;
-            WaitDeadline nextDeadline = checkResult.IsDeferred && deadline.Remaining > LaterParticipantWaitMax
+            WaitDeadline nextDeadline = checkResult.IsLeftToLaterArrival && deadline.Remaining > LaterParticipantWaitMax
                 ? new WaitDeadline(_timeProvider, LaterParticipantWaitMax)
                 : deadline;
             await nextDeadline.WaitAsync(token => new ValueTask(markerChangedTask.Value.WaitAsync(token)), cancellationToken).InPlace();
-            mayDefer = !hasTimedOut && markerChangedTask is { IsValueCreated: true, Value.IsCompleted: true };
+            mayLeaveToLaterArrival = !hasTimedOut && markerChangedTask is { IsValueCreated: true, Value.IsCompleted: true };
         }
     }
 
     // Departures use a separate admission queue, so that a participant that gives up is removed promptly even during a burst of arrivals.
-    private async ValueTask LeaveAsync(ParticipantRegistration arrival)
+    private async ValueTask LeaveAsync(ParticipantRegistration registration)
     {
         using WaiterConcurrencyLimiter.AdmissionTicket ticket = _waiterLimiter.Enqueue(_name + "//", isExclusive: false);
         try
         {
             await ticket.WaitForAdmissionAsync(_noDeadline, CancellationToken.None).InPlace();
-            if (!arrival.HeldLease.InternalLostToken.IsCancellationRequested && !arrival.Lease.RemoveParticipant())
+            if (!registration.HeldLease.InternalLostToken.IsCancellationRequested && !registration.Lease.RemoveParticipant())
             {
-                Transaction leaveTransaction = Transaction.When(Compare.ModRevision(arrival.Key).Equal(arrival.Revision))
-                    .Then(Operation.Delete(arrival.Key));
+                Transaction leaveTransaction = Transaction.When(Compare.ModRevision(registration.Key).Equal(registration.ArrivalRevision))
+                    .Then(Operation.Delete(registration.Key));
                 await _store.TryCommitAsync(leaveTransaction).InPlace();
                 return;
             }
@@ -164,8 +166,8 @@ internal sealed class LocalBarrierParticipants
             if (error is RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout } outage)
                 ticket.FailQueuedCallers(outage);
         }
-        await arrival.Lease.RevokeAsync().InPlace();
+        await registration.Lease.RevokeAsync().InPlace();
     }
 
-    private sealed record ParticipantRegistration(BarrierLease Lease, HeldLease HeldLease, string Key, long Revision);
+    private sealed record ParticipantRegistration(BarrierLease Lease, HeldLease HeldLease, string Key, long ArrivalRevision);
 }

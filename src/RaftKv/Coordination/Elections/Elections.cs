@@ -64,19 +64,19 @@ public sealed class Elections
     private async IAsyncEnumerable<ElectedLeader> ObserveAsync(
         DistributedWaitQueue waitQueue, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        long lastRevision = 0;
+        long lastYieldedModRevision = 0;
         while (true)
         {
             (KeyValue? leaderPair, long revision) = await CoordinationRules.RetryTransientFailuresAsync(
                 () => ReadLeaderAsync(waitQueue, cancellationToken), _timeProvider, cancellationToken).ConfigureAwait(false);
-            if (leaderPair is not null && leaderPair.ModRevision != lastRevision)
+            if (leaderPair is not null && leaderPair.ModRevision != lastYieldedModRevision)
             {
-                lastRevision = leaderPair.ModRevision;
+                lastYieldedModRevision = leaderPair.ModRevision;
                 yield return new ElectedLeader(leaderPair);
             }
             // While there is a leader, changes of the other candidates' keys do not matter.
-            KeyRange keys = leaderPair is null ? waitQueue.Keys : KeyRange.Single(leaderPair.Key);
-            await KeyChangeWaiter.WaitForChangeAsync(_store, keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
+            KeyRange watchedKeys = leaderPair is null ? waitQueue.Keys : KeyRange.Single(leaderPair.Key);
+            await KeyChangeWaiter.WaitForChangeAsync(_store, watchedKeys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -26,7 +26,7 @@ public sealed class Locks
     public async ValueTask<LockHandle> AcquireAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
         LockOptions settings = ValidateOptions(name, options);
-        (WaitQueueEntry? entry, bool isBlockedLocally) = await WaitAsync(name, settings, settings.WaitTimeout, cancellationToken).InPlace();
+        (WaitQueueEntry? entry, bool isBlockedLocally) = await WaitToAcquireAsync(name, settings, settings.WaitTimeout, cancellationToken).InPlace();
         return entry is null
             ? throw CoordinationRules.TimeoutError($"The lock '{name}' could not be acquired", settings.WaitTimeout, isBlockedLocally)
             : new LockHandle(entry, name, settings.Shared);
@@ -43,7 +43,7 @@ public sealed class Locks
         LockOptions settings = ValidateOptions(name, options);
         if (settings.WaitTimeout == TimeSpan.Zero)
             return await TryAcquireAsync(name, settings, cancellationToken).InPlace();
-        (WaitQueueEntry? entry, _) = await WaitAsync(name, settings, settings.WaitTimeout, cancellationToken).InPlace();
+        (WaitQueueEntry? entry, _) = await WaitToAcquireAsync(name, settings, settings.WaitTimeout, cancellationToken).InPlace();
         return entry is null ? null : new LockHandle(entry, name, settings.Shared);
     }
 
@@ -58,11 +58,11 @@ public sealed class Locks
         LockOptions settings = ValidateOptions(name, options);
         if (!await _getWaitQueue(name).CanAcquireImmediatelyAsync(AcquisitionRuleFor(settings), cancellationToken).InPlace())
             return null;
-        (WaitQueueEntry? entry, _) = await WaitAsync(name, settings, TimeSpan.Zero, cancellationToken).InPlace();
+        (WaitQueueEntry? entry, _) = await WaitToAcquireAsync(name, settings, TimeSpan.Zero, cancellationToken).InPlace();
         return entry is null ? null : new LockHandle(entry, name, settings.Shared);
     }
 
-    private ValueTask<(WaitQueueEntry? WaitEntry, bool IsBlockedLocally)> WaitAsync(
+    private ValueTask<(WaitQueueEntry? WaitEntry, bool IsBlockedLocally)> WaitToAcquireAsync(
         string name, LockOptions settings, TimeSpan timeout, CancellationToken cancellationToken) =>
         _getWaitQueue(name).WaitToAcquireAsync(AcquisitionRuleFor(settings), AcquisitionRuleFor(settings)
             .WaiterKeyValue, settings.TimeToLive, new WaitDeadline(_timeProvider, timeout), cancellationToken);

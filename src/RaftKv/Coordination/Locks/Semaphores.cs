@@ -35,7 +35,7 @@ public sealed class Semaphores
         string name, int countMax, WaitOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        CoordinationRules.ValidateParticipantCount(countMax, nameof(countMax));
+        CoordinationRules.ValidatePositiveCount(countMax, nameof(countMax));
         WaitOptions settings = options ?? WaitOptions.Default;
         CoordinationRules.ValidateOptions(settings);
         (WaitQueueEntry? entry, _) = await _getWaitQueue(name).WaitToAcquireAsync(

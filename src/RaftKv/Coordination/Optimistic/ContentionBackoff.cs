@@ -34,18 +34,18 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider timeP
 
     /// <summary>Records an attempt to commit.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="readPair">The pair that the attempt read, or null if the key did not exist.</param>
+    /// <param name="observedPair">The pair that the attempt read, or null if the key did not exist.</param>
     /// <param name="startTimestamp">The timestamp at which the attempt began.</param>
     /// <param name="writeCount">How many revisions it wrote, which is 0 after a conflict.</param>
-    public void RecordAttempt(string key, KeyValue? readPair, long startTimestamp, int writeCount)
+    public void RecordAttempt(string key, KeyValue? observedPair, long startTimestamp, int writeCount)
     {
         lock (_lock)
         {
-            WriteBurst burst = BurstOf(key);
+            WriteBurst burst = GetOrAddBurst(key);
             if (burst.CommitCount > 0 && timeProvider.GetElapsedTime(burst.LastActiveAt, startTimestamp) > burst.PauseDuration)
                 burst.Reset();
             burst.LastActiveAt = timeProvider.GetTimestamp();
-            burst.ObserveOtherWrites(readPair);
+            burst.ObserveOtherWrites(observedPair);
             if (writeCount > 0)
                 burst.RecordCommit(writeCount, timeProvider.GetElapsedTime(startTimestamp));
         }
@@ -60,7 +60,7 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider timeP
         TimeSpan pause;
         lock (_lock)
         {
-            burst = BurstOf(key);
+            burst = GetOrAddBurst(key);
             if (!burst.HasReachedLimits || timeProvider.GetElapsedTime(burst.LastActiveAt) > burst.PauseDuration)
                 return false;
             pause = burst.EndAndGetPause();
@@ -85,7 +85,7 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider timeP
         }
     }
 
-    private WriteBurst BurstOf(string key)
+    private WriteBurst GetOrAddBurst(string key)
     {
         if (_bursts.TryGetValue(key, out WriteBurst? burst))
             return burst;
@@ -107,7 +107,7 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider timeP
         private long _burstNumber;
         private long _contendedUntilBurst;
         private long _writeCount;
-        private TimeSpan _duration;
+        private TimeSpan _totalCommitDuration;
         private long? _lastKeyVersion;
 
         /// <summary>The writes of other processes beyond their share. It is negative while they have had less.</summary>
@@ -117,10 +117,10 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider timeP
 
         public long LastActiveAt { get; set; }
 
-        public bool HasReachedLimits => CommitCount >= BurstLimits.CommitCount && _duration >= BurstLimits.Duration;
+        public bool HasReachedLimits => CommitCount >= BurstLimits.CommitCount && _totalCommitDuration >= BurstLimits.Duration;
 
         /// <summary>The time in which another process can finish a failing attempt and commit the next one.</summary>
-        public TimeSpan PauseDuration => Clamp(2 * _duration / CommitCount);
+        public TimeSpan PauseDuration => Clamp(2 * _totalCommitDuration / CommitCount);
 
         public BurstLimits BurstLimits => _burstNumber < _contendedUntilBurst ? ContendedLimits : UncontendedLimits;
 
@@ -137,10 +137,10 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider timeP
         }
 
         public void RecordCommit(int writeCount, TimeSpan duration) =>
-            (CommitCount, _writeCount, _lastKeyVersion, _duration) =
-                (CommitCount + 1, _writeCount + writeCount, _lastKeyVersion + writeCount, _duration + duration);
+            (CommitCount, _writeCount, _lastKeyVersion, _totalCommitDuration) =
+                (CommitCount + 1, _writeCount + writeCount, _lastKeyVersion + writeCount, _totalCommitDuration + duration);
 
-        public void Reset() => (CommitCount, _writeCount, _duration) = (0, 0, TimeSpan.Zero);
+        public void Reset() => (CommitCount, _writeCount, _totalCommitDuration) = (0, 0, TimeSpan.Zero);
 
         /// <summary>Charges the burst to <see cref="ExcessWritesByOthers"/>, and returns the time between the polls that follow.</summary>
         public TimeSpan EndAndGetPause()

@@ -12,13 +12,13 @@ internal sealed class LocalKeyLockTable(IKeyValueStore store, TimeProvider timeP
     private readonly Lock _lock = new();
 
     // The last arrival for each key. Each transaction waits only for earlier ones, so there is no deadlock.
-    private readonly Dictionary<string, KeyReservation> _lastReservations = [];
+    private readonly Dictionary<string, KeyReservation> _lastReservationByKey = [];
 
     /// <summary>Acquires the keys, or returns null if another transaction holds or awaits any of them.</summary>
     public IDisposable? TryLockKeys(string[] keys)
     {
         lock (_lock)
-            return keys.Any(_lastReservations.ContainsKey) ? null : AppendReservation(keys).Begin();
+            return keys.Any(_lastReservationByKey.ContainsKey) ? null : AppendReservation(keys).StartExpiryTimer();
     }
 
     /// <summary>Acquires the keys after all earlier transactions that use any of them.</summary>
@@ -28,14 +28,14 @@ internal sealed class LocalKeyLockTable(IKeyValueStore store, TimeProvider timeP
         KeyReservation reservation;
         lock (_lock)
         {
-            predecessorTasks = [.. keys.Select(key => _lastReservations.GetValueOrDefault(key)?.EndedTask).OfType<Task>()];
+            predecessorTasks = [.. keys.Select(key => _lastReservationByKey.GetValueOrDefault(key)?.EndedTask).OfType<Task>()];
             reservation = AppendReservation(keys);
         }
         try
         {
             foreach (Task predecessorTask in predecessorTasks)
                 await predecessorTask.WaitAsync(cancellationToken).InPlace();
-            return reservation.Begin();
+            return reservation.StartExpiryTimer();
         }
         catch (OperationCanceledException)
         {
@@ -48,7 +48,7 @@ internal sealed class LocalKeyLockTable(IKeyValueStore store, TimeProvider timeP
     {
         KeyReservation reservation = new(this, keys, timeProvider);
         foreach (string key in keys)
-            _lastReservations[key] = reservation;
+            _lastReservationByKey[key] = reservation;
         return reservation;
     }
 
@@ -56,8 +56,8 @@ internal sealed class LocalKeyLockTable(IKeyValueStore store, TimeProvider timeP
     {
         lock (_lock)
         {
-            foreach (string key in keys.Where(key => _lastReservations.GetValueOrDefault(key) == reservation))
-                _lastReservations.Remove(key);
+            foreach (string key in keys.Where(key => _lastReservationByKey.GetValueOrDefault(key) == reservation))
+                _lastReservationByKey.Remove(key);
         }
         InlineCompletionRunner.RunAsLibraryThread(store, () => endedSource.TrySetResult());
     }
@@ -65,20 +65,20 @@ internal sealed class LocalKeyLockTable(IKeyValueStore store, TimeProvider timeP
     private sealed class KeyReservation(LocalKeyLockTable keyLocks, string[] keys, TimeProvider timeProvider) : IDisposable
     {
         private readonly TaskCompletionSource _endedSource = new();
-        private ITimer? _timer;
+        private ITimer? _expiryTimer;
 
         public Task EndedTask => _endedSource.Task;
 
-        public KeyReservation Begin()
+        public KeyReservation StartExpiryTimer()
         {
-            _timer = timeProvider.CreateTimer(
+            _expiryTimer = timeProvider.CreateTimer(
                 static reservation => ((KeyReservation)reservation!).Dispose(), this, ReservationTimeMax, Timeout.InfiniteTimeSpan);
             return this;
         }
 
         public void Dispose()
         {
-            _timer?.Dispose();
+            _expiryTimer?.Dispose();
             keyLocks.EndReservation(this, keys, _endedSource);
         }
     }

@@ -30,7 +30,7 @@ public sealed class OptimisticTransaction
     private readonly List<(KeyRange Keys, bool KeysOnly)> _readsFailedByCompaction = [];
     private List<PutOperation>? _bestEffortPuts;
     private Task<long>? _snapshotRevisionTask;
-    private bool _hasEnded;
+    private bool _hasFunctionReturned;
 
     internal OptimisticTransaction(IKeyValueStore store, CancellationToken cancellationToken) =>
         (_store, _cancellationToken) = (store, cancellationToken);
@@ -61,7 +61,7 @@ public sealed class OptimisticTransaction
     {
         ArgumentNullException.ThrowIfNull(type);
         // Resume on the thread pool instead of using InPlace, because JSON converters are the caller's code.
-        return await ReadAsync(key).ConfigureAwait(false) is { } pair ? JsonValueDeserializer.Read(pair, type) : default;
+        return await ReadAsync(key).ConfigureAwait(false) is { } pair ? JsonValueDeserializer.Deserialize(pair, type) : default;
     }
 
     /// <summary>Reads a range in key order. Any insert, change or deletion in the range before the commit makes the function run again.</summary>
@@ -82,7 +82,7 @@ public sealed class OptimisticTransaction
     /// <param name="key">The key.</param>
     /// <param name="value">The value.</param>
     /// <param name="options">Options for the put. Default null: a key that this transaction has read keeps its lease or time to live.</param>
-    public void Put(string key, string value, PutOptions? options = null) => Write(key, KeyRange.ToUtf8(value), options);
+    public void Put(string key, string value, PutOptions? options = null) => BufferWrite(key, KeyRange.ToUtf8(value), options);
 
     /// <summary>Serializes a value to JSON now, and stores it when the transaction commits.</summary>
     /// <param name="key">The key.</param>
@@ -91,10 +91,10 @@ public sealed class OptimisticTransaction
     /// <param name="options">Options for the put. Default null: a key that this transaction has read keeps its lease or time to live.</param>
     [OverloadResolutionPriority(-1)]
     public void Put<T>(string key, T value, JsonTypeInfo<T> type, PutOptions? options = null) =>
-        Write(key, JsonSerializer.SerializeToUtf8Bytes(value, type), options);
+        BufferWrite(key, JsonSerializer.SerializeToUtf8Bytes(value, type), options);
 
     /// <summary>Deletes a key, when the transaction commits.</summary>
-    public void Delete(string key) => Write(key, null, null);
+    public void Delete(string key) => BufferWrite(key, null, null);
 
     /// <summary>Reads a pair as this attempt sees it. A pair that the attempt has written has no revisions yet.</summary>
     internal async ValueTask<KeyValue?> ReadAsync(string key)
@@ -102,7 +102,7 @@ public sealed class OptimisticTransaction
         ArgumentNullException.ThrowIfNull(key);
         lock (_lock)
         {
-            RequireOpen();
+            ThrowIfFunctionReturned();
             if (_writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) pendingWrite))
             {
                 _keysReadAfterWrite.Add(key);
@@ -114,7 +114,7 @@ public sealed class OptimisticTransaction
         KeyValue? pair = SinglePairOrNull(await ReadSnapshotAsync(KeyRange.Single(key), keysOnly: false).InPlace());
         lock (_lock)
         {
-            RequireOpen();
+            ThrowIfFunctionReturned();
             return _reads[key] = pair;
         }
     }
@@ -124,8 +124,8 @@ public sealed class OptimisticTransaction
     {
         if (reads.Count == 0 || _snapshotRevisionTask is not null)
             return;
-        Operation[] ranges = [.. reads.Select(static read => Operation.Range(read.Keys, new RangeOptions { KeysOnly = read.KeysOnly }))];
-        TransactionResult prefetchResult = await _store.TransactAsync(Transaction.Always(ranges), _cancellationToken).InPlace();
+        Operation[] rangeOperations = [.. reads.Select(static read => Operation.Range(read.Keys, new RangeOptions { KeysOnly = read.KeysOnly }))];
+        TransactionResult prefetchResult = await _store.TransactAsync(Transaction.Always(rangeOperations), _cancellationToken).InPlace();
         _snapshotRevisionTask = Task.FromResult(prefetchResult.Revision);
         foreach (((KeyRange keys, bool keysOnly), OperationResult result) in reads.Zip(prefetchResult.Results))
             _prefetchedRanges[(RangeReadSet.IdOf(keys), keysOnly)] = (RangeResult)result;
@@ -135,7 +135,7 @@ public sealed class OptimisticTransaction
     internal void MarkFunctionReturned()
     {
         lock (_lock)
-            _hasEnded = true;
+            _hasFunctionReturned = true;
     }
 
     /// <summary>Commits the writes, unless something that was read has changed.</summary>
@@ -166,13 +166,13 @@ public sealed class OptimisticTransaction
             // This error signals a conflict: a key was deleted from a range that was read. See RangeReadSet.
             return new OptimisticTransaction(_store, _cancellationToken);
         }
-        catch (InvalidRequestException tooLarge) when (tooLarge.Error == RequestError.TooManyOperations && _rangeReads.KeyCount > 0)
+        catch (InvalidRequestException tooLargeError) when (tooLargeError.Error == RequestError.TooManyOperations && _rangeReads.KeyCount > 0)
         {
-            throw new InvalidRequestException(tooLarge.Error,
+            throw new InvalidRequestException(tooLargeError.Error,
                 $"The transaction is too large to commit. It writes {_writes.Count} keys, and has read {_reads.Count} single keys and "
                 + $"{_rangeReads.KeyCount} keys in ranges ({string.Join(", ", _rangeReads.RangeDescriptions.Take(3))}). "
                 + $"Ranges can contain about 4,000 keys, and fewer with many other reads or writes. Read a smaller range, "
-                + $"or keep the count in a key. {tooLarge.Message}");
+                + $"or keep the count in a key. {tooLargeError.Message}");
         }
     }
 
@@ -183,7 +183,7 @@ public sealed class OptimisticTransaction
         long revision = await _snapshotRevisionTask!.InPlace();
         lock (_lock)
         {
-            RequireOpen();
+            ThrowIfFunctionReturned();
             _rangeReads.Add(range, revision, rangeResult.Items, keysOnly);
             List<KeyValue> pairs = [.. rangeResult.Items.Where(pair => !_writes.ContainsKey(pair.KeyText))];
             foreach ((string key, (byte[]? value, _)) in _writes.Where(write => range.Contains(KeyRange.ToUtf8(write.Key))))
@@ -201,31 +201,31 @@ public sealed class OptimisticTransaction
     // The first read determines the snapshot's revision. Concurrent reads wait for it.
     private ValueTask<RangeResult> ReadSnapshotAsync(KeyRange keys, bool keysOnly)
     {
-        TaskCompletionSource<long>? revisionSource = null;
+        TaskCompletionSource<long>? pendingSnapshotRevision = null;
         lock (_lock)
         {
-            RequireOpen();
+            ThrowIfFunctionReturned();
             if (_prefetchedRanges.Count > 0 && _prefetchedRanges.TryGetValue((RangeReadSet.IdOf(keys), keysOnly), out RangeResult? rangeResult))
                 return new ValueTask<RangeResult>(rangeResult);
-            _snapshotRevisionTask ??= (revisionSource = new TaskCompletionSource<long>()).Task;
+            _snapshotRevisionTask ??= (pendingSnapshotRevision = new TaskCompletionSource<long>()).Task;
         }
-        return revisionSource is null
+        return pendingSnapshotRevision is null
             ? ReadAtRevisionAsync(keys, keysOnly, _snapshotRevisionTask)
-            : ReadAndPinRevisionAsync(keys, keysOnly, revisionSource);
+            : ReadAndPinRevisionAsync(keys, keysOnly, pendingSnapshotRevision);
     }
 
-    private async ValueTask<RangeResult> ReadAndPinRevisionAsync(KeyRange keys, bool keysOnly, TaskCompletionSource<long> revisionSource)
+    private async ValueTask<RangeResult> ReadAndPinRevisionAsync(KeyRange keys, bool keysOnly, TaskCompletionSource<long> pendingSnapshotRevision)
     {
         try
         {
             RangeResult rangeResult = await _store.RangeAsync(keys, new RangeOptions { KeysOnly = keysOnly }, _cancellationToken).InPlace();
-            revisionSource.SetResult(rangeResult.Revision);
+            pendingSnapshotRevision.SetResult(rangeResult.Revision);
             return rangeResult;
         }
         catch (Exception error)
         {
-            revisionSource.SetException(error);
-            _ = revisionSource.Task.Exception;
+            pendingSnapshotRevision.SetException(error);
+            _ = pendingSnapshotRevision.Task.Exception;
             throw;
         }
     }
@@ -247,14 +247,14 @@ public sealed class OptimisticTransaction
         {
             lock (_lock)
             {
-                if (!_hasEnded)
+                if (!_hasFunctionReturned)
                     _readsFailedByCompaction.Add((keys, keysOnly));
             }
             throw;
         }
     }
 
-    internal void Write(string key, byte[]? value, PutOptions? options)
+    internal void BufferWrite(string key, byte[]? value, PutOptions? options)
     {
         ArgumentNullException.ThrowIfNull(key);
         if (options is { KeepsValue: true })
@@ -264,19 +264,19 @@ public sealed class OptimisticTransaction
         }
         lock (_lock)
         {
-            RequireOpen();
+            ThrowIfFunctionReturned();
             _writes[key] = (value, options ?? (value is null ? null : InheritedOptions(key)));
         }
     }
 
     private PutOptions? InheritedOptions(string key)
     {
-        if (!_reads.TryGetValue(key, out KeyValue? readPair) && (readPair = _rangeReads.FindPairReadWithValue(key)) is null
+        if (!_reads.TryGetValue(key, out KeyValue? observedPair) && (observedPair = _rangeReads.FindPairReadWithValue(key)) is null
             && !_keysReadAfterWrite.Contains(key))
             return null;
         return _writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) pendingWrite)
             ? pendingWrite.Options
-            : PutOptions.KeepingLease(readPair?.Lease);
+            : PutOptions.KeepingLease(observedPair?.Lease);
     }
 
     /// <summary>Adds a put that is omitted if the transaction is large, or writes the same key.</summary>
@@ -286,9 +286,9 @@ public sealed class OptimisticTransaction
             (_bestEffortPuts ??= []).Add(put);
     }
 
-    private void RequireOpen()
+    private void ThrowIfFunctionReturned()
     {
-        if (_hasEnded)
+        if (_hasFunctionReturned)
         {
             throw new InvalidOperationException(
                 "The transaction was used after its function returned. Await every read inside the function, and do not store the transaction.");

@@ -18,7 +18,7 @@ internal sealed class OptimisticTransactionRunner(
         WaitDeadline deadline = new(timeProvider, ConflictTimeout);
         OptimisticTransaction attempt = new(store, cancellationToken);
         IDisposable? reservation = null;
-        List<(KeyRange Keys, bool KeysOnly)> compactedReads = [];
+        List<(KeyRange Keys, bool KeysOnly)> readsToPrefetch = [];
         try
         {
             for (int conflictCount = 0; ;)
@@ -26,19 +26,19 @@ internal sealed class OptimisticTransactionRunner(
                 cancellationToken.ThrowIfCancellationRequested();
                 long startTimestamp = timeProvider.GetTimestamp();
                 // Prefetch the reads that failed before. A value that is dropped while the function runs is readable only as the snapshot begins.
-                await attempt.PrefetchAsync(compactedReads).ConfigureAwait(false);
-                (bool hasReturned, T result) = await TryRunFunctionAsync(function, attempt).ConfigureAwait(false);
-                compactedReads = [.. compactedReads.Concat(attempt.ReadsFailedByCompaction).TakeLast(PrefetchedReadsMax)];
-                if (hasReturned && attempt.IsReadOnly)
+                await attempt.PrefetchAsync(readsToPrefetch).ConfigureAwait(false);
+                (bool hasValidResult, T result) = await TryRunFunctionAsync(function, attempt).ConfigureAwait(false);
+                readsToPrefetch = [.. readsToPrefetch.Concat(attempt.ReadsFailedByCompaction).TakeLast(PrefetchedReadsMax)];
+                if (hasValidResult && attempt.IsReadOnly)
                     return result;
                 string[] keys = attempt.AccessedKeysAndRanges;
                 OptimisticTransaction? nextAttempt = null;
-                if (hasReturned && (reservation ??= keyLocks.TryLockKeys(keys)) is not null)
+                if (hasValidResult && (reservation ??= keyLocks.TryLockKeys(keys)) is not null)
                 {
                     startTimestamp += await BackOffAsync(attempt, cancellationToken).ConfigureAwait(false);
                     nextAttempt = await attempt.CommitOrGetNextAttemptAsync().ConfigureAwait(false);
-                    foreach ((string key, KeyValue? readPair) in attempt.ReadAndWrittenKeys)
-                        backoff.RecordAttempt(key, readPair, startTimestamp, writeCount: nextAttempt is null ? 1 : 0);
+                    foreach ((string key, KeyValue? observedPair) in attempt.ReadAndWrittenKeys)
+                        backoff.RecordAttempt(key, observedPair, startTimestamp, writeCount: nextAttempt is null ? 1 : 0);
                     if (nextAttempt is null)
                         return result;
                     conflictCount++;

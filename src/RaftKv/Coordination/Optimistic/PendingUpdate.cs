@@ -9,7 +9,7 @@ namespace RaftKv.Coordination;
 internal sealed record PendingUpdate(
     string Key, long SequenceNumber, Func<KeyValue?, byte[]?> ComputeNewValue, WaitDeadline Deadline, CancellationToken Cancellation)
 {
-    private readonly ExecutionContext? _context = ExecutionContext.Capture();
+    private readonly ExecutionContext? _callerExecutionContext = ExecutionContext.Capture();
 
     /// <summary>The call's exception, or null after its commit. The task never faults, because a canceled caller would not observe it.</summary>
     public TaskCompletionSource<Exception?> Completion { get; } = new();
@@ -20,7 +20,7 @@ internal sealed record PendingUpdate(
     /// <summary>Continues the calling async method in the caller's execution context, which its function and decorators may rely on.</summary>
     public void RestoreCallerExecutionContext()
     {
-        if (_context is not null)
-            ExecutionContext.Restore(_context);
+        if (_callerExecutionContext is not null)
+            ExecutionContext.Restore(_callerExecutionContext);
     }
 }

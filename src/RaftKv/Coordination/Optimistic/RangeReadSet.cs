@@ -17,13 +17,13 @@ internal sealed class RangeReadSet
 
     // Both are keyed by bytes in hexadecimal, because keys need not be valid UTF-8.
     private readonly SortedDictionary<string, Compare> _rangeConditions = new(StringComparer.Ordinal);
-    private readonly SortedDictionary<string, (KeyValue Pair, bool HasValue)> _keys = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, (KeyValue Pair, bool HasValue)> _pairsByHexKey = new(StringComparer.Ordinal);
 
     /// <summary>The ranges as text.</summary>
     public IEnumerable<string> RangeDescriptions => _rangeConditions.Values.Select(static condition => condition.Keys.ToString());
 
     /// <summary>The number of keys that were found in the ranges.</summary>
-    public int KeyCount => _keys.Count;
+    public int KeyCount => _pairsByHexKey.Count;
 
     /// <summary>A text that is equal for equal ranges.</summary>
     public static string IdOf(KeyRange range) => $"{Hex(range.Start)}-{(range.End is { } end ? Hex(end) : "end")}";
@@ -32,12 +32,12 @@ internal sealed class RangeReadSet
     {
         _rangeConditions[IdOf(range)] = Compare.ModRevision(range).Less(revision + 1);
         foreach (KeyValue pair in pairs)
-            _keys[Hex(pair.Key)] = keysOnly ? _keys.GetValueOrDefault(Hex(pair.Key), (pair, false)) : (pair, true);
+            _pairsByHexKey[Hex(pair.Key)] = keysOnly ? _pairsByHexKey.GetValueOrDefault(Hex(pair.Key), (pair, false)) : (pair, true);
     }
 
     /// <summary>Returns a pair that was read with its value, or null.</summary>
     public KeyValue? FindPairReadWithValue(string key) =>
-        _keys.Count > 0 && _keys.GetValueOrDefault(Hex(KeyRange.ToUtf8(key))) is (var pair, true) ? pair : null;
+        _pairsByHexKey.Count > 0 && _pairsByHexKey.GetValueOrDefault(Hex(KeyRange.ToUtf8(key))) is (var pair, true) ? pair : null;
 
     /// <summary>Adds the conditions to a commit.</summary>
     public Transaction AddRangeUnchangedConditions(Transaction commitTransaction)
@@ -45,8 +45,9 @@ internal sealed class RangeReadSet
         if (_rangeConditions.Count == 0)
             return commitTransaction;
         Compare[] compares = [.. commitTransaction.Compares, .. _rangeConditions.Values];
-        int groupSize = Math.Max(1, (TransactionOperationsMax - Math.Max(compares.Length, commitTransaction.Success.Count)) / 2);
-        IEnumerable<Operation> deletionChecks = _keys.Values.Select(static read => KeyRange.Single(read.Pair.Key)).Chunk(groupSize)
+        int keysPerDeletionCheck = Math.Max(1, (TransactionOperationsMax - Math.Max(compares.Length, commitTransaction.Success.Count)) / 2);
+        IEnumerable<Operation> deletionChecks = _pairsByHexKey.Values.Select(static read => KeyRange.Single(read.Pair.Key))
+            .Chunk(keysPerDeletionCheck)
             .Select(static keys => Operation.Nested(
                 Transaction.When([.. keys.Select(static key => Compare.Version(key).Greater(0))]).Else(
                     Operation.Range(keys[0], FutureRevisionOptions))));

@@ -108,7 +108,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
             if (await backoff.YieldToOtherWritersAsync(firstUpdate.Key, firstUpdate.Cancellation).ConfigureAwait(false))
                 firstUpdate.ConflictReadResult = null;
             startTimestamp = timeProvider.GetTimestamp();
-            storedPair = await ReadAsync(firstUpdate).ConfigureAwait(false);
+            storedPair = await ReadStoredPairAsync(firstUpdate).ConfigureAwait(false);
         }
         catch (Exception failure)
         {
@@ -129,7 +129,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
 
         // One conflict usually fails the rest of the batch, so send less while another process keeps winning, or while requests are reordered.
         (int commitCount, bool hasConflict) =
-            (outcomes.Count(static attempt => attempt == AttemptOutcome.Committed), outcomes.Contains(AttemptOutcome.Conflicted));
+            (outcomes.Count(static outcome => outcome == AttemptOutcome.Committed), outcomes.Contains(AttemptOutcome.Conflicted));
         updateQueue.BatchSize = Math.Clamp(
             hasConflict ? Math.Max(2 * commitCount, updateQueue.BatchSize / 2) : BatchGrowthFactor * updateQueue.BatchSize, 1, BatchSizeMax);
         // A later update of this batch has replaced the value that the first one's conflict returned.
@@ -149,11 +149,11 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
             byte[]? value = update.ComputeNewValue(batch.ExpectedPair);
             update.Cancellation.ThrowIfCancellationRequested();
             isValueComputed = true;
-            Transaction commitTransaction = batch.Append(KeyRange.Single(update.Key), value, isFirstInBatch);
+            Transaction commitTransaction = batch.BuildNextTransaction(KeyRange.Single(update.Key), value, isFirstInBatch);
             if (await store.TryCommitAsync(commitTransaction, update.Cancellation).ConfigureAwait(false) is { Succeeded: false } conflict)
             {
                 update.ConflictReadResult = conflict.Results is [RangeResult rangeResult] ? rangeResult : null;
-                return Retry(update);
+                return RequeueOrTimeOut(update);
             }
             Complete(update, null);
             return AttemptOutcome.Committed;
@@ -161,14 +161,14 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         catch (Exception) when (!isFirstInBatch && !isValueComputed)
         {
             // The function has rejected a value that may never be stored, so its exception proves nothing yet.
-            _ = RecheckAsync(update);
+            _ = RecomputeFromStoredValueAsync(update);
             return AttemptOutcome.Failed;
         }
         catch (Exception refusal) when (!isFirstInBatch
             && refusal is InvalidRequestException or RaftKvException { Error: RaftKvError.FormatNotActive })
         {
             // The conditions may be the cause. The first update of a batch does not need them.
-            return Retry(update);
+            return RequeueOrTimeOut(update);
         }
         catch (Exception failure)
         {
@@ -177,12 +177,12 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         }
     }
 
-    private async Task RecheckAsync(PendingUpdate update)
+    private async Task RecomputeFromStoredValueAsync(PendingUpdate update)
     {
         try
         {
-            update.ComputeNewValue(await ReadAsync(update).ConfigureAwait(false));
-            Retry(update);
+            update.ComputeNewValue(await ReadStoredPairAsync(update).ConfigureAwait(false));
+            RequeueOrTimeOut(update);
         }
         catch (Exception failure)
         {
@@ -190,7 +190,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         }
     }
 
-    private async ValueTask<KeyValue?> ReadAsync(PendingUpdate update)
+    private async ValueTask<KeyValue?> ReadStoredPairAsync(PendingUpdate update)
     {
         RangeResult rangeResult = update.ConflictReadResult
             ?? await store.RangeAsync(KeyRange.Single(update.Key), new RangeOptions(), update.Cancellation).InPlace();
@@ -198,7 +198,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         return rangeResult.Items is [var pair] ? pair : null;
     }
 
-    private AttemptOutcome Retry(PendingUpdate update)
+    private AttemptOutcome RequeueOrTimeOut(PendingUpdate update)
     {
         if (update.Deadline.IsExpired)
             Complete(update, OptimisticTransactionRunner.ConflictTimeoutError([update.Key]));
@@ -231,17 +231,17 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         /// <summary>The key as it will be if all updates so far commit. Its revisions are known only before the first update.</summary>
         public KeyValue? ExpectedPair { get; set; }
 
-        public Transaction Append(KeyRange key, byte[]? value, bool isFirstInBatch)
+        public Transaction BuildNextTransaction(KeyRange key, byte[]? value, bool isFirstInBatch)
         {
-            long lease = ExpectedPair?.Lease ?? 0;
+            long leaseId = ExpectedPair?.Lease ?? 0;
             Compare[] conditions = isFirstInBatch || ExpectedPair is null
                 ? [Compare.ModRevision(key).Equal(ExpectedPair?.ModRevision ?? 0)]
-                : [Compare.Value(key).Equal(ExpectedPair.Value), Compare.Lease(key).Equal(lease)];
+                : [Compare.Value(key).Equal(ExpectedPair.Value), Compare.Lease(key).Equal(leaseId)];
             ExpectedPair = value is null
                 ? null
-                : new KeyValue { Key = key.Start, Value = value, Lease = lease, CreateRevision = 0, ModRevision = 0, Version = 0 };
+                : new KeyValue { Key = key.Start, Value = value, Lease = leaseId, CreateRevision = 0, ModRevision = 0, Version = 0 };
             Transaction commitTransaction = Transaction.When(conditions)
-                .Then(value is null ? Operation.Delete(key) : Operation.Put(key.Start, value, PutOptions.KeepingLease(lease)));
+                .Then(value is null ? Operation.Delete(key) : Operation.Put(key.Start, value, PutOptions.KeepingLease(leaseId)));
             return isFirstInBatch ? commitTransaction.Else(Operation.Range(key)) : commitTransaction;
         }
     }

@@ -45,21 +45,21 @@ internal sealed class BufferedQueueWatcher : IDisposable
     {
         try
         {
-            IAsyncEnumerator<WatchBatch> changes =
+            IAsyncEnumerator<WatchBatch> watchBatches =
                 _store.WatchAsync(range, new WatchOptions { FromRevision = afterRevision + 1 }, _stopSource.Token)
                     .GetAsyncEnumerator(_stopSource.Token);
             try
             {
-                while (await changes.MoveNextAsync().InPlace()
-                    && Interlocked.Add(ref _pendingBytes, KeyAndValueBytesOf(changes.Current)) < PendingBytesMax)
+                while (await watchBatches.MoveNextAsync().InPlace()
+                    && Interlocked.Add(ref _pendingBytes, KeyAndValueBytesOf(watchBatches.Current)) < PendingBytesMax)
                 {
-                    _batches.Enqueue(changes.Current);
+                    _batches.Enqueue(watchBatches.Current);
                     wakeDispatcher();
                 }
             }
             finally
             {
-                await changes.DisposeAsync().InPlace();
+                await watchBatches.DisposeAsync().InPlace();
             }
         }
         catch (Exception failure)

@@ -21,7 +21,9 @@ internal sealed record DelayedItem(string Id, DateTimeOffset DueAt, TimeSpan? De
     /// <summary>Returns null unless the claim is a delay with a due time.</summary>
     public static DelayedItem? FromClaim(string id, KeyValue claim) =>
         !QueueConsumerKeyMatcher.IsRunningClaim(claim.Value.Span)
-            && QueueItemClaimRecord.Read(claim) is { State: QueueItemState.Delayed, Until: { } dueAt } record
-            ? new(id, dueAt, record.Detail == QueueItemClaimRecord.AbsoluteDateMarker ? null : dueAt - record.Since, claim.ModRevision, claim.Lease)
+            && QueueItemClaimRecord.Decode(claim) is { State: QueueItemState.Delayed, DueOrOverdueAt: { } dueAt } claimRecord
+            ? new(id, dueAt, claimRecord.ReplicaOrDateMarker == QueueItemClaimRecord.AbsoluteDateMarker
+                ? null
+                : dueAt - claimRecord.StateEnteredAt, claim.ModRevision, claim.Lease)
             : null;
 }

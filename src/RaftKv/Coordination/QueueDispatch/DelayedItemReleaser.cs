@@ -7,7 +7,7 @@ namespace RaftKv.Coordination;
 /// A consumer publishes its clock only when that clock passes a due time, so an idle queue writes nothing. It reads the other clocks afterward, so
 /// the consumer that completes the majority sees that majority.
 /// </remarks>
-internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout keys, QueueHeadView view, ConsumerPresenceKey consumerKey)
+internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout keyLayout, QueueHeadView view, ConsumerPresenceKey consumerKey)
 {
     // A wall clock can jump while a timer runs, so it is read this often. Items that become due within one interval share their requests.
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(400);
@@ -18,47 +18,48 @@ internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout k
     private long? _checkedAt;
 
     /// <summary>The time until the next call of <see cref="ReleaseDueItemsAsync"/>, or null if no item is delayed.</summary>
-    public TimeSpan? TimeUntilNextCheck => view.Index.DelayedItems.Min?.DueCheckTime - context.Now is not { } remainingTime ? null
+    public TimeSpan? TimeUntilNextCheck => view.ItemIndex.DelayedItems.Min?.DueCheckTime - context.Now is not { } remainingTime ? null
         : remainingTime > TimeSpan.Zero && remainingTime < CheckInterval ? remainingTime
         : CheckInterval;
 
     /// <returns>Whether the index has changed.</returns>
-    public async ValueTask<bool> ReleaseDueItemsAsync(TimeSpan timeToLive, int batchMax, bool isUrgent)
+    public async ValueTask<bool> ReleaseDueItemsAsync(TimeSpan timeToLive, int batchSizeMax, bool ignoresCheckInterval)
     {
-        if (!(view.Index.DelayedItems.Min?.DueCheckTime <= context.Now)
-            || (!isUrgent && _checkedAt is { } lastCheckedAt && context.TimeProvider.GetElapsedTime(lastCheckedAt) < CheckInterval))
+        if (!(view.ItemIndex.DelayedItems.Min?.DueCheckTime <= context.Now)
+            || (!ignoresCheckInterval && _checkedAt is { } lastCheckedAt && context.TimeProvider.GetElapsedTime(lastCheckedAt) < CheckInterval))
             return false;
         DateTimeOffset now = context.Now;
-        DelayedItem[] dueItems = [.. view.Index.DelayedItems.TakeWhile(item => item.DueCheckTime <= now).Take(batchMax)];
+        DelayedItem[] dueItems = [.. view.ItemIndex.DelayedItems.TakeWhile(item => item.DueCheckTime <= now).Take(batchSizeMax)];
         if (!consumerKey.Exists || dueItems.Any(item => item.DueAt > consumerKey.WrittenAt))
             await consumerKey.WriteAsync(timeToLive, view.SyncedRevision).InPlace();
-        RangeResult consumers = await context.Store.RangeAsync(keys.ConsumersRange, ClockSampleRangeOptions).InPlace();
+        RangeResult consumerKeysResult = await context.Store.RangeAsync(keyLayout.ConsumersRange, ClockSampleRangeOptions).InPlace();
         DateTimeOffset[] consumerClockTimes =
-            [.. consumers.Items.Select(static pair => QueueItemClaimRecord.ReadTime(pair.ValueText)).OfType<DateTimeOffset>()];
+            [.. consumerKeysResult.Items.Select(static pair => QueueItemClaimRecord.ParseUnixMillis(pair.ValueText)).OfType<DateTimeOffset>()];
         DateTimeOffset majorityTime = consumerClockTimes.Length == 0 ? now : MajorityWallClock.LatestTimeReachedByMajority(consumerClockTimes);
         DelayedItem[] dueByMajority = [.. dueItems.Where(item => item.DueAt <= majorityTime)];
-        _checkedAt = dueByMajority.Length == batchMax ? null : context.TimeProvider.GetTimestamp();
+        _checkedAt = dueByMajority.Length == batchSizeMax ? null : context.TimeProvider.GetTimestamp();
 
-        DelayedItem[][] confirmedItemsByLease =
+        DelayedItem[][] checkedItemsByLease =
             await Task.WhenAll(
-                dueByMajority.GroupBy(static item => item.LeaseId).Select(leaseGroup => FilterDueByLeaseAgeAsync([.. leaseGroup], now))).InPlace();
-        foreach (DelayedItem item in confirmedItemsByLease.SelectMany(static leaseGroup => leaseGroup))
-            view.Index.Set(item);
-        DelayedItem[] itemsToRelease = [.. confirmedItemsByLease.SelectMany(static leaseGroup => leaseGroup).Where(item => item.DueCheckTime <= now)];
+                dueByMajority.GroupBy(static item => item.LeaseId).Select(
+                    leaseGroup => ConfirmOrPostponeByLeaseAgeAsync([.. leaseGroup], now))).InPlace();
+        foreach (DelayedItem item in checkedItemsByLease.SelectMany(static leaseGroup => leaseGroup))
+            view.ItemIndex.AddOrReplace(item);
+        DelayedItem[] itemsToRelease = [.. checkedItemsByLease.SelectMany(static leaseGroup => leaseGroup).Where(item => item.DueCheckTime <= now)];
         if (itemsToRelease.Length > 0)
             await context.Store.TryCommitAsync(Transaction.Always([.. itemsToRelease.Select(EndDelayOperation)])).InPlace();
         foreach (DelayedItem item in itemsToRelease)
-            view.Index.Set(new ReadyQueueItem(item.Id, Attempts: null));
+            view.ItemIndex.AddOrReplace(new ReadyQueueItem(item.Id, Attempts: null));
         return dueByMajority.Length > 0;
     }
 
     private Operation EndDelayOperation(DelayedItem item) => Operation.Nested(
-        Transaction.When(Compare.ModRevision(keys.Claims.SingleKeyRange(item.Id)).Equal(item.ClaimRevision))
-            .Then(keys.OperationsToEndDelay(item.Id)));
+        Transaction.When(Compare.ModRevision(keyLayout.Claims.SingleKeyRange(item.Id)).Equal(item.ClaimRevision))
+            .Then(keyLayout.OperationsToEndDelay(item.Id)));
 
     // The due time of a duration comes from the producer's clock, which may be behind. So the age of the claim's lease must confirm the duration,
     // and otherwise the item's next check is postponed. A later item can have renewed the lease, by up to a 400th of the duration (SharedLeasePool).
-    private async Task<DelayedItem[]> FilterDueByLeaseAgeAsync(DelayedItem[] items, DateTimeOffset now)
+    private async Task<DelayedItem[]> ConfirmOrPostponeByLeaseAgeAsync(DelayedItem[] items, DateTimeOffset now)
     {
         if (!items.Any(IsTimedByLease) || await context.Store.Leases.GetAsync(items[0].LeaseId).InPlace() is not { } lease)
             return items;

@@ -3,11 +3,11 @@ using RaftKv.Transactions;
 namespace RaftKv.Coordination;
 
 /// <summary>Takes the items of one queue through a dispatcher. It is thread-safe.</summary>
-internal sealed class QueueConsumer(QueueContext context, QueueKeyLayout keys, QueueHandlerPolicy? policy)
+internal sealed class QueueConsumer(QueueContext context, QueueKeyLayout keyLayout, QueueHandlerPolicy? policy)
 {
     private static readonly ReadOptions LocalReadOptions = new() { Serializable = true };
 
-    public QueueDispatcher Dispatcher { get; } = new(context, keys, policy);
+    public QueueDispatcher Dispatcher { get; } = new(context, keyLayout, policy);
 
     /// <returns>IsClosed is true if the dispatcher has ended. Otherwise the item is null only if the time is up.</returns>
     public async ValueTask<(QueueItem? Item, bool IsClosed)> TakeAsync(
@@ -29,17 +29,18 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeyLayout keys, Q
     /// <returns>False if every replica has failed to read the item. The caller then still holds it.</returns>
     public async ValueTask<bool> TryRequeueUnreadableItemAsync(QueueItem item)
     {
-        string unreadableMarkerKey = keys.Attempts.KeyText(item.Id + QueueKeyLayout.UnreadableByHandlersKeySuffix);
+        string unreadableMarkerKey = keyLayout.Attempts.KeyText(item.Id + QueueKeyLayout.UnreadableByHandlersKeySuffix);
         Transaction readTransaction = Transaction.Always(
-            Operation.Get(unreadableMarkerKey), Operation.Range(keys.HandlerPresenceKeys.AllKeys), Operation.Range(keys.LegacyConsumersRange));
+            Operation.Get(unreadableMarkerKey), Operation.Range(keyLayout.HandlerPresenceKeys.AllKeys),
+            Operation.Range(keyLayout.LegacyConsumersRange));
         RangeResult[] rangeResults = [.. (await context.Store.TransactAsync(readTransaction).InPlace()).Results.Cast<RangeResult>()];
-        string[] handlerIds = [.. rangeResults[1].Items.Select(keys.HandlerPresenceKeys.IdOf).Where(QueueItemIdCodec.IsValid)];
+        string[] handlerIds = [.. rangeResults[1].Items.Select(keyLayout.HandlerPresenceKeys.IdOf).Where(QueueItemIdCodec.IsValid)];
         string[] failedHandlerIds =
             [.. rangeResults[0].Items.SelectMany(static pair => pair.ValueText.Split('\n')).Append(Dispatcher.HandlerId).Intersect(handlerIds)];
         item.ExtraWriteOnRequeue = Operation.Put(unreadableMarkerKey, string.Join('\n', failedHandlerIds));
         if (failedHandlerIds.Length == handlerIds.Length && !rangeResults[2].Items.Any(LockKeyMatcher.Matches))
             return false;
-        policy!.SkipItem(item.Id);
+        policy!.SkipUnreadableItem(item.Id);
         await item.RequeueUnprocessedAsync().InPlace();
         return true;
     }
@@ -51,16 +52,16 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeyLayout keys, Q
         try
         {
             // A value never changes, so any member that has the value may serve it.
-            byte[] key = keys.Items.Key(id);
+            byte[] key = keyLayout.Items.Key(id);
             if ((await store.GetAsync(key, LocalReadOptions).InPlace() ?? await store.GetAsync(key).InPlace()) is not { } pair)
                 return null;
             KeyValue? tracePair = policy is not null && QueueTracing.HasListeners
                 ? await store.GetAsync(
-                    keys.Attempts.Key(id + QueueKeyLayout.TraceContextKeySuffix), UnderlyingStoreAccessor.IsEmbedded(store)
+                    keyLayout.Attempts.Key(id + QueueKeyLayout.TraceContextKeySuffix), UnderlyingStoreAccessor.IsEmbedded(store)
                         ? LocalReadOptions
                         : null).InPlace()
                 : null;
-            item = new QueueItem(context, keys, claimedItem, pair.Value, attemptsMax) { TraceContext = tracePair?.ValueText };
+            item = new QueueItem(context, keyLayout, claimedItem, pair.Value, attemptsMax) { TraceContext = tracePair?.ValueText };
             if (policy is null || QueueHandlerPolicy.MayHaveCausedCrash(claimedItem.Item))
                 _ = NotifyWhenReleasedAsync(item);
             return item;

@@ -25,9 +25,9 @@ internal sealed class QueueDispatcher
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(2);
 
     private readonly QueueContext _context;
-    private readonly QueueKeyLayout _keys;
+    private readonly QueueKeyLayout _keyLayout;
     private readonly QueueHandlerPolicy? _policy;
-    private readonly WakeSignal _signal;
+    private readonly WakeSignal _wakeSignal;
     private readonly QueueHeadView _view;
     private readonly QueueItemClaimer _claimer;
     private readonly DelayedItemReleaser _delayedItemReleaser;
@@ -40,18 +40,18 @@ internal sealed class QueueDispatcher
     private volatile bool _isStopping;
 
     /// <param name="context">The store.</param>
-    /// <param name="keys">The queue.</param>
+    /// <param name="keyLayout">The queue.</param>
     /// <param name="policy">A hosted handler's policy, with which the loop runs until it is stopped. Otherwise the loop ends when idle.</param>
-    public QueueDispatcher(QueueContext context, QueueKeyLayout keys, QueueHandlerPolicy? policy)
+    public QueueDispatcher(QueueContext context, QueueKeyLayout keyLayout, QueueHandlerPolicy? policy)
     {
-        (_context, _keys, _policy, _lastUsedAt) = (context, keys, policy, context.TimeProvider.GetTimestamp());
-        _signal = new WakeSignal(context.Store, context.TimeProvider);
-        _view = new QueueHeadView(context.Store, keys, _signal.Set, OnConsumerChanged);
-        _claimer = new QueueItemClaimer(context, keys, _view, policy);
-        _waiterPresenceKey = new ConsumerPresenceKey(context, keys.WaitingProcessKeys, publishesClock: policy is null, _signal.Set);
-        _handlerPresenceKey = new ConsumerPresenceKey(context, keys.HandlerPresenceKeys, publishesClock: true, _signal.Set);
-        _delayedItemReleaser = new DelayedItemReleaser(context, keys, _view, policy is null ? _waiterPresenceKey : _handlerPresenceKey);
-        Consumers = new ConsumerWaitList(context.Store, _signal.Set);
+        (_context, _keyLayout, _policy, _lastUsedAt) = (context, keyLayout, policy, context.TimeProvider.GetTimestamp());
+        _wakeSignal = new WakeSignal(context.Store, context.TimeProvider);
+        _view = new QueueHeadView(context.Store, keyLayout, _wakeSignal.Set, OnConsumerChanged);
+        _claimer = new QueueItemClaimer(context, keyLayout, _view, policy);
+        _waiterPresenceKey = new ConsumerPresenceKey(context, keyLayout.WaitingProcessKeys, publishesClock: policy is null, _wakeSignal.Set);
+        _handlerPresenceKey = new ConsumerPresenceKey(context, keyLayout.HandlerPresenceKeys, publishesClock: true, _wakeSignal.Set);
+        _delayedItemReleaser = new DelayedItemReleaser(context, keyLayout, _view, policy is null ? _waiterPresenceKey : _handlerPresenceKey);
+        Consumers = new ConsumerWaitList(context.Store, _wakeSignal.Set);
     }
 
     public ConsumerWaitList Consumers { get; }
@@ -62,13 +62,13 @@ internal sealed class QueueDispatcher
     /// <summary>Called when this process has made an item ready, so that its next claim does not pass over that item.</summary>
     public void InvalidateView() => Volatile.Write(ref _isViewStale, true);
 
-    public void Wake() => _signal.Set();
+    public void Wake() => _wakeSignal.Set();
 
     /// <summary>Ends the loop as soon as no consumer waits.</summary>
     public void StopWhenIdle()
     {
         _isStopping = true;
-        _signal.Set();
+        _wakeSignal.Set();
     }
 
     /// <summary>Runs the loop. It does not fail, because it passes every failure to the waiting consumers.</summary>
@@ -84,8 +84,8 @@ internal sealed class QueueDispatcher
             {
                 pause = await DispatchOnceAsync().InPlace();
             }
-            catch (InvalidRequestException tooLarge)
-                when (tooLarge.Error is RequestError.TooManyOperations or RequestError.RequestTooLarge && _claimBatchSizeMax > 1)
+            catch (InvalidRequestException tooLargeError)
+                when (tooLargeError.Error is RequestError.TooManyOperations or RequestError.RequestTooLarge && _claimBatchSizeMax > 1)
             {
                 // The store has lower limits than the defaults.
                 _claimBatchSizeMax /= 2;
@@ -99,7 +99,7 @@ internal sealed class QueueDispatcher
                 await PauseAfterFailureAsync().InPlace();
             }
             if (pause != TimeSpan.Zero)
-                await _signal.WaitAsync(pause).InPlace();
+                await _wakeSignal.WaitAsync(pause).InPlace();
         }
         _view.Dispose();
         _claimer.ReturnLeasesToPool();
@@ -111,7 +111,7 @@ internal sealed class QueueDispatcher
     private void OnConsumerChanged(WatchEvent change)
     {
         _waiterPresenceKey.UpdateOlderConsumerCount(change);
-        if (change.Current is null && _keys.HandlerPresenceKeys.FindId(change.Key.Span) is not null)
+        if (change.Current is null && _keyLayout.HandlerPresenceKeys.FindId(change.Key.Span) is not null)
             _policy?.OnHandlerLeft();
     }
 
@@ -120,16 +120,16 @@ internal sealed class QueueDispatcher
     {
         for (WaitDeadline pauseDeadline = new(_context.TimeProvider, RetryInterval); !_isStopping && Consumers.Count == 0
             && pauseDeadline.Remaining is { Ticks: > 0 } remainingTime;)
-            await _signal.WaitAsync(remainingTime).InPlace();
+            await _wakeSignal.WaitAsync(remainingTime).InPlace();
     }
 
     // Returns how long to wait for a signal: zero to continue immediately, or null for no limit.
     private async ValueTask<TimeSpan?> DispatchOnceAsync()
     {
         _view.ApplyWatchedChanges();
-        List<WaitingConsumer> batch = Consumers.PeekOldestWithSameOptions(_claimBatchSizeMax);
+        List<WaitingConsumer> consumerBatch = Consumers.PeekOldestWithSameOptions(_claimBatchSizeMax);
         WaitingConsumer[] expiredConsumers = Consumers.TimedOutConsumers;
-        if (batch.Count == 0)
+        if (consumerBatch.Count == 0)
         {
             _claimer.ReturnLeasesToPool();
             await _waiterPresenceKey.DeleteAsync().InPlace();
@@ -137,31 +137,32 @@ internal sealed class QueueDispatcher
                 return IdleTimeout;
         }
         _lastUsedAt = _context.TimeProvider.GetTimestamp();
-        TimeSpan timeToLive = _policy?.Options.TimeToLive ?? batch[0].ClaimOptions.TimeToLive;
+        TimeSpan timeToLive = _policy?.Options.TimeToLive ?? consumerBatch[0].ClaimOptions.TimeToLive;
         TimeSpan? timeUntilSkipsEnd = _policy?.ExpireUnreadableItemSkips();
         if (Interlocked.Exchange(ref _isViewStale, false))
             await CatchUpViewAsync(timeToLive).InPlace();
-        (List<ReadyQueueItem> items, TimeSpan? timeUntilStallEnd) = await SelectCandidatesAsync(
-            batch.Count, mayDefer: expiredConsumers.Length == 0).InPlace();
+        (List<ReadyQueueItem> items, TimeSpan? timeUntilTakeover) = await SelectCandidatesAsync(
+            consumerBatch.Count, mayYieldToOlderWaiters: expiredConsumers.Length == 0).InPlace();
         if (_policy is not null && !_handlerPresenceKey.Exists)
             await _handlerPresenceKey.WriteAsync(timeToLive, _view.SyncedRevision).InPlace();
         bool hasReleasedDelayedItems = await _delayedItemReleaser.ReleaseDueItemsAsync(
-            timeToLive, _claimBatchSizeMax, isUrgent: expiredConsumers.Length > 0).InPlace();
+            timeToLive, _claimBatchSizeMax, ignoresCheckInterval: expiredConsumers.Length > 0).InPlace();
         if (hasReleasedDelayedItems)
-            (items, timeUntilStallEnd) = await SelectCandidatesAsync(batch.Count, mayDefer: expiredConsumers.Length == 0).InPlace();
+            (items, timeUntilTakeover) = await SelectCandidatesAsync(
+                consumerBatch.Count, mayYieldToOlderWaiters: expiredConsumers.Length == 0).InPlace();
 
-        if (batch.Count > 0 && items.Count > 0)
-            await ClaimAsync(batch, items).InPlace();
+        if (consumerBatch.Count > 0 && items.Count > 0)
+            await ClaimAsync(consumerBatch, items).InPlace();
         else if (hasReleasedDelayedItems)
             return TimeSpan.Zero;
         else if (expiredConsumers.Length > 0)
             await TimeOutConsumersAsync(expiredConsumers, timeToLive).InPlace();
-        else if (batch.Count > 0 && !_waiterPresenceKey.Exists)
+        else if (consumerBatch.Count > 0 && !_waiterPresenceKey.Exists)
             await _waiterPresenceKey.WriteAsync(timeToLive, _view.SyncedRevision).InPlace();
         else
         {
-            await _claimer.ReserveLeasesAsync(Math.Min(batch.Count, IdleLeasesMax), timeToLive).InPlace();
-            return ShorterOf(ShorterOf(timeUntilSkipsEnd, timeUntilStallEnd), _delayedItemReleaser.TimeUntilNextCheck);
+            await _claimer.ReserveLeasesAsync(Math.Min(consumerBatch.Count, IdleLeasesMax), timeToLive).InPlace();
+            return ShorterOf(ShorterOf(timeUntilSkipsEnd, timeUntilTakeover), _delayedItemReleaser.TimeUntilNextCheck);
         }
         return TimeSpan.Zero;
     }
@@ -169,52 +170,55 @@ internal sealed class QueueDispatcher
     // A process leaves one item to each process that has waited longer, so that a new item does not cost a transaction in every process. If the first
     // item stays ready, those processes may have crashed. Each further UnclaimedItemTakeoverDelay then doubles the number of processes that try that
     // item.
-    private async ValueTask<(List<ReadyQueueItem> Items, TimeSpan? StallEnd)> SelectCandidatesAsync(int consumerCount, bool mayDefer)
+    private async ValueTask<(List<ReadyQueueItem> Items, TimeSpan? StallEnd)> SelectCandidatesAsync(int consumerCount, bool mayYieldToOlderWaiters)
     {
-        int waitersAhead = mayDefer && _waiterPresenceKey.Exists && _waiterPresenceKey.OlderConsumerCount >= CompetingProcessesMax
+        int olderWaiterCount = mayYieldToOlderWaiters && _waiterPresenceKey.Exists && _waiterPresenceKey.OlderConsumerCount >= CompetingProcessesMax
             ? (int)_waiterPresenceKey.OlderConsumerCount
             : 0;
-        int count = Math.Max(1, consumerCount * Math.Min(_claimer.CandidatesPerConsumer, _claimBatchSizeMax));
+        int candidateCount = Math.Max(1, consumerCount * Math.Min(_claimer.CandidatesPerConsumer, _claimBatchSizeMax));
         List<ReadyQueueItem> items = await _view.FindReadyItemsAsync(
-            waitersAhead + count, _claimBatchSizeMax, _policy is null ? null : _policy.Accepts).InPlace();
+            olderWaiterCount + candidateCount, _claimBatchSizeMax, _policy is null ? null : _policy.Accepts).InPlace();
         if (_view.IsQueuePaused || items.Count == 0)
             return ([], null);
         if (_policy is not null && items.Find(QueueHandlerPolicy.MayHaveCausedCrash) is { } crashSuspectItem)
             items.RemoveAll(item => item != crashSuspectItem && QueueHandlerPolicy.MayHaveCausedCrash(item));
-        if (waitersAhead == 0)
+        if (olderWaiterCount == 0)
             return (items, null);
         if (_firstReadyItem.Id != items[0].Id)
             _firstReadyItem = (items[0].Id, _context.TimeProvider.GetTimestamp());
         TimeSpan remainingTime =
-            (UnclaimedItemTakeoverDelay * BitOperations.Log2((uint)waitersAhead)) - _context.TimeProvider.GetElapsedTime(_firstReadyItem.Since);
-        return remainingTime > TimeSpan.Zero ? ([.. items.Skip(waitersAhead)], remainingTime) : ([.. items.Take(count)], null);
+            (UnclaimedItemTakeoverDelay * BitOperations.Log2((uint)olderWaiterCount)) - _context.TimeProvider.GetElapsedTime(_firstReadyItem.Since);
+        return remainingTime > TimeSpan.Zero ? ([.. items.Skip(olderWaiterCount)], remainingTime) : ([.. items.Take(candidateCount)], null);
     }
 
-    private async ValueTask ClaimAsync(List<WaitingConsumer> batch, List<ReadyQueueItem> items)
+    private async ValueTask ClaimAsync(List<WaitingConsumer> consumerBatch, List<ReadyQueueItem> items)
     {
-        (TimeSpan timeToLive, int? attemptsMax) = batch[0].ClaimOptions;
+        (TimeSpan timeToLive, int? attemptsMax) = consumerBatch[0].ClaimOptions;
         if (items.Find(item => item.Attempts?.Count >= attemptsMax) is { } exhaustedItem)
         {
             await _claimer.DeadLetterAsync(exhaustedItem).InPlace();
             return;
         }
-        batch = batch.Count > items.Count ? batch[..items.Count] : batch;
-        await _claimer.ReserveLeasesAsync(batch.Count, timeToLive).InPlace();
+        consumerBatch = consumerBatch.Count > items.Count ? consumerBatch[..items.Count] : consumerBatch;
+        await _claimer.ReserveLeasesAsync(consumerBatch.Count, timeToLive).InPlace();
         List<ClaimedItem>? claimedItems = null;
-        Consumers.BeginClaim(batch);
+        Consumers.BeginClaim(consumerBatch);
         try
         {
-            if (batch.Count == 0)
+            if (consumerBatch.Count == 0)
                 return;
-            ConsumerPresenceKey? keyToDelete = _waiterPresenceKey.Exists && batch.Count == Consumers.Count ? _waiterPresenceKey : null;
+            ConsumerPresenceKey? presenceKeyToDelete = _waiterPresenceKey.Exists && consumerBatch.Count == Consumers.Count
+                ? _waiterPresenceKey
+                : null;
             claimedItems = await _claimer.ClaimAsync(
-                items[..Math.Min(items.Count, batch.Count * _claimer.CandidatesPerConsumer)], batch.Count, keyToDelete).InPlace();
+                items[..Math.Min(items.Count, consumerBatch.Count * _claimer.CandidatesPerConsumer)], consumerBatch.Count,
+                presenceKeyToDelete).InPlace();
             if (_policy is not null)
-                claimedItems?.ForEach(_policy.RecordClaim);
+                claimedItems?.ForEach(_policy.TrackClaimIfCrashSuspect);
         }
         finally
         {
-            Consumers.EndClaim(batch, claimedItems ?? []);
+            Consumers.EndClaim(consumerBatch, claimedItems ?? []);
         }
         // The view has missed a pause or many claims. Catching up also gives this process a rank, which spreads a crowd over different items.
         if (claimedItems is null || _claimer.IsHighlyContended)
@@ -224,24 +228,24 @@ internal sealed class QueueDispatcher
     // A consumer gets null only from a view that is at least as new as its timeout.
     private async ValueTask TimeOutConsumersAsync(WaitingConsumer[] expiredConsumers, TimeSpan timeToLive)
     {
-        WaitingConsumer[] timedOutConsumers = Array.FindAll(expiredConsumers, static consumer => consumer.HasViewCaughtUpSinceTimeout);
-        if (timedOutConsumers.Length == 0)
+        WaitingConsumer[] caughtUpConsumers = Array.FindAll(expiredConsumers, static consumer => consumer.HasViewCaughtUpSinceTimeout);
+        if (caughtUpConsumers.Length == 0)
         {
             await CatchUpViewAsync(timeToLive).InPlace();
             Array.ForEach(expiredConsumers, static consumer => consumer.HasViewCaughtUpSinceTimeout = true);
             return;
         }
-        if (timedOutConsumers.Length == Consumers.Count)
+        if (caughtUpConsumers.Length == Consumers.Count)
             await _waiterPresenceKey.DeleteAsync().InPlace();
-        Array.ForEach(timedOutConsumers, consumer => Consumers.Complete(consumer, claimedItem: null));
+        Array.ForEach(caughtUpConsumers, consumer => Consumers.Complete(consumer, claimedItem: null));
     }
 
     // A watch does not report that nothing has changed. So this writes a watched key, and waits until the watch reports that write.
     private async ValueTask CatchUpViewAsync(TimeSpan timeToLive)
     {
-        RangeResult itemCountResult = await _context.Store.RangeAsync(_keys.Items.AllKeys, new RangeOptions { CountOnly = true }).InPlace();
+        RangeResult itemCountResult = await _context.Store.RangeAsync(_keyLayout.Items.AllKeys, new RangeOptions { CountOnly = true }).InPlace();
         _view.ApplyWatchedChanges();
-        if ((itemCountResult.Count == 0 && _view.Index.ReadyItems.Count == 0) || _view.SyncedRevision == 0
+        if ((itemCountResult.Count == 0 && _view.ItemIndex.ReadyItems.Count == 0) || _view.SyncedRevision == 0
             || _view.SyncedRevision >= itemCountResult.Revision)
             return;
         await _waiterPresenceKey.WriteAsync(timeToLive, itemCountResult.Revision).InPlace();
@@ -249,11 +253,11 @@ internal sealed class QueueDispatcher
         for (_view.ApplyWatchedChanges(); _view.SyncedRevision != 0 && _view.SyncedRevision < itemCountResult.Revision; _view.ApplyWatchedChanges())
         {
             if (deadline.Remaining is { Ticks: > 0 } remainingTime)
-                await _signal.WaitAsync(remainingTime).InPlace();
+                await _wakeSignal.WaitAsync(remainingTime).InPlace();
             else
                 _view.Reset();
         }
         // The waits may have consumed a consumer's signal.
-        _signal.Set();
+        _wakeSignal.Set();
     }
 }

@@ -36,11 +36,11 @@ internal sealed class QueueHandlerPolicy(TimeProvider timeProvider)
             return !_skippedItemIds.Contains(item.Id) && !(MayHaveCausedCrash(item) && _crashSuspectClaim is { ReleasedTask.IsCompleted: false });
     }
 
-    public void RecordClaim(ClaimedItem claimedItem) =>
+    public void TrackClaimIfCrashSuspect(ClaimedItem claimedItem) =>
         _crashSuspectClaim = MayHaveCausedCrash(claimedItem.Item) ? claimedItem.Claim : _crashSuspectClaim;
 
     /// <summary>Leaves an item to the other replicas for a while.</summary>
-    public void SkipItem(string id)
+    public void SkipUnreadableItem(string id)
     {
         lock (_lock)
         {

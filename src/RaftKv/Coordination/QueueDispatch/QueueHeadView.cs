@@ -9,7 +9,7 @@ namespace RaftKv.Coordination;
 /// The copy may be out of date, because every claim is conditional. It must not miss an item, so an item is dropped only on evidence that it is gone
 /// or has a claim. The watch then reports the deletion of that claim.
 /// </remarks>
-internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keys, Action wakeDispatcher, Action<WatchEvent> onConsumerChanged)
+internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keyLayout, Action wakeDispatcher, Action<WatchEvent> onConsumerChanged)
     : IDisposable
 {
     private const int PageSizeMin = 16;
@@ -20,7 +20,7 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keys, A
 
     // The items that consumers of earlier releases hold. Their completions can leave records behind.
     private readonly HashSet<string> _itemsHeldByLegacyConsumers = [];
-    private readonly Dictionary<string, ItemChangeFlags> _changes = [];
+    private readonly Dictionary<string, ItemChangeFlags> _changeFlagsByItemId = [];
     private BufferedQueueWatcher? _watch;
     private int _pageSize = PageSizeMin;
 
@@ -36,7 +36,7 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keys, A
         ClaimDeleted = 8,
     }
 
-    public QueueItemIndex Index { get; private set; } = new();
+    public QueueItemIndex ItemIndex { get; private set; } = new();
 
     /// <summary>The copy has every change up to this revision. It is 0 until the queue is read.</summary>
     public long SyncedRevision { get; private set; }
@@ -47,7 +47,7 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keys, A
     public void Reset()
     {
         _watch?.Dispose();
-        (_watch, Index, SyncedRevision, _firstUnreadId, _pageSize) = (null, new(), 0, QueueKeyLayout.KeyFolder.IdRangeStart, PageSizeMin);
+        (_watch, ItemIndex, SyncedRevision, _firstUnreadId, _pageSize) = (null, new(), 0, QueueKeyLayout.KeyFolder.IdRangeStart, PageSizeMin);
         _itemsHeldByLegacyConsumers.Clear();
     }
 
@@ -67,7 +67,7 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keys, A
             }
             ApplyRevisionChanges();
         }
-        if (_watch is { HasEnded: true } || Index.IsNextDelayedItemEvicted)
+        if (_watch is { HasEnded: true } || ItemIndex.IsNextDelayedItemEvicted)
         {
             Exception? failure = _watch?.Failure;
             Reset();
@@ -77,20 +77,20 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keys, A
     }
 
     /// <summary>Returns the first ready items that a filter accepts, with their attempts.</summary>
-    public async ValueTask<List<ReadyQueueItem>> FindReadyItemsAsync(int count, int batchMax, Func<ReadyQueueItem, bool>? accepts)
+    public async ValueTask<List<ReadyQueueItem>> FindReadyItemsAsync(int count, int batchSizeMax, Func<ReadyQueueItem, bool>? itemFilter)
     {
         while (true)
         {
             List<ReadyQueueItem> readyItems = [];
-            foreach (ReadyQueueItem item in Index.ReadyItems)
+            foreach (ReadyQueueItem item in ItemIndex.ReadyItems)
             {
                 if (readyItems.Count == count || string.CompareOrdinal(item.SortKey, _firstUnreadId) >= 0)
                     break;
-                if (accepts?.Invoke(item) != false)
+                if (itemFilter?.Invoke(item) != false)
                     readyItems.Add(item);
             }
             if (readyItems.Exists(static item => item.Attempts is null))
-                await ReadAttemptRecordsAsync([.. Index.ReadyItems.Where(static item => item.Attempts is null).Take(batchMax)]).InPlace();
+                await ReadAttemptRecordsAsync([.. ItemIndex.ReadyItems.Where(static item => item.Attempts is null).Take(batchSizeMax)]).InPlace();
             else if (readyItems.Count < count && _firstUnreadId != QueueKeyLayout.KeyFolder.IdRangeEnd)
                 await ReadPageAsync().InPlace();
             else
@@ -100,20 +100,22 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keys, A
 
     private void RecordChange(WatchEvent change)
     {
-        if (keys.Items.FindId(change.Key.Span) is { } itemId)
+        if (keyLayout.Items.FindId(change.Key.Span) is { } itemId)
         {
             if (change.Current is null or { Version: 1 })
-                _changes[itemId] =
-                    _changes.GetValueOrDefault(itemId) | (change.Current is null ? ItemChangeFlags.ItemDeleted : ItemChangeFlags.ItemPut);
+                _changeFlagsByItemId[itemId] =
+                    _changeFlagsByItemId.GetValueOrDefault(itemId) | (change.Current is null ? ItemChangeFlags.ItemDeleted : ItemChangeFlags.ItemPut);
         }
-        else if (keys.Claims.FindId(change.Key.Span) is { } claimedId)
+        else if (keyLayout.Claims.FindId(change.Key.Span) is { } claimedId)
         {
-            _changes[claimedId] =
-                _changes.GetValueOrDefault(claimedId) | (change.Current is null ? ItemChangeFlags.ClaimDeleted : ItemChangeFlags.ClaimPut);
+            _changeFlagsByItemId[claimedId] =
+                _changeFlagsByItemId.GetValueOrDefault(claimedId) | (change.Current is null
+                    ? ItemChangeFlags.ClaimDeleted
+                    : ItemChangeFlags.ClaimPut);
             if (change.Current is { } claim)
                 RecordClaim(claimedId, claim);
         }
-        else if (change.Key.Span.SequenceEqual(keys.PausedKey.Start.Span))
+        else if (change.Key.Span.SequenceEqual(keyLayout.PausedKey.Start.Span))
         {
             IsQueuePaused = change.Current is not null;
         }
@@ -125,50 +127,50 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keys, A
 
     private void RecordClaim(string id, KeyValue claim)
     {
-        Index.Remove(id);
+        ItemIndex.Remove(id);
         if (DelayedItem.FromClaim(id, claim) is { } delayedItem)
-            Index.Set(delayedItem);
-        else if (claim.Value.IsEmpty && QueueItemClaimRecord.Read(claim).State == QueueItemState.Running)
+            ItemIndex.AddOrReplace(delayedItem);
+        else if (claim.Value.IsEmpty && QueueItemClaimRecord.Decode(claim).State == QueueItemState.Running)
             _itemsHeldByLegacyConsumers.Add(id);
     }
 
     // The changes of one revision are judged together. A deleted claim, for example, makes an item ready unless the item was deleted too.
     private void ApplyRevisionChanges()
     {
-        foreach ((string id, ItemChangeFlags changes) in _changes)
+        foreach ((string id, ItemChangeFlags changeFlags) in _changeFlagsByItemId)
         {
-            if ((changes & ItemChangeFlags.ClaimPut) != 0)
+            if ((changeFlags & ItemChangeFlags.ClaimPut) != 0)
                 continue;
-            Index.Remove(id);
+            ItemIndex.Remove(id);
             bool hadLegacyClaim = _itemsHeldByLegacyConsumers.Remove(id);
             if (string.CompareOrdinal(id, _firstUnreadId) >= 0
-                || (changes == (ItemChangeFlags.ItemDeleted | ItemChangeFlags.ClaimDeleted) && !hadLegacyClaim))
+                || (changeFlags == (ItemChangeFlags.ItemDeleted | ItemChangeFlags.ClaimDeleted) && !hadLegacyClaim))
                 continue;
-            if (changes != ItemChangeFlags.ItemPut)
-                Index.Set(new ReadyQueueItem(id, Attempts: null));
-            else if (Index.ReadyItems.Count < ReadyItemsMax)
-                Index.Set(ReadyQueueItem.NeverDelivered(id));
+            if (changeFlags != ItemChangeFlags.ItemPut)
+                ItemIndex.AddOrReplace(new ReadyQueueItem(id, Attempts: null));
+            else if (ItemIndex.ReadyItems.Count < ReadyItemsMax)
+                ItemIndex.AddOrReplace(ReadyQueueItem.NeverDelivered(id));
             else
                 _firstUnreadId = id;
         }
-        _changes.Clear();
+        _changeFlagsByItemId.Clear();
     }
 
     private async ValueTask ReadPageAsync()
     {
-        QueueKeyLayout.KeyFolder[] folders = [keys.Items, keys.Claims, keys.Attempts];
+        QueueKeyLayout.KeyFolder[] folders = [keyLayout.Items, keyLayout.Claims, keyLayout.Attempts];
         IEnumerable<Operation> reads = folders.Select(folder => Operation.Range(
             folder.Between(_firstUnreadId, QueueKeyLayout.KeyFolder.IdRangeEnd),
-            new RangeOptions { Limit = _pageSize, KeysOnly = folder != keys.Claims }));
-        TransactionResult readResult = await store.TransactAsync(Transaction.Always([.. reads, Operation.Range(keys.PausedKey)])).InPlace();
+            new RangeOptions { Limit = _pageSize, KeysOnly = folder != keyLayout.Claims }));
+        TransactionResult readResult = await store.TransactAsync(Transaction.Always([.. reads, Operation.Range(keyLayout.PausedKey)])).InPlace();
         RangeResult[] pages = [.. readResult.Results.Cast<RangeResult>()];
         // Before this ID, the pages have all keys of every item.
         string endId = folders.Zip(
             pages, static (folder, page) => page.More ? QueueKeyLayout.ItemIdOf(folder.IdOf(page.Items[^1])) : QueueKeyLayout.KeyFolder.IdRangeEnd)
             .Min(StringComparer.Ordinal)!;
-        HashSet<string> itemIds = [.. pages[0].Items.Select(keys.Items.IdOf)];
-        Dictionary<string, KeyValue> claims = pages[1].Items.ToDictionary(keys.Claims.IdOf);
-        HashSet<string> attemptRecordIds = [.. pages[2].Items.Select(keys.Attempts.IdOf)];
+        HashSet<string> itemIds = [.. pages[0].Items.Select(keyLayout.Items.IdOf)];
+        Dictionary<string, KeyValue> claims = pages[1].Items.ToDictionary(keyLayout.Claims.IdOf);
+        HashSet<string> attemptRecordIds = [.. pages[2].Items.Select(keyLayout.Attempts.IdOf)];
         foreach (string id in itemIds.Union(claims.Keys).Union(attemptRecordIds.Select(QueueKeyLayout.ItemIdOf)))
         {
             if (string.CompareOrdinal(id, endId) >= 0 || !QueueItemIdCodec.IsValid(id))
@@ -176,47 +178,49 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keys, A
             if (itemIds.Contains(id) && claims.TryGetValue(id, out KeyValue? claim))
                 RecordClaim(id, claim);
             else if (itemIds.Contains(id) && !attemptRecordIds.Contains(id) && !attemptRecordIds.Contains(id + QueueKeyLayout.DueDateKeySuffix))
-                Index.Set(ReadyQueueItem.NeverDelivered(id));
+                ItemIndex.AddOrReplace(ReadyQueueItem.NeverDelivered(id));
             else
-                Index.Set(new ReadyQueueItem(id, Attempts: null));
+                ItemIndex.AddOrReplace(new ReadyQueueItem(id, Attempts: null));
         }
         (_firstUnreadId, _pageSize) = (endId, Math.Min(2 * _pageSize, PageSizeMax));
         if (_watch is null)
             (SyncedRevision, IsQueuePaused, _watch) =
-                (readResult.Revision, pages[3].Count > 0, new BufferedQueueWatcher(store, keys.WatchedRange, readResult.Revision, wakeDispatcher));
+                (readResult.Revision, pages[3].Count > 0, new BufferedQueueWatcher(
+                    store, keyLayout.WatchedRange, readResult.Revision, wakeDispatcher));
     }
 
     // Also deletes the keys of items that no longer exist. Earlier releases and manual deletions leave those behind.
-    private async ValueTask ReadAttemptRecordsAsync(ReadyQueueItem[] unreadItems)
+    private async ValueTask ReadAttemptRecordsAsync(ReadyQueueItem[] itemsWithUnknownAttempts)
     {
         RangeOptions countOnlyOptions = new() { CountOnly = true };
-        Operation[] reads = [.. unreadItems.SelectMany(item => (Operation[])
+        Operation[] reads = [.. itemsWithUnknownAttempts.SelectMany(item => (Operation[])
         [
-            Operation.Range(keys.Items.SingleKeyRange(item.Id), countOnlyOptions), Operation.Range(keys.Claims.SingleKeyRange(item.Id)),
-            Operation.Range(keys.AttemptRecordRange(item.Id)),
+            Operation.Range(keyLayout.Items.SingleKeyRange(item.Id), countOnlyOptions), Operation.Range(keyLayout.Claims.SingleKeyRange(item.Id)),
+            Operation.Range(keyLayout.AttemptRecordRange(item.Id)),
         ])];
         TransactionResult readResult = await store.TransactAsync(Transaction.Always(reads)).InPlace();
         List<Operation> cleanupOperations = [];
-        foreach (((string id, _, _), RangeResult[] rangeResults) in unreadItems.Zip(readResult.Results.Cast<RangeResult>().Chunk(3)))
+        foreach (((string id, _, _), RangeResult[] rangeResults) in itemsWithUnknownAttempts.Zip(readResult.Results.Cast<RangeResult>().Chunk(3)))
         {
-            Index.Remove(id);
-            KeyValue? record = rangeResults[2].Items.FirstOrDefault(pair => keys.Attempts.IdOf(pair) == id);
+            ItemIndex.Remove(id);
+            KeyValue? attemptRecord = rangeResults[2].Items.FirstOrDefault(pair => keyLayout.Attempts.IdOf(pair) == id);
             if (rangeResults[0].Count == 0)
             {
                 if (rangeResults[1].Count + rangeResults[2].Count > 0)
                 {
                     cleanupOperations.Add(
                         Operation.Nested(
-                            Transaction.When(Compare.Version(keys.Items.SingleKeyRange(id)).Equal(0)).Then(keys.OperationsToRemoveItem(id))));
+                            Transaction.When(Compare.Version(keyLayout.Items.SingleKeyRange(id)).Equal(0))
+                                .Then(keyLayout.OperationsToRemoveItem(id))));
                 }
             }
             else if (rangeResults[1].Items is [var claim])
                 RecordClaim(id, claim);
-            else if (rangeResults[2].Items.Any(pair => keys.Attempts.IdOf(pair) == id + QueueKeyLayout.DueDateKeySuffix)
-                && QueueItemIdCodec.DueTimeOf(id) is { } due)
-                Index.Set(new DelayedItem(id, due));
+            else if (rangeResults[2].Items.Any(pair => keyLayout.Attempts.IdOf(pair) == id + QueueKeyLayout.DueDateKeySuffix)
+                && QueueItemIdCodec.DueTimeOf(id) is { } dueAt)
+                ItemIndex.AddOrReplace(new DelayedItem(id, dueAt));
             else
-                Index.Set(new ReadyQueueItem(id, DeliveryAttemptRecord.Read(record), record?.ModRevision ?? 0));
+                ItemIndex.AddOrReplace(new ReadyQueueItem(id, DeliveryAttemptRecord.Decode(attemptRecord), attemptRecord?.ModRevision ?? 0));
         }
         if (cleanupOperations.Count > 0)
             await store.TryCommitAsync(Transaction.Always(cleanupOperations)).InPlace();

@@ -7,7 +7,7 @@ namespace RaftKv.Coordination;
 /// Other processes compete for the same items. So each of n consumers has alternatives: if item i is taken, the transaction tries i + n, and so on.
 /// The consumers thereby get the first items that are still ready, without another round trip.
 /// </remarks>
-internal sealed class QueueItemClaimer(QueueContext context, QueueKeyLayout keys, QueueHeadView view, QueueHandlerPolicy? policy)
+internal sealed class QueueItemClaimer(QueueContext context, QueueKeyLayout keyLayout, QueueHeadView view, QueueHandlerPolicy? policy)
 {
     private const int CandidatesPerConsumerMax = 8;
 
@@ -47,34 +47,35 @@ internal sealed class QueueItemClaimer(QueueContext context, QueueKeyLayout keys
     public async ValueTask DeadLetterAsync(ReadyQueueItem item)
     {
         DeliveryAttemptRecord record = new(item.Attempts!.Value.Count, item.Attempts.Value.Reason ?? DeliveryAttemptRecord.UnfinishedAttemptReason);
-        Transaction change = new(ItemStillReadyConditions(item), keys.DeadLetterOperations(item.Id, record, context.Now), []);
-        if (await context.Store.TryCommitAsync(change).InPlace() is null or { Succeeded: true })
+        Transaction deadLetterTransaction = new(
+            ItemStillReadyConditions(item), keyLayout.OperationsToDeadLetterItem(item.Id, record, context.Now), []);
+        if (await context.Store.TryCommitAsync(deadLetterTransaction).InPlace() is null or { Succeeded: true })
             policy?.OnDeadLettered(item.Id, record);
-        view.Index.Set(new ReadyQueueItem(item.Id, Attempts: null));
+        view.ItemIndex.AddOrReplace(new ReadyQueueItem(item.Id, Attempts: null));
     }
 
     /// <param name="items">The items to try, at least one for each consumer.</param>
     /// <param name="consumerCount">The number of consumers. Their leases must have been reserved.</param>
-    /// <param name="keyToDelete">A key that is deleted if the last consumer gets an item.</param>
+    /// <param name="presenceKeyToDelete">A key that is deleted if the last consumer gets an item.</param>
     /// <returns>The claims in queue order, or null if the queue is paused.</returns>
-    public async ValueTask<List<ClaimedItem>?> ClaimAsync(List<ReadyQueueItem> items, int consumerCount, ConsumerPresenceKey? keyToDelete)
+    public async ValueTask<List<ClaimedItem>?> ClaimAsync(List<ReadyQueueItem> items, int consumerCount, ConsumerPresenceKey? presenceKeyToDelete)
     {
         DateTimeOffset now = context.Now;
-        byte[] value = new QueueItemClaimRecord(
+        byte[] encodedClaim = new QueueItemClaimRecord(
             QueueItemState.Running, now, now + (policy?.AttemptTimeout ?? QueueHandlerPolicy.AttemptOverdueThreshold), _replicaName).Encode();
         Operation[] claimChains = new Operation[consumerCount];
         for (int i = 0; i < consumerCount; i++)
         {
-            claimChains[i] = BuildClaim(
-                i, new PutOptions { Lease = _spareLeases[i].Id }, i == consumerCount - 1 && keyToDelete is not null
-                    ? [keyToDelete.DeleteOperation]
+            claimChains[i] = BuildClaimChain(
+                i, new PutOptions { Lease = _spareLeases[i].Id }, i == consumerCount - 1 && presenceKeyToDelete is not null
+                    ? [presenceKeyToDelete.DeleteOperation]
                     : []);
         }
         (int Index, long Revision)[] outcomes;
         try
         {
             // The transaction cannot be canceled, because that could count an attempt that nobody makes.
-            Transaction claimTransaction = new([Compare.Version(keys.PausedKey).Equal(0)], claimChains, []);
+            Transaction claimTransaction = new([Compare.Version(keyLayout.PausedKey).Equal(0)], claimChains, []);
             TransactionResult? result = await context.Store.TryCommitAsync(claimTransaction).InPlace();
             if (result is { Succeeded: false })
                 return null;
@@ -91,41 +92,41 @@ internal sealed class QueueItemClaimer(QueueContext context, QueueKeyLayout keys
                 return [];
             throw;
         }
-        if (keyToDelete is not null && outcomes[^1].Index < items.Count)
-            _ = keyToDelete.ReturnLeaseToPoolAsync().AsTask();
+        if (presenceKeyToDelete is not null && outcomes[^1].Index < items.Count)
+            _ = presenceKeyToDelete.ReturnLeaseToPoolAsync().AsTask();
         return CollectClaims(items, outcomes);
 
         // The attempt is counted together with the claim, so it counts even if the consumer crashes.
-        Operation BuildClaim(int index, PutOptions putOptions, Operation[] extraOperations)
+        Operation BuildClaimChain(int itemIndex, PutOptions putOptions, Operation[] extraOperations)
         {
-            (string id, DeliveryAttemptRecord previousAttempts) = (items[index].Id, items[index].Attempts!.Value);
+            (string id, DeliveryAttemptRecord previousAttempts) = (items[itemIndex].Id, items[itemIndex].Attempts!.Value);
             Operation[] claimWrites =
-                [Operation.Put(keys.Claims.Key(id), value, putOptions), Operation.Put(
-                    keys.Attempts.Key(id), previousAttempts.ForNextAttempt().Encode()), .. extraOperations];
+                [Operation.Put(keyLayout.Claims.Key(id), encodedClaim, putOptions), Operation.Put(
+                    keyLayout.Attempts.Key(id), previousAttempts.ForNextAttempt().Encode()), .. extraOperations];
             return Operation.Nested(
-                new(ItemStillReadyConditions(items[index]), claimWrites, index + consumerCount < items.Count
-                    ? [BuildClaim(index + consumerCount, putOptions, extraOperations)]
+                new(ItemStillReadyConditions(items[itemIndex]), claimWrites, itemIndex + consumerCount < items.Count
+                    ? [BuildClaimChain(itemIndex + consumerCount, putOptions, extraOperations)]
                     : []));
         }
     }
 
     // For each consumer, the index of its item. The index is past the last item if the consumer has got none.
     private static (int Index, long Revision)[] ClaimOutcomesOf(TransactionResult result, int consumerCount) =>
-        [.. result.Results.Select((chain, index) =>
+        [.. result.Results.Select((chain, itemIndex) =>
     {
         for (OperationResult? attemptResult = chain; attemptResult is TransactionResult { Succeeded: false } lostClaim; attemptResult =
             lostClaim.Results.SingleOrDefault())
-            index += consumerCount;
-        return (index, result.Revision);
+            itemIndex += consumerCount;
+        return (itemIndex, result.Revision);
     })];
 
     // After a lost response, the leases show which claims belong to this process.
     private async ValueTask<(int Index, long Revision)[]> RecoverClaimOutcomesAsync(List<ReadyQueueItem> items, int consumerCount)
     {
-        KeyValue?[] claims = await Task.WhenAll(items.Select(item => context.Store.GetAsync(keys.Claims.Key(item.Id)).AsTask())).InPlace();
+        KeyValue?[] claims = await Task.WhenAll(items.Select(item => context.Store.GetAsync(keyLayout.Claims.Key(item.Id)).AsTask())).InPlace();
         view.Reset();
         return [.. _spareLeases.Take(consumerCount).Select(lease => Array.FindIndex(claims, claim => claim?.Lease == lease.Id))
-            .Select(index => index < 0 ? (items.Count, 0) : (index, claims[index]!.CreateRevision))];
+            .Select(itemIndex => itemIndex < 0 ? (items.Count, 0) : (itemIndex, claims[itemIndex]!.CreateRevision))];
     }
 
     private List<ClaimedItem> CollectClaims(List<ReadyQueueItem> items, (int Index, long Revision)[] outcomes)
@@ -134,15 +135,17 @@ internal sealed class QueueItemClaimer(QueueContext context, QueueKeyLayout keys
         List<ClaimedItem> claimedItems = new(consumerCount);
         for (int i = consumerCount - 1; i >= 0; i--)
         {
-            (int index, long revision) = outcomes[i];
-            for (int lostIndex = i; lostIndex < Math.Min(index, items.Count); lostIndex += consumerCount)
+            (int itemIndex, long revision) = outcomes[i];
+            for (int lostIndex = i; lostIndex < Math.Min(itemIndex, items.Count); lostIndex += consumerCount)
                 DropCandidate(items[lostIndex]);
-            candidatesNeeded = Math.Max(candidatesNeeded, index < items.Count ? (index / consumerCount) + 1 : 2 * (index / consumerCount));
-            if (index >= items.Count)
+            candidatesNeeded = Math.Max(
+                candidatesNeeded, itemIndex < items.Count ? (itemIndex / consumerCount) + 1 : 2 * (itemIndex / consumerCount));
+            if (itemIndex >= items.Count)
                 continue;
-            view.Index.Remove(items[index].Id);
+            view.ItemIndex.Remove(items[itemIndex].Id);
             claimedItems.Add(
-                new(items[index], new WaitQueueEntry(context.Store, context.LeasePool, _spareLeases[i], keys.Claims.Key(items[index].Id), revision)));
+                new(items[itemIndex], new WaitQueueEntry(
+                    context.Store, context.LeasePool, _spareLeases[i], keyLayout.Claims.Key(items[itemIndex].Id), revision)));
             _spareLeases.RemoveAt(i);
         }
         (IsHighlyContended, _needsNewLeases) = (claimedItems.Count == 0 && CandidatesPerConsumer == CandidatesPerConsumerMax, false);
@@ -154,16 +157,16 @@ internal sealed class QueueItemClaimer(QueueContext context, QueueKeyLayout keys
     // The watch does not cover attempt records. So an item that has one is read again, in case only that record has changed.
     private void DropCandidate(ReadyQueueItem item)
     {
-        view.Index.Remove(item.Id);
+        view.ItemIndex.Remove(item.Id);
         if (item.AttemptRecordRevision != 0)
-            view.Index.Set(new ReadyQueueItem(item.Id, Attempts: null));
+            view.ItemIndex.AddOrReplace(new ReadyQueueItem(item.Id, Attempts: null));
     }
 
     private Compare[] ItemStillReadyConditions(ReadyQueueItem item) =>
     [
-        Compare.Version(keys.Claims.SingleKeyRange(item.Id)).Equal(0),
-        Compare.Version(keys.Items.SingleKeyRange(item.Id)).NotEqual(0),
-        Compare.ModRevision(keys.Attempts.SingleKeyRange(item.Id)).Equal(item.AttemptRecordRevision),
+        Compare.Version(keyLayout.Claims.SingleKeyRange(item.Id)).Equal(0),
+        Compare.Version(keyLayout.Items.SingleKeyRange(item.Id)).NotEqual(0),
+        Compare.ModRevision(keyLayout.Attempts.SingleKeyRange(item.Id)).Equal(item.AttemptRecordRevision),
     ];
 
     private async Task AddLeaseAsync(TimeSpan timeToLive)

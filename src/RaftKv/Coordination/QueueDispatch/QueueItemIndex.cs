@@ -18,14 +18,14 @@ internal sealed class QueueItemIndex
     /// <summary>Whether a dropped delay is the next to end, so that the queue must be read again.</summary>
     public bool IsNextDelayedItemEvicted => _earliestEvictedCheckAt < (DelayedItems.Min?.DueCheckTime ?? DateTimeOffset.MaxValue);
 
-    public void Set(ReadyQueueItem item)
+    public void AddOrReplace(ReadyQueueItem item)
     {
         Remove(item.Id);
         _readyItemsById.Add(item.Id, item);
         ReadyItems.Add(item);
     }
 
-    public void Set(DelayedItem item)
+    public void AddOrReplace(DelayedItem item)
     {
         Remove(item.Id);
         _delayedItemsById.Add(item.Id, item);

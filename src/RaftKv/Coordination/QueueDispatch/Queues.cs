@@ -20,8 +20,8 @@ public sealed class Queues
     private readonly OldestReadyItemFinder _oldestReadyFinder;
     private readonly ConcurrentDictionary<string, QueueConsumer> _consumers = new();
 
-    internal Queues(IKeyValueStore store, TimeProvider time, LeasePool leases) =>
-        (_store, _context, _oldestReadyFinder) = (store, new QueueContext(store, time, leases), new OldestReadyItemFinder(store));
+    internal Queues(IKeyValueStore store, TimeProvider timeProvider, LeasePool leasePool) =>
+        (_store, _context, _oldestReadyFinder) = (store, new QueueContext(store, timeProvider, leasePool), new OldestReadyItemFinder(store));
 
     /// <summary>Adds an item to the end of a queue.</summary>
     /// <param name="name">The queue's name.</param>
@@ -217,7 +217,7 @@ public sealed class Queues
         WaitOptions waitOptions = options ?? WaitOptions.Default;
         int? attemptsMax = (waitOptions as TakeOptions)?.AttemptsMax;
         CoordinationRules.ValidateOptions(waitOptions);
-        CoordinationRules.ValidateParticipantCount(attemptsMax ?? 1, nameof(TakeOptions.AttemptsMax));
+        CoordinationRules.ValidatePositiveCount(attemptsMax ?? 1, nameof(TakeOptions.AttemptsMax));
         WaitDeadline deadline = new(_context.TimeProvider, waitOptions.WaitTimeout);
         while (true)
         {
@@ -277,7 +277,7 @@ public sealed class Queues
     /// <returns>False if the queue has no such item, or the item is already ready.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     public ValueTask<bool> RetryNowAsync(string name, string id, CancellationToken cancellationToken = default) =>
-        MakeReadyAsync(name, editor => editor.RetryNowAsync(id, cancellationToken));
+        EditAndInvalidateViewAsync(name, editor => editor.RetryNowAsync(id, cancellationToken));
 
     /// <summary>Lists a queue's dead letters in queue order. You can requeue or delete them while you enumerate.</summary>
     /// <param name="name">The queue's name.</param>
@@ -286,20 +286,20 @@ public sealed class Queues
     public async IAsyncEnumerable<DeadLetter> ListDeadLettersAsync(
         string name, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        QueueKeyLayout keys = new(name);
+        QueueKeyLayout keyLayout = new(name);
         // Later dead letters are ignored, so that the enumeration ends even while items keep failing.
         long startRevision = 0;
-        for (KeyRange? remainingRange = keys.DeadLetters.AllKeys; remainingRange is not null;)
+        for (KeyRange? remainingRange = keyLayout.DeadLetters.AllKeys; remainingRange is not null;)
         {
             RangeOptions pageOptions = new() { Limit = DeadLettersPerPage, ModRevisionMax = startRevision };
             RangeResult page = await _store.RangeAsync(remainingRange, pageOptions, cancellationToken).ConfigureAwait(false);
             startRevision = startRevision == 0 ? page.Revision : startRevision;
             foreach (KeyValue record in page.Items)
             {
-                string id = keys.DeadLetters.IdOf(record);
+                string id = keyLayout.DeadLetters.IdOf(record);
                 if (QueueItemIdCodec.IsValid(id)
-                    && await _store.GetAsync(keys.Items.Key(id), null, cancellationToken).ConfigureAwait(false) is { } item)
-                    yield return new DeadLetter(id, item.Value, DeliveryAttemptRecord.Read(record));
+                    && await _store.GetAsync(keyLayout.Items.Key(id), null, cancellationToken).ConfigureAwait(false) is { } item)
+                    yield return new DeadLetter(id, item.Value, DeliveryAttemptRecord.Decode(record));
             }
             remainingRange = page.More ? remainingRange.RemainderAfter(page.Items[^1].Key) : null;
         }
@@ -312,7 +312,7 @@ public sealed class Queues
     /// <returns>False if the queue has no such dead letter.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was requeued.</exception>
     public ValueTask<bool> RequeueDeadLetterAsync(string name, string id, CancellationToken cancellationToken = default) =>
-        MakeReadyAsync(name, editor => editor.RequeueDeadLetterAsync(id, cancellationToken));
+        EditAndInvalidateViewAsync(name, editor => editor.RequeueDeadLetterAsync(id, cancellationToken));
 
     /// <summary>Deletes a dead letter permanently.</summary>
     /// <param name="name">The queue's name.</param>
@@ -329,7 +329,7 @@ public sealed class Queues
     /// <returns>The number of requeued items.</returns>
     /// <exception cref="RaftKvException">The call failed. Some items may have been requeued, and you can call it again.</exception>
     public ValueTask<long> RequeueDeadLettersAsync(string name, CancellationToken cancellationToken = default) =>
-        MakeReadyAsync(name, editor => editor.RequeueAllDeadLettersAsync(cancellationToken));
+        EditAndInvalidateViewAsync(name, editor => editor.RequeueAllDeadLettersAsync(cancellationToken));
 
     /// <summary>Describes a queue's consumers and running items. It reads the claims of all running, delayed and dead items.</summary>
     internal ValueTask<QueueConsumerActivity> GetActivityAsync(string name, CancellationToken cancellationToken = default) =>
@@ -350,9 +350,9 @@ public sealed class Queues
         _consumers.TryRemove(new(name, consumer));
     }
 
-    private async ValueTask<T> MakeReadyAsync<T>(string name, Func<QueueEditor, ValueTask<T>> change)
+    private async ValueTask<T> EditAndInvalidateViewAsync<T>(string name, Func<QueueEditor, ValueTask<T>> edit)
     {
-        T result = await change(CreateEditor(name)).InPlace();
+        T result = await edit(CreateEditor(name)).InPlace();
         _consumers.GetValueOrDefault(name)?.Dispatcher.InvalidateView();
         return result;
     }

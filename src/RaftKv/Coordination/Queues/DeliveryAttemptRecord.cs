@@ -11,7 +11,7 @@ internal readonly record struct DeliveryAttemptRecord(int Count, string? Reason)
     private const int ReasonLengthMax = 500;
 
     /// <summary>Treats a missing record as never delivered. A damaged record is treated the same way, so that it does not block the queue.</summary>
-    public static DeliveryAttemptRecord Read(KeyValue? pair) =>
+    public static DeliveryAttemptRecord Decode(KeyValue? pair) =>
         pair?.ValueText.Split('\n', 2) is { } lines && int.TryParse(lines[0], NumberStyles.None, CultureInfo.InvariantCulture, out int count)
             ? new DeliveryAttemptRecord(count, lines.ElementAtOrDefault(1))
             : default;

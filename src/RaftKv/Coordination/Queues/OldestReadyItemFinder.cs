@@ -21,11 +21,11 @@ internal sealed class OldestReadyItemFinder(IKeyValueStore store)
     // Each queue's first split point. It affects only the speed, not the result. It is kept only for queues with at least a page of claims.
     private readonly ConcurrentDictionary<string, string> _firstBisectionIdByQueue = new();
 
-    public async ValueTask<string?> FindAsync(QueueKeyLayout keys, CancellationToken cancellationToken)
+    public async ValueTask<string?> FindAsync(QueueKeyLayout keyLayout, CancellationToken cancellationToken)
     {
-        string? splitId = _firstBisectionIdByQueue.GetValueOrDefault(keys.Name);
+        string? splitId = _firstBisectionIdByQueue.GetValueOrDefault(keyLayout.QueueName);
         RangeScanResult[] firstPages = await ReadPagesAsync(
-            keys, SubrangeBoundaryIds(QueueKeyLayout.KeyFolder.IdRangeStart, splitId, QueueKeyLayout.KeyFolder.IdRangeEnd), FirstPageOptions,
+            keyLayout, SubrangeBoundaryIds(QueueKeyLayout.KeyFolder.IdRangeStart, splitId, QueueKeyLayout.KeyFolder.IdRangeEnd), FirstPageOptions,
             cancellationToken).InPlace();
         Stack<RangeScanResult> pages = new(Enumerable.Reverse(firstPages));
         string? readyId = null;
@@ -35,16 +35,16 @@ internal sealed class OldestReadyItemFinder(IKeyValueStore store)
             if (readyId is not null || page.LastReadId is not { } lastReadId)
                 continue;
             RangeScanResult[] halves = await ReadPagesAsync(
-                keys, SubrangeBoundaryIds(lastReadId + '\0', MidpointId(lastReadId, page), page.EndId), BisectionPageOptions,
+                keyLayout, SubrangeBoundaryIds(lastReadId + '\0', MidpointId(lastReadId, page), page.EndId), BisectionPageOptions,
                 cancellationToken).InPlace();
             foreach (RangeScanResult half in Enumerable.Reverse(halves))
                 pages.Push(half);
         }
 
         if (firstPages.Sum(static page => page.ClaimCount) < PageSize)
-            _firstBisectionIdByQueue.TryRemove(keys.Name, out _);
+            _firstBisectionIdByQueue.TryRemove(keyLayout.QueueName, out _);
         else if (string.CompareOrdinal(readyId, splitId) > 0)
-            _firstBisectionIdByQueue[keys.Name] = readyId!;
+            _firstBisectionIdByQueue[keyLayout.QueueName] = readyId!;
         return readyId;
     }
 
@@ -63,21 +63,21 @@ internal sealed class OldestReadyItemFinder(IKeyValueStore store)
 
     // Reads the beginning of each range between two bounds, all at one revision.
     private async ValueTask<RangeScanResult[]> ReadPagesAsync(
-        QueueKeyLayout keys, string[] bounds, RangeOptions options, CancellationToken cancellationToken)
+        QueueKeyLayout keyLayout, string[] boundaryIds, RangeOptions options, CancellationToken cancellationToken)
     {
-        QueueKeyLayout.KeyFolder[] folders = [keys.Items, keys.Claims];
-        Operation[] reads = [.. bounds.Zip(bounds.Skip(1))
+        QueueKeyLayout.KeyFolder[] folders = [keyLayout.Items, keyLayout.Claims];
+        Operation[] reads = [.. boundaryIds.Zip(boundaryIds.Skip(1))
             .SelectMany(range => folders.Select(folder => Operation.Range(folder.Between(range.First, range.Second), options)))];
         TransactionResult readResult = await store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
         return [.. readResult.Results.Cast<RangeResult>().Chunk(folders.Length).Select(
-            (rangeResults, index) => ToScanResult(keys, rangeResults, bounds[index + 1], readResult.Revision))];
+            (rangeResults, index) => ToScanResult(keyLayout, rangeResults, boundaryIds[index + 1], readResult.Revision))];
     }
 
-    private static RangeScanResult ToScanResult(QueueKeyLayout keys, RangeResult[] rangeResults, string endId, long revision)
+    private static RangeScanResult ToScanResult(QueueKeyLayout keyLayout, RangeResult[] rangeResults, string endId, long revision)
     {
         (RangeResult items, RangeResult claims) = (rangeResults[0], rangeResults[1]);
-        string[] itemIds = [.. items.Items.Select(keys.Items.IdOf)];
-        string[] claimIds = [.. claims.Items.Select(keys.Claims.IdOf)];
+        string[] itemIds = [.. items.Items.Select(keyLayout.Items.IdOf)];
+        string[] claimIds = [.. claims.Items.Select(keyLayout.Claims.IdOf)];
         // Up to this ID, the page has every item and every claim.
         string? lastReadId = new[] { items.More ? itemIds[^1] : null, claims.More ? claimIds[^1] : null }.Min(StringComparer.Ordinal);
         bool isAllClaimed = items.Count == claims.Count && itemIds.SequenceEqual(claimIds);

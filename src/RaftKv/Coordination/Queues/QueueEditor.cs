@@ -5,7 +5,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Coordination;
 
 /// <summary>Pauses one queue, and retries or deletes its items, for callers that do not hold those items.</summary>
-internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keys)
+internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keyLayout)
 {
     private const string CanceledForRetryReason = "The attempt was canceled, because an immediate retry was requested.";
     private const int RequeueBatchSize = 64;
@@ -14,25 +14,25 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keys)
     {
         // An operator must be able to stop the handlers of a full store.
         using ReservedSpaceAccessScope reserveScope = new(ReservedSpaceAccessReason.CleanupStep);
-        Operation change = isPaused ? Operation.Put(keys.PausedKey.Start, default) : Operation.Delete(keys.PausedKey);
+        Operation change = isPaused ? Operation.Put(keyLayout.PausedKey.Start, default) : Operation.Delete(keyLayout.PausedKey);
         await store.TryCommitAsync(Transaction.Always(change), cancellationToken).InPlace();
     }
 
     public ValueTask<bool> CancelItemAsync(string id, CancellationToken cancellationToken) =>
-        ChangeAsync(keys.Items, id, keys.OperationsToRemoveItem, cancellationToken);
+        CommitIfItemExistsAsync(keyLayout.Items, id, keyLayout.OperationsToRemoveItem, cancellationToken);
 
     public async ValueTask<bool> CancelItemAsync(OptimisticTransaction transaction, string id)
     {
         ArgumentNullException.ThrowIfNull(transaction);
         ArgumentNullException.ThrowIfNull(id);
-        if (!QueueItemIdCodec.IsValid(id) || await transaction.ReadAsync(keys.Items.KeyText(id)).InPlace() is null)
+        if (!QueueItemIdCodec.IsValid(id) || await transaction.ReadAsync(keyLayout.Items.KeyText(id)).InPlace() is null)
             return false;
-        transaction.Delete(keys.Items.KeyText(id));
-        transaction.Delete(keys.Claims.KeyText(id));
-        transaction.Delete(keys.DeadLetters.KeyText(id));
+        transaction.Delete(keyLayout.Items.KeyText(id));
+        transaction.Delete(keyLayout.Claims.KeyText(id));
+        transaction.Delete(keyLayout.DeadLetters.KeyText(id));
         foreach (string suffix in (string[])["", QueueKeyLayout.DueDateKeySuffix, QueueKeyLayout.TraceContextKeySuffix,
             QueueKeyLayout.UnreadableByHandlersKeySuffix])
-            transaction.Delete(keys.Attempts.KeyText(id + suffix));
+            transaction.Delete(keyLayout.Attempts.KeyText(id + suffix));
         return true;
     }
 
@@ -40,31 +40,31 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keys)
     {
         ArgumentNullException.ThrowIfNull(id);
         return QueueItemIdCodec.IsValid(id)
-            ? Operation.Nested(TransactionIfItemExists(keys.Items, id).Then(keys.OperationsToRemoveItem(id)))
+            ? Operation.Nested(TransactionIfItemExists(keyLayout.Items, id).Then(keyLayout.OperationsToRemoveItem(id)))
             : throw new ArgumentException($"'{id}' is not the ID of a queue item. Pass the ID that ScheduleAsync has returned.", nameof(id));
     }
 
     public ValueTask<bool> DeleteDeadLetterAsync(string id, CancellationToken cancellationToken) =>
-        ChangeAsync(keys.DeadLetters, id, keys.OperationsToRemoveItem, cancellationToken);
+        CommitIfItemExistsAsync(keyLayout.DeadLetters, id, keyLayout.OperationsToRemoveItem, cancellationToken);
 
     public ValueTask<bool> RequeueDeadLetterAsync(string id, CancellationToken cancellationToken) =>
-        ChangeAsync(keys.DeadLetters, id, RequeueOperations, cancellationToken);
+        CommitIfItemExistsAsync(keyLayout.DeadLetters, id, OperationsToRequeueDeadLetter, cancellationToken);
 
     public async ValueTask<long> RequeueAllDeadLettersAsync(CancellationToken cancellationToken)
     {
-        (long count, long startRevision) = (0, 0);
-        for (KeyRange? remainingRange = keys.DeadLetters.AllKeys; remainingRange is not null;)
+        (long requeuedCount, long startRevision) = (0, 0);
+        for (KeyRange? remainingRange = keyLayout.DeadLetters.AllKeys; remainingRange is not null;)
         {
             // Later dead letters are ignored, so that the call ends even while items keep failing.
             RangeOptions pageOptions = new() { KeysOnly = true, Limit = RequeueBatchSize, ModRevisionMax = startRevision };
             RangeResult page = await store.RangeAsync(remainingRange, pageOptions, cancellationToken).InPlace();
             startRevision = startRevision == 0 ? page.Revision : startRevision;
             IEnumerable<Task<bool>> requeueTasks = page.Items.Select(
-                pair => RequeueDeadLetterAsync(keys.DeadLetters.IdOf(pair), cancellationToken).AsTask());
-            count += (await Task.WhenAll(requeueTasks).InPlace()).Count(static isRequeued => isRequeued);
+                pair => RequeueDeadLetterAsync(keyLayout.DeadLetters.IdOf(pair), cancellationToken).AsTask());
+            requeuedCount += (await Task.WhenAll(requeueTasks).InPlace()).Count(static isRequeued => isRequeued);
             remainingRange = page.More ? remainingRange.RemainderAfter(page.Items[^1].Key) : null;
         }
-        return count;
+        return requeuedCount;
     }
 
     public async ValueTask<bool> RetryNowAsync(string id, CancellationToken cancellationToken)
@@ -74,21 +74,22 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keys)
             return false;
         using ReservedSpaceAccessScope reserveScope = new(ReservedSpaceAccessReason.CleanupStep);
         Transaction readTransaction = Transaction.Always(
-            Operation.Range(keys.Claims.SingleKeyRange(id)), Operation.Range(keys.Attempts.SingleKeyRange(id)));
+            Operation.Range(keyLayout.Claims.SingleKeyRange(id)), Operation.Range(keyLayout.Attempts.SingleKeyRange(id)));
         while ((await store.TransactAsync(readTransaction, cancellationToken).InPlace())
-            .Results is [RangeResult { Items: [var claim] }, RangeResult record])
+            .Results is [RangeResult { Items: [var claim] }, RangeResult attemptRecordResult])
         {
             // A canceled attempt is not counted. Otherwise retrying the last attempt would make the item a dead letter.
             DeliveryAttemptRecord decrementedAttempts = new(
-                Math.Max(0, DeliveryAttemptRecord.Read(record.Items.SingleOrDefault()).Count - 1), CanceledForRetryReason);
-            Operation[] change = QueueItemClaimRecord.Read(claim).State switch
+                Math.Max(0, DeliveryAttemptRecord.Decode(attemptRecordResult.Items.SingleOrDefault()).Count - 1), CanceledForRetryReason);
+            Operation[] retryOperations = QueueItemClaimRecord.Decode(claim).State switch
             {
-                QueueItemState.Running => [keys.Claims.CreateDeleteOperation(id), Operation.Put(keys.Attempts.Key(id), decrementedAttempts.Encode())],
-                QueueItemState.Delayed => keys.OperationsToEndDelay(id),
-                _ => RequeueOperations(id),
+                QueueItemState.Running =>
+                    [keyLayout.Claims.CreateDeleteOperation(id), Operation.Put(keyLayout.Attempts.Key(id), decrementedAttempts.Encode())],
+                QueueItemState.Delayed => keyLayout.OperationsToEndDelay(id),
+                _ => OperationsToRequeueDeadLetter(id),
             };
             Transaction retryTransaction = Transaction.When(
-                Compare.ModRevision(keys.Claims.SingleKeyRange(id)).Equal(claim.ModRevision)).Then(change);
+                Compare.ModRevision(keyLayout.Claims.SingleKeyRange(id)).Equal(claim.ModRevision)).Then(retryOperations);
             if (await store.TryCommitAsync(retryTransaction, cancellationToken).InPlace() is null or { Succeeded: true })
                 return true;
         }
@@ -98,14 +99,15 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keys)
     private static Transaction TransactionIfItemExists(QueueKeyLayout.KeyFolder folder, string id) =>
         Transaction.When(Compare.Version(folder.SingleKeyRange(id)).NotEqual(0));
 
-    private Operation[] RequeueOperations(string id) => [keys.DeadLetters.CreateDeleteOperation(id), keys.Claims.CreateDeleteOperation(id)];
+    private Operation[] OperationsToRequeueDeadLetter(string id) =>
+        [keyLayout.DeadLetters.CreateDeleteOperation(id), keyLayout.Claims.CreateDeleteOperation(id)];
 
-    private async ValueTask<bool> ChangeAsync(
-        QueueKeyLayout.KeyFolder folder, string id, Func<string, Operation[]> change, CancellationToken cancellationToken)
+    private async ValueTask<bool> CommitIfItemExistsAsync(
+        QueueKeyLayout.KeyFolder folder, string id, Func<string, Operation[]> createOperations, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(id);
         return QueueItemIdCodec.IsValid(id)
-            && await store.TryCommitAsync(TransactionIfItemExists(folder, id).Then(change(id)), cancellationToken)
+            && await store.TryCommitAsync(TransactionIfItemExists(folder, id).Then(createOperations(id)), cancellationToken)
                 .InPlace() is null or { Succeeded: true };
     }
 }

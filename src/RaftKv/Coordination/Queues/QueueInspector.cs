@@ -3,7 +3,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Coordination;
 
 /// <summary>Reads the state of one queue for operators. It writes nothing, and needs no watch or lease.</summary>
-internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keys)
+internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLayout)
 {
     private const int PageSizeMax = 1000;
     private const int ParallelReadsMax = 16;
@@ -16,15 +16,18 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keys)
 
     public async ValueTask<QueueStatus> GetStatusAsync(OldestReadyItemFinder oldestReadyFinder, CancellationToken cancellationToken)
     {
-        QueueKeyLayout.KeyFolder[] folders = [keys.Items, keys.Claims, keys.DeadLetters];
-        Operation[] reads = [.. folders.Select(static folder => Operation.Range(folder.AllKeys, FirstPageOptions)), Operation.Range(keys.PausedKey)];
+        QueueKeyLayout.KeyFolder[] folders = [keyLayout.Items, keyLayout.Claims, keyLayout.DeadLetters];
+        Operation[] reads =
+            [.. folders.Select(static folder => Operation.Range(folder.AllKeys, FirstPageOptions)), Operation.Range(keyLayout.PausedKey)];
         TransactionResult result = await Store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
         long[] counts = [.. folders.Zip(result.Results, CountQueueOwnedKeys)];
         (long itemCount, long claimCount, long deadLetterCount) = (counts[0], counts[1], counts[2]);
-        string? oldestReadyId = await oldestReadyFinder.FindAsync(keys, cancellationToken).InPlace();
-        TimeSpan? age = oldestReadyId is null ? TimeSpan.Zero : context.Now - QueueItemIdCodec.DueTimeOf(oldestReadyId);
+        string? oldestReadyId = await oldestReadyFinder.FindAsync(keyLayout, cancellationToken).InPlace();
+        TimeSpan? oldestReadyAge = oldestReadyId is null ? TimeSpan.Zero : context.Now - QueueItemIdCodec.DueTimeOf(oldestReadyId);
         return new QueueStatus(
-            Math.Max(0, itemCount - deadLetterCount), Math.Max(0, itemCount - claimCount), deadLetterCount, age < TimeSpan.Zero ? TimeSpan.Zero : age)
+            Math.Max(0, itemCount - deadLetterCount), Math.Max(0, itemCount - claimCount), deadLetterCount, oldestReadyAge < TimeSpan.Zero
+                ? TimeSpan.Zero
+                : oldestReadyAge)
         {
             IsPaused = ((RangeResult)result.Results[^1]).Count > 0,
         };
@@ -34,9 +37,10 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keys)
     {
         RangeOptions countOnlyOptions = new() { CountOnly = true };
         Transaction readTransaction = Transaction.Always(
-            Operation.Range(keys.HandlerPresenceKeys.AllKeys, countOnlyOptions), Operation.Range(keys.WaitingProcessKeys.AllKeys, countOnlyOptions),
-            Operation.Range(keys.LegacyConsumersRange, PageOptions),
-            Operation.Range(keys.Attempts.AllKeys, PageOptions));
+            Operation.Range(keyLayout.HandlerPresenceKeys.AllKeys, countOnlyOptions),
+            Operation.Range(keyLayout.WaitingProcessKeys.AllKeys, countOnlyOptions),
+            Operation.Range(keyLayout.LegacyConsumersRange, PageOptions),
+            Operation.Range(keyLayout.Attempts.AllKeys, PageOptions));
         RangeResult[] rangeResults = [.. (await Store.TransactAsync(readTransaction, cancellationToken).InPlace()).Results.Cast<RangeResult>()];
         int legacyConsumerCount = rangeResults[2].Items.Count(LockKeyMatcher.Matches);
         List<(string Id, QueueItemClaimRecord Claim)> runningClaims = await FindClaimsAsync(
@@ -44,10 +48,11 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keys)
         DateTimeOffset now = context.Now;
         return new QueueConsumerActivity(
             (int)Math.Max(rangeResults[0].Count, rangeResults[1].Count) + legacyConsumerCount, legacyConsumerCount > 0
-                || runningClaims.Any(static entry => entry.Claim.Since is null), runningClaims.Count,
-            runningClaims.Count(entry => now > entry.Claim.Until), runningClaims.Min(static entry => entry.Claim.Since),
+                || runningClaims.Any(static entry => entry.Claim.StateEnteredAt is null), runningClaims.Count,
+            runningClaims.Count(entry => now > entry.Claim.DueOrOverdueAt), runningClaims.Min(static entry => entry.Claim.StateEnteredAt),
             rangeResults[3].Items.Count(
-                pair => QueueItemIdCodec.IsValid(keys.Attempts.IdOf(pair)) && DeliveryAttemptRecord.Read(pair).Count >= FailingItemAttemptThreshold));
+                pair => QueueItemIdCodec.IsValid(keyLayout.Attempts.IdOf(pair))
+                    && DeliveryAttemptRecord.Decode(pair).Count >= FailingItemAttemptThreshold));
     }
 
     public async ValueTask<QueueItemPage> ListAsync(QueueItemState state, string? after, int limit, CancellationToken cancellationToken)
@@ -68,14 +73,16 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keys)
         ((RangeResult)readResult).Count - ((RangeResult)readResult).Items.Count(pair => !QueueItemIdCodec.IsValid(folder.IdOf(pair)));
 
     private async ValueTask<List<(string Id, QueueItemClaimRecord Claim)>> FindClaimsAsync(
-        QueueItemState state, string? afterId, int count, CancellationToken cancellationToken)
+        QueueItemState state, string? afterId, int wantedCount, CancellationToken cancellationToken)
     {
         List<(string Id, QueueItemClaimRecord Claim)> matchingClaims = [];
-        KeyRange? remainingRange = afterId is null ? keys.Claims.AllKeys : keys.Claims.Between(afterId + '\0', QueueKeyLayout.KeyFolder.IdRangeEnd);
-        while (remainingRange is not null && matchingClaims.Count < count)
+        KeyRange? remainingRange = afterId is null
+            ? keyLayout.Claims.AllKeys
+            : keyLayout.Claims.Between(afterId + '\0', QueueKeyLayout.KeyFolder.IdRangeEnd);
+        while (remainingRange is not null && matchingClaims.Count < wantedCount)
         {
             RangeResult page = await Store.RangeAsync(remainingRange, PageOptions, cancellationToken).InPlace();
-            matchingClaims.AddRange(page.Items.Select(pair => (Id: keys.Claims.IdOf(pair), Claim: QueueItemClaimRecord.Read(pair)))
+            matchingClaims.AddRange(page.Items.Select(pair => (Id: keyLayout.Claims.IdOf(pair), Claim: QueueItemClaimRecord.Decode(pair)))
                 .Where(entry => entry.Claim.State == state && QueueItemIdCodec.IsValid(entry.Id)));
             remainingRange = page.More ? remainingRange.RemainderAfter(page.Items[^1].Key) : null;
         }
@@ -85,12 +92,12 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keys)
     // Returns null if the item was completed or deleted meanwhile.
     private async Task<QueueItemInfo?> ReadItemInfoAsync(string id, QueueItemClaimRecord claim, CancellationToken cancellationToken)
     {
-        QueueKeyLayout.KeyFolder recordFolder = claim.State == QueueItemState.Dead ? keys.DeadLetters : keys.Attempts;
+        QueueKeyLayout.KeyFolder recordFolder = claim.State == QueueItemState.Dead ? keyLayout.DeadLetters : keyLayout.Attempts;
         Transaction readTransaction = Transaction.Always(
-            Operation.Range(keys.Items.SingleKeyRange(id)), Operation.Range(recordFolder.SingleKeyRange(id)));
+            Operation.Range(keyLayout.Items.SingleKeyRange(id)), Operation.Range(recordFolder.SingleKeyRange(id)));
         return (await Store.TransactAsync(readTransaction, cancellationToken).InPlace())
-            .Results is [RangeResult { Items: [var item] }, RangeResult record]
-            ? new QueueItemInfo(id, item.Value, claim, DeliveryAttemptRecord.Read(record.Items.SingleOrDefault()), context.Now)
+            .Results is [RangeResult { Items: [var item] }, RangeResult attemptRecordResult]
+            ? new QueueItemInfo(id, item.Value, claim, DeliveryAttemptRecord.Decode(attemptRecordResult.Items.SingleOrDefault()), context.Now)
             : null;
     }
 }

@@ -9,13 +9,13 @@ namespace RaftKv.Coordination;
 public sealed class QueueItem : Hold
 {
     private readonly QueueContext _context;
-    private readonly QueueKeyLayout _keys;
+    private readonly QueueKeyLayout _keyLayout;
     private readonly DeliveryAttemptRecord _previousAttempts;
 
-    internal QueueItem(QueueContext context, QueueKeyLayout keys, ClaimedItem claimed, ReadOnlyMemory<byte> value, int? attemptsMax)
-        : base(claimed.Claim)
+    internal QueueItem(QueueContext context, QueueKeyLayout keyLayout, ClaimedItem claimedItem, ReadOnlyMemory<byte> value, int? attemptsMax)
+        : base(claimedItem.Claim)
     {
-        (_context, _keys, _previousAttempts, Id, Value) = (context, keys, claimed.Item.Attempts!.Value, claimed.Item.Id, value);
+        (_context, _keyLayout, _previousAttempts, Id, Value) = (context, keyLayout, claimedItem.Item.Attempts!.Value, claimedItem.Item.Id, value);
         (Attempt, PreviousReason) = (_previousAttempts.ForNextAttempt()
             .Count, _previousAttempts.Reason == DeliveryAttemptRecord.UnfinishedAttemptReason
             ? null
@@ -80,9 +80,9 @@ public sealed class QueueItem : Hold
                 + "transaction in Operation.Nested.", nameof(transaction));
         }
         Operation[] deleteOperations =
-            [_keys.Items.CreateDeleteOperation(Id), _keys.Claims.CreateDeleteOperation(Id), _keys.DeleteAttemptRecordsOperation(Id)];
+            [_keyLayout.Items.CreateDeleteOperation(Id), _keyLayout.Claims.CreateDeleteOperation(Id), _keyLayout.DeleteAttemptRecordsOperation(Id)];
         Transaction completionTransaction = new(transaction.Compares, [.. deleteOperations, .. transaction.Success], []);
-        bool freesSpace = completionTransaction.PutBytesMax < _keys.Items.Key(Id).Length + Value.Length;
+        bool freesSpace = completionTransaction.PutBytesMax < _keyLayout.Items.Key(Id).Length + Value.Length;
         return EndClaimAsync(
             completionTransaction, freesSpace ? ReservedSpaceAccessReason.FreesSpace : ReservedSpaceAccessReason.CleanupStep,
             completesItem: true, cancellationToken);
@@ -100,33 +100,36 @@ public sealed class QueueItem : Hold
     public async ValueTask AbandonAsync(TimeSpan delay = default, string? reason = null, CancellationToken cancellationToken = default)
     {
         QueueKeyLayout.ValidateDelay(delay);
-        DeliveryAttemptRecord record = new(Attempt, reason);
+        DeliveryAttemptRecord attemptRecord = new(Attempt, reason);
         await (IsLastAttempt
             ? EndClaimAsync(
-                Transaction.Always(_keys.DeadLetterOperations(Id, record, _context.Now)), ReservedSpaceAccessReason.CleanupStep, completesItem: false,
+                Transaction.Always(_keyLayout.OperationsToDeadLetterItem(Id, attemptRecord, _context.Now)), ReservedSpaceAccessReason.CleanupStep,
+                completesItem: false,
                 cancellationToken)
-            : RequeueAsync(record, delay, cancellationToken)).InPlace();
+            : RequeueAsync(attemptRecord, delay, cancellationToken)).InPlace();
     }
 
     /// <summary>Gives back an item that was not processed, without counting the attempt.</summary>
     internal async ValueTask RequeueUnprocessedAsync(TimeSpan delay = default, string? reason = null) =>
         await RequeueAsync(_previousAttempts with { Reason = reason ?? _previousAttempts.Reason }, delay, CancellationToken.None).InPlace();
 
-    private ValueTask<bool> RequeueAsync(DeliveryAttemptRecord record, TimeSpan delay, CancellationToken cancellationToken)
+    private ValueTask<bool> RequeueAsync(DeliveryAttemptRecord attemptRecord, TimeSpan delay, CancellationToken cancellationToken)
     {
-        Transaction writes = Transaction.Always(
-            record == default ? _keys.Attempts.CreateDeleteOperation(Id) : Operation.Put(_keys.Attempts.Key(Id), record.Encode()),
-            delay > TimeSpan.Zero ? _keys.OperationToDelayItem(Id, _context.Now, delay) : _keys.Claims.CreateDeleteOperation(Id));
+        Transaction requeueTransaction = Transaction.Always(
+            attemptRecord == default
+                ? _keyLayout.Attempts.CreateDeleteOperation(Id)
+                : Operation.Put(_keyLayout.Attempts.Key(Id), attemptRecord.Encode()),
+            delay > TimeSpan.Zero ? _keyLayout.OperationToDelayItem(Id, _context.Now, delay) : _keyLayout.Claims.CreateDeleteOperation(Id));
         return EndClaimAsync(
-            ExtraWriteOnRequeue is null ? writes : writes.Then(ExtraWriteOnRequeue),
+            ExtraWriteOnRequeue is null ? requeueTransaction : requeueTransaction.Then(ExtraWriteOnRequeue),
             ReservedSpaceAccessReason.CleanupStep, completesItem: false, cancellationToken);
     }
 
     // Commits a transaction that deletes the claim or detaches it from this consumer's lease.
     private async ValueTask<bool> EndClaimAsync(
-        Transaction transaction, ReservedSpaceAccessReason reserveUse, bool completesItem, CancellationToken cancellationToken)
+        Transaction transaction, ReservedSpaceAccessReason reservedSpaceReason, bool completesItem, CancellationToken cancellationToken)
     {
-        using ReservedSpaceAccessScope reserveScope = new(reserveUse);
+        using ReservedSpaceAccessScope reserveScope = new(reservedSpaceReason);
         KeyLossMonitor monitor = WaitEntry.Lease.Monitor!;
         monitor.IsHolderDeletingKey = true;
         try

@@ -5,29 +5,31 @@ namespace RaftKv.Coordination;
 
 /// <summary>The value of a claim: why an item is not ready, and for how long. The claims of earlier releases are empty, and have no times.</summary>
 /// <param name="State">The item's state.</param>
-/// <param name="Since">When the item entered the state, by the writer's clock.</param>
-/// <param name="Until">When a delayed item is due, or when a running attempt is overdue.</param>
-/// <param name="Detail">The replica that runs the item, or <see cref="AbsoluteDateMarker"/>.</param>
-internal readonly record struct QueueItemClaimRecord(QueueItemState State, DateTimeOffset? Since, DateTimeOffset? Until = null, string? Detail = null)
+/// <param name="StateEnteredAt">When the item entered the state, by the writer's clock.</param>
+/// <param name="DueOrOverdueAt">When a delayed item is due, or when a running attempt is overdue.</param>
+/// <param name="ReplicaOrDateMarker">The replica that runs the item, or <see cref="AbsoluteDateMarker"/>.</param>
+internal readonly record struct QueueItemClaimRecord(
+    QueueItemState State, DateTimeOffset? StateEnteredAt, DateTimeOffset? DueOrOverdueAt = null, string? ReplicaOrDateMarker = null)
 {
     /// <summary>Marks a delay for which the producer has given a date instead of a duration.</summary>
     public const string AbsoluteDateMarker = "date";
 
     private static readonly string[] StateNames = ["running", "delayed", "dead"];
 
-    public static QueueItemClaimRecord Read(KeyValue claim) =>
+    public static QueueItemClaimRecord Decode(KeyValue claim) =>
         claim.ValueText.Split(' ', 4) is [var stateName, var sinceText, var untilText, var detail]
-            && Array.IndexOf(StateNames, stateName) is >= 0 and var state
-            ? new((QueueItemState)state, ReadTime(sinceText), ReadTime(untilText), detail)
+            && Array.IndexOf(StateNames, stateName) is >= 0 and var stateIndex
+            ? new((QueueItemState)stateIndex, ParseUnixMillis(sinceText), ParseUnixMillis(untilText), detail)
             : new(claim.Lease == 0 ? QueueItemState.Dead : TtlLeaseIdRange.Contains(claim.Lease) ? QueueItemState.Delayed : QueueItemState.Running,
-                Since: null);
+                StateEnteredAt: null);
 
-    public static DateTimeOffset? ReadTime(string millisText) =>
+    public static DateTimeOffset? ParseUnixMillis(string millisText) =>
         long.TryParse(millisText, NumberStyles.None, CultureInfo.InvariantCulture, out long unixMillis)
             && unixMillis <= QueueItemIdCodec.DueTimeMillisMax
             ? DateTimeOffset.FromUnixTimeMilliseconds(unixMillis)
             : null;
 
     public byte[] Encode() => KeyRange.ToUtf8(string.Create(
-        CultureInfo.InvariantCulture, $"{StateNames[(int)State]} {Since?.ToUnixTimeMilliseconds()} {Until?.ToUnixTimeMilliseconds()} {Detail}"));
+        CultureInfo.InvariantCulture,
+        $"{StateNames[(int)State]} {StateEnteredAt?.ToUnixTimeMilliseconds()} {DueOrOverdueAt?.ToUnixTimeMilliseconds()} {ReplicaOrDateMarker}"));
 }

@@ -10,7 +10,7 @@ public sealed class QueueItemInfo
     internal QueueItemInfo(string id, ReadOnlyMemory<byte> value, QueueItemClaimRecord claim, DeliveryAttemptRecord record, DateTimeOffset now)
     {
         (Id, Value, _claim, Attempts, Reason) = (id, value, claim, record.Count, record.Reason);
-        IsOverdue = State == QueueItemState.Running && now > claim.Until;
+        IsOverdue = State == QueueItemState.Running && now > claim.DueOrOverdueAt;
     }
 
     /// <inheritdoc cref="QueueItem.Id"/>
@@ -32,14 +32,14 @@ public sealed class QueueItemInfo
     public string? Reason { get; }
 
     /// <summary>The replica that runs the item. Null in the other states, or if the replica runs an earlier release.</summary>
-    public string? Replica => State == QueueItemState.Running ? _claim.Detail : null;
+    public string? Replica => State == QueueItemState.Running ? _claim.ReplicaOrDateMarker : null;
 
     /// <summary>When the item entered its state. Null if an earlier release wrote the state.</summary>
-    public DateTimeOffset? Since => _claim.Since;
+    public DateTimeOffset? Since => _claim.StateEnteredAt;
 
     /// <summary>When a delayed item is due. Null in the other states, and for a retry that an earlier release has delayed.</summary>
     public DateTimeOffset? DueTime =>
-        State != QueueItemState.Delayed ? null : _claim.Until ?? (Attempts == 0 ? QueueItemIdCodec.DueTimeOf(Id) : null);
+        State != QueueItemState.Delayed ? null : _claim.DueOrOverdueAt ?? (Attempts == 0 ? QueueItemIdCodec.DueTimeOf(Id) : null);
 
     /// <summary>Whether the attempt has run for longer than its handler's timeout, or for more than 15 minutes if there is no timeout.</summary>
     public bool IsOverdue { get; }

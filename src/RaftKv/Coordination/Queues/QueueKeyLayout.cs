@@ -28,12 +28,12 @@ internal sealed class QueueKeyLayout
     public QueueKeyLayout(string name)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        Name = name;
+        QueueName = name;
         (Items, Claims) = (new KeyFolder($"{name}/items/"), new KeyFolder($"{name}/taken/"));
         (Attempts, DeadLetters) = (new KeyFolder($"{name}/attempts/"), new KeyFolder($"{name}/dead/"));
     }
 
-    public string Name { get; }
+    public string QueueName { get; }
 
     public KeyFolder Items { get; }
 
@@ -47,30 +47,30 @@ internal sealed class QueueKeyLayout
     public KeyFolder DeadLetters { get; }
 
     /// <summary>A key for each replica that has a hosted handler, whether it is busy or not.</summary>
-    public KeyFolder HandlerPresenceKeys => field ??= new KeyFolder($"{Name}/queue-consumers/handlers/");
+    public KeyFolder HandlerPresenceKeys => field ??= new KeyFolder($"{QueueName}/queue-consumers/handlers/");
 
     /// <summary>A key for each process that waits for an item.</summary>
-    public KeyFolder WaitingProcessKeys => field ??= new KeyFolder($"{Name}/queue-consumers/waiting/");
+    public KeyFolder WaitingProcessKeys => field ??= new KeyFolder($"{QueueName}/queue-consumers/waiting/");
 
     /// <summary>Both <see cref="HandlerPresenceKeys"/> and <see cref="WaitingProcessKeys"/>.</summary>
-    public KeyRange ConsumersRange => KeyRange.Prefix($"{Name}/queue-consumers/");
+    public KeyRange ConsumersRange => KeyRange.Prefix($"{QueueName}/queue-consumers/");
 
     /// <summary>The key that exists while the queue is paused.</summary>
-    public KeyRange PausedKey => field ??= KeyRange.Single($"{Name}/queue-paused");
+    public KeyRange PausedKey => field ??= KeyRange.Single($"{QueueName}/queue-paused");
 
     /// <summary>The items and the claims. The consumers' keys and the pause key sort between them, so one watch covers all.</summary>
     public KeyRange WatchedRange => KeyRange.Between(Items.AllKeys.Start, Claims.AllKeys.End!.Value);
 
     /// <summary>The waiting consumers of earlier releases.</summary>
-    public KeyRange LegacyConsumersRange => KeyRange.Prefix($"{Name}/takers/");
+    public KeyRange LegacyConsumersRange => KeyRange.Prefix($"{QueueName}/takers/");
 
     /// <summary>Removes the ending of a note, which leaves the item's ID.</summary>
-    public static string ItemIdOf(string name) =>
-        name.LastIndexOf('.') is > 0 and var dotIndex
-            && name.AsSpan(dotIndex) is DueDateKeySuffix or TraceContextKeySuffix or UnreadableByHandlersKeySuffix
-            && QueueItemIdCodec.IsValid(name[..dotIndex])
-            ? name[..dotIndex]
-            : name;
+    public static string ItemIdOf(string idWithSuffix) =>
+        idWithSuffix.LastIndexOf('.') is > 0 and var dotIndex
+            && idWithSuffix.AsSpan(dotIndex) is DueDateKeySuffix or TraceContextKeySuffix or UnreadableByHandlersKeySuffix
+            && QueueItemIdCodec.IsValid(idWithSuffix[..dotIndex])
+            ? idWithSuffix[..dotIndex]
+            : idWithSuffix;
 
     public static void ValidateDelay(TimeSpan delay)
     {
@@ -86,7 +86,7 @@ internal sealed class QueueKeyLayout
     public Operation[] OperationsToEndDelay(string id) => [Claims.CreateDeleteOperation(id), Attempts.CreateDeleteOperation(id + DueDateKeySuffix)];
 
     /// <summary>Makes an item a dead letter. Its value stays where it is, so this works for an item of any size.</summary>
-    public Operation[] DeadLetterOperations(string id, DeliveryAttemptRecord record, DateTimeOffset now)
+    public Operation[] OperationsToDeadLetterItem(string id, DeliveryAttemptRecord record, DateTimeOffset now)
     {
         Operation claimPut = Operation.Put(Claims.Key(id), new QueueItemClaimRecord(QueueItemState.Dead, now).Encode());
         return [claimPut, Operation.Put(DeadLetters.Key(id), record.Encode()), DeleteAttemptRecordsOperation(id)];

@@ -5,7 +5,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Coordination;
 
 /// <summary>Adds items to one queue, directly or as part of the caller's transaction.</summary>
-internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keys)
+internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayout)
 {
     private static readonly RangeOptions CountOnlyOptions = new() { CountOnly = true };
 
@@ -14,20 +14,21 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keys)
 
     public async ValueTask<string> SendAsync(ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
     {
-        using Activity? span = QueueTracing.StartSendSpan(keys.Name);
+        using Activity? span = QueueTracing.StartSendSpan(keyLayout.QueueName);
         try
         {
-            NewItemWrites item = await BuildItemWritesAsync(value, dueTime, span, cancellationToken).InPlace();
+            NewItemWrites itemWrites = await BuildItemWritesAsync(value, dueTime, span, cancellationToken).InPlace();
             try
             {
-                await WriteAsync(item.AllWrites, cancellationToken).InPlace();
+                await WriteAsync(itemWrites.AllWrites, cancellationToken).InPlace();
             }
-            catch (InvalidRequestException tooLarge) when (tooLarge.Error == RequestError.RequestTooLarge && item.TraceContextPut is not null)
+            catch (InvalidRequestException tooLargeError) when (tooLargeError.Error == RequestError.RequestTooLarge
+                && itemWrites.TraceContextPut is not null)
             {
                 // Tracing must not lower the maximum size of an item.
-                await WriteAsync(item.Writes, cancellationToken).InPlace();
+                await WriteAsync(itemWrites.RequiredWrites, cancellationToken).InPlace();
             }
-            return item.Id;
+            return itemWrites.Id;
         }
         catch (Exception failure)
         {
@@ -40,24 +41,26 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keys)
         OptimisticTransaction transaction, ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(transaction);
-        using Activity? span = QueueTracing.StartCreateSpan(keys.Name);
-        NewItemWrites item = await BuildItemWritesAsync(value, dueTime, span, cancellationToken).InPlace();
-        foreach (PutOperation put in item.Writes.Cast<PutOperation>())
-            transaction.Write(Encoding.UTF8.GetString(put.Key.Span), put.Value.ToArray(), new PutOptions { TimeToLive = put.TimeToLive });
-        if (item.TraceContextPut is PutOperation tracePut)
+        using Activity? span = QueueTracing.StartCreateSpan(keyLayout.QueueName);
+        NewItemWrites itemWrites = await BuildItemWritesAsync(value, dueTime, span, cancellationToken).InPlace();
+        foreach (PutOperation put in itemWrites.RequiredWrites.Cast<PutOperation>())
+            transaction.BufferWrite(Encoding.UTF8.GetString(put.Key.Span), put.Value.ToArray(), new PutOptions { TimeToLive = put.TimeToLive });
+        if (itemWrites.TraceContextPut is PutOperation tracePut)
             transaction.AddBestEffortPut(tracePut);
-        return item.Id;
+        return itemWrites.Id;
     }
 
     public async ValueTask<(string Id, Operation Operation)> PrepareAsync(
         ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
     {
-        using Activity? span = QueueTracing.StartCreateSpan(keys.Name);
-        NewItemWrites item = await BuildItemWritesAsync(value, dueTime, span, cancellationToken).InPlace();
-        Operation untracedWrite = item.Writes is [var singleWrite] ? singleWrite : Operation.Nested(Transaction.Always(item.Writes));
-        return (item.Id, item.TraceContextPut is null
+        using Activity? span = QueueTracing.StartCreateSpan(keyLayout.QueueName);
+        NewItemWrites itemWrites = await BuildItemWritesAsync(value, dueTime, span, cancellationToken).InPlace();
+        Operation untracedWrite = itemWrites.RequiredWrites is [var singleWrite]
+            ? singleWrite
+            : Operation.Nested(Transaction.Always(itemWrites.RequiredWrites));
+        return (itemWrites.Id, itemWrites.TraceContextPut is null
             ? untracedWrite
-            : new TransactionOperation(Transaction.Always(item.AllWrites)) { WithoutOptionalWrites = untracedWrite });
+            : new TransactionOperation(Transaction.Always(itemWrites.AllWrites)) { WithoutOptionalWrites = untracedWrite });
     }
 
     private async ValueTask WriteAsync(Operation[] writes, CancellationToken cancellationToken)
@@ -73,31 +76,32 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keys)
     {
         TimeSpan delay = dueTime?.Date - context.Now is { Ticks: > 0 } untilDue ? untilDue : dueTime?.Delay ?? TimeSpan.Zero;
         QueueKeyLayout.ValidateDelay(delay);
-        RangeResult revisionProbe = await context.Store.RangeAsync(KeyRange.Single(keys.Name), CountOnlyOptions, cancellationToken).InPlace();
+        RangeResult revisionProbe = await context.Store.RangeAsync(
+            KeyRange.Single(keyLayout.QueueName), CountOnlyOptions, cancellationToken).InPlace();
         DateTimeOffset now = context.Now;
         // A date is rounded up to a whole millisecond.
         string id = context.IdGenerator.NextId(revisionProbe.Revision, dueTime?.Date?.AddTicks(TimeSpan.TicksPerMillisecond - 1) ?? now + delay);
         Operation[] delayWrites = dueTime?.Date is not null
             ? DelayUntilDateOperations(id, now, delay)
-            : delay > TimeSpan.Zero ? [keys.OperationToDelayItem(id, now, delay)] : [];
+            : delay > TimeSpan.Zero ? [keyLayout.OperationToDelayItem(id, now, delay)] : [];
         span?.SetTag(QueueTracing.MessageIdTag, id);
         Operation? tracePut = span is null
             ? null
-            : Operation.Put(keys.Attempts.Key(id + QueueKeyLayout.TraceContextKeySuffix), QueueTracing.Encode(span));
-        return new NewItemWrites(id, [Operation.Put(keys.Items.Key(id), value), .. delayWrites], tracePut);
+            : Operation.Put(keyLayout.Attempts.Key(id + QueueKeyLayout.TraceContextKeySuffix), QueueTracing.EncodeTraceContext(span));
+        return new NewItemWrites(id, [Operation.Put(keyLayout.Items.Key(id), value), .. delayWrites], tracePut);
     }
 
     private Operation[] DelayUntilDateOperations(string id, DateTimeOffset now, TimeSpan delay) =>
     [
         Operation.Put(
-            keys.Claims.Key(id),
+            keyLayout.Claims.Key(id),
             new QueueItemClaimRecord(QueueItemState.Delayed, now, QueueItemIdCodec.DueTimeOf(id), QueueItemClaimRecord.AbsoluteDateMarker).Encode(),
             new PutOptions { TimeToLive = delay + ClockSkewMargin }),
-        Operation.Put(keys.Attempts.Key(id + QueueKeyLayout.DueDateKeySuffix), default),
+        Operation.Put(keyLayout.Attempts.Key(id + QueueKeyLayout.DueDateKeySuffix), default),
     ];
 
-    private sealed record NewItemWrites(string Id, Operation[] Writes, Operation? TraceContextPut)
+    private sealed record NewItemWrites(string Id, Operation[] RequiredWrites, Operation? TraceContextPut)
     {
-        public Operation[] AllWrites => TraceContextPut is null ? Writes : [.. Writes, TraceContextPut];
+        public Operation[] AllWrites => TraceContextPut is null ? RequiredWrites : [.. RequiredWrites, TraceContextPut];
     }
 }

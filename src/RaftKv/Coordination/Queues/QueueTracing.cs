@@ -28,7 +28,7 @@ internal static class QueueTracing
             .SetTag("raftkv.queue.attempt", item.Attempt);
     }
 
-    public static byte[] Encode(Activity span) => KeyRange.ToUtf8($"{span.Id}\n{span.TraceStateString}");
+    public static byte[] EncodeTraceContext(Activity span) => KeyRange.ToUtf8($"{span.Id}\n{span.TraceStateString}");
 
     public static void RecordFailure(Activity? span, Exception failure) =>
         span?.SetStatus(ActivityStatusCode.Error, failure.Message).SetTag("error.type", failure.GetType().FullName);

@@ -10,12 +10,12 @@ public sealed class ServiceRegistration : IAsyncDisposable
     private readonly DistributedWaitQueue _waitQueue;
     private readonly ReadOnlyMemory<byte> _value;
     private readonly TimeSpan _timeToLive;
-    private readonly TimeProvider _time;
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly TimeProvider _timeProvider;
+    private readonly CancellationTokenSource _stopSource = new();
     private Task _renewalLoop = Task.CompletedTask;
 
-    internal ServiceRegistration(DistributedWaitQueue waitQueue, ReadOnlyMemory<byte> value, TimeSpan timeToLive, TimeProvider time) =>
-        (_waitQueue, _value, _timeToLive, _time) = (waitQueue, value, timeToLive, time);
+    internal ServiceRegistration(DistributedWaitQueue waitQueue, ReadOnlyMemory<byte> value, TimeSpan timeToLive, TimeProvider timeProvider) =>
+        (_waitQueue, _value, _timeToLive, _timeProvider) = (waitQueue, value, timeToLive, timeProvider);
 
     /// <summary>Unregisters the instance.</summary>
     /// <remarks>
@@ -23,7 +23,7 @@ public sealed class ServiceRegistration : IAsyncDisposable
     /// </remarks>
     public async ValueTask DisposeAsync()
     {
-        _stopping.Cancel();
+        _stopSource.Cancel();
         await _renewalLoop.InPlace();
     }
 
@@ -32,7 +32,7 @@ public sealed class ServiceRegistration : IAsyncDisposable
 
     private async ValueTask<WaitQueueEntry> RegisterAsync(CancellationToken cancellationToken)
     {
-        WaitDeadline noDeadline = new(_time, Timeout.InfiniteTimeSpan);
+        WaitDeadline noDeadline = new(_timeProvider, Timeout.InfiniteTimeSpan);
         return (await _waitQueue.WaitToAcquireAsync(AcquisitionRule.Unlimited, _value, _timeToLive, noDeadline, cancellationToken).InPlace())
             .WaitEntry!;
     }
@@ -46,10 +46,11 @@ public sealed class ServiceRegistration : IAsyncDisposable
             {
                 await WaitForRegistrationLossAsync(entry).InPlace();
                 await entry.ReleaseAsync().InPlace();
-                entry = await CoordinationRules.RetryTransientFailuresAsync(() => RegisterAsync(_stopping.Token), _time, _stopping.Token).InPlace();
+                entry = await CoordinationRules.RetryTransientFailuresAsync(
+                    () => RegisterAsync(_stopSource.Token), _timeProvider, _stopSource.Token).InPlace();
             }
         }
-        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        catch (OperationCanceledException) when (_stopSource.IsCancellationRequested)
         {
             // The registration was disposed.
         }
@@ -64,9 +65,9 @@ public sealed class ServiceRegistration : IAsyncDisposable
     {
         entry.StartKeyLossMonitor();
         using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(
-            entry.Lease.InternalLostToken, _stopping.Token);
+            entry.Lease.InternalLostToken, _stopSource.Token);
         TaskCompletionSource endedSignal = new();
-        using CancellationTokenRegistration registration = linkedCancellation.Token.UnsafeRegister(
+        using CancellationTokenRegistration cancellationRegistration = linkedCancellation.Token.UnsafeRegister(
             static endedSignal => ((TaskCompletionSource)endedSignal!).TrySetResult(), endedSignal);
         await endedSignal.Task.InPlace();
     }

@@ -6,12 +6,13 @@ namespace RaftKv.Coordination;
 public sealed class Services
 {
     private readonly IKeyValueStore _store;
-    private readonly TimeProvider _time;
+    private readonly TimeProvider _timeProvider;
     private readonly RestoredLeaseVerifier _restoredLeaseVerifier;
     private readonly Func<string, DistributedWaitQueue> _createWaitQueue;
 
-    internal Services(IKeyValueStore store, TimeProvider time, RestoredLeaseVerifier restoredLeases, Func<string, DistributedWaitQueue> waitQueue) =>
-        (_store, _time, _restoredLeaseVerifier, _createWaitQueue) = (store, time, restoredLeases, waitQueue);
+    internal Services(
+        IKeyValueStore store, TimeProvider timeProvider, RestoredLeaseVerifier restoredLeaseVerifier, Func<string, DistributedWaitQueue> waitQueue) =>
+        (_store, _timeProvider, _restoredLeaseVerifier, _createWaitQueue) = (store, timeProvider, restoredLeaseVerifier, waitQueue);
 
     /// <summary>Registers an instance of a service. It stays registered until the result is disposed or its lease expires.</summary>
     /// <param name="name">The service's name.</param>
@@ -26,7 +27,7 @@ public sealed class Services
     {
         HoldOptions holdOptions = options ?? HoldOptions.Default;
         CoordinationRules.ValidateOptions(holdOptions);
-        ServiceRegistration registration = new(WaitQueueOf(name), value.ToArray(), holdOptions.TimeToLive, _time);
+        ServiceRegistration registration = new(WaitQueueOf(name), value.ToArray(), holdOptions.TimeToLive, _timeProvider);
         await registration.StartAsync(cancellationToken).InPlace();
         return registration;
     }
@@ -47,7 +48,7 @@ public sealed class Services
     /// <summary>Registers an instance once, for a caller that must know when the registration is lost.</summary>
     internal async ValueTask<WaitQueueEntry> RegisterOnceAsync(string name, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
-        WaitDeadline noDeadline = new(_time, Timeout.InfiniteTimeSpan);
+        WaitDeadline noDeadline = new(_timeProvider, Timeout.InfiniteTimeSpan);
         DistributedWaitQueue waitQueue = WaitQueueOf(name);
         return (await waitQueue.WaitToAcquireAsync(
             AcquisitionRule.Unlimited, value, HoldOptions.Default.TimeToLive, noDeadline, cancellationToken).InPlace())
@@ -61,7 +62,7 @@ public sealed class Services
         while (true)
         {
             (IReadOnlyList<ServiceInstance> instances, long revision) = await CoordinationRules.RetryTransientFailuresAsync(
-                () => ReadInstancesAsync(waitQueue, cancellationToken), _time, cancellationToken).ConfigureAwait(false);
+                () => ReadInstancesAsync(waitQueue, cancellationToken), _timeProvider, cancellationToken).ConfigureAwait(false);
             yield return instances;
             await KeyChangeWaiter.WaitForChangeAsync(_store, waitQueue.Keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
         }

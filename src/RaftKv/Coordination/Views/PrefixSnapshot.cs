@@ -25,7 +25,7 @@ public sealed class PrefixSnapshot<T>
     /// <summary>The revision at which items changed last, as far as the view has seen.</summary>
     internal long LastChangeRevision { get; private init; }
 
-    internal static PrefixSnapshot<T> Apply(
+    internal static PrefixSnapshot<T> ApplyChanges(
         PrefixSnapshot<T>? previous, IEnumerable<(string Name, KeyValue? Pair)> changes, long revision, JsonTypeInfo<T> type)
     {
         ImmutableSortedDictionary<string, T> items = previous?._items ?? ImmutableSortedDictionary.Create<string, T>(StringComparer.Ordinal);
@@ -37,7 +37,7 @@ public sealed class PrefixSnapshot<T>
             (items, decodeErrorsByName, lastChangeRevision) = (items.Remove(name), decodeErrorsByName.Remove(name), revision);
             try
             {
-                if (pair is not null && JsonValueDeserializer.Read(pair, type) is { } value)
+                if (pair is not null && JsonValueDeserializer.Deserialize(pair, type) is { } value)
                     items = items.Add(name, value);
             }
             catch (Exception error)

@@ -18,7 +18,7 @@ internal abstract class AcquisitionRule
     public virtual ReadOnlyMemory<byte> WaiterKeyValue => default;
 
     /// <summary>What precedes the lease ID in a caller's key. If it is not empty, the caller does not read other keys with this prefix.</summary>
-    public virtual string KeyPrefix => "";
+    public virtual string LeaseIdPrefix => "";
 
     /// <summary>Whether the rule needs the values of the older keys.</summary>
     public virtual bool NeedsPredecessorValues => false;
@@ -27,13 +27,13 @@ internal abstract class AcquisitionRule
     public virtual int PredecessorPageSize => 1;
 
     /// <summary>A limited number of holders, in arrival order.</summary>
-    public static AcquisitionRule WithHolderLimit(int countMax) => new LimitedHoldersRule(countMax);
+    public static AcquisitionRule WithHolderLimit(int holdersMax) => new LimitedHoldersRule(holdersMax);
 
     /// <summary>Whether a new caller may proceed without reading the wait queue, given its length including that caller.</summary>
-    public abstract bool AdmitsImmediately(long count);
+    public abstract bool AdmitsImmediately(long queueLength);
 
     /// <summary>
-    /// Whether the newest of the older keys determine the result of <see cref="ChangeToAwait"/>, so that the rest need not be read.
+    /// Whether the newest of the older keys determine the result of <see cref="FindChangeToAwait"/>, so that the rest need not be read.
     /// </summary>
     public virtual bool CanDecideFromPredecessors(IReadOnlyList<KeyValue> predecessors) => predecessors.Count >= PredecessorPageSize;
 
@@ -43,7 +43,7 @@ internal abstract class AcquisitionRule
     /// <summary>The change to wait for, or null if the caller may proceed.</summary>
     /// <param name="queueRange">The range of the wait queue.</param>
     /// <param name="predecessors">The older keys, newest first.</param>
-    public abstract AwaitedKeyChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors);
+    public abstract AwaitedKeyChange? FindChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors);
 
     /// <summary>A change to wait for, and the key that blocks the caller.</summary>
     internal sealed record AwaitedKeyChange(KeyRange Keys, bool OnlyDeletes, KeyValue Blocker)
@@ -57,10 +57,10 @@ internal abstract class AcquisitionRule
 
     private sealed class ExclusiveLockRule : AcquisitionRule
     {
-        public override bool AdmitsImmediately(long count) => count == 1;
+        public override bool AdmitsImmediately(long queueLength) => queueLength == 1;
 
         // The predecessor may give up while older keys remain, so the wait queue is read again after its deletion.
-        public override AwaitedKeyChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) =>
+        public override AwaitedKeyChange? FindChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) =>
             UntilDeleted(predecessors.Count == 0 ? null : predecessors[0]);
     }
 
@@ -71,15 +71,15 @@ internal abstract class AcquisitionRule
         public override ReadOnlyMemory<byte> WaiterKeyValue => SharedLockMarker;
 
         // Every release ignores leading zeros in a lease ID. An ID that another client has padded to 16 digits has fewer.
-        public override string KeyPrefix => "0000000000000000";
+        public override string LeaseIdPrefix => "0000000000000000";
 
         public override bool NeedsPredecessorValues => true;
 
-        public override bool AdmitsImmediately(long count) => count == 1;
+        public override bool AdmitsImmediately(long queueLength) => queueLength == 1;
 
         public override bool CanDecideFromPredecessors(IReadOnlyList<KeyValue> predecessors) => predecessors.Any(IsExclusive);
 
-        public override AwaitedKeyChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) =>
+        public override AwaitedKeyChange? FindChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) =>
             UntilDeleted(predecessors.FirstOrDefault(IsExclusive));
 
         private static bool IsExclusive(KeyValue pair) => !pair.Value.Span.SequenceEqual(SharedLockMarker);
@@ -87,24 +87,24 @@ internal abstract class AcquisitionRule
 
     private sealed class UnlimitedHoldersRule : AcquisitionRule
     {
-        public override bool AdmitsImmediately(long count) => true;
+        public override bool AdmitsImmediately(long queueLength) => true;
 
-        public override AwaitedKeyChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) => null;
+        public override AwaitedKeyChange? FindChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) => null;
     }
 
-    private sealed class LimitedHoldersRule(int countMax) : AcquisitionRule
+    private sealed class LimitedHoldersRule(int holdersMax) : AcquisitionRule
     {
-        public override int PredecessorPageSize => (int)Math.Min(int.MaxValue, countMax + 1L);
+        public override int PredecessorPageSize => (int)Math.Min(int.MaxValue, holdersMax + 1L);
 
-        public override bool AdmitsImmediately(long count) => count <= countMax;
+        public override bool AdmitsImmediately(long queueLength) => queueLength <= holdersMax;
 
         public override bool MustSignalSuccessor => true;
 
         // Any holder may leave first, so the first waiter watches the whole queue. Each later waiter watches only its predecessor's key, which the
         // predecessor rewrites when it acquires a slot.
-        public override AwaitedKeyChange? ChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) =>
-            predecessors.Count < countMax ? null
-            : predecessors.Count == countMax ? new AwaitedKeyChange(queueRange, OnlyDeletes: true, predecessors[0])
+        public override AwaitedKeyChange? FindChangeToAwait(KeyRange queueRange, IReadOnlyList<KeyValue> predecessors) =>
+            predecessors.Count < holdersMax ? null
+            : predecessors.Count == holdersMax ? new AwaitedKeyChange(queueRange, OnlyDeletes: true, predecessors[0])
             : new AwaitedKeyChange(KeyRange.Single(predecessors[0].Key), OnlyDeletes: false, predecessors[0]);
     }
 }

@@ -18,7 +18,7 @@ internal static class CommitExtensions
         {
             return await pendingResult.InPlace();
         }
-        catch (RaftKvException lost) when (lost.Outcome == WriteOutcome.Applied)
+        catch (RaftKvException lostResponseError) when (lostResponseError.Outcome == WriteOutcome.Applied)
         {
             return null;
         }

@@ -26,20 +26,20 @@ internal static class CoordinationRules
 
     /// <summary>Checks a number of holders or participants.</summary>
     /// <exception cref="InvalidRequestException">The count is less than 1.</exception>
-    public static void ValidateParticipantCount(int count, string optionName)
+    public static void ValidatePositiveCount(int count, string optionName)
     {
         if (count < 1)
             throw new InvalidRequestException(RequestError.LimitOutOfRange, $"{optionName} is {count}, but must be 1 or more.");
     }
 
     /// <summary>Creates the exception for a wait that has timed out and left nothing behind.</summary>
-    /// <param name="message">The start of the message: what did not happen.</param>
+    /// <param name="messagePrefix">The start of the message: what did not happen.</param>
     /// <param name="timeout">The wait timeout.</param>
     /// <param name="isBlockedLocally">Whether a caller in this process was blocking the wait.</param>
-    public static RaftKvException TimeoutError(string message, TimeSpan timeout, bool isBlockedLocally)
+    public static RaftKvException TimeoutError(string messagePrefix, TimeSpan timeout, bool isBlockedLocally)
     {
         string hint = isBlockedLocally ? " This process itself holds it or is waiting for it, and locks are not reentrant." : "";
-        return new RaftKvException($"{message} within {timeout}, so the wait was abandoned.{hint}", WriteOutcome.NotApplied)
+        return new RaftKvException($"{messagePrefix} within {timeout}, so the wait was abandoned.{hint}", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Timeout,
         };
@@ -53,7 +53,7 @@ internal static class CoordinationRules
 
     /// <summary>Retries a request after a delay, for as long as it fails with a transient error.</summary>
     public static async ValueTask<T> RetryTransientFailuresAsync<T>(
-        Func<ValueTask<T>> request, TimeProvider time, CancellationToken cancellationToken)
+        Func<ValueTask<T>> request, TimeProvider timeProvider, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -64,7 +64,7 @@ internal static class CoordinationRules
             }
             catch (RaftKvException failure) when (TransientErrors.Contains(failure.Error))
             {
-                await Task.Delay(RetryDelay, time, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
+                await Task.Delay(RetryDelay, timeProvider, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
             }
         }
     }

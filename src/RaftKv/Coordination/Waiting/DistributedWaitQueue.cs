@@ -8,12 +8,12 @@ namespace RaftKv.Coordination;
 /// <c>concurrency</c> package uses the same layout, so its clients share the queue.
 /// </summary>
 /// <param name="store">The store.</param>
-/// <param name="leases">The leases of this process.</param>
+/// <param name="leasePool">The leases of this process.</param>
 /// <param name="localWaiters">The wait queue keys of this process.</param>
-/// <param name="admission">Limits the waiters of this process.</param>
+/// <param name="waiterLimiter">Limits the waiters of this process.</param>
 /// <param name="name">The primitive's name.</param>
 internal sealed class DistributedWaitQueue(
-    IKeyValueStore store, LeasePool leases, LocalWaiterRegistry localWaiters, WaiterConcurrencyLimiter admission, string name)
+    IKeyValueStore store, LeasePool leasePool, LocalWaiterRegistry localWaiters, WaiterConcurrencyLimiter waiterLimiter, string name)
 {
     // The largest page that is read with values, which saves a second read from etcd 3.7. Larger pages omit values, because the application's own
     // values may be large.
@@ -66,7 +66,7 @@ internal sealed class DistributedWaitQueue(
     {
         cancellationToken.ThrowIfCancellationRequested();
         // Callers that never wait use a separate admission queue, so that waiters for the same name cannot block them.
-        using WaiterConcurrencyLimiter.AdmissionTicket ticket = admission.Enqueue(
+        using WaiterConcurrencyLimiter.AdmissionTicket ticket = waiterLimiter.Enqueue(
             rule == AcquisitionRule.Unlimited ? name + "/" : name, isExclusive: rule == AcquisitionRule.Exclusive);
         if (!await ticket.WaitForAdmissionAsync(deadline, cancellationToken).InPlace())
             return (null, true);
@@ -84,12 +84,12 @@ internal sealed class DistributedWaitQueue(
     /// <summary>Whether a caller that arrived now could proceed without waiting.</summary>
     public async ValueTask<bool> CanAcquireImmediatelyAsync(AcquisitionRule rule, CancellationToken cancellationToken)
     {
-        (List<KeyValue>? contenders, _) = await ReadPredecessorsAsync(rule, ownEntry: null, isLocal: true, cancellationToken).InPlace();
-        if (rule.ChangeToAwait(Keys, contenders!) is null)
+        (List<KeyValue>? contenders, _) = await ReadPredecessorsAsync(rule, ownEntry: null, allowsStaleRead: true, cancellationToken).InPlace();
+        if (rule.FindChangeToAwait(Keys, contenders!) is null)
             return true;
         // Confirm with a linearizable read, because this member may not have applied the holder's release yet.
-        (contenders, _) = await ReadPredecessorsAsync(rule, ownEntry: null, isLocal: false, cancellationToken).InPlace();
-        return rule.ChangeToAwait(Keys, contenders!) is null;
+        (contenders, _) = await ReadPredecessorsAsync(rule, ownEntry: null, allowsStaleRead: false, cancellationToken).InPlace();
+        return rule.FindChangeToAwait(Keys, contenders!) is null;
     }
 
     /// <summary>The oldest key of the queue with its value, or null if the queue is empty; and the revision of the read.</summary>
@@ -97,15 +97,15 @@ internal sealed class DistributedWaitQueue(
     {
         for (int limit = 1; ; limit = NextPageSize(limit))
         {
-            RangeOptions oldestFirst = new() { SortBy = SortBy.CreateRevision, Limit = limit, KeysOnly = limit > PageSizeWithValuesMax };
-            RangeResult page = await store.RangeAsync(Keys, oldestFirst, cancellationToken).InPlace();
-            if (await SelectContendersAsync(page, oldestFirst, cancellationToken).InPlace() is not [var firstContender, ..])
+            RangeOptions oldestFirstOptions = new() { SortBy = SortBy.CreateRevision, Limit = limit, KeysOnly = limit > PageSizeWithValuesMax };
+            RangeResult page = await store.RangeAsync(Keys, oldestFirstOptions, cancellationToken).InPlace();
+            if (await SelectContendersAsync(page, oldestFirstOptions, cancellationToken).InPlace() is not [var firstContender, ..])
             {
                 if (page.More)
                     continue;
                 return (null, page.Revision);
             }
-            KeyValue? contenderWithValue = oldestFirst.KeysOnly
+            KeyValue? contenderWithValue = oldestFirstOptions.KeysOnly
                 ? await store.GetAsync(firstContender.Key, cancellationToken: cancellationToken).InPlace()
                 : firstContender;
             // The key may have been deleted between the two reads.
@@ -122,22 +122,22 @@ internal sealed class DistributedWaitQueue(
         readOptions.KeysOnly ? SelectContendersAsync(page, cancellationToken) : new([.. page.Items.Where(IsWaiterOrHolderKey)]);
 
     private async ValueTask<(WaitQueueEntry? WaitEntry, bool IsBlockedLocally)> WaitInStoreAsync(
-        AcquisitionRequest waiter, TimeSpan timeToLive, CancellationToken cancellationToken)
+        AcquisitionRequest request, TimeSpan timeToLive, CancellationToken cancellationToken)
     {
         for (bool forceNewLease = false; ; forceNewLease = true)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            HeldLease lease = await leases.ReuseOrGrantAsync(timeToLive, forceNewLease, cancellationToken).InPlace();
+            HeldLease lease = await leasePool.ReuseOrGrantAsync(timeToLive, forceNewLease, cancellationToken).InPlace();
             bool isHeld = false;
             try
             {
-                (WaitResult result, WaitQueueEntry? entry, KeyValue? blocker) = await EnterAndWaitAsync(lease, waiter, cancellationToken).InPlace();
+                (WaitResult result, WaitQueueEntry? entry, KeyValue? blocker) = await EnterAndWaitAsync(lease, request, cancellationToken).InPlace();
                 if (result == WaitResult.TimedOut)
                     return (null, localWaiters.Find(blocker!) is not null);
                 isHeld = result == WaitResult.Acquired && entry!.IsHeld;
                 if (isHeld)
                 {
-                    entry!.IsExclusiveHolder = waiter.Rule == AcquisitionRule.Exclusive;
+                    entry!.IsExclusiveHolder = request.Rule == AcquisitionRule.Exclusive;
                     return (entry, false);
                 }
             }
@@ -145,28 +145,28 @@ internal sealed class DistributedWaitQueue(
             {
                 // Revoking the lease also removes a key whose write has an unknown outcome.
                 if (!isHeld)
-                    await leases.DiscardAndRevokeAsync(lease).InPlace();
+                    await leasePool.DiscardAndRevokeAsync(lease).InPlace();
             }
         }
     }
 
     private async ValueTask<(WaitResult Result, WaitQueueEntry? WaitEntry, KeyValue? Blocker)> EnterAndWaitAsync(
-        HeldLease lease, AcquisitionRequest waiter, CancellationToken cancellationToken)
+        HeldLease lease, AcquisitionRequest request, CancellationToken cancellationToken)
     {
         using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(
             cancellationToken, lease.InternalLostToken);
         try
         {
-            (WaitQueueEntry? entry, long count) = await PutWaiterKeyAsync(lease, waiter, linkedCancellation.Token).InPlace();
+            (WaitQueueEntry? entry, long queueLength) = await PutWaiterKeyAsync(lease, request, linkedCancellation.Token).InPlace();
             if (entry is null)
                 return (WaitResult.Lost, null, null);
-            waiter.Ticket.MarkKeyWritten();
-            (WaitResult result, KeyValue? blocker) = waiter.Rule.AdmitsImmediately(count)
+            request.Ticket.MarkKeyWritten();
+            (WaitResult result, KeyValue? blocker) = request.Rule.AdmitsImmediately(queueLength)
                 ? (WaitResult.Acquired, null)
-                : await WaitForPredecessorsAsync(entry, waiter, linkedCancellation.Token).InPlace();
+                : await WaitForPredecessorsAsync(entry, request, linkedCancellation.Token).InPlace();
             return (result, entry, blocker);
         }
-        catch (RaftKvException expired) when (expired.Error == RaftKvError.LeaseNotFound)
+        catch (RaftKvException leaseExpiredError) when (leaseExpiredError.Error == RaftKvError.LeaseNotFound)
         {
             // The lease expired unnoticed, in the pool or during a process pause.
             return (WaitResult.Lost, null, null);
@@ -181,35 +181,36 @@ internal sealed class DistributedWaitQueue(
     // Writes the caller's key and counts the queue in one transaction, so a caller that need not wait reads no keys. If the key already exists, it
     // comes from a delayed write by the lease's previous user.
     private async ValueTask<(WaitQueueEntry? WaitEntry, long Count)> PutWaiterKeyAsync(
-        HeldLease lease, AcquisitionRequest waiter, CancellationToken cancellationToken)
+        HeldLease lease, AcquisitionRequest request, CancellationToken cancellationToken)
     {
-        byte[] key = [.. _prefix, .. KeyRange.ToUtf8(waiter.Rule.KeyPrefix + lease.Id.ToString("x", CultureInfo.InvariantCulture))];
+        byte[] key = [.. _prefix, .. KeyRange.ToUtf8(request.Rule.LeaseIdPrefix + lease.Id.ToString("x", CultureInfo.InvariantCulture))];
         TransactionResult? enterResult = await store.TryCommitAsync(
             Transaction.When(Compare.CreateRevision(KeyRange.Single(key)).Equal(0)).Then(
-                Operation.Put(key, waiter.Value, new PutOptions { Lease = lease.Id }),
+                Operation.Put(key, request.Value, new PutOptions { Lease = lease.Id }),
                 Operation.Range(Keys, new RangeOptions { CountOnly = true })),
             cancellationToken).InPlace();
         if (enterResult is not { Succeeded: true })
             return (null, 0);
-        WaitQueueEntry entry = new(store, leases, lease, key, enterResult.Revision);
-        entry.Register(localWaiters);
+        WaitQueueEntry entry = new(store, leasePool, lease, key, enterResult.Revision);
+        entry.RegisterAsLocalWaiter(localWaiters);
         return (entry, ((RangeResult)enterResult.Results[1]).Count);
     }
 
     private async ValueTask<(WaitResult Result, KeyValue? Blocker)> WaitForPredecessorsAsync(
-        WaitQueueEntry entry, AcquisitionRequest waiter, CancellationToken cancellationToken)
+        WaitQueueEntry entry, AcquisitionRequest request, CancellationToken cancellationToken)
     {
-        (AcquisitionRule rule, _, WaitDeadline deadline, WaiterConcurrencyLimiter.AdmissionTicket ticket) = waiter;
+        (AcquisitionRule rule, _, WaitDeadline deadline, WaiterConcurrencyLimiter.AdmissionTicket ticket) = request;
         long seenRevision = entry.CreateRevision;
         while (true)
         {
             // Older keys can be deleted but never added. A stale read is therefore safe, provided that it includes the caller's own key.
-            (List<KeyValue>? predecessors, long revision) = await ReadPredecessorsAsync(rule, entry, isLocal: true, cancellationToken).InPlace();
+            (List<KeyValue>? predecessors, long revision) = await ReadPredecessorsAsync(
+                rule, entry, allowsStaleRead: true, cancellationToken).InPlace();
             if (revision < seenRevision)
-                (predecessors, revision) = await ReadPredecessorsAsync(rule, entry, isLocal: false, cancellationToken).InPlace();
+                (predecessors, revision) = await ReadPredecessorsAsync(rule, entry, allowsStaleRead: false, cancellationToken).InPlace();
             if (predecessors is null)
                 return (WaitResult.Lost, null);
-            if (rule.ChangeToAwait(Keys, predecessors) is not { } awaitedChange)
+            if (rule.FindChangeToAwait(Keys, predecessors) is not { } awaitedChange)
             {
                 bool isEntryIntact = !rule.MustSignalSuccessor || await SignalSuccessorAsync(entry, cancellationToken).InPlace();
                 return (isEntryIntact ? WaitResult.Acquired : WaitResult.Lost, null);
@@ -232,23 +233,23 @@ internal sealed class DistributedWaitQueue(
     // Reads the keys older than the caller's key, newest first, and only as many as the rule needs. If the caller has no entry, it reads from the
     // newest key. The list is null if the caller's key is not in the queue.
     private async ValueTask<(List<KeyValue>? Older, long Revision)> ReadPredecessorsAsync(
-        AcquisitionRule rule, WaitQueueEntry? ownEntry, bool isLocal, CancellationToken cancellationToken)
+        AcquisitionRule rule, WaitQueueEntry? ownEntry, bool allowsStaleRead, CancellationToken cancellationToken)
     {
         for (int limit = (int)Math.Min(int.MaxValue, rule.PredecessorPageSize + 1L); ; limit = NextPageSize(limit))
         {
-            RangeOptions newestFirst = new()
+            RangeOptions newestFirstOptions = new()
             {
                 SortBy = SortBy.CreateRevision,
                 Descending = true,
                 CreateRevisionMax = ownEntry?.CreateRevision ?? 0,
                 Limit = limit,
                 KeysOnly = !rule.NeedsPredecessorValues && limit > PageSizeWithValuesMax,
-                Serializable = isLocal,
+                Serializable = allowsStaleRead,
             };
-            RangeResult page = rule.KeyPrefix.Length == 0
-                ? await store.RangeAsync(Keys, newestFirst, cancellationToken).InPlace()
-                : await ReadOutsidePrefixAsync(rule.KeyPrefix, ownEntry, newestFirst, cancellationToken).InPlace();
-            List<KeyValue> predecessors = await SelectContendersAsync(page, newestFirst, cancellationToken).InPlace();
+            RangeResult page = rule.LeaseIdPrefix.Length == 0
+                ? await store.RangeAsync(Keys, newestFirstOptions, cancellationToken).InPlace()
+                : await ReadOutsidePrefixAsync(rule.LeaseIdPrefix, ownEntry, newestFirstOptions, cancellationToken).InPlace();
+            List<KeyValue> predecessors = await SelectContendersAsync(page, newestFirstOptions, cancellationToken).InPlace();
             if (ownEntry is not null && predecessors.RemoveAll(pair => pair.CreateRevision == ownEntry.CreateRevision) == 0)
                 return (null, page.Revision);
             if (!page.More || rule.CanDecideFromPredecessors(predecessors))

@@ -4,7 +4,7 @@ namespace RaftKv.Coordination;
 
 /// <summary>A lease that one holder is using, and how long it can be relied on. The pool's lock guards the mutable state.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "Sources without timers hold nothing, and tokens are looked at later.")]
-internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLive, long sentAt, TimeProvider time)
+internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLive, long sentAt, TimeProvider timeProvider)
 {
     private readonly CancellationTokenSource _internalLostSource = new();
     private readonly CancellationTokenSource _holderLostSource = new();
@@ -37,7 +37,7 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
     /// <summary>Whether a keep-alive is due. This leaves time for two more calls to fail before the lease is lost.</summary>
     public bool IsRenewalDue => !IsRenewing && TimeSinceRenewal >= timeToLive / 4;
 
-    private TimeSpan TimeSinceRenewal => time.GetElapsedTime(RenewalSentAt);
+    private TimeSpan TimeSinceRenewal => timeProvider.GetElapsedTime(RenewalSentAt);
 
     public void RecordRenewal(long renewalSentAt) => Volatile.Write(ref _renewalSentAt, Math.Max(renewalSentAt, _renewalSentAt));
 

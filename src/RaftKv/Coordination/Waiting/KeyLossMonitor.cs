@@ -4,18 +4,19 @@ namespace RaftKv.Coordination;
 
 /// <summary>Detects that a holder's key was deleted or detached from its lease, while the lease is still valid.</summary>
 /// <param name="store">The store.</param>
-/// <param name="time">The clock.</param>
+/// <param name="timeProvider">The clock.</param>
 /// <param name="key">The key.</param>
 /// <param name="isStillOwned">Whether a pair read from the key still belongs to the holder.</param>
 /// <param name="onLost">Notifies the holder of the loss.</param>
 /// <param name="endedToken">Canceled when the hold ends.</param>
 internal sealed class KeyLossMonitor(
-    IKeyValueStore store, TimeProvider time, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isStillOwned, Action onLost, CancellationToken endedToken)
+    IKeyValueStore store, TimeProvider timeProvider, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isStillOwned, Action onLost,
+    CancellationToken endedToken)
 {
     // The key is watched only after this time. Most holds end sooner, and so need neither a read nor a watch.
     private static readonly TimeSpan WatchStartDelay = TimeSpan.FromMilliseconds(100);
 
-    private readonly long _startedAt = time.GetTimestamp();
+    private readonly long _startedAt = timeProvider.GetTimestamp();
     private int _isWatching;
     private volatile bool _isHolderDeletingKey;
 
@@ -27,7 +28,7 @@ internal sealed class KeyLossMonitor(
     }
 
     /// <summary>Whether it is time to <see cref="StartWatching"/>.</summary>
-    public bool ShouldStartWatch => Volatile.Read(ref _isWatching) == 0 && time.GetElapsedTime(_startedAt) >= WatchStartDelay;
+    public bool ShouldStartWatch => Volatile.Read(ref _isWatching) == 0 && timeProvider.GetElapsedTime(_startedAt) >= WatchStartDelay;
 
     /// <summary>Watches the key until the hold ends. A second call does nothing.</summary>
     public void StartWatching()
@@ -54,7 +55,7 @@ internal sealed class KeyLossMonitor(
         TraceSuppressor.Suppress();
         try
         {
-            while (await CoordinationRules.RetryTransientFailuresAsync(ReadRevisionIfOwnedAsync, time, endedToken).InPlace() is { } revision)
+            while (await CoordinationRules.RetryTransientFailuresAsync(ReadRevisionIfOwnedAsync, timeProvider, endedToken).InPlace() is { } revision)
                 await KeyChangeWaiter.WaitForChangeAsync(store, KeyRange.Single(key), revision, onlyDeletes: false, endedToken).InPlace();
         }
         catch (Exception failure) when (IsRequestFailure(failure))

@@ -8,11 +8,11 @@ namespace RaftKv.Coordination;
 /// theirs. Returned leases are reused, so acquiring and releasing a lock cost one write each.
 /// </summary>
 /// <param name="store">The store.</param>
-/// <param name="time">The clock for periodic checks and timeouts.</param>
+/// <param name="timeProvider">The clock for periodic checks and timeouts.</param>
 /// <param name="customLeaseClock">
 /// The clock by which the store expires leases, if it is a different one. It may stand still, and then skip any amount of time.
 /// </param>
-internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimeProvider? customLeaseClock = null)
+internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider, TimeProvider? customLeaseClock = null)
 {
     private const int IdleLeasesMax = 64;
 
@@ -26,7 +26,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
 
     // Idle leases are not renewed, so they expire unless they are reused soon.
     private readonly List<(long Id, TimeSpan TimeToLive, long SentAt)> _idleLeases = [];
-    private readonly TimeProvider _leaseClock = customLeaseClock ?? time;
+    private readonly TimeProvider _leaseClock = customLeaseClock ?? timeProvider;
     private ITimer[]? _timers;
 
     // The interval that the timers were set to, or null while they are stopped.
@@ -38,7 +38,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     /// <param name="cancellationToken">Cancels the wait. If the lease is still granted, it expires unused.</param>
     public async ValueTask<HeldLease> ReuseOrGrantAsync(TimeSpan timeToLive, bool forceNew, CancellationToken cancellationToken)
     {
-        if (!forceNew && TakeIdle(timeToLive) is { } idleLease)
+        if (!forceNew && TryTakeIdleLease(timeToLive) is { } idleLease)
             return TrackForRenewal(new HeldLease(store, idleLease.Id, timeToLive, idleLease.SentAt, _leaseClock));
         long sentAt = _leaseClock.GetTimestamp();
         LeaseGrant grant = await store.Leases.GrantAsync(timeToLive, cancellationToken: cancellationToken).InPlace();
@@ -56,7 +56,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     public void MonitorKey(HeldLease lease, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isStillOwned, Action onLost)
     {
         lock (_lock)
-            lease.Monitor = new KeyLossMonitor(store, time, key, isStillOwned, onLost, lease.InternalLostToken);
+            lease.Monitor = new KeyLossMonitor(store, timeProvider, key, isStillOwned, onLost, lease.InternalLostToken);
     }
 
     /// <summary>Stops renewing a lease, and notifies its holder.</summary>
@@ -91,7 +91,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         StopRenewingAndNotify(lease);
         try
         {
-            await RevokeAsync(lease.Id).WaitAsync(RevokeTimeout, time).InPlace();
+            await RevokeAsync(lease.Id).WaitAsync(RevokeTimeout, timeProvider).InPlace();
         }
         catch (TimeoutException)
         {
@@ -111,7 +111,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         }
     }
 
-    private (long Id, long SentAt)? TakeIdle(TimeSpan timeToLive)
+    private (long Id, long SentAt)? TryTakeIdleLease(TimeSpan timeToLive)
     {
         lock (_lock)
         {
@@ -141,7 +141,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
 
     private void SetTimers(TimeSpan interval)
     {
-        _timers ??= customLeaseClock is null ? [CreateTimer(time)] : [CreateTimer(time), CreateTimer(customLeaseClock)];
+        _timers ??= customLeaseClock is null ? [CreateTimer(timeProvider)] : [CreateTimer(timeProvider), CreateTimer(customLeaseClock)];
         _checkInterval = interval;
         foreach (ITimer timer in _timers)
             timer.Change(interval, Timeout.InfiniteTimeSpan);
@@ -154,7 +154,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     {
         List<HeldLease> lostLeases = [];
         List<HeldLease> leasesToRenew = [];
-        List<KeyLossMonitor> monitors = [];
+        List<KeyLossMonitor> monitorsToStart = [];
         lock (_lock)
         {
             foreach (HeldLease lease in _heldLeases)
@@ -164,7 +164,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
                 else if (lease.IsRenewalDue)
                     leasesToRenew.Add(lease);
                 if (lease.Monitor is { ShouldStartWatch: true } monitor)
-                    monitors.Add(monitor);
+                    monitorsToStart.Add(monitor);
             }
             foreach (HeldLease lease in leasesToRenew)
                 lease.IsRenewing = true;
@@ -177,7 +177,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
             lease.CancelLostTokens();
         foreach (HeldLease lease in leasesToRenew)
             _ = KeepAliveAsync(lease);
-        foreach (KeyLossMonitor monitor in monitors)
+        foreach (KeyLossMonitor monitor in monitorsToStart)
             monitor.StartWatching();
     }
 
@@ -185,7 +185,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     {
         TraceSuppressor.Suppress();
         long sentAt = _leaseClock.GetTimestamp();
-        bool hasEnded = false;
+        bool isLeaseLost = false;
         KeyLossMonitor? monitor = null;
         try
         {
@@ -199,14 +199,14 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
         {
             // Other failures are retried until the lease runs out.
-            hasEnded = CoordinationRules.IsPermanentFailure(failure);
+            isLeaseLost = CoordinationRules.IsPermanentFailure(failure);
         }
         lock (_lock)
         {
             lease.IsRenewing = false;
-            hasEnded = hasEnded && _heldLeases.Remove(lease);
+            isLeaseLost = isLeaseLost && _heldLeases.Remove(lease);
         }
-        if (hasEnded)
+        if (isLeaseLost)
             lease.CancelLostTokens();
         else if (monitor is not null)
             await monitor.CheckOwnershipAsync().InPlace();

@@ -6,12 +6,12 @@ namespace RaftKv.Coordination;
 internal sealed class LocalWaiterRegistry
 {
     // By create revision, which is unique to each key.
-    private readonly ConcurrentDictionary<long, WaitQueueEntry> _entries = new();
+    private readonly ConcurrentDictionary<long, WaitQueueEntry> _entriesByCreateRevision = new();
 
-    public void Add(WaitQueueEntry entry) => _entries[entry.CreateRevision] = entry;
+    public void Add(WaitQueueEntry entry) => _entriesByCreateRevision[entry.CreateRevision] = entry;
 
-    public void Remove(WaitQueueEntry entry) => _entries.TryRemove(entry.CreateRevision, out _);
+    public void Remove(WaitQueueEntry entry) => _entriesByCreateRevision.TryRemove(entry.CreateRevision, out _);
 
     /// <summary>Returns the entry that owns a pair, or null if the pair belongs to another process.</summary>
-    public WaitQueueEntry? Find(KeyValue pair) => _entries.GetValueOrDefault(pair.CreateRevision);
+    public WaitQueueEntry? Find(KeyValue pair) => _entriesByCreateRevision.GetValueOrDefault(pair.CreateRevision);
 }

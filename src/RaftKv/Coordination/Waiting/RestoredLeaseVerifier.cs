@@ -11,7 +11,7 @@ namespace RaftKv.Coordination;
 /// A restore raises the revision by RevisionBump, so a key that is at least that many revisions old may predate a restore. Such a key is doubtful. It
 /// cannot simply be hidden, because it may just be old.
 /// </remarks>
-internal sealed class RestoredLeaseVerifier(IKeyValueStore store, TimeProvider time)
+internal sealed class RestoredLeaseVerifier(IKeyValueStore store, TimeProvider timeProvider)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
 
@@ -39,20 +39,20 @@ internal sealed class RestoredLeaseVerifier(IKeyValueStore store, TimeProvider t
     // Polls a lease until it has expired or was renewed. A renewal is detected by the expiry time moving forward.
     private async Task WaitForRenewalOrExpiryAsync(long leaseId, long revision, CancellationToken cancellationToken)
     {
-        long startedAt = time.GetTimestamp();
-        TimeSpan? firstExpiry = null;
+        long startedAt = timeProvider.GetTimestamp();
+        TimeSpan? firstObservedExpiry = null;
         while (true)
         {
-            TimeSpan requestedAt = time.GetElapsedTime(startedAt);
+            TimeSpan elapsedAtRequest = timeProvider.GetElapsedTime(startedAt);
             LeaseStatus? status = await store.Leases.GetAsync(leaseId, cancellationToken: cancellationToken).InPlace();
-            firstExpiry ??= time.GetElapsedTime(startedAt) + status?.Remaining;
-            if (requestedAt + status?.Remaining > firstExpiry + LeaseExpiryTolerance)
+            firstObservedExpiry ??= timeProvider.GetElapsedTime(startedAt) + status?.Remaining;
+            if (elapsedAtRequest + status?.Remaining > firstObservedExpiry + LeaseExpiryTolerance)
             {
                 _confirmedRevisionByLease[leaseId] = revision;
                 return;
             }
             // Pause after the expiry too, because the lease's keys may be deleted slightly later.
-            await Task.Delay(PollInterval, time, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
+            await Task.Delay(PollInterval, timeProvider, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
             if (status is null)
                 return;
         }

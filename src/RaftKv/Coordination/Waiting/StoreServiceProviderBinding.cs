@@ -10,9 +10,9 @@ internal sealed record StoreServiceProviderBinding(IServiceProvider Services, st
     private static readonly ConditionalWeakTable<IKeyValueStore, StoreServiceProviderBinding> BindingsByStore = [];
 
     public static StoreServiceProviderBinding? Find(IKeyValueStore store) =>
-        BindingsByStore.TryGetValue(UnderlyingStoreAccessor.UnwrapDecorators(store), out StoreServiceProviderBinding? context) ? context : null;
+        BindingsByStore.TryGetValue(UnderlyingStoreAccessor.UnwrapDecorators(store), out StoreServiceProviderBinding? binding) ? binding : null;
 
-    public T Register<T>(T store)
+    public T BindTo<T>(T store)
         where T : IKeyValueStore
     {
         BindingsByStore.AddOrUpdate(store, this);

@@ -1,18 +1,19 @@
 namespace RaftKv.Coordination;
 
 /// <summary>The deadline of a wait for other holders or participants. Requests to the store have their own timeouts.</summary>
-internal sealed class WaitDeadline(TimeProvider time, TimeSpan timeout)
+internal sealed class WaitDeadline(TimeProvider timeProvider, TimeSpan timeout)
 {
     // Timers do not support much longer delays.
     private static readonly TimeSpan TimerDelayMax = TimeSpan.FromDays(1);
 
-    private readonly long _startedAt = time.GetTimestamp();
+    private readonly long _startedAt = timeProvider.GetTimestamp();
 
     public TimeSpan Timeout => timeout;
 
     public bool IsExpired => Remaining <= TimeSpan.Zero;
 
-    public TimeSpan Remaining => timeout == System.Threading.Timeout.InfiniteTimeSpan ? TimerDelayMax : timeout - time.GetElapsedTime(_startedAt);
+    public TimeSpan Remaining =>
+        timeout == System.Threading.Timeout.InfiniteTimeSpan ? TimerDelayMax : timeout - timeProvider.GetElapsedTime(_startedAt);
 
     /// <summary>
     /// Like <see cref="KeyChangeWaiter.WaitForChangeAsync"/>, but also returns at the deadline. The caller must check its condition.
@@ -35,7 +36,7 @@ internal sealed class WaitDeadline(TimeProvider time, TimeSpan timeout)
         TimeSpan remaining = Remaining;
         if (remaining <= TimeSpan.Zero)
             return;
-        using CancellationTokenSource timeoutSource = new(remaining < TimerDelayMax ? remaining : TimerDelayMax, time);
+        using CancellationTokenSource timeoutSource = new(remaining < TimerDelayMax ? remaining : TimerDelayMax, timeProvider);
         using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeoutSource.Token);
         try
         {

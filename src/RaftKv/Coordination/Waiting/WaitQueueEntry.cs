@@ -3,7 +3,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Coordination;
 
 /// <summary>A holder's or waiter's key in a wait queue, and the lease that the key is attached to.</summary>
-internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leases, HeldLease lease, byte[] key, long revision)
+internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, HeldLease lease, byte[] key, long createRevision)
 {
     private readonly TaskCompletionSource<WaitQueueEntry?> _releasedSignal = new();
     private LocalWaiterRegistry? _localWaiters;
@@ -17,7 +17,7 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leases, Hel
     public ReadOnlyMemory<byte> Key => key;
 
     /// <summary>The key's create revision, which determines its position in the queue.</summary>
-    public long CreateRevision => revision;
+    public long CreateRevision => createRevision;
 
     /// <summary>Whether the hold can be relied on now.</summary>
     public bool IsHeld => !lease.HolderLostToken.IsCancellationRequested && lease.IsSurelyUnexpired;
@@ -35,13 +35,14 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leases, Hel
     public Task<WaitQueueEntry?> ReleasedTask => _releasedSignal.Task;
 
     /// <summary>A transaction condition that is true while the key exists.</summary>
-    public Compare CreateRevisionGuard => Compare.CreateRevision(KeyRange.Single(key)).Equal(revision);
+    public Compare CreateRevisionGuard => Compare.CreateRevision(KeyRange.Single(key)).Equal(createRevision);
 
     /// <summary>A transaction condition that is true while the key is attached to the lease. A detached key is not in the queue.</summary>
     public Compare KeyHasLeaseCondition => Compare.Lease(KeyRange.Single(key)).Equal(lease.Id);
 
     /// <summary>Called once the hold is acquired. From then on, the holder is notified if the key is deleted.</summary>
-    public void StartKeyLossMonitor() => leases.MonitorKey(lease, key, pair => pair.CreateRevision == revision && pair.Lease == lease.Id, MarkLost);
+    public void StartKeyLossMonitor() =>
+        leasePool.MonitorKey(lease, key, pair => pair.CreateRevision == createRevision && pair.Lease == lease.Id, MarkLost);
 
     /// <summary>Called when the key was deleted, or no longer belongs to the holder.</summary>
     public void MarkLost()
@@ -49,11 +50,11 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leases, Hel
         if (Volatile.Read(ref _isReleased) != 0)
             return;
         _isLost = true;
-        leases.StopRenewingAndNotify(lease);
+        leasePool.StopRenewingAndNotify(lease);
     }
 
     /// <summary>Registers the entry, so that other callers in this process can wait for it.</summary>
-    public void Register(LocalWaiterRegistry localWaiters)
+    public void RegisterAsLocalWaiter(LocalWaiterRegistry localWaiters)
     {
         _localWaiters = localWaiters;
         localWaiters.Add(this);
@@ -74,7 +75,7 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leases, Hel
             return;
         lease.CancelLostTokens();
         SignalReleased(successor: null);
-        await leases.ReturnAsync(lease).InPlace();
+        await leasePool.ReturnAsync(lease).InPlace();
     }
 
     /// <summary>Notifies the holder, and then deletes the key so that the next waiter proceeds.</summary>
@@ -90,7 +91,7 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leases, Hel
             if (lease.IsSurelyUnexpired && await DeleteKeyAsync(needsOutcome).InPlace() is (IsDeleted: true, var successor))
             {
                 SignalReleased(successor);
-                await leases.ReturnAsync(lease).InPlace();
+                await leasePool.ReturnAsync(lease).InPlace();
                 return _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Released;
             }
         }
@@ -99,7 +100,7 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leases, Hel
             outcome = _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Unknown;
         }
         SignalReleased(successor: null);
-        await leases.DiscardAndRevokeAsync(lease).InPlace();
+        await leasePool.DiscardAndRevokeAsync(lease).InPlace();
         return outcome;
     }
 
@@ -115,8 +116,8 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leases, Hel
         TransactionResult? result =
             await store.TryCommitAsync(
                 deleteTransaction.Then(Operation.Nested(Transaction.When(successor.CreateRevisionGuard, successor.KeyHasLeaseCondition)))).InPlace();
-        bool isConfirmed = result is { Succeeded: true, Results: [_, TransactionResult { Succeeded: true }] };
-        return (result is null or { Succeeded: true }, isConfirmed ? successor : null);
+        bool isSuccessorKeyIntact = result is { Succeeded: true, Results: [_, TransactionResult { Succeeded: true }] };
+        return (result is null or { Succeeded: true }, isSuccessorKeyIntact ? successor : null);
     }
 
     private async ValueTask<bool> TryDeleteAsync(Transaction deleteTransaction) =>
@@ -127,11 +128,11 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leases, Hel
     private async ValueTask<bool> DeleteWithoutResultAsync(Transaction deleteTransaction)
     {
         // This shortcut is not part of IKeyValueStore, so it would bypass a decorator.
-        if (store is not KeyValueStore member)
+        if (store is not KeyValueStore embeddedStore)
             return await TryDeleteAsync(deleteTransaction).InPlace();
         try
         {
-            await member.CommitAsync(deleteTransaction).InPlace();
+            await embeddedStore.TransactIgnoringResultAsync(deleteTransaction).InPlace();
             return true;
         }
         catch (RaftKvException failure) when (failure is { Error: RaftKvError.Busy, Outcome: WriteOutcome.NotApplied })

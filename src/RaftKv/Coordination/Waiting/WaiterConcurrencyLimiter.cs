@@ -15,7 +15,7 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
     private readonly Lock _lock = new();
     private readonly Dictionary<string, AdmissionQueue> _queues = [];
 
-    internal enum State
+    internal enum TicketState
     {
         /// <summary>Waits for admission.</summary>
         Queued,
@@ -50,14 +50,14 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
         return ticket;
     }
 
-    private void Transition(AdmissionTicket ticket, State state, RaftKvException? outage = null)
+    private void SetTicketState(AdmissionTicket ticket, TicketState state, RaftKvException? outage = null)
     {
         AdmissionQueue queue = ticket.AdmissionQueue;
         lock (_lock)
         {
-            queue.Transition(ticket, state);
+            queue.SetTicketState(ticket, state);
             while (outage is not null && queue.QueuedTickets.First?.Value is { } queuedTicket)
-                queue.DecideAdmission(queuedTicket, State.Ended, outage);
+                queue.SetStateAndQueueNotification(queuedTicket, TicketState.Ended, outage);
         }
         DispatchNotifications(queue);
     }
@@ -106,7 +106,7 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
 
         public LinkedListNode<AdmissionTicket> QueueNode { get; }
 
-        public State State { get; set; }
+        public TicketState TicketState { get; set; }
 
         public TaskCompletionSource AdmissionDecided { get; } = new();
 
@@ -125,7 +125,7 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
                 await AdmissionDecided.Task.WaitAsync(cancellationToken).InPlace();
             }
             return OutageError is null
-                ? State != State.Ended
+                ? TicketState != TicketState.Ended
                 : throw new RaftKvException(
                     $"This call for '{AdmissionQueue.Name}' was not sent, because the call queued ahead of it found the cluster unavailable. "
                     + $"{OutageError.Message}",
@@ -133,14 +133,14 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
                 { Error = OutageError.Error };
         }
 
-        public void MarkKeyWritten() => _limiter.Transition(this, State.KeyWritten);
+        public void MarkKeyWritten() => _limiter.SetTicketState(this, TicketState.KeyWritten);
 
-        public void MarkBlocked() => _limiter.Transition(this, State.Blocked);
+        public void MarkBlocked() => _limiter.SetTicketState(this, TicketState.Blocked);
 
         /// <summary>Fails all queued callers. Otherwise each would wait for a request timeout of its own, one after another.</summary>
-        public void FailQueuedCallers(RaftKvException outage) => _limiter.Transition(this, State.Ended, outage);
+        public void FailQueuedCallers(RaftKvException outage) => _limiter.SetTicketState(this, TicketState.Ended, outage);
 
-        public void Dispose() => _limiter.Transition(this, State.Ended);
+        public void Dispose() => _limiter.SetTicketState(this, TicketState.Ended);
     }
 
     /// <summary>The callers of one name.</summary>
@@ -170,36 +170,37 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
                 && (_writingKeyCount == 0 || !(firstTicket.IsExclusive || _isWritingExclusiveKey)))
             {
                 _isWritingExclusiveKey = firstTicket.IsExclusive;
-                DecideAdmission(firstTicket, State.WritingKey);
+                SetStateAndQueueNotification(firstTicket, TicketState.WritingKey);
             }
-            while (TimedOutTickets.TryPeek(out AdmissionTicket? timedOutTicket) && (_blockedCount > 0 || timedOutTicket.State != State.Queued))
+            while (TimedOutTickets.TryPeek(out AdmissionTicket? timedOutTicket)
+                && (_blockedCount > 0 || timedOutTicket.TicketState != TicketState.Queued))
             {
-                if (TimedOutTickets.Dequeue().State == State.Queued)
-                    DecideAdmission(timedOutTicket, State.Ended);
+                if (TimedOutTickets.Dequeue().TicketState == TicketState.Queued)
+                    SetStateAndQueueNotification(timedOutTicket, TicketState.Ended);
             }
             return _ticketsToNotify.TryDequeue(out AdmissionTicket? nextTicket) ? nextTicket : null;
         }
 
-        public void DecideAdmission(AdmissionTicket ticket, State state, RaftKvException? outage = null)
+        public void SetStateAndQueueNotification(AdmissionTicket ticket, TicketState state, RaftKvException? outage = null)
         {
-            Transition(ticket, state);
+            SetTicketState(ticket, state);
             ticket.OutageError = outage;
             _ticketsToNotify.Enqueue(ticket);
         }
 
-        public void Transition(AdmissionTicket ticket, State state)
+        public void SetTicketState(AdmissionTicket ticket, TicketState state)
         {
-            if (ticket.State == State.Queued)
+            if (ticket.TicketState == TicketState.Queued)
                 QueuedTickets.Remove(ticket.QueueNode);
-            AdjustCounts(ticket.State, -1);
-            AdjustCounts(ticket.State = state, 1);
+            AdjustCounts(ticket.TicketState, -1);
+            AdjustCounts(ticket.TicketState = state, 1);
         }
 
-        private void AdjustCounts(State state, int delta)
+        private void AdjustCounts(TicketState state, int delta)
         {
-            _admittedCount += state is State.Queued or State.Ended ? 0 : delta;
-            _writingKeyCount += state == State.WritingKey ? delta : 0;
-            _blockedCount += state == State.Blocked ? delta : 0;
+            _admittedCount += state is TicketState.Queued or TicketState.Ended ? 0 : delta;
+            _writingKeyCount += state == TicketState.WritingKey ? delta : 0;
+            _blockedCount += state == TicketState.Blocked ? delta : 0;
         }
     }
 }

@@ -42,7 +42,8 @@ internal static class DroppedValueDetector
             FindError(snapshot, range.Revision, rangeResult.Items.Where(static pair => pair.Value.IsEmpty)),
         (TransactionOperation nested, TransactionResult nestedResult) => TransactionBranchPath.SelectBranch(
             nested.Transaction, nestedResult.Succeeded)
-            .Zip(nestedResult.Results, (inner, response) => FindError(snapshot, inner, response)).FirstOrDefault(static error => error is not null),
+            .Zip(nestedResult.Results, (innerOperation, innerResult) => FindError(snapshot, innerOperation, innerResult))
+            .FirstOrDefault(static error => error is not null),
         _ => null,
     };
 
@@ -51,7 +52,7 @@ internal static class DroppedValueDetector
         TransientValues[]? rules = null;
         foreach (KeyValue pair in emptyPairs)
         {
-            if (!MayBeDropped(rules ??= TransientValueRuleRecords.Read(snapshot), pair.Key))
+            if (!MayBeDropped(rules ??= TransientValueRuleRecords.ReadAll(snapshot), pair.Key))
                 continue;
             if (snapshot.Range(new RangeQuery { Key = pair.Key, KeysOnly = true }).Items is not [var latestPair]
                 || latestPair.ModRevision != pair.ModRevision)

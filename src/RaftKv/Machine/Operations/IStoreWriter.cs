@@ -6,5 +6,5 @@ internal interface IStoreWriter
     void Put(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, long leaseId);
 
     /// <summary>Deletes a range and returns the number of keys deleted.</summary>
-    long Delete(KeyRange keys);
+    long Delete(KeyRange keyRange);
 }

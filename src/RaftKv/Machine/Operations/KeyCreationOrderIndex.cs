@@ -17,13 +17,13 @@ internal sealed class KeyCreationOrderIndex
     private const int IndexedKeysMin = 128;
 
     // The memory limit for all ranges together, which is enough for about 25,000 lock keys.
-    private const long BytesMax = 4 << 20;
-    private const int BytesPerKey = 128;
+    private const long IndexBytesMax = 4 << 20;
+    private const int OverheadBytesPerKey = 128;
 
     private readonly Lock _lock = new();
 
     // The least recently used range is first.
-    private readonly List<IndexedRange> _ranges = [];
+    private readonly List<IndexedRange> _indexedRanges = [];
 
     /// <summary>How many keys and changes have been visited to build and update the index.</summary>
     public long VisitedKeyAndChangeCount { get; private set; }
@@ -34,78 +34,80 @@ internal sealed class KeyCreationOrderIndex
         if (query is not { Target: RangeTarget.CreateRevision, Limit: > 0, Revision: <= 0, CountOnly: false, ModRevisionMin: 0, ModRevisionMax: 0 }
             || query.CreateRevisionMin < 0 || query.CreateRevisionMax < 0)
             return null;
-        long count = snapshot.Range(new RangeQuery { Key = query.Key, RangeEnd = query.RangeEnd, CountOnly = true }).Count;
-        if (count < IndexedKeysMin || query.Limit >= count || count * (BytesPerKey + query.Key.Length) > BytesMax)
+        long rangeKeyCount = snapshot.Range(new RangeQuery { Key = query.Key, RangeEnd = query.RangeEnd, CountOnly = true }).Count;
+        if (rangeKeyCount < IndexedKeysMin || query.Limit >= rangeKeyCount
+            || rangeKeyCount * (OverheadBytesPerKey + query.Key.Length) > IndexBytesMax)
             return null;
-        byte[][] keys;
+        byte[][] matchingKeys;
         lock (_lock)
         {
-            if (UpdateIndexedRange(snapshot, query, count) is not { } range)
+            if (UpdateIndexedRange(snapshot, query, rangeKeyCount) is not { } indexedRange)
                 return null;
-            keys = [.. range.KeysCreatedBetween(query.CreateRevisionMin, query.CreateRevisionMax).Take((int)query.Limit + 1)];
+            matchingKeys = [.. indexedRange.KeysCreatedBetween(query.CreateRevisionMin, query.CreateRevisionMax).Take((int)query.Limit + 1)];
         }
         List<Storage.Mvcc.KeyValue> pairs = [];
         long bytesLeft = query.BytesMax > 0 ? query.BytesMax : long.MaxValue;
-        foreach (byte[] key in keys.Take((int)query.Limit))
+        foreach (byte[] key in matchingKeys.Take((int)query.Limit))
         {
             pairs.Add(snapshot.Range(new RangeQuery { Key = key, KeysOnly = query.KeysOnly }).Items[0]);
             if ((bytesLeft -= Found.PairBytes + key.Length + pairs[^1].Value.Length) < 0)
                 return null;
         }
-        return new Found(RevisionStatus.Ok, pairs, count, more: keys.Length > query.Limit);
+        return new Found(RevisionStatus.Ok, pairs, rangeKeyCount, more: matchingKeys.Length > query.Limit);
     }
 
     // Returns the range as of the snapshot. Returns null if it is too large, or if a concurrent read has moved it to a newer revision.
-    private IndexedRange? UpdateIndexedRange(MvccReadTransaction snapshot, RangeQuery query, long count)
+    private IndexedRange? UpdateIndexedRange(MvccReadTransaction snapshot, RangeQuery query, long rangeKeyCount)
     {
-        IndexedRange? range = _ranges.Find(cached => cached.Matches(query));
-        if (range?.Revision > snapshot.Revision)
+        IndexedRange? indexedRange = _indexedRanges.Find(cachedRange => cachedRange.Matches(query));
+        if (indexedRange?.Revision > snapshot.Revision)
             return null;
-        if (range is not null)
-            _ranges.Remove(range);
-        if (range is null || !TryApplyChanges(snapshot, range, count) || range.Count != count)
-            range = Scan(snapshot, query);
-        if (range.SizeBytes > BytesMax)
+        if (indexedRange is not null)
+            _indexedRanges.Remove(indexedRange);
+        if (indexedRange is null || !TryApplyChanges(snapshot, indexedRange, rangeKeyCount) || indexedRange.Count != rangeKeyCount)
+            indexedRange = BuildIndexedRange(snapshot, query);
+        if (indexedRange.SizeBytes > IndexBytesMax)
             return null;
-        range.Revision = snapshot.Revision;
-        _ranges.Add(range);
-        for (long bytes = _ranges.Sum(static cached => cached.SizeBytes); bytes > BytesMax; _ranges.RemoveAt(0))
-            bytes -= _ranges[0].SizeBytes;
-        return range;
+        indexedRange.Revision = snapshot.Revision;
+        _indexedRanges.Add(indexedRange);
+        for (long indexBytes =
+            _indexedRanges.Sum(static cachedRange => cachedRange.SizeBytes); indexBytes > IndexBytesMax; _indexedRanges.RemoveAt(0))
+            indexBytes -= _indexedRanges[0].SizeBytes;
+        return indexedRange;
     }
 
-    private bool TryApplyChanges(MvccReadTransaction snapshot, IndexedRange range, long changesMax)
+    private bool TryApplyChanges(MvccReadTransaction snapshot, IndexedRange indexedRange, long changesMax)
     {
-        if (range.Revision < snapshot.CompactedRevision)
+        if (indexedRange.Revision < snapshot.CompactedRevision)
             return false;
         long visitedCountMax = VisitedKeyAndChangeCount + changesMax;
-        if (range.Revision < snapshot.Revision)
+        if (indexedRange.Revision < snapshot.Revision)
         {
-            snapshot.VisitChanges(range.Revision + 1, (revision, kind, key) =>
+            snapshot.VisitChanges(indexedRange.Revision + 1, (revision, kind, key) =>
             {
-                if (range.Keys.Contains(key))
-                    range.Apply(kind, key.ToArray(), revision);
+                if (indexedRange.Keys.Contains(key))
+                    indexedRange.ApplyChange(kind, key.ToArray(), revision);
                 return ++VisitedKeyAndChangeCount < visitedCountMax;
             });
         }
         return VisitedKeyAndChangeCount < visitedCountMax;
     }
 
-    private IndexedRange Scan(MvccReadTransaction snapshot, RangeQuery query)
+    private IndexedRange BuildIndexedRange(MvccReadTransaction snapshot, RangeQuery query)
     {
-        KeyRange keys = query.RangeEnd.Span is [0] ? KeyRange.From(query.Key) : KeyRange.Between(query.Key, query.RangeEnd);
-        IndexedRange range = new(keys, query.Order == RangeOrder.Descending ? -1 : 1);
-        foreach (Storage.Mvcc.KeyValue pair in MvccQueryAdapter.EnumerateKeys(new SnapshotView(snapshot), keys, revision: 0)
-            .TakeWhile(_ => range.SizeBytes <= BytesMax))
+        KeyRange keyRange = query.RangeEnd.Span is [0] ? KeyRange.From(query.Key) : KeyRange.Between(query.Key, query.RangeEnd);
+        IndexedRange indexedRange = new(keyRange, query.Order == RangeOrder.Descending ? -1 : 1);
+        foreach (Storage.Mvcc.KeyValue pair in MvccQueryAdapter.EnumeratePairsWithoutValues(new SnapshotView(snapshot), keyRange, revision: 0)
+            .TakeWhile(_ => indexedRange.SizeBytes <= IndexBytesMax))
         {
-            range.Apply(ChangeKind.Put, pair.Key.ToArray(), pair.CreateRevision);
+            indexedRange.ApplyChange(ChangeKind.Put, pair.Key.ToArray(), pair.CreateRevision);
             VisitedKeyAndChangeCount++;
         }
-        return range;
+        return indexedRange;
     }
 
     // The sign is -1 for descending order. Keys with the same create revision are in ascending order either way, as in a scan.
-    private sealed class IndexedRange(KeyRange keys, int sortDirection)
+    private sealed class IndexedRange(KeyRange keyRange, int sortDirection)
     {
         private static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create(static (left, right) => left.AsSpan().SequenceCompareTo(right));
 
@@ -113,7 +115,7 @@ internal sealed class KeyCreationOrderIndex
         private readonly SortedSet<(long Rank, byte[] Key)> _keysByRank = new(Comparer<(long Rank, byte[] Key)>.Create(
             static (left, right) => left.Rank != right.Rank ? left.Rank.CompareTo(right.Rank) : KeyOrder.Compare(left.Key, right.Key)));
 
-        public KeyRange Keys => keys;
+        public KeyRange Keys => keyRange;
 
         public long Revision { get; set; }
 
@@ -122,19 +124,19 @@ internal sealed class KeyCreationOrderIndex
         public int Count => _ranksByKey.Count;
 
         public bool Matches(RangeQuery query) => (query.Order == RangeOrder.Descending) == (sortDirection < 0)
-            && query.Key.Span.SequenceEqual(keys.Start.Span) && query.RangeEnd.Span.SequenceEqual(MvccQueryAdapter.EncodeEnd(keys).Span);
+            && query.Key.Span.SequenceEqual(keyRange.Start.Span) && query.RangeEnd.Span.SequenceEqual(MvccQueryAdapter.EncodeEnd(keyRange).Span);
 
-        public void Apply(ChangeKind kind, byte[] key, long revision)
+        public void ApplyChange(ChangeKind kind, byte[] key, long revision)
         {
             if (kind == ChangeKind.Put && _ranksByKey.TryAdd(key, sortDirection * revision))
             {
                 _keysByRank.Add((sortDirection * revision, key));
-                SizeBytes += BytesPerKey + key.Length;
+                SizeBytes += OverheadBytesPerKey + key.Length;
             }
             else if (kind == ChangeKind.Delete && _ranksByKey.Remove(key, out long rank))
             {
                 _keysByRank.Remove((rank, key));
-                SizeBytes -= BytesPerKey + key.Length;
+                SizeBytes -= OverheadBytesPerKey + key.Length;
             }
         }
 

@@ -14,22 +14,22 @@ internal static class MvccQueryAdapter
     private static readonly byte[] EmptyRangeBound = [1];
 
     /// <summary>A query for pairs that skips counting the rest of the range.</summary>
-    public static RangeQuery CreatePageQuery(KeyRange keys, long revision, int limit, bool keysOnly, long bytesMax = 0) => new()
+    public static RangeQuery CreatePageQuery(KeyRange keyRange, long revision, int limit, bool keysOnly, long bytesMax = 0) => new()
     {
         BytesMax = bytesMax,
-        Key = EncodeStart(keys),
-        RangeEnd = EncodeEnd(keys),
+        Key = EncodeStart(keyRange),
+        RangeEnd = EncodeEnd(keyRange),
         Revision = revision,
         Limit = limit,
         KeysOnly = keysOnly,
         SkipsCount = true,
     };
 
-    public static RangeQuery CreateRangeQuery(KeyRange keys, RangeOptions options, long bytesMax = 0) => new()
+    public static RangeQuery CreateRangeQuery(KeyRange keyRange, RangeOptions options, long bytesMax = 0) => new()
     {
         BytesMax = bytesMax,
-        Key = EncodeStart(keys),
-        RangeEnd = EncodeEnd(keys),
+        Key = EncodeStart(keyRange),
+        RangeEnd = EncodeEnd(keyRange),
         Revision = options.Revision,
         Limit = options.Limit,
         KeysOnly = options.KeysOnly,
@@ -60,13 +60,13 @@ internal static class MvccQueryAdapter
         CreateRevisionMax = options.CreateRevisionMax,
     };
 
-    public static RangeQuery CreateCountQuery(KeyRange keys, long revision) =>
-        new() { Key = EncodeStart(keys), RangeEnd = EncodeEnd(keys), Revision = revision, CountOnly = true };
+    public static RangeQuery CreateCountQuery(KeyRange keyRange, long revision) =>
+        new() { Key = EncodeStart(keyRange), RangeEnd = EncodeEnd(keyRange), Revision = revision, CountOnly = true };
 
     /// <summary>Enumerates the pairs of a range without their values, in key order. Only one page is in memory at a time.</summary>
-    public static IEnumerable<Storage.Mvcc.KeyValue> EnumerateKeys(IStoreView view, KeyRange keys, long revision)
+    public static IEnumerable<Storage.Mvcc.KeyValue> EnumeratePairsWithoutValues(IStoreView view, KeyRange keyRange, long revision)
     {
-        for (KeyRange? remainingRange = keys; remainingRange is not null;)
+        for (KeyRange? remainingRange = keyRange; remainingRange is not null;)
         {
             Storage.Mvcc.RangeResult page = view.Range(CreatePageQuery(remainingRange, revision, KeysPerPage, keysOnly: true));
             foreach (Storage.Mvcc.KeyValue pair in page.Items)
@@ -76,23 +76,23 @@ internal static class MvccQueryAdapter
     }
 
     /// <summary>Whether a key exists.</summary>
-    public static bool Exists(IStoreView view, ReadOnlyMemory<byte> key) => view.GetMetadata(key.Span).Version > 0;
+    public static bool KeyExists(IStoreView view, ReadOnlyMemory<byte> key) => view.GetMetadata(key.Span).Version > 0;
 
     /// <summary>The newest value of an existing key.</summary>
     public static ReadOnlyMemory<byte> ReadValue(IStoreView view, ReadOnlyMemory<byte> key) =>
         view.Range(new RangeQuery { Key = key }).Items[0].Value;
 
     /// <summary>The start of a range in the store's encoding.</summary>
-    public static ReadOnlyMemory<byte> EncodeStart(KeyRange keys) => HasAmbiguousEnd(keys) ? EmptyRangeBound : keys.Start;
+    public static ReadOnlyMemory<byte> EncodeStart(KeyRange keyRange) => HasAmbiguousEnd(keyRange) ? EmptyRangeBound : keyRange.Start;
 
     /// <summary>The end of a range in the store's encoding: empty for a single key, and one zero byte for an unbounded range.</summary>
-    public static ReadOnlyMemory<byte> EncodeEnd(KeyRange keys)
+    public static ReadOnlyMemory<byte> EncodeEnd(KeyRange keyRange)
     {
-        if (keys.IsSingle)
+        if (keyRange.IsSingle)
             return default;
-        if (keys.End is not { } end)
+        if (keyRange.End is not { } end)
             return UnboundedEnd;
-        return HasAmbiguousEnd(keys) ? EmptyRangeBound : end;
+        return HasAmbiguousEnd(keyRange) ? EmptyRangeBound : end;
     }
 
     public static RangeResult ToResult(Storage.Mvcc.RangeResult storageResult, long revision) =>
@@ -127,6 +127,6 @@ internal static class MvccQueryAdapter
     };
 
     // The store would read such an end as unbounded or as a single key. It sorts at or before every start, so the range is empty.
-    private static bool HasAmbiguousEnd(KeyRange keys) =>
-        !keys.IsSingle && keys.End is { } end && (end.IsEmpty || (end.Length == 1 && end.Span[0] == 0));
+    private static bool HasAmbiguousEnd(KeyRange keyRange) =>
+        !keyRange.IsSingle && keyRange.End is { } end && (end.IsEmpty || (end.Length == 1 && end.Span[0] == 0));
 }

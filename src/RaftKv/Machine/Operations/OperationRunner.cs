@@ -24,9 +24,10 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     public long ResponseBytesLeft { get; set; } = long.MaxValue;
 
     /// <summary>Runs a read-only transaction on a snapshot.</summary>
-    public static StoreResult Read(MvccReadTransaction snapshot, Transaction transaction, long responseBytesMax, KeyCreationOrderIndex? index = null)
+    public static StoreResult RunReadOnly(
+        MvccReadTransaction snapshot, Transaction transaction, long responseBytesMax, KeyCreationOrderIndex? creationOrderIndex = null)
     {
-        OperationRunner runner = new(new SnapshotView(snapshot, index), writer: null) { _readOnlyResponseBytesLeft = responseBytesMax };
+        OperationRunner runner = new(new SnapshotView(snapshot, creationOrderIndex), writer: null) { _readOnlyResponseBytesLeft = responseBytesMax };
         StoreResult result = runner.Run(Operation.Nested(transaction));
         return runner._readOnlyResponseBytesLeft < 0 ? runner.CreateRejectedResult(StoreCommandStatus.AnswerTooLarge, 0) : result;
     }
@@ -40,14 +41,14 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     /// <param name="hasSession">Whether a session keeps the response if it is small. Every member must then build it.</param>
     public StoreResult Run(Operation operation, int format, bool isAwaited, bool hasSession = false)
     {
-        TransactionBranchPath path = TransactionBranchPath.Of(operation, view);
-        if (Validate(operation, path) is { } refusal)
-            return refusal;
+        TransactionBranchPath branchPath = TransactionBranchPath.Of(operation, view);
+        if (FindRejection(operation, branchPath) is { } rejectedResult)
+            return rejectedResult;
         bool enforcesResponseLimit = format >= MachineFormat.Second;
         // A single pair cannot exceed ResponseSizeCalculator.BytesMax, which is twice the largest request. Measure it only if a response is built.
         bool needsResponseSize = ResponseSizeCalculator.PairsMax(operation) > (hasSession || isAwaited ? 0 : 1)
             && (enforcesResponseLimit || isAwaited);
-        long responseBytes = needsResponseSize ? ResponseSizeCalculator.Compute(operation, path.Rewind(), view) : 0;
+        long responseBytes = needsResponseSize ? ResponseSizeCalculator.Compute(operation, branchPath.Rewind(), view) : 0;
         bool isResponseTooLarge = responseBytes > ResponseSizeCalculator.BytesMax;
         bool isTooLargeForSession = responseBytes > SessionSlot.CachedResponseBytesMax;
         if (isResponseTooLarge && enforcesResponseLimit)
@@ -58,9 +59,9 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
             ResponseBytesLeft -= responseBytes;
         }
         if ((isAwaited || (hasSession && !isTooLargeForSession)) && !isResponseTooLarge)
-            return CreateSuccessResult(Execute(operation, path.Rewind()), isTooLargeForSession: isTooLargeForSession);
+            return CreateSuccessResult(Execute(operation, branchPath.Rewind()), isTooLargeForSession: isTooLargeForSession);
         long revisionBefore = view.Revision;
-        ExecuteWritesOnly(operation, path.Rewind());
+        ExecuteWritesOnly(operation, branchPath.Rewind());
         if (!isResponseTooLarge)
             return CreateSuccessResult(null, isTooLargeForSession: isTooLargeForSession);
         WriteEffect effect = EffectSince(revisionBefore);
@@ -75,15 +76,15 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     public WriteEffect EffectSince(long revision) => view.Revision == revision ? WriteEffect.Unchanged : WriteEffect.Changed;
 
     public StoreResult CreateSuccessResult(
-        OperationResult? operation, StoreCommandStatus status = StoreCommandStatus.Applied, long number = 0,
+        OperationResult? operationResult, StoreCommandStatus status = StoreCommandStatus.Applied, long numericResult = 0,
         bool isTooLargeForSession = false) => new()
     {
         IsTooLargeForSession = isTooLargeForSession,
-        NumericResult = number,
+        NumericResult = numericResult,
         Status = status,
         Revision = view.Revision,
         CompactedRevision = view.CompactedRevision,
-        Operation = operation,
+        Operation = operationResult,
     };
 
     /// <summary>The result of a plain put that has just been applied.</summary>
@@ -95,39 +96,42 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         IsPlainPut = true,
     };
 
-    public StoreResult CreateRejectedResult(StoreCommandStatus status, long requested) => new()
+    public StoreResult CreateRejectedResult(StoreCommandStatus status, long errorDetail) => new()
     {
         Status = status,
         Revision = view.Revision,
         CompactedRevision = view.CompactedRevision,
-        RequestedRevision = requested,
+        RejectionDetail = errorDetail,
     };
 
     private StoreResult Run(Operation operation)
     {
-        TransactionBranchPath path = TransactionBranchPath.Of(operation, view);
-        if (Validate(operation, path) is { } refusal)
-            return refusal;
-        return CreateSuccessResult(Execute(operation, path.Rewind()));
+        TransactionBranchPath branchPath = TransactionBranchPath.Of(operation, view);
+        if (FindRejection(operation, branchPath) is { } rejectedResult)
+            return rejectedResult;
+        return CreateSuccessResult(Execute(operation, branchPath.Rewind()));
     }
 
     // Checks that the revisions, leases and keys that the selected branches need exist.
-    private StoreResult? Validate(Operation operation, TransactionBranchPath path)
+    private StoreResult? FindRejection(Operation operation, TransactionBranchPath branchPath)
     {
         switch (operation)
         {
-            case RangeOperation { Revision: not 0 } range when range.Revision > view.Revision || range.Revision < view.CompactedRevision:
+            case RangeOperation { Revision: not 0 } rangeOperation when rangeOperation.Revision > view.Revision
+                || rangeOperation.Revision < view.CompactedRevision:
                 return CreateRejectedResult(
-                    range.Revision < view.CompactedRevision ? StoreCommandStatus.Compacted : StoreCommandStatus.FutureRevision, range.Revision);
+                    rangeOperation.Revision < view.CompactedRevision
+                        ? StoreCommandStatus.Compacted
+                        : StoreCommandStatus.FutureRevision, rangeOperation.Revision);
             case PutOperation { Lease: not 0 } put when !view.HasLease(put.Lease):
                 return CreateRejectedResult(StoreCommandStatus.LeaseNotFound, put.Lease);
-            case PutOperation put when (put.KeepsValue || put.KeepsLease) && !MvccQueryAdapter.Exists(view, put.Key):
+            case PutOperation put when (put.KeepsValue || put.KeepsLease) && !MvccQueryAdapter.KeyExists(view, put.Key):
                 return CreateRejectedResult(StoreCommandStatus.KeyNotFound, 0);
             case TransactionOperation nested:
-                foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextConditionResult()))
+                foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, branchPath.NextConditionResult()))
                 {
-                    if (Validate(innerOperation, path) is { } refusal)
-                        return refusal;
+                    if (FindRejection(innerOperation, branchPath) is { } rejectedResult)
+                        return rejectedResult;
                 }
                 return null;
             default:
@@ -135,17 +139,17 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         }
     }
 
-    private OperationResult Execute(Operation operation, TransactionBranchPath path) => operation switch
+    private OperationResult Execute(Operation operation, TransactionBranchPath branchPath) => operation switch
     {
         PutOperation put => Put(put),
         DeleteOperation delete => ExecuteDelete(delete),
-        RangeOperation range => ExecuteRange(range),
-        TransactionOperation nested => ExecuteTransaction(nested.Transaction, path),
+        RangeOperation rangeOperation => ExecuteRange(rangeOperation),
+        TransactionOperation nested => ExecuteTransaction(nested.Transaction, branchPath),
         _ => throw new UnreachableException(),
     };
 
     // Like Execute, but skips the reads and builds no response.
-    private void ExecuteWritesOnly(Operation operation, TransactionBranchPath path)
+    private void ExecuteWritesOnly(Operation operation, TransactionBranchPath branchPath)
     {
         Invariant.Check(writer is not null);
         switch (operation)
@@ -157,20 +161,20 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
                 writer.Delete(delete.Keys);
                 break;
             case TransactionOperation nested:
-                foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextConditionResult()))
-                    ExecuteWritesOnly(innerOperation, path);
+                foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, branchPath.NextConditionResult()))
+                    ExecuteWritesOnly(innerOperation, branchPath);
                 break;
         }
     }
 
-    private RangeResult ExecuteRange(RangeOperation range)
+    private RangeResult ExecuteRange(RangeOperation rangeOperation)
     {
         if (_readOnlyResponseBytesLeft < 0)
             return new RangeResult { Revision = view.Revision, Items = [], Count = 0, More = true };
         Storage.Mvcc.RangeResult storageResult = view.Range(
-            MvccQueryAdapter.CreateRangeQuery(range.Keys, range.Options, Math.Max(1, _readOnlyResponseBytesLeft)));
-        long bytes = storageResult.Items.Sum(pair => (long)ResponseSizeCalculator.PairOverheadBytes + pair.Key.Length + pair.Value.Length);
-        _readOnlyResponseBytesLeft = storageResult.IsCut ? -1 : _readOnlyResponseBytesLeft - bytes;
+            MvccQueryAdapter.CreateRangeQuery(rangeOperation.Keys, rangeOperation.Options, Math.Max(1, _readOnlyResponseBytesLeft)));
+        long resultBytes = storageResult.Items.Sum(pair => (long)ResponseSizeCalculator.PairOverheadBytes + pair.Key.Length + pair.Value.Length);
+        _readOnlyResponseBytesLeft = storageResult.IsCut ? -1 : _readOnlyResponseBytesLeft - resultBytes;
         return MvccQueryAdapter.ToResult(storageResult, view.Revision);
     }
 
@@ -188,8 +192,8 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     {
         Invariant.Check(writer is not null);
         KeyValue? existingPair = put.KeepsValue || put.KeepsLease ? ReadLatest(KeyRange.Single(put.Key))[0] : null;
-        long lease = put.KeepsLease ? existingPair!.Lease : put.Lease;
-        writer.Put(put.Key, put.KeepsValue ? existingPair!.Value : put.Value, lease);
+        long leaseId = put.KeepsLease ? existingPair!.Lease : put.Lease;
+        writer.Put(put.Key, put.KeepsValue ? existingPair!.Value : put.Value, leaseId);
     }
 
     private DeleteResult ExecuteDelete(DeleteOperation delete)
@@ -200,16 +204,16 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         return new DeleteResult { Revision = view.Revision, Deleted = deletedCount, Previous = previousPairs };
     }
 
-    private TransactionResult ExecuteTransaction(Transaction transaction, TransactionBranchPath path)
+    private TransactionResult ExecuteTransaction(Transaction transaction, TransactionBranchPath branchPath)
     {
-        bool succeeded = path.NextConditionResult();
+        bool succeeded = branchPath.NextConditionResult();
         IReadOnlyList<Operation> branch = TransactionBranchPath.SelectBranch(transaction, succeeded);
         List<OperationResult> results = new(branch.Count);
         foreach (Operation innerOperation in branch)
-            results.Add(Execute(innerOperation, path));
+            results.Add(Execute(innerOperation, branchPath));
         return new TransactionResult { Revision = view.Revision, Succeeded = succeeded, Results = results };
     }
 
-    private KeyValue[] ReadLatest(KeyRange keys) =>
-        MvccQueryAdapter.ToPairs(view.Range(MvccQueryAdapter.CreatePageQuery(keys, revision: 0, limit: 0, keysOnly: false)).Items);
+    private KeyValue[] ReadLatest(KeyRange keyRange) =>
+        MvccQueryAdapter.ToPairs(view.Range(MvccQueryAdapter.CreatePageQuery(keyRange, revision: 0, limit: 0, keysOnly: false)).Items);
 }

@@ -23,10 +23,10 @@ internal sealed class ResponseSizeCalculator
     private ResponseSizeCalculator(IStoreView view) => _view = view;
 
     /// <summary>Returns the size. Counting stops once it exceeds <see cref="BytesMax"/>. The path is left at its end.</summary>
-    public static long Compute(Operation operation, TransactionBranchPath path, IStoreView view)
+    public static long Compute(Operation operation, TransactionBranchPath branchPath, IStoreView view)
     {
         ResponseSizeCalculator calculator = new(view);
-        calculator.Add(operation, path);
+        calculator.AddOperation(operation, branchPath);
         return calculator._totalBytes;
     }
 
@@ -41,7 +41,7 @@ internal sealed class ResponseSizeCalculator
         _ => 0,
     };
 
-    private void Add(Operation operation, TransactionBranchPath path)
+    private void AddOperation(Operation operation, TransactionBranchPath branchPath)
     {
         switch (operation)
         {
@@ -49,7 +49,7 @@ internal sealed class ResponseSizeCalculator
                 if (put.ReturnPrevious)
                     AddCurrentPairs(KeyRange.Single(put.Key), limit: 0, keysOnly: false);
                 _putValueLengths[put.Key] = put.KeepsValue
-                    ? MvccQueryAdapter.EnumerateKeys(_view, KeyRange.Single(put.Key), revision: 0).First().ValueLength
+                    ? MvccQueryAdapter.EnumeratePairsWithoutValues(_view, KeyRange.Single(put.Key), revision: 0).First().ValueLength
                     : put.Value.Length;
                 break;
             case DeleteOperation delete:
@@ -71,8 +71,8 @@ internal sealed class ResponseSizeCalculator
                 AddHistoricalPairs(range);
                 break;
             case TransactionOperation nested:
-                foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, path.NextConditionResult()))
-                    Add(innerOperation, path);
+                foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, branchPath.NextConditionResult()))
+                    AddOperation(innerOperation, branchPath);
                 break;
         }
     }
@@ -80,9 +80,9 @@ internal sealed class ResponseSizeCalculator
     private void AddHistoricalPairs(RangeOperation range)
     {
         int remainingPairCount = range.Limit > 0 ? range.Limit : int.MaxValue;
-        foreach (Storage.Mvcc.KeyValue pair in MvccQueryAdapter.EnumerateKeys(_view, range.Keys, range.Revision))
+        foreach (Storage.Mvcc.KeyValue pair in MvccQueryAdapter.EnumeratePairsWithoutValues(_view, range.Keys, range.Revision))
         {
-            if (!TryAdd(pair.Key, pair.ValueLength, range.KeysOnly, ref remainingPairCount))
+            if (!TryAddPair(pair.Key, pair.ValueLength, range.KeysOnly, ref remainingPairCount))
                 return;
         }
     }
@@ -90,7 +90,7 @@ internal sealed class ResponseSizeCalculator
     // The selected pairs are known only after reading and sorting all of them, so the largest pairs serve as an upper bound.
     private void AddUpperBound(RangeOperation range)
     {
-        IEnumerable<long> storedPairSizes = MvccQueryAdapter.EnumerateKeys(_view, range.Keys, range.Revision)
+        IEnumerable<long> storedPairSizes = MvccQueryAdapter.EnumeratePairsWithoutValues(_view, range.Keys, range.Revision)
             .Select(pair => PairOverheadBytes + pair.Key.Length + (range.KeysOnly ? 0 : pair.ValueLength));
         IEnumerable<long> put = _putValueLengths.Where(put => range.Revision == 0 && range.Keys.Contains(put.Key.Span))
             .Select(put => PairOverheadBytes + put.Key.Length + (range.KeysOnly ? 0 : put.Value));
@@ -103,31 +103,31 @@ internal sealed class ResponseSizeCalculator
     }
 
     // Merges the stored pairs with the command's earlier puts and deletions, in key order.
-    private void AddCurrentPairs(KeyRange keys, int limit, bool keysOnly)
+    private void AddCurrentPairs(KeyRange keyRange, int limit, bool keysOnly)
     {
         int remainingPairCount = limit > 0 ? limit : int.MaxValue;
         using IEnumerator<KeyValuePair<ReadOnlyMemory<byte>, long>> puts =
-            _putValueLengths.Where(put => keys.Contains(put.Key.Span)).GetEnumerator();
-        bool hasPut = puts.MoveNext();
-        foreach (Storage.Mvcc.KeyValue pair in MvccQueryAdapter.EnumerateKeys(_view, keys, revision: 0))
+            _putValueLengths.Where(put => keyRange.Contains(put.Key.Span)).GetEnumerator();
+        bool hasMorePuts = puts.MoveNext();
+        foreach (Storage.Mvcc.KeyValue pair in MvccQueryAdapter.EnumeratePairsWithoutValues(_view, keyRange, revision: 0))
         {
-            for (; hasPut && KeyBytesComparer.Instance.Compare(puts.Current.Key, pair.Key) < 0; hasPut = puts.MoveNext())
+            for (; hasMorePuts && KeyBytesComparer.Instance.Compare(puts.Current.Key, pair.Key) < 0; hasMorePuts = puts.MoveNext())
             {
-                if (!TryAdd(puts.Current.Key, puts.Current.Value, keysOnly, ref remainingPairCount))
+                if (!TryAddPair(puts.Current.Key, puts.Current.Value, keysOnly, ref remainingPairCount))
                     return;
             }
             bool isOverwrittenOrDeleted = _putValueLengths.ContainsKey(pair.Key) || _deletedRanges.Exists(range => range.Contains(pair.Key.Span));
-            if (!isOverwrittenOrDeleted && !TryAdd(pair.Key, pair.ValueLength, keysOnly, ref remainingPairCount))
+            if (!isOverwrittenOrDeleted && !TryAddPair(pair.Key, pair.ValueLength, keysOnly, ref remainingPairCount))
                 return;
         }
-        for (; hasPut; hasPut = puts.MoveNext())
+        for (; hasMorePuts; hasMorePuts = puts.MoveNext())
         {
-            if (!TryAdd(puts.Current.Key, puts.Current.Value, keysOnly, ref remainingPairCount))
+            if (!TryAddPair(puts.Current.Key, puts.Current.Value, keysOnly, ref remainingPairCount))
                 return;
         }
     }
 
-    private bool TryAdd(ReadOnlyMemory<byte> key, long valueLength, bool keysOnly, ref int remainingPairCount)
+    private bool TryAddPair(ReadOnlyMemory<byte> key, long valueLength, bool keysOnly, ref int remainingPairCount)
     {
         if (_totalBytes > BytesMax || remainingPairCount == 0)
             return false;

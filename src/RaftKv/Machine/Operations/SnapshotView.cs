@@ -4,8 +4,8 @@ namespace RaftKv.Machine;
 
 /// <summary>A snapshot, for reads that do not go through the log.</summary>
 /// <param name="snapshot">The snapshot.</param>
-/// <param name="index">The index of the snapshot's store, or null to scan.</param>
-internal sealed class SnapshotView(MvccReadTransaction snapshot, KeyCreationOrderIndex? index = null) : IStoreView
+/// <param name="creationOrderIndex">The index of the snapshot's store, or null to scan.</param>
+internal sealed class SnapshotView(MvccReadTransaction snapshot, KeyCreationOrderIndex? creationOrderIndex = null) : IStoreView
 {
     public long Revision => snapshot.Revision;
 
@@ -14,7 +14,7 @@ internal sealed class SnapshotView(MvccReadTransaction snapshot, KeyCreationOrde
     /// <exception cref="CompactedException">The query asks for a value that was dropped.</exception>
     public Storage.Mvcc.RangeResult Range(RangeQuery query)
     {
-        Storage.Mvcc.RangeResult result = index?.TryReadRange(snapshot, query) ?? snapshot.Range(query);
+        Storage.Mvcc.RangeResult result = creationOrderIndex?.TryReadRange(snapshot, query) ?? snapshot.Range(query);
         if (!query.KeysOnly)
             DroppedValueDetector.ThrowIfDropped(snapshot, query.Revision, result.Items);
         return result;
@@ -22,5 +22,5 @@ internal sealed class SnapshotView(MvccReadTransaction snapshot, KeyCreationOrde
 
     public KeyMetadata GetMetadata(ReadOnlySpan<byte> key) => snapshot.GetMetadata(key);
 
-    public bool HasLease(long id) => snapshot.GetBlob(BlobNames.Lease(id)) is not null;
+    public bool HasLease(long id) => snapshot.GetBlob(BlobNames.ForLease(id)) is not null;
 }

@@ -13,7 +13,7 @@ internal sealed class TransactionBranchPath
     private static readonly TransactionBranchPath Empty = new();
 
     private readonly List<bool> _conditionResults = [];
-    private int _position;
+    private int _nextResultIndex;
 
     private TransactionBranchPath()
     {
@@ -25,25 +25,25 @@ internal sealed class TransactionBranchPath
         if (operation is not TransactionOperation)
             return Empty;
         TransactionBranchPath path = new();
-        path.Evaluate(operation, view);
+        path.EvaluateConditions(operation, view);
         return path;
     }
 
     /// <summary>Whether the conditions of the next transaction in execution order are true.</summary>
-    public bool NextConditionResult() => _conditionResults[_position++];
+    public bool NextConditionResult() => _conditionResults[_nextResultIndex++];
 
     /// <summary>Rewinds to the outermost transaction.</summary>
     public TransactionBranchPath Rewind()
     {
         if (this != Empty)
-            _position = 0;
+            _nextResultIndex = 0;
         return this;
     }
 
     public static IReadOnlyList<Operation> SelectBranch(Transaction transaction, bool succeeded) =>
         succeeded ? transaction.Success : transaction.Failure;
 
-    private void Evaluate(Operation operation, IStoreView view)
+    private void EvaluateConditions(Operation operation, IStoreView view)
     {
         if (operation is not TransactionOperation nested)
             return;
@@ -52,7 +52,7 @@ internal sealed class TransactionBranchPath
             succeeded = IsSatisfied(nested.Transaction.Compares[i], view);
         _conditionResults.Add(succeeded);
         foreach (Operation innerOperation in SelectBranch(nested.Transaction, succeeded))
-            Evaluate(innerOperation, view);
+            EvaluateConditions(innerOperation, view);
     }
 
     // Reads one value at a time, because a range may not fit in memory.
@@ -61,7 +61,7 @@ internal sealed class TransactionBranchPath
         if (compare.Keys.IsSingle)
             return IsSatisfied(compare, view, compare.Keys.Start, view.GetMetadata(compare.Keys.Start.Span));
         bool isRangeEmpty = true;
-        foreach (Storage.Mvcc.KeyValue pair in MvccQueryAdapter.EnumerateKeys(view, compare.Keys, revision: 0))
+        foreach (Storage.Mvcc.KeyValue pair in MvccQueryAdapter.EnumeratePairsWithoutValues(view, compare.Keys, revision: 0))
         {
             isRangeEmpty = false;
             if (!IsSatisfied(compare, view, pair.Key, new KeyMetadata(pair.CreateRevision, pair.ModRevision, pair.Version, pair.Lease)))

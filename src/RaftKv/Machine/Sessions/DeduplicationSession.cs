@@ -15,7 +15,7 @@ internal sealed class DeduplicationSession(long id)
 
     // The last log entry of each block. It is kept per block, so that the stored bytes do not depend on how entries were batched.
     private readonly List<long> _lastUsedLogIndexByBlock = [];
-    private readonly List<int> _changedBlocks = [];
+    private readonly List<int> _changedBlockIndexes = [];
 
     public long Id => id;
 
@@ -40,14 +40,14 @@ internal sealed class DeduplicationSession(long id)
         CachedResponseBytes += lastWrite.CachedResponseBytes - _slots[slotIndex].CachedResponseBytes;
         _slots[slotIndex] = lastWrite;
         LastUsedLogIndex = logIndex;
-        MarkUsed(slotIndex / SlotsPerBlock, logIndex);
-        return TryMarkBlockChanged(slotIndex / SlotsPerBlock) && _changedBlocks.Count == 1;
+        MarkBlockUsed(slotIndex / SlotsPerBlock, logIndex);
+        return TryMarkBlockChanged(slotIndex / SlotsPerBlock) && _changedBlockIndexes.Count == 1;
     }
 
     /// <summary>Drops the responses that contain keys or values. Returns true for the first change since <see cref="Save"/>.</summary>
     public bool DropKeyValueResponses()
     {
-        bool wasUnchanged = _changedBlocks.Count == 0;
+        bool wasUnchanged = _changedBlockIndexes.Count == 0;
         for (int slotIndex = 0; slotIndex < _slots.Count; slotIndex++)
         {
             if (_slots[slotIndex].WithoutKeyValueResponse() is not { } slotWithoutResponse)
@@ -56,7 +56,7 @@ internal sealed class DeduplicationSession(long id)
             _slots[slotIndex] = slotWithoutResponse;
             TryMarkBlockChanged(slotIndex / SlotsPerBlock);
         }
-        return wasUnchanged && _changedBlocks.Count > 0;
+        return wasUnchanged && _changedBlockIndexes.Count > 0;
     }
 
     /// <summary>Writes each changed block to the store as a blob.</summary>
@@ -64,15 +64,15 @@ internal sealed class DeduplicationSession(long id)
     /// <param name="writer">The writer, whose buffer is reused for each block.</param>
     public void Save(MvccWriteTransaction transaction, FieldWriter writer)
     {
-        foreach (int blockIndex in _changedBlocks)
+        foreach (int blockIndex in _changedBlockIndexes)
         {
             writer.Reset();
             WriteBlock(writer, blockIndex);
             writer.BeginWritePass();
             WriteBlock(writer, blockIndex);
-            transaction.PutBlob(BlobNames.Session(id, blockIndex), writer.DetachWrittenBytes().Span);
+            transaction.PutBlob(BlobNames.ForSessionBlock(id, blockIndex), writer.GetWrittenBytes().Span);
         }
-        _changedBlocks.Clear();
+        _changedBlockIndexes.Clear();
     }
 
     /// <summary>Loads a stored block.</summary>
@@ -81,7 +81,7 @@ internal sealed class DeduplicationSession(long id)
         FieldReader reader = new(blob);
         long logIndex = reader.ReadVarint(long.MaxValue);
         LastUsedLogIndex = Math.Max(LastUsedLogIndex, logIndex);
-        MarkUsed(blockIndex, logIndex);
+        MarkBlockUsed(blockIndex, logIndex);
         while (_slots.Count < blockIndex * SlotsPerBlock)
             _slots.Add(default);
         while (reader.RemainingBytes > 0)
@@ -95,13 +95,13 @@ internal sealed class DeduplicationSession(long id)
     // Returns false if the block was already marked.
     private bool TryMarkBlockChanged(int blockIndex)
     {
-        int index = _changedBlocks.BinarySearch(blockIndex);
+        int index = _changedBlockIndexes.BinarySearch(blockIndex);
         if (index < 0)
-            _changedBlocks.Insert(~index, blockIndex);
+            _changedBlockIndexes.Insert(~index, blockIndex);
         return index < 0;
     }
 
-    private void MarkUsed(int blockIndex, long logIndex)
+    private void MarkBlockUsed(int blockIndex, long logIndex)
     {
         while (_lastUsedLogIndexByBlock.Count <= blockIndex)
             _lastUsedLogIndexByBlock.Add(0);

@@ -10,12 +10,12 @@ internal struct SessionSlot
     /// <summary>Larger responses are not kept. A retry then learns only that the write was applied, and its <see cref="WriteEffect"/>.</summary>
     public const int CachedResponseBytesMax = 1024;
 
-    private const byte PutKind = 0;
-    private const byte ResponseKind = 1;
-    private const byte NoResponseKind = 2;
-    private const byte RefusedKind = 3;
-    private const byte NoResponseKeysChangedKind = 4;
-    private const byte NoResponseKeysUnchangedKind = 5;
+    private const byte PlainPutKind = 0;
+    private const byte CachedResponseKind = 1;
+    private const byte UncachedEffectUnknownKind = 2;
+    private const byte RejectedKind = 3;
+    private const byte UncachedKeysChangedKind = 4;
+    private const byte UncachedKeysUnchangedKind = 5;
 
     private byte _resultKind;
 
@@ -24,32 +24,34 @@ internal struct SessionSlot
 
     // The revision. It is the whole response of a plain put, the most common write.
     private long _revision;
-    private ReadOnlyMemory<byte> _response;
+    private ReadOnlyMemory<byte> _encodedResponse;
 
     /// <summary>The write's sequence number, or 0 if the slot is unused.</summary>
     public long Sequence { get; private set; }
 
     /// <summary>The size of the kept response. It is 0 for a plain put.</summary>
-    public readonly int CachedResponseBytes => _response.Length;
+    public readonly int CachedResponseBytes => _encodedResponse.Length;
 
     public static SessionSlot Of(long sequence, in StoreResult result, WriteEffect effect = WriteEffect.Unknown)
     {
-        byte kindWithoutResponse = effect switch { WriteEffect.Changed => NoResponseKeysChangedKind, WriteEffect.Unchanged =>
-            NoResponseKeysUnchangedKind, _ =>
-            NoResponseKind };
+        byte kindWithoutResponse = effect switch { WriteEffect.Changed => UncachedKeysChangedKind, WriteEffect.Unchanged =>
+            UncachedKeysUnchangedKind, _ =>
+            UncachedEffectUnknownKind };
         SessionSlot slot = new() { Sequence = sequence, _revision = result.Revision, _kindIfResponseDropped = kindWithoutResponse };
         if (result.IsTooLargeForSession)
             return slot.WithoutResponse();
         if (result.IsPlainPut || result is { Status: StoreCommandStatus.Applied, Operation: PutResult { Previous: null } })
             return slot;
-        slot._response = ResultCodec.Write(result);
-        slot._resultKind = result.Status is StoreCommandStatus.Applied or StoreCommandStatus.AppliedWithoutResponse ? ResponseKind : RefusedKind;
-        return slot._response.Length > CachedResponseBytesMax ? slot.WithoutResponse() : slot;
+        slot._encodedResponse = ResultCodec.Encode(result);
+        slot._resultKind = result.Status is StoreCommandStatus.Applied or StoreCommandStatus.AppliedWithoutResponse
+            ? CachedResponseKind
+            : RejectedKind;
+        return slot._encodedResponse.Length > CachedResponseBytesMax ? slot.WithoutResponse() : slot;
     }
 
     /// <summary>Drops the response, and keeps only that the write was applied. A rejection is small, and is always kept.</summary>
     public readonly SessionSlot WithoutResponse() =>
-        _resultKind == RefusedKind
+        _resultKind == RejectedKind
             ? this
             : new SessionSlot
             {
@@ -63,7 +65,7 @@ internal struct SessionSlot
     /// <remarks>The effect is derived from the response, because a slot that was loaded from the store no longer knows it.</remarks>
     public readonly SessionSlot? WithoutKeyValueResponse()
     {
-        if (_resultKind != ResponseKind || ToResult(0) is not { Operation: { } response } result || !ContainsKeyValues(response))
+        if (_resultKind != CachedResponseKind || ToResult(0) is not { Operation: { } response } result || !ContainsKeyValues(response))
             return null;
         return Of(Sequence, result, DroppedValueDetector.HasChangedKeys(response) ? WriteEffect.Changed : WriteEffect.Unchanged).WithoutResponse();
     }
@@ -72,21 +74,21 @@ internal struct SessionSlot
     /// <param name="compactedRevision">The oldest revision that can be read now.</param>
     public readonly StoreResult ToResult(long compactedRevision)
     {
-        if (_resultKind is ResponseKind or RefusedKind)
+        if (_resultKind is CachedResponseKind or RejectedKind)
         {
-            Invariant.Check(ResultCodec.TryRead(_response, out StoreResult storedResult) == OperationStatus.Done);
+            Invariant.Check(ResultCodec.TryDecode(_encodedResponse, out StoreResult storedResult) == OperationStatus.Done);
             return storedResult;
         }
         return new StoreResult
         {
-            Status = _resultKind == PutKind ? StoreCommandStatus.Applied : StoreCommandStatus.AppliedWithoutResponse,
+            Status = _resultKind == PlainPutKind ? StoreCommandStatus.Applied : StoreCommandStatus.AppliedWithoutResponse,
             Revision = _revision,
             CompactedRevision = compactedRevision,
-            IsPlainPut = _resultKind == PutKind,
+            IsPlainPut = _resultKind == PlainPutKind,
             NumericResult = (long)(_resultKind switch
             {
-                NoResponseKeysChangedKind => WriteEffect.Changed,
-                NoResponseKeysUnchangedKind => WriteEffect.Unchanged,
+                UncachedKeysChangedKind => WriteEffect.Changed,
+                UncachedKeysUnchangedKind => WriteEffect.Unchanged,
                 _ => WriteEffect.Unknown,
             }),
         };
@@ -98,8 +100,8 @@ internal struct SessionSlot
         if (Sequence == 0)
             return;
         writer.WriteByte(_resultKind);
-        if (_resultKind is ResponseKind or RefusedKind)
-            writer.WriteBytes(_response.Span);
+        if (_resultKind is CachedResponseKind or RejectedKind)
+            writer.WriteBytes(_encodedResponse.Span);
         else
             writer.WriteVarint(_revision);
     }
@@ -110,8 +112,8 @@ internal struct SessionSlot
         if (slot.Sequence == 0)
             return slot;
         slot._resultKind = reader.ReadByte();
-        if (slot._resultKind is ResponseKind or RefusedKind)
-            slot._response = reader.ReadBytes();
+        if (slot._resultKind is CachedResponseKind or RejectedKind)
+            slot._encodedResponse = reader.ReadBytes();
         else
             slot._revision = reader.ReadVarint(long.MaxValue);
         return slot;

@@ -58,7 +58,7 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
     public DeduplicationSession Create(long id, MvccWriteTransaction transaction)
     {
         if (_sessions.Count == sessionsMax)
-            EvictOldest(transaction);
+            EvictLeastRecentlyUsed(transaction);
         DeduplicationSession session = new(id);
         _sessions.Add(id, session);
         return session;
@@ -68,14 +68,14 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
     public void SetSlot(DeduplicationSession session, int slotIndex, in SessionSlot lastWrite, long logIndex, MvccWriteTransaction transaction)
     {
         long bytesBefore = session.SizeBytes;
-        bool hasRoom =
+        bool hasRoomForResponse =
             session.CachedResponseBytes - session[slotIndex].CachedResponseBytes + lastWrite.CachedResponseBytes <= ResponseBytesPerSessionMax;
-        if (session.SetSlot(slotIndex, hasRoom ? lastWrite : lastWrite.WithoutResponse(), logIndex))
+        if (session.SetSlot(slotIndex, hasRoomForResponse ? lastWrite : lastWrite.WithoutResponse(), logIndex))
             _changedSessions.Add(session);
         _totalBytes += session.SizeBytes - bytesBefore;
         // A single session never exceeds the limit, so the current one is not evicted.
         while (_totalBytes > TotalBytesMax)
-            EvictOldest(transaction);
+            EvictLeastRecentlyUsed(transaction);
     }
 
     /// <summary>Drops the kept responses that contain keys or values. A retry then learns only whether its write changed a key.</summary>
@@ -98,13 +98,13 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
         _changedSessions.Clear();
     }
 
-    private void EvictOldest(MvccWriteTransaction transaction)
+    private void EvictLeastRecentlyUsed(MvccWriteTransaction transaction)
     {
         DeduplicationSession session = _sessions.Values.MinBy(session => session.LastUsedLogIndex)!;
         _sessions.Remove(session.Id);
         _totalBytes -= session.SizeBytes;
         _changedSessions.Remove(session);
         for (int blockIndex = 0; blockIndex < session.BlockCount; blockIndex++)
-            transaction.DeleteBlob(BlobNames.Session(session.Id, blockIndex));
+            transaction.DeleteBlob(BlobNames.ForSessionBlock(session.Id, blockIndex));
     }
 }

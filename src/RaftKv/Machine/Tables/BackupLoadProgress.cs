@@ -6,7 +6,7 @@ namespace RaftKv.Machine;
 internal sealed class BackupLoadProgress
 {
     /// <inheritdoc cref="LoadBackupCommand.StreamId"/>
-    public required ReadOnlyMemory<byte> Source { get; init; }
+    public required ReadOnlyMemory<byte> StreamId { get; init; }
 
     /// <summary>The number of bytes applied so far.</summary>
     public long AppliedBytes { get; init; }
@@ -27,7 +27,7 @@ internal sealed class BackupLoadProgress
         FieldReader reader = new(blob);
         return new BackupLoadProgress
         {
-            Source = reader.ReadBytes(),
+            StreamId = reader.ReadBytes(),
             AppliedBytes = reader.ReadVarint(long.MaxValue),
             Revision = reader.ReadVarint(long.MaxValue),
             NextSubRevision = (int)reader.ReadVarint(int.MaxValue),
@@ -37,7 +37,7 @@ internal sealed class BackupLoadProgress
 
     public ReadOnlyMemory<byte> Encode() => FieldWriter.MeasureAndWrite(writer =>
     {
-        writer.WriteBytes(Source.Span);
+        writer.WriteBytes(StreamId.Span);
         writer.WriteVarint(AppliedBytes);
         writer.WriteVarint(Revision);
         writer.WriteVarint(NextSubRevision);

@@ -26,13 +26,14 @@ internal static class BlobNames
     public static ReadOnlyMemory<byte> LeasePrefix { get; } = new byte[] { LeaseKind };
 
     /// <summary>The name prefix of the leases in <see cref="TtlLeaseIdRange"/>.</summary>
-    public static ReadOnlyMemory<byte> TtlLeasePrefix { get; } = Lease(TtlLeaseIdRange.FirstId).AsMemory(0, 1 + TtlLeaseIdRange.SharedIdPrefixBytes);
+    public static ReadOnlyMemory<byte> TtlLeasePrefix { get; } = ForLease(TtlLeaseIdRange.FirstId).AsMemory(
+        0, 1 + TtlLeaseIdRange.SharedIdPrefixBytes);
 
     /// <summary>The name of the <see cref="ClusterClockRecord"/>.</summary>
     public static ReadOnlyMemory<byte> ClusterClock { get; } = new byte[] { ClockKind };
 
     /// <summary>The name of a lease: its ID, big-endian.</summary>
-    public static byte[] Lease(long id) => NameWithNumber(LeaseKind, id);
+    public static byte[] ForLease(long id) => NameWithNumber(LeaseKind, id);
 
     /// <summary>Parses the ID from the name of a lease.</summary>
     public static long ParseLeaseId(ReadOnlySpan<byte> name) => BinaryPrimitives.ReadInt64BigEndian(name[1..]);
@@ -44,17 +45,17 @@ internal static class BlobNames
     public static ReadOnlyMemory<byte> EndedLeaseSlotPrefix { get; } = new byte[] { EndedLeaseKind, 0 };
 
     /// <summary>The name of a slot in the ring of ended leases: its number, big-endian.</summary>
-    public static byte[] EndedLease(long slot) => NameWithNumber(EndedLeaseKind, slot);
+    public static byte[] ForEndedLeaseSlot(long slot) => NameWithNumber(EndedLeaseKind, slot);
 
     /// <summary>The name prefix of all parts of sessions.</summary>
     public static ReadOnlyMemory<byte> SessionPrefix { get; } = new byte[] { SessionKind };
 
     /// <summary>The name of a part of a session: the session ID and the 4-byte part number, big-endian.</summary>
-    public static byte[] Session(long id, int part)
+    public static byte[] ForSessionBlock(long id, int blockIndex)
     {
         byte[] name = new byte[13];
         NameWithNumber(SessionKind, id).CopyTo(name, 0);
-        BinaryPrimitives.WriteInt32BigEndian(name.AsSpan(9), part);
+        BinaryPrimitives.WriteInt32BigEndian(name.AsSpan(9), blockIndex);
         return name;
     }
 
@@ -63,16 +64,16 @@ internal static class BlobNames
         (BinaryPrimitives.ReadInt64BigEndian(name[1..]), BinaryPrimitives.ReadInt32BigEndian(name[9..]));
 
     /// <summary>The name of a record's blob.</summary>
-    public static byte[] Record(ReadOnlySpan<byte> name) => [RecordKind, .. name];
+    public static byte[] ForRecord(ReadOnlySpan<byte> recordName) => [RecordKind, .. recordName];
 
     /// <summary>Extracts a record's name from the name of its blob.</summary>
-    public static ReadOnlySpan<byte> ParseRecordName(ReadOnlySpan<byte> name) => name[1..];
+    public static ReadOnlySpan<byte> ParseRecordName(ReadOnlySpan<byte> blobName) => blobName[1..];
 
     /// <summary>The name prefix of all alarms.</summary>
     public static ReadOnlyMemory<byte> AlarmPrefix { get; } = new byte[] { AlarmKind };
 
     /// <summary>The name of an alarm: its kind, and the big-endian ID of the member that it was raised for.</summary>
-    public static byte[] Alarm(byte kind, long memberId) => [AlarmKind, .. NameWithNumber(kind, memberId)];
+    public static byte[] ForAlarm(byte kind, long memberId) => [AlarmKind, .. NameWithNumber(kind, memberId)];
 
     /// <summary>Parses the name of an alarm.</summary>
     public static (byte Kind, long Member) ParseAlarm(ReadOnlySpan<byte> name) => (name[1], BinaryPrimitives.ReadInt64BigEndian(name[2..]));
@@ -84,7 +85,7 @@ internal static class BlobNames
     public static ReadOnlyMemory<byte> Erasure { get; } = new byte[] { ErasureKind };
 
     /// <summary>The name of a member's <see cref="ErasureReport"/>: its ID, big-endian.</summary>
-    public static byte[] MemberErasureReport(long memberId) => NameWithNumber(ErasureKind, memberId);
+    public static byte[] ForErasureReport(long memberId) => NameWithNumber(ErasureKind, memberId);
 
     private static byte[] NameWithNumber(byte kind, long number)
     {

@@ -4,9 +4,9 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Machine;
 
 /// <summary>The last replicated reading of the cluster's clock. Stored deadlines of leases are times on this clock.</summary>
-/// <param name="Index">The log entry that wrote the reading, or 0 if there was none.</param>
+/// <param name="ReadingLogIndex">The log entry that wrote the reading, or 0 if there was none.</param>
 /// <param name="Reading">The reading.</param>
-internal sealed record ClusterClockRecord(long Index, ClusterClockReading Reading)
+internal sealed record ClusterClockRecord(long ReadingLogIndex, ClusterClockReading Reading)
 {
     public static ClusterClockRecord None { get; } = new(0, new ClusterClockReading(default, []));
 
@@ -21,7 +21,7 @@ internal sealed record ClusterClockRecord(long Index, ClusterClockReading Readin
 
     public void Write(MvccWriteTransaction batch) => batch.PutBlob(BlobNames.ClusterClock.Span, FieldWriter.MeasureAndWrite(writer =>
     {
-        writer.WriteVarint(Index);
+        writer.WriteVarint(ReadingLogIndex);
         Reading.Write(writer);
     }).Span);
 

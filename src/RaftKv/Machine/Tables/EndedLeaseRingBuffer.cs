@@ -12,19 +12,19 @@ internal static class EndedLeaseRingBuffer
     /// <summary>The size of the ring. It is part of the machine format.</summary>
     public const int CountMax = 16_384;
 
-    private static readonly byte[] BackupRecordBlobName = BlobNames.Record(KeyRange.ToUtf8(BlobNames.BackupRecordName));
+    private static readonly byte[] BackupRecordBlobName = BlobNames.ForRecord(KeyRange.ToUtf8(BlobNames.BackupRecordName));
 
     /// <summary>Adds a lease that a log entry has ended, unless the cluster has never saved backups.</summary>
-    public static void Add(MvccWriteTransaction batch, long leaseId, long timeToLive, long logIndex)
+    public static void Add(MvccWriteTransaction batch, long leaseId, long timeToLiveMillis, long logIndex)
     {
         if (batch.GetBlob(BackupRecordBlobName) is null)
             return;
         long slot = batch.GetBlob(BlobNames.NextEndedLeaseSlot.Span) is { } nextSlotBlob ? new FieldReader(nextSlotBlob).ReadVarint(CountMax) : 0;
         batch.PutBlob(BlobNames.NextEndedLeaseSlot.Span, FieldWriter.MeasureAndWrite(writer => writer.WriteVarint((slot + 1) % CountMax)).Span);
-        batch.PutBlob(BlobNames.EndedLease(slot), FieldWriter.MeasureAndWrite(writer =>
+        batch.PutBlob(BlobNames.ForEndedLeaseSlot(slot), FieldWriter.MeasureAndWrite(writer =>
         {
             writer.WriteInt64(leaseId);
-            writer.WriteVarint(timeToLive);
+            writer.WriteVarint(timeToLiveMillis);
             writer.WriteVarint(logIndex);
         }).Span);
     }

@@ -12,12 +12,12 @@ internal sealed record ErasureReport(ErasureStep Step, string Text)
 {
     /// <summary>Returns null if the member has not reported yet.</summary>
     public static ErasureReport? Read(MvccReadTransaction view, NodeId member) =>
-        view.GetBlob(BlobNames.MemberErasureReport(member.Value)) is [var step, .. var text]
+        view.GetBlob(BlobNames.ForErasureReport(member.Value)) is [var step, .. var text]
             ? new((ErasureStep)step, Encoding.UTF8.GetString(text))
             : null;
 
     public static void Write(MvccWriteTransaction batch, EraseCommand report) =>
-        batch.PutBlob(BlobNames.MemberErasureReport(report.MemberId), [(byte)report.Step, .. report.Text.Span]);
+        batch.PutBlob(BlobNames.ForErasureReport(report.MemberId), [(byte)report.Step, .. report.DetailText.Span]);
 
     public static void DeleteAll(MvccWriteTransaction batch)
     {

@@ -11,14 +11,14 @@ internal static class FormerMemberRecords
 {
     public const string NamePrefix = "raftkv/former-members/";
 
-    public static string NameOf(NodeId member) => NamePrefix + member.Value.ToString(CultureInfo.InvariantCulture);
+    public static string RecordNameOf(NodeId member) => NamePrefix + member.Value.ToString(CultureInfo.InvariantCulture);
 
-    public static RecordChange CreateAddChange(NodeId member, string? address) =>
-        new() { Name = NameOf(member), Value = KeyRange.ToUtf8(address ?? "") };
+    public static RecordChange CreateRecordChange(NodeId member, string? address) =>
+        new() { Name = RecordNameOf(member), Value = KeyRange.ToUtf8(address ?? "") };
 
-    public static IEnumerable<FormerMember> Read(MvccReadTransaction view)
+    public static IEnumerable<FormerMember> ReadAll(MvccReadTransaction view)
     {
-        byte[] prefix = BlobNames.Record(KeyRange.ToUtf8(NamePrefix));
+        byte[] prefix = BlobNames.ForRecord(KeyRange.ToUtf8(NamePrefix));
         foreach (NamedBlob blob in view.ListBlobs(prefix, default, int.MaxValue))
         {
             string address = Encoding.UTF8.GetString(StoredRecordTable.Decode("", blob.Value).Value.Span);

@@ -18,8 +18,8 @@ internal readonly record struct LeaseRecord(long TimeToLiveMillis, long GrantLog
     private const int LeasesPerPage = 4096;
 
     /// <summary>The remaining time at a time on the cluster's clock. It is negative for an overdue lease.</summary>
-    public long RemainingMillisAt(long clusterTime) =>
-        DeadlineClusterMillis is { } deadline ? Math.Min(TimeToLiveMillis, deadline - clusterTime) : RemainingMillis;
+    public long RemainingMillisAt(long clusterTimeMillis) =>
+        DeadlineClusterMillis is { } deadline ? Math.Min(TimeToLiveMillis, deadline - clusterTimeMillis) : RemainingMillis;
 
     public ReadOnlyMemory<byte> Encode()
     {

@@ -3,15 +3,15 @@ namespace RaftKv.Machine;
 /// <summary>The kind of a <see cref="MetadataChange"/>. The numbers are stored in backups.</summary>
 internal enum MetadataChangeKind : byte
 {
-    RecordPut = 1,
-    RecordDeleted = 2,
+    MetadataRecordWritten = 1,
+    MetadataRecordDeleted = 2,
 
     /// <summary>A lease was granted, or its stored deadline was extended.</summary>
-    LeaseGranted = 3,
+    LeaseGrantedOrExtended = 3,
     LeaseEnded = 4,
 
     /// <summary>A key was put with an empty value, which the history cannot distinguish from a dropped value.</summary>
-    EmptyPut = 5,
+    EmptyValueWritten = 5,
 }
 
 /// <summary>A change that the history of keys does not show.</summary>

@@ -38,12 +38,12 @@ internal sealed class MetadataChangeJournal(string ignoredRecordName)
             else if (_currentLogIndex > appliedIndex)
             {
                 _changes = new(_changes.Where(entry => entry.Index <= appliedIndex));
-                (_totalBytes, _currentLogIndex) = (_changes.Sum(static entry => BytesOf(entry.Change)), appliedIndex);
+                (_totalBytes, _currentLogIndex) = (_changes.Sum(static entry => EstimateSizeBytes(entry.Change)), appliedIndex);
             }
         }
     }
 
-    public void BeginCommand(long index) => _currentLogIndex = index;
+    public void BeginCommand(long logIndex) => _currentLogIndex = logIndex;
 
     /// <summary>Called for a command whose changes are not recorded. The journal is then complete only after that command.</summary>
     public void MarkCommandUnrecorded()
@@ -56,7 +56,7 @@ internal sealed class MetadataChangeJournal(string ignoredRecordName)
     {
         foreach (RecordChange change in changes.Where(change => change.Name != ignoredRecordName))
         {
-            Add(new MetadataChange(change.IsDeletion ? MetadataChangeKind.RecordDeleted : MetadataChangeKind.RecordPut, revision)
+            Add(new MetadataChange(change.IsDeletion ? MetadataChangeKind.MetadataRecordDeleted : MetadataChangeKind.MetadataRecordWritten, revision)
             {
                 RecordNameOrKey = KeyRange.ToUtf8(change.Name), Value = change.Value.ToArray(),
             });
@@ -64,7 +64,7 @@ internal sealed class MetadataChangeJournal(string ignoredRecordName)
     }
 
     public void AddLeaseChange(in LeaseChange change, long revision) =>
-        Add(new MetadataChange(change.Record is null ? MetadataChangeKind.LeaseEnded : MetadataChangeKind.LeaseGranted, revision)
+        Add(new MetadataChange(change.Record is null ? MetadataChangeKind.LeaseEnded : MetadataChangeKind.LeaseGrantedOrExtended, revision)
         {
             LeaseId = change.Id, TimeToLiveMillis = change.Record?.TimeToLiveMillis ?? 0,
         });
@@ -76,31 +76,31 @@ internal sealed class MetadataChangeJournal(string ignoredRecordName)
     public void AddPutIfValueEmpty(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long revision)
     {
         if (value.IsEmpty && !key.StartsWith("raftkv/"u8))
-            Add(new MetadataChange(MetadataChangeKind.EmptyPut, revision) { RecordNameOrKey = key.ToArray() });
+            Add(new MetadataChange(MetadataChangeKind.EmptyValueWritten, revision) { RecordNameOrKey = key.ToArray() });
     }
 
     /// <summary>The changes after a log entry and before a revision, in order; null if some are not known.</summary>
-    public MetadataChange[]? Read(MvccStore store, long afterIndex, long beforeRevision)
+    public MetadataChange[]? TryGetChanges(MvccStore store, long afterLogIndex, long beforeRevision)
     {
         lock (_lock)
         {
-            return _store != store || _gaplessAfterLogIndex > afterIndex
+            return _store != store || _gaplessAfterLogIndex > afterLogIndex
                 ? null
-                : [.. _changes.Where(entry => entry.Index > afterIndex && entry.Change.Revision < beforeRevision).Select(entry => entry.Change)];
+                : [.. _changes.Where(entry => entry.Index > afterLogIndex && entry.Change.Revision < beforeRevision).Select(entry => entry.Change)];
         }
     }
 
-    private static long BytesOf(in MetadataChange change) => OverheadBytesPerChange + change.RecordNameOrKey.Length + change.Value.Length;
+    private static long EstimateSizeBytes(in MetadataChange change) => OverheadBytesPerChange + change.RecordNameOrKey.Length + change.Value.Length;
 
     private void Add(in MetadataChange change)
     {
         lock (_lock)
         {
             _changes.Enqueue((_currentLogIndex, change));
-            for (_totalBytes += BytesOf(change); _totalBytes > BytesMax;)
+            for (_totalBytes += EstimateSizeBytes(change); _totalBytes > BytesMax;)
             {
-                (long index, MetadataChange oldestChange) = _changes.Dequeue();
-                (_gaplessAfterLogIndex, _totalBytes) = (Math.Max(_gaplessAfterLogIndex, index), _totalBytes - BytesOf(oldestChange));
+                (long logIndex, MetadataChange oldestChange) = _changes.Dequeue();
+                (_gaplessAfterLogIndex, _totalBytes) = (Math.Max(_gaplessAfterLogIndex, logIndex), _totalBytes - EstimateSizeBytes(oldestChange));
             }
         }
     }

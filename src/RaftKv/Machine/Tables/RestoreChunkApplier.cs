@@ -19,22 +19,22 @@ internal static class RestoreChunkApplier
     public static StoreCommandStatus Apply(MvccWriteTransaction batch, StoredLeaseTable leases, LoadBackupCommand command, long logIndex)
     {
         BackupLoadProgress progress = BackupLoadProgress.Decode(batch.GetBlob(BlobNames.RestoreProgress.Span))
-            ?? new BackupLoadProgress { Source = command.StreamId };
+            ?? new BackupLoadProgress { StreamId = command.StreamId };
         if (progress.AppliedBytes != command.Offset || progress.Revision != batch.Revision
-            || !progress.Source.Span.SequenceEqual(command.StreamId.Span))
+            || !progress.StreamId.Span.SequenceEqual(command.StreamId.Span))
             return StoreCommandStatus.RecordChanged;
         List<BackupEntry> entries = [];
-        if (ParsePiece(progress, command.Piece, entries) is not { } newProgress)
+        if (TryParseChunk(progress, command.Piece, entries) is not { } newProgress)
             return StoreCommandStatus.Malformed;
         batch.PutBlob(BlobNames.RestoreProgress.Span, newProgress.Encode().Span);
         foreach (BackupEntry entry in entries)
         {
-            if (entry.Kind == BackupEntryKind.Version)
+            if (entry.Kind == BackupEntryKind.KeyVersion)
                 batch.Load(entry.ToStoredVersion());
             else if (entry.Kind == BackupEntryKind.Lease)
                 leases.TryGrant(entry.LeaseId, entry.TimeToLiveMillis, logIndex, entry.LeaseRemainingMillis);
             else if (entry.Kind == BackupEntryKind.Record)
-                batch.PutBlob(BlobNames.Record(entry.Key.Span), StoredRecordTable.Encode(entry.Value.Span, RestoredRecordVersion));
+                batch.PutBlob(BlobNames.ForRecord(entry.Key.Span), StoredRecordTable.Encode(entry.Value.Span, RestoredRecordVersion));
             else if (entry.Kind == BackupEntryKind.End)
                 FinishLoad(batch, entry.Revision);
         }
@@ -49,9 +49,9 @@ internal static class RestoreChunkApplier
     }
 
     // Validates the whole piece before any of it is applied. Returns null if the store would reject a part of it.
-    private static BackupLoadProgress? ParsePiece(BackupLoadProgress progress, ReadOnlyMemory<byte> piece, List<BackupEntry> entries)
+    private static BackupLoadProgress? TryParseChunk(BackupLoadProgress progress, ReadOnlyMemory<byte> chunk, List<BackupEntry> entries)
     {
-        ReadOnlyMemory<byte> unparsedBytes = progress.PartialEntry.IsEmpty ? piece : (byte[])[.. progress.PartialEntry.Span, .. piece.Span];
+        ReadOnlyMemory<byte> unparsedBytes = progress.PartialEntry.IsEmpty ? chunk : (byte[])[.. progress.PartialEntry.Span, .. chunk.Span];
         (long Revision, int SubRevision) nextPosition = (progress.Revision, progress.NextSubRevision);
         try
         {
@@ -60,7 +60,7 @@ internal static class RestoreChunkApplier
                 entries.Add(entry);
                 if (entry.Kind == BackupEntryKind.End && (entry.Revision <= nextPosition.Revision || !unparsedBytes.IsEmpty))
                     return null;
-                if (entry.Kind != BackupEntryKind.Version)
+                if (entry.Kind != BackupEntryKind.KeyVersion)
                     continue;
                 if ((entry.Revision, entry.SubRevision).CompareTo(nextPosition) < 0)
                     return null;
@@ -73,7 +73,7 @@ internal static class RestoreChunkApplier
         }
         return new BackupLoadProgress
         {
-            Source = progress.Source, AppliedBytes = progress.AppliedBytes + piece.Length, Revision = nextPosition.Revision,
+            StreamId = progress.StreamId, AppliedBytes = progress.AppliedBytes + chunk.Length, Revision = nextPosition.Revision,
             NextSubRevision = nextPosition.SubRevision,
             PartialEntry = unparsedBytes,
         };

@@ -16,7 +16,7 @@ internal sealed class StoredAlarmTable(MvccWriteTransaction transaction, IReadOn
     /// <summary>Returns the kind of the alarm that rejects a command, or null if there is none.</summary>
     public static AlarmKind? FindBlockingAlarm(StoreCommand command, IReadOnlyList<StoreAlarm> alarms) => alarms.Count == 0 || !command.CanGrowStore
         ? null
-        : command.ReserveUse == ReservedSpaceAccessReason.None ? alarms[0].Kind
+        : command.ReservedSpaceReason == ReservedSpaceAccessReason.None ? alarms[0].Kind
         : alarms.FirstOrDefault(static alarm => alarm.Kind != AlarmKind.NoSpace)?.Kind;
 
     /// <summary>The alarms of a store, by kind and member.</summary>
@@ -34,7 +34,7 @@ internal sealed class StoredAlarmTable(MvccWriteTransaction transaction, IReadOn
     public void ApplyChange(ChangeAlarmCommand change)
     {
         StoreAlarm alarm = change.Alarm;
-        byte[] name = BlobNames.Alarm((byte)alarm.Kind, alarm.Member.Value);
+        byte[] name = BlobNames.ForAlarm((byte)alarm.Kind, alarm.Member.Value);
         if (change.ClearsAlarm)
             transaction.DeleteBlob(name);
         else if (transaction.GetBlob(name) is null)

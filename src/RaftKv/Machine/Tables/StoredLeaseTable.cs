@@ -21,16 +21,16 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
     public ClusterClockRecord? ClockRecord { get; private set; }
 
     /// <summary>The log index and the machine format of the command that is running.</summary>
-    public (long Index, int Format) CurrentCommand { get; set; }
+    public (long Index, int Format) CurrentLogIndexAndFormat { get; set; }
 
-    public bool Exists(long id) => transaction.GetBlob(BlobNames.Lease(id)) is not null;
+    public bool Exists(long id) => transaction.GetBlob(BlobNames.ForLease(id)) is not null;
 
     /// <summary>Grants a lease. Returns false if the ID is taken.</summary>
-    public bool TryGrant(long id, long timeToLive, long grantIndex, long? remainingMillis = null)
+    public bool TryGrant(long id, long timeToLiveMillis, long grantLogIndex, long? remainingMillis = null)
     {
         if (Exists(id))
             return false;
-        LeaseRecord record = new(timeToLive, grantIndex, remainingMillis ?? timeToLive);
+        LeaseRecord record = new(timeToLiveMillis, grantLogIndex, remainingMillis ?? timeToLiveMillis);
         Write(id, record);
         _changes.Add(new LeaseChange(id, record));
         return true;
@@ -39,8 +39,8 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
     /// <summary>Removes a lease and deletes its keys at one revision. Returns false if the lease does not exist.</summary>
     public bool TryRevoke(long id)
     {
-        byte[] name = BlobNames.Lease(id);
-        if (transaction.GetBlob(name) is not { } blob)
+        byte[] blobName = BlobNames.ForLease(id);
+        if (transaction.GetBlob(blobName) is not { } blob)
             return false;
         for (ReadOnlyMemory<byte> lastKey = default; transaction.KeysOfLease(id, lastKey.Span, KeyBytesPerStep) is [_, ..] keys; lastKey = keys[^1])
         {
@@ -48,9 +48,9 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
                 transaction.DeleteRange(key);
             throwIfAborted?.Invoke();
         }
-        transaction.DeleteBlob(name);
-        if (CurrentCommand.Format >= MachineFormat.Eighth)
-            EndedLeaseRingBuffer.Add(transaction, id, LeaseRecord.Decode(blob).TimeToLiveMillis, CurrentCommand.Index);
+        transaction.DeleteBlob(blobName);
+        if (CurrentLogIndexAndFormat.Format >= MachineFormat.Eighth)
+            EndedLeaseRingBuffer.Add(transaction, id, LeaseRecord.Decode(blob).TimeToLiveMillis, CurrentLogIndexAndFormat.Index);
         _changes.Add(new LeaseChange(id, null));
         return true;
     }
@@ -59,13 +59,13 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
     /// Stores what the leader of the current term has measured. Each expired lease is deleted at a revision of its own. The clock and the other
     /// readings change no revision.
     /// </summary>
-    public void ApplyRemainingTimes(RecordLeaseTimesCommand command, long index, MetadataChangeJournal? journal = null)
+    public void ApplyRemainingTimes(RecordLeaseTimesCommand command, long logIndex, MetadataChangeJournal? journal = null)
     {
-        if (command.Clock is not null)
-            (ClockRecord = new ClusterClockRecord(index, command.Clock)).Write(transaction);
+        if (command.ClockReading is not null)
+            (ClockRecord = new ClusterClockRecord(logIndex, command.ClockReading)).Write(transaction);
         foreach (LeaseRemainingTime remainingTime in command.LeaseTimes)
         {
-            if (transaction.GetBlob(BlobNames.Lease(remainingTime.LeaseId)) is not { } leaseBlob)
+            if (transaction.GetBlob(BlobNames.ForLease(remainingTime.LeaseId)) is not { } leaseBlob)
                 continue;
             LeaseRecord record = LeaseRecord.Decode(leaseBlob);
             if (record.GrantLogIndex != remainingTime.GrantIndex)
@@ -80,15 +80,17 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
             }
             if (remainingTime.RemainingMillis > 0)
             {
-                long? now = command.Clock?.Time.MillisOnClockOfLease(remainingTime.LeaseId);
-                long? deadline = remainingTime.RemainingMillis < LeaseRemainingTime.NoDeadline ? now + remainingTime.RemainingMillis : null;
+                long? clusterTimeMillis = command.ClockReading?.Time.MillisOnClockOfLease(remainingTime.LeaseId);
+                long? deadline = remainingTime.RemainingMillis < LeaseRemainingTime.NoDeadline
+                    ? clusterTimeMillis + remainingTime.RemainingMillis
+                    : null;
                 LeaseRecord updatedRecord = record with
                 {
                     RemainingMillis = Math.Min(remainingTime.RemainingMillis, record.TimeToLiveMillis),
                     DeadlineClusterMillis = deadline,
                 };
                 Write(remainingTime.LeaseId, updatedRecord);
-                if (updatedRecord.RemainingMillis > record.RemainingMillisAt(now ?? 0))
+                if (updatedRecord.RemainingMillis > record.RemainingMillisAt(clusterTimeMillis ?? 0))
                     journal?.AddLeaseChange(new LeaseChange(remainingTime.LeaseId, updatedRecord), transaction.Revision);
                 continue;
             }
@@ -97,5 +99,5 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
         }
     }
 
-    private void Write(long id, in LeaseRecord record) => transaction.PutBlob(BlobNames.Lease(id), record.Encode().Span);
+    private void Write(long id, in LeaseRecord record) => transaction.PutBlob(BlobNames.ForLease(id), record.Encode().Span);
 }

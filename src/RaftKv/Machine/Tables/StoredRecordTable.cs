@@ -19,9 +19,9 @@ internal sealed class StoredRecordTable(MvccWriteTransaction transaction)
     /// <summary>Changes records atomically. Returns false, and changes nothing, if any record does not have its expected version.</summary>
     /// <param name="changes">The changes.</param>
     /// <param name="version">The records' new version, which is the index of the log entry.</param>
-    public bool TryChange(IReadOnlyList<RecordChange> changes, long version)
+    public bool TryApplyChanges(IReadOnlyList<RecordChange> changes, long version)
     {
-        List<byte[]> blobNames = [.. changes.Select(change => BlobNames.Record(KeyRange.ToUtf8(change.Name)))];
+        List<byte[]> blobNames = [.. changes.Select(change => BlobNames.ForRecord(KeyRange.ToUtf8(change.Name)))];
         for (int i = 0; i < blobNames.Count; i++)
         {
             if (changes[i].Version is { } expectedVersion && expectedVersion != VersionOf(blobNames[i]))
@@ -37,7 +37,7 @@ internal sealed class StoredRecordTable(MvccWriteTransaction transaction)
         return true;
     }
 
-    private long VersionOf(byte[] name) => transaction.GetBlob(name) is { } blob ? BinaryPrimitives.ReadInt64LittleEndian(blob) : 0;
+    private long VersionOf(byte[] blobName) => transaction.GetBlob(blobName) is { } blob ? BinaryPrimitives.ReadInt64LittleEndian(blob) : 0;
 
     /// <summary>Encodes a record as a blob.</summary>
     public static byte[] Encode(ReadOnlySpan<byte> value, long version)

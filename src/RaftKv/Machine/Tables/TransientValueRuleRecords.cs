@@ -13,25 +13,25 @@ internal static class TransientValueRuleRecords
 {
     private const string NamePrefix = "raftkv/transient/";
 
-    private static readonly byte[] BlobPrefix = BlobNames.Record(KeyRange.ToUtf8(NamePrefix));
+    private static readonly byte[] BlobPrefix = BlobNames.ForRecord(KeyRange.ToUtf8(NamePrefix));
 
     /// <summary>The change that adds a rule.</summary>
-    public static RecordChange CreateAddChange(ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix)
+    public static RecordChange CreateRecordChange(ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix)
     {
-        ReadOnlyMemory<byte> rule = FieldWriter.MeasureAndWrite(writer =>
+        ReadOnlyMemory<byte> encodedRule = FieldWriter.MeasureAndWrite(writer =>
         {
             writer.WriteBytes(keyPrefix.Span);
             writer.WriteBytes(valuePrefix.Span);
         });
-        return new RecordChange { Name = NamePrefix + Convert.ToHexStringLower(SHA256.HashData(rule.Span)), Value = rule };
+        return new RecordChange { Name = NamePrefix + Convert.ToHexStringLower(SHA256.HashData(encodedRule.Span)), Value = encodedRule };
     }
 
-    public static TransientValues[] Read(MvccWriteTransaction batch) => Decode(batch.ListBlobs(BlobPrefix, default, int.MaxValue));
+    public static TransientValues[] ReadAll(MvccWriteTransaction batch) => Decode(batch.ListBlobs(BlobPrefix, default, int.MaxValue));
 
-    public static TransientValues[] Read(MvccReadTransaction view) => Decode(view.ListBlobs(BlobPrefix, default, int.MaxValue));
+    public static TransientValues[] ReadAll(MvccReadTransaction view) => Decode(view.ListBlobs(BlobPrefix, default, int.MaxValue));
 
     /// <summary>The rule in a record, copied; null for any other record.</summary>
-    public static TransientValues? Parse(ReadOnlySpan<byte> name, ReadOnlyMemory<byte> value) =>
+    public static TransientValues? TryParseRule(ReadOnlySpan<byte> name, ReadOnlyMemory<byte> value) =>
         name.StartsWith(BlobNames.ParseRecordName(BlobPrefix)) ? Decode(value.ToArray()) : null;
 
     private static TransientValues[] Decode(IReadOnlyList<NamedBlob> blobs) =>

@@ -19,28 +19,28 @@ internal sealed class JsonCodec<TState>(ObjectJsonContract<TState> contract) : O
 
     public override string? SerializationWarnings => contract.SerializationWarnings;
 
-    public override void UseStoredSchema(ObjectSchema? stored)
+    public override void UseStoredSchema(ObjectSchema? storedSchema)
     {
-        if (stored is not null)
-            Schema.RequireSameEnumValues(stored);
-        _adapter = new JsonSchemaAdapter(Schema, stored, contract.StateTypeInfo.Options.PropertyNameCaseInsensitive);
+        if (storedSchema is not null)
+            Schema.RequireSameEnumValues(storedSchema);
+        _adapter = new JsonSchemaAdapter(Schema, storedSchema, contract.StateTypeInfo.Options.PropertyNameCaseInsensitive);
     }
 
-    public override byte[] WriteCommand(ICommand<TState> command)
+    public override byte[] SerializeCommand(ICommand<TState> command)
     {
         JsonCommandType commandType = contract.CommandsByType.GetValueOrDefault(command.GetType())
             ?? throw new NotSupportedException(contract.MissingTypeMessage(command.GetType()));
         try
         {
-            return [.. commandType.Utf8Name, Space, .. JsonSerializer.SerializeToUtf8Bytes(command, commandType.Info)];
+            return [.. commandType.Utf8Name, Space, .. JsonSerializer.SerializeToUtf8Bytes(command, commandType.TypeInfo)];
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
-            throw new InvalidDataException(JsonFailureLocator.Explain(command, commandType.Info, failure), failure);
+            throw new InvalidDataException(JsonFailureLocator.Explain(command, commandType.TypeInfo, failure), failure);
         }
     }
 
-    public override ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes, bool isFromThisBuild)
+    public override ICommand<TState> DeserializeCommand(ReadOnlyMemory<byte> bytes, bool isFromThisBuild)
     {
         JsonCommandType commandType = FindCommandType(bytes.Span);
         ReadOnlyMemory<byte> json = bytes[commandType.Utf8Name.Length..];
@@ -48,7 +48,7 @@ internal sealed class JsonCodec<TState>(ObjectJsonContract<TState> contract) : O
         try
         {
             if (isFromThisBuild || !adapter.CommandNeedsDefaults(commandType.Name))
-                return Read(json.Span, commandType);
+                return Deserialize(json.Span, commandType);
         }
         catch (JsonException) when (!isFromThisBuild)
         {
@@ -58,12 +58,13 @@ internal sealed class JsonCodec<TState>(ObjectJsonContract<TState> contract) : O
         using (JsonDocument document = JsonDocument.Parse(json, _documentOptions))
         using (Utf8JsonWriter output = new(adaptedJson))
             adapter.AdaptCommand(commandType.Name, document.RootElement, output);
-        return Read(adaptedJson.WrittenSpan, commandType);
+        return Deserialize(adaptedJson.WrittenSpan, commandType);
     }
 
-    public override string GetCommandName(ReadOnlySpan<byte> command) => Encoding.UTF8.GetString(command[..Math.Max(0, command.IndexOf(Space))]);
+    public override string GetCommandName(ReadOnlySpan<byte> commandBytes) =>
+        Encoding.UTF8.GetString(commandBytes[..Math.Max(0, commandBytes.IndexOf(Space))]);
 
-    public override SerializedState WriteState(TState state)
+    public override SerializedState SerializeState(TState state)
     {
         try
         {
@@ -75,19 +76,19 @@ internal sealed class JsonCodec<TState>(ObjectJsonContract<TState> contract) : O
         }
     }
 
-    public override TState ReadState(SerializedState bytes, ISet<string>? droppedPaths)
+    public override TState DeserializeState(SerializedState bytes, ISet<string>? droppedPaths)
     {
         JsonSchemaAdapter adapter = _adapter;
         try
         {
             if (droppedPaths is null || !adapter.StateNeedsDefaults)
-                return Read(bytes);
+                return Deserialize(bytes);
         }
         catch (JsonException) when (droppedPaths is not null)
         {
             // The state may have an unknown property that is safe to ignore. Retry through the adapter, which throws if it is not.
         }
-        return Read(SerializedState.Write(adaptedJson =>
+        return Deserialize(SerializedState.Write(adaptedJson =>
         {
             using JsonDocument document = JsonDocument.Parse(bytes.ToMemory(), _documentOptions);
             using Utf8JsonWriter output = new(adaptedJson);
@@ -97,9 +98,10 @@ internal sealed class JsonCodec<TState>(ObjectJsonContract<TState> contract) : O
 
     public override Func<TState, StateDifference?> CreateComparer(TState state, SerializedState bytes)
     {
-        StateFingerprint originalFingerprint = contract.Fingerprint(state);
-        return other =>
-            contract.Fingerprint(other) is var copyFingerprint && originalFingerprint.DescribeRoundTripLoss(copyFingerprint) is { } lossDescription
+        StateFingerprint originalFingerprint = contract.ComputeFingerprint(state);
+        return otherState =>
+            contract.ComputeFingerprint(otherState) is var copyFingerprint
+                && originalFingerprint.DescribeRoundTripLoss(copyFingerprint) is { } lossDescription
             ? new StateDifference(originalFingerprint.FindDifferingPath(copyFingerprint), lossDescription)
             : null;
     }
@@ -107,26 +109,26 @@ internal sealed class JsonCodec<TState>(ObjectJsonContract<TState> contract) : O
     public override void WriteJson(TState state, Stream destination) =>
         JsonSerializer.Serialize(destination, state, contract.StateTypeInfoWithEmptyValues);
 
-    private static ICommand<TState> Read(ReadOnlySpan<byte> json, JsonCommandType commandType) =>
-        (ICommand<TState>?)JsonSerializer.Deserialize(json, commandType.Info)
+    private static ICommand<TState> Deserialize(ReadOnlySpan<byte> json, JsonCommandType commandType) =>
+        (ICommand<TState>?)JsonSerializer.Deserialize(json, commandType.TypeInfo)
             ?? throw new JsonException("The replicated object's command is the JSON value null.");
 
-    private TState Read(SerializedState bytes)
+    private TState Deserialize(SerializedState bytes)
     {
         using Stream json = bytes.OpenRead();
         return JsonSerializer.Deserialize(json, contract.StateTypeInfo)
             ?? throw new JsonException("The replicated object's state is the JSON value null.");
     }
 
-    private JsonCommandType FindCommandType(ReadOnlySpan<byte> command)
+    private JsonCommandType FindCommandType(ReadOnlySpan<byte> commandBytes)
     {
-        ReadOnlySpan<byte> storedName = command[..Math.Max(0, command.IndexOf(Space))];
+        ReadOnlySpan<byte> commandTypeName = commandBytes[..Math.Max(0, commandBytes.IndexOf(Space))];
         foreach (JsonCommandType commandType in contract.CommandTypes)
         {
-            if (storedName.SequenceEqual(commandType.Utf8Name))
+            if (commandTypeName.SequenceEqual(commandType.Utf8Name))
                 return commandType;
         }
-        string name = GetCommandName(command);
+        string name = GetCommandName(commandBytes);
         throw new NotSupportedException(
             $"{contract.ContextType.Name} has no command '{name}'. If the command was renamed, set TypeInfoPropertyName = "
             + $"\"{name}\" in its [JsonSerializable]. Otherwise restore the command, or deploy the build that has it.");

@@ -14,24 +14,24 @@ internal abstract class ObjectCodec<TState>(Type serializerType)
 
     /// <summary>Sets the object's stored schema, which later reads use to adapt the data.</summary>
     /// <exception cref="InvalidDataException">This build would misread the stored data.</exception>
-    public virtual void UseStoredSchema(ObjectSchema? stored)
+    public virtual void UseStoredSchema(ObjectSchema? storedSchema)
     {
     }
 
-    public abstract byte[] WriteCommand(ICommand<TState> command);
+    public abstract byte[] SerializeCommand(ICommand<TState> command);
 
     /// <param name="bytes">The serialized command.</param>
     /// <param name="isFromThisBuild">Whether this build wrote the bytes.</param>
-    public abstract ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes, bool isFromThisBuild);
+    public abstract ICommand<TState> DeserializeCommand(ReadOnlyMemory<byte> bytes, bool isFromThisBuild);
 
     /// <summary>The name of a command for messages, without its data.</summary>
-    public virtual string GetCommandName(ReadOnlySpan<byte> command) => "command";
+    public virtual string GetCommandName(ReadOnlySpan<byte> commandBytes) => "command";
 
-    public abstract SerializedState WriteState(TState state);
+    public abstract SerializedState SerializeState(TState state);
 
     /// <param name="bytes">The serialized state.</param>
     /// <param name="droppedPaths">Receives the paths of values that only a later build knows; null if this build wrote the bytes.</param>
-    public abstract TState ReadState(SerializedState bytes, ISet<string>? droppedPaths);
+    public abstract TState DeserializeState(SerializedState bytes, ISet<string>? droppedPaths);
 
     /// <summary>Captures a state, so that it can still be compared after the state object is released.</summary>
     /// <returns>A function that describes how another state differs, or returns null if it does not.</returns>

@@ -7,7 +7,7 @@ internal interface IObjectReplicaRunner
 {
     string Name { get; }
 
-    /// <inheritdoc cref="ObjectReplicaDescriptor.ReplicaId"/>
+    /// <inheritdoc cref="ObjectReplicaDeclaration.ReplicaId"/>
     long Id { get; }
 
     /// <summary>The latest state version that the replica supports. Null while it has a fault, so that it does not block a migration.</summary>

@@ -17,10 +17,10 @@ internal sealed class ObjectReplicaScheduler
 
     private readonly Lock _lock = new();
     private readonly Dictionary<string, List<ParkedRunner>> _parkedRunnersByName = [];
-    private readonly Dictionary<string, Func<CancellationToken, Task>> _snapshotActionsOfDisposedObjects = [];
+    private readonly Dictionary<string, Func<CancellationToken, Task>> _snapshotActionsByDisposedName = [];
     private volatile IObjectReplicaRunner[] _runners = [];
     private volatile IObjectReplicaRunner[] _activeRunners = [];
-    private ITimer? _timer;
+    private ITimer? _tickTimer;
     private long _tickCount;
 
     // Every parked replica has been woken for all its changes up to this revision.
@@ -31,12 +31,12 @@ internal sealed class ObjectReplicaScheduler
     public ObjectReplicaScheduler(ObjectHostServices host)
     {
         HostServices = host;
-        Prober = new ObjectVersionProber(host.Node, RespondToVersionProbe);
+        VersionProber = new ObjectVersionProber(host.Node, RespondToVersionProbe);
     }
 
     public ObjectHostServices HostServices { get; }
 
-    public ObjectVersionProber Prober { get; }
+    public ObjectVersionProber VersionProber { get; }
 
     public IReadOnlyList<IObjectReplicaRunner> Runners => _runners;
 
@@ -48,11 +48,11 @@ internal sealed class ObjectReplicaScheduler
         lock (_lock)
         {
             (_runners, _activeRunners) = ([.. _runners, runner], [.. _activeRunners, runner]);
-            _snapshotActionsOfDisposedObjects.Remove(runner.Name);
-            if (_timer is not null)
+            _snapshotActionsByDisposedName.Remove(runner.Name);
+            if (_tickTimer is not null)
                 return;
-            _timer = HostServices.Node.Time.CreateTimer(static self => ((ObjectReplicaScheduler)self!).Tick(), this, TickInterval, TickInterval);
-            HostServices.Signal.Changed += OnStoreChanged;
+            _tickTimer = HostServices.Node.Time.CreateTimer(static self => ((ObjectReplicaScheduler)self!).Tick(), this, TickInterval, TickInterval);
+            HostServices.RevisionSignal.Changed += OnStoreChanged;
         }
     }
 
@@ -64,21 +64,21 @@ internal sealed class ObjectReplicaScheduler
             (_runners, _activeRunners) = (Array.FindAll(_runners, other => other != runner), Array.FindAll(_activeRunners, other => other != runner));
             if (_runners.Length > 0)
                 return;
-            HostServices.Signal.Changed -= OnStoreChanged;
-            _timer?.Dispose();
-            _timer = null;
+            HostServices.RevisionSignal.Changed -= OnStoreChanged;
+            _tickTimer?.Dispose();
+            _tickTimer = null;
         }
     }
 
     /// <summary>Notes an object that was disposed with commands after its snapshot. Disposal is synchronous, so it cannot store one.</summary>
-    /// <param name="name">The object's name.</param>
+    /// <param name="objectName">The object's name.</param>
     /// <param name="takeSnapshot">Opens the object again and stores a snapshot, if that is still needed when the store closes.</param>
-    public void OnObjectDisposed(string name, Func<CancellationToken, Task> takeSnapshot)
+    public void OnObjectDisposed(string objectName, Func<CancellationToken, Task> takeSnapshot)
     {
         lock (_lock)
         {
-            if (_snapshotActionsOfDisposedObjects.Count < DisposedObjectsMax && !_runners.Any(runner => runner.Name == name))
-                _snapshotActionsOfDisposedObjects[name] = takeSnapshot;
+            if (_snapshotActionsByDisposedName.Count < DisposedObjectsMax && !_runners.Any(runner => runner.Name == objectName))
+                _snapshotActionsByDisposedName[objectName] = takeSnapshot;
         }
     }
 
@@ -88,8 +88,8 @@ internal sealed class ObjectReplicaScheduler
         List<Func<CancellationToken, Task>> snapshotActions;
         lock (_lock)
         {
-            snapshotActions = [.. _snapshotActionsOfDisposedObjects.Values];
-            _snapshotActionsOfDisposedObjects.Clear();
+            snapshotActions = [.. _snapshotActionsByDisposedName.Values];
+            _snapshotActionsByDisposedName.Clear();
             foreach (IObjectReplicaRunner runner in _runners)
                 snapshotActions.Add(runner.SnapshotBeforeStopAsync);
         }
@@ -125,7 +125,7 @@ internal sealed class ObjectReplicaScheduler
         lock (_lock)
         {
             if (_parkedRunnersByName.GetValueOrDefault(runner.Name) is not { } parkedRunners
-                || parkedRunners.Find(entry => entry.Runner == runner) is not { } parkedRunner)
+                || parkedRunners.Find(parked => parked.Runner == runner) is not { } parkedRunner)
                 return 0;
             if (parkedRunners.Remove(parkedRunner) && parkedRunners.Count == 0)
                 _parkedRunnersByName.Remove(runner.Name);
@@ -141,8 +141,8 @@ internal sealed class ObjectReplicaScheduler
             runner.Wake();
     }
 
-    private ObjectVersionProber.ProbeResponse RespondToVersionProbe(string name) =>
-        new(_runners.Where(entry => entry.Name == name).Min(static entry => entry.SupportedStateVersionMax));
+    private ObjectVersionProber.ProbeResponse RespondToVersionProbe(string objectName) =>
+        new(_runners.Where(runner => runner.Name == objectName).Min(static runner => runner.SupportedStateVersionMax));
 
     private void Tick()
     {
@@ -153,7 +153,7 @@ internal sealed class ObjectReplicaScheduler
 
     private void OnStoreChanged()
     {
-        foreach (IObjectReplicaRunner runner in HostServices.Signal.CloseReason is null ? _activeRunners : _runners)
+        foreach (IObjectReplicaRunner runner in HostServices.RevisionSignal.CloseReason is null ? _activeRunners : _runners)
             runner.Wake();
         if (_activeRunners.Length < _runners.Length)
             BeginChangeScan();
@@ -163,8 +163,9 @@ internal sealed class ObjectReplicaScheduler
     {
         lock (_lock)
         {
-            bool isBehind = _scannedRevision < HostServices.Signal.Revision || _scannedStoreGeneration != HostServices.Signal.StoreGeneration;
-            if (_isScanning || !isBehind || _parkedRunnersByName.Count == 0 || HostServices.Signal.CloseReason is not null)
+            bool isBehind = _scannedRevision < HostServices.RevisionSignal.Revision
+                || _scannedStoreGeneration != HostServices.RevisionSignal.StoreGeneration;
+            if (_isScanning || !isBehind || _parkedRunnersByName.Count == 0 || HostServices.RevisionSignal.CloseReason is not null)
                 return;
             _isScanning = true;
         }
@@ -176,7 +177,7 @@ internal sealed class ObjectReplicaScheduler
         long scannedRevision;
         lock (_lock)
             scannedRevision = _scannedRevision;
-        (long storeGeneration, long revision) = (HostServices.Signal.StoreGeneration, HostServices.Signal.Revision);
+        (long storeGeneration, long revision) = (HostServices.RevisionSignal.StoreGeneration, HostServices.RevisionSignal.Revision);
         ChangeBatch? changes = TryReadChanges(scannedRevision);
         List<ParkedRunner> runnersToWake = [];
         lock (_lock)
@@ -187,8 +188,8 @@ internal sealed class ObjectReplicaScheduler
                 // The changes are unknown, so wake all parked replicas and let each catch up on its own.
                 runnersToWake.AddRange(
                     _parkedRunnersByName.Values.SelectMany(static parkedRunners => parkedRunners).Where(
-                        static entry => entry.LastUnchangedRevision is null));
-                runnersToWake.ForEach(static entry => entry.LastUnchangedRevision = 0);
+                        static parked => parked.LastUnchangedRevision is null));
+                runnersToWake.ForEach(static parked => parked.LastUnchangedRevision = 0);
                 (_scannedRevision, _scannedStoreGeneration) = (revision, storeGeneration);
             }
             else if (_scannedRevision == scannedRevision)
@@ -198,14 +199,14 @@ internal sealed class ObjectReplicaScheduler
                 _scannedRevision = changes.NextRevision - 1;
             }
         }
-        runnersToWake.ForEach(static entry => entry.Runner.Wake());
+        runnersToWake.ForEach(static parked => parked.Runner.Wake());
         BeginChangeScan();
     }
 
     private IEnumerable<ParkedRunner> MarkAffectedRunners(StoreChange change)
     {
-        string name = Encoding.UTF8.GetString(change.Current.Key.Span[ObjectKeyLayout.RootPrefix.Length..]).Split('/')[0];
-        foreach (ParkedRunner parkedRunner in _parkedRunnersByName.GetValueOrDefault(name) ?? [])
+        string objectName = Encoding.UTF8.GetString(change.Current.Key.Span[ObjectKeyLayout.RootPrefix.Length..]).Split('/')[0];
+        foreach (ParkedRunner parkedRunner in _parkedRunnersByName.GetValueOrDefault(objectName) ?? [])
         {
             if (parkedRunner.LastUnchangedRevision is not null || change.Revision <= parkedRunner.AppliedRevision)
                 continue;

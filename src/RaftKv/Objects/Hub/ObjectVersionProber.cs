@@ -8,8 +8,8 @@ namespace RaftKv.Objects;
 
 /// <summary>Asks members, by datagrams, whether they run an object. Members of release 4ad1ca47 never respond.</summary>
 /// <param name="node">This member.</param>
-/// <param name="respond">Returns this member's response for an object name.</param>
-internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVersionProber.ProbeResponse> respond)
+/// <param name="createLocalResponse">Returns this member's response for an object name.</param>
+internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVersionProber.ProbeResponse> createLocalResponse)
 {
     private const byte DatagramKind = 3;
     private const int AttemptsMax = 4;
@@ -22,22 +22,22 @@ internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVer
 
     /// <summary>Queries every member except witnesses, for up to a second.</summary>
     /// <returns>The response of each such member; null for one that did not respond.</returns>
-    public async Task<Dictionary<long, ProbeResponse?>> QueryAsync(string name)
+    public async Task<Dictionary<long, ProbeResponse?>> QueryMembersAsync(string objectName)
     {
-        long[] members =
+        long[] memberIds =
             [.. node.Members.List().Where(static member => member.Kind != MemberKind.Witness).Select(static member => member.NodeId.Value)];
         long requestId = node.DrawNumber();
-        PendingProbe probe = _pendingProbes[requestId] = new PendingProbe(members);
-        ReadOnlyMemory<byte> request = Encode(requestId, isResponse: false, writer => writer.WriteBytes(Encoding.UTF8.GetBytes(name)));
-        probe.Add(node.Status.NodeId.Value, respond(name));
-        for (int i = 0; i < AttemptsMax && !probe.Completion.Task.IsCompleted && !node.Stopped.IsCompleted; i++)
+        PendingProbe probe = _pendingProbes[requestId] = new PendingProbe(memberIds);
+        ReadOnlyMemory<byte> request = Encode(requestId, isResponse: false, writer => writer.WriteBytes(Encoding.UTF8.GetBytes(objectName)));
+        probe.AddResponse(node.Status.NodeId.Value, createLocalResponse(objectName));
+        for (int i = 0; i < AttemptsMax && !probe.AllRespondedSignal.Task.IsCompleted && !node.Stopped.IsCompleted; i++)
         {
-            foreach (long member in members.Where(member => !probe.Responses.ContainsKey(member)))
+            foreach (long member in memberIds.Where(member => !probe.Responses.ContainsKey(member)))
                 node.SendDatagram(new NodeId(member), request);
-            await Task.WhenAny(probe.Completion.Task, Task.Delay(RetryInterval, node.Time)).InPlace();
+            await Task.WhenAny(probe.AllRespondedSignal.Task, Task.Delay(RetryInterval, node.Time)).InPlace();
         }
         _pendingProbes.TryRemove(requestId, out _);
-        return members.ToDictionary(static member => member, member => probe.Responses.GetValueOrDefault(member));
+        return memberIds.ToDictionary(static member => member, member => probe.Responses.GetValueOrDefault(member));
     }
 
     public void Receive(NodeId from, ReadOnlyMemory<byte> datagram)
@@ -49,20 +49,21 @@ internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVer
             _ = reader.ReadInt64();
             ProbeResponse response = new(reader.ReadFlag() ? (int)reader.ReadVarint(int.MaxValue) : null);
             if (!reader.HasFailed && _pendingProbes.TryGetValue(requestId, out PendingProbe? probe))
-                probe.Add(from.Value, response);
+                probe.AddResponse(from.Value, response);
         }
-        else if (Encoding.UTF8.GetString(reader.ReadBytes().Span) is var name && !reader.HasFailed)
+        else if (Encoding.UTF8.GetString(reader.ReadBytes().Span) is var objectName && !reader.HasFailed)
         {
-            node.SendDatagram(from, Encode(requestId, isResponse: true, respond(name).Write));
+            node.SendDatagram(from, Encode(requestId, isResponse: true, createLocalResponse(objectName).Write));
         }
     }
 
-    private static ReadOnlyMemory<byte> Encode(long requestId, bool isResponse, Action<FieldWriter> body) => FieldWriter.MeasureAndWrite(writer =>
+    private static ReadOnlyMemory<byte> Encode(long requestId, bool isResponse, Action<FieldWriter> writeBody) => FieldWriter.MeasureAndWrite(
+        writer =>
     {
         writer.WriteByte(DatagramKind);
         writer.WriteInt64(requestId);
         writer.WriteFlag(isResponse);
-        body(writer);
+        writeBody(writer);
     });
 
     /// <param name="SupportedStateVersionMax">
@@ -83,13 +84,13 @@ internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVer
     {
         public ConcurrentDictionary<long, ProbeResponse> Responses { get; } = new();
 
-        public TaskCompletionSource Completion { get; } = new();
+        public TaskCompletionSource AllRespondedSignal { get; } = new();
 
-        public void Add(long memberId, ProbeResponse response)
+        public void AddResponse(long memberId, ProbeResponse response)
         {
             Responses[memberId] = response;
             if (memberIds.All(Responses.ContainsKey))
-                Completion.TrySetResult();
+                AllRespondedSignal.TrySetResult();
         }
     }
 }

@@ -22,18 +22,18 @@ internal sealed class JsonDefaultValueOmitter
     public bool IsDisabled { get; set; }
 
     /// <summary>The defaults of a property; null if they are unknown.</summary>
-    public PropertyDefaults? Find(JsonPropertyInfo property) => _defaultsByProperty.GetValueOrDefault(property);
+    public PropertyDefaults? FindDefaults(JsonPropertyInfo property) => _defaultsByProperty.GetValueOrDefault(property);
 
     /// <summary>A modifier for the type resolver.</summary>
-    public void ModifyTypeInfo(JsonTypeInfo info)
+    public void ModifyTypeInfo(JsonTypeInfo typeInfo)
     {
-        if (info.Kind != JsonTypeInfoKind.Object || info.Type.IsAbstract)
+        if (typeInfo.Kind != JsonTypeInfoKind.Object || typeInfo.Type.IsAbstract)
             return;
-        object? instance = InvokeOrNull(() => CreateInstance(info));
-        foreach (JsonPropertyInfo property in info.Properties)
+        object? instance = InvokeOrNull(() => CreateInstance(typeInfo));
+        foreach (JsonPropertyInfo property in typeInfo.Properties)
         {
             if (property is not { Get: not null, IsExtensionData: false }
-                || InvokeOrNull(() => FindPropertyDefaults(property, info, instance)) is not { } defaults)
+                || InvokeOrNull(() => ComputePropertyDefaults(property, typeInfo, instance)) is not { } defaults)
                 continue;
             _defaultsByProperty[property] = defaults;
             if (defaults.IsOmitted)
@@ -44,12 +44,12 @@ internal sealed class JsonDefaultValueOmitter
     }
 
     /// <summary>Runs application code with placeholder arguments. Returns null if the code throws.</summary>
-    public static T? InvokeOrNull<T>(Func<T?> probe)
+    public static T? InvokeOrNull<T>(Func<T?> applicationCode)
         where T : class
     {
         try
         {
-            return probe();
+            return applicationCode();
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
@@ -57,38 +57,38 @@ internal sealed class JsonDefaultValueOmitter
         }
     }
 
-    private static PropertyDefaults? FindPropertyDefaults(JsonPropertyInfo property, JsonTypeInfo declaringTypeInfo, object? instance)
+    private static PropertyDefaults? ComputePropertyDefaults(JsonPropertyInfo property, JsonTypeInfo declaringTypeInfo, object? instance)
     {
         JsonParameterInfo? parameter = property.AssociatedParameter;
         bool isConstructorArgument = parameter is { IsMemberInitializer: false };
         if (!isConstructorArgument && instance is null)
             return null;
         object? initialValue = isConstructorArgument ? ValueOrDefault(parameter!.DefaultValue, property.PropertyType) : property.Get!(instance!);
-        bool isPlainSetter = declaringTypeInfo.CreateObject is not null && property.Set is not null
+        bool hasAutoPropertySetter = declaringTypeInfo.CreateObject is not null && property.Set is not null
             && (property.AttributeProvider as PropertyInfo)?.SetMethod?.IsDefined(typeof(CompilerGeneratedAttribute)) == true;
         // A missing init-only property is deserialized as the type's default. For a nullable number that is null, not 0.
         bool isTypeDefault = IsDefault(initialValue) && Equals(initialValue, ValueOrDefault(null, property.PropertyType));
         bool isRestoredWhenMissing = parameter is not null
             ? isTypeDefault
-            : isPlainSetter && (IsDefault(initialValue) || IsEmptyCollection(initialValue));
-        JsonIgnoreCondition condition =
+            : hasAutoPropertySetter && (IsDefault(initialValue) || IsEmptyCollection(initialValue));
+        JsonIgnoreCondition ignoreCondition =
             (property.AttributeProvider as MemberInfo)?.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition
                 ?? declaringTypeInfo.Options.DefaultIgnoreCondition;
         return new PropertyDefaults(
             initialValue,
             IsOmitted: isRestoredWhenMissing && property is { IsRequired: false, CustomConverter: null }
-                && condition != JsonIgnoreCondition.WhenWriting,
+                && ignoreCondition != JsonIgnoreCondition.WhenWriting,
             IsResetWhenMissing: parameter is { IsMemberInitializer: true } && !property.IsRequired
                 && !Equals(initialValue, ValueOrDefault(null, property.PropertyType)),
-            WasOmittedByOptions: condition == JsonIgnoreCondition.WhenWritingDefault
-                || (condition == JsonIgnoreCondition.WhenWritingNull && ValueOrDefault(null, property.PropertyType) is null));
+            WasOmittedByOptions: ignoreCondition == JsonIgnoreCondition.WhenWritingDefault
+                || (ignoreCondition == JsonIgnoreCondition.WhenWritingNull && ValueOrDefault(null, property.PropertyType) is null));
     }
 
-    private static object? CreateInstance(JsonTypeInfo info) => info.CreateObject?.Invoke()
-        ?? (info.ConstructorAttributeProvider is ConstructorInfo constructor
+    private static object? CreateInstance(JsonTypeInfo typeInfo) => typeInfo.CreateObject?.Invoke()
+        ?? (typeInfo.ConstructorAttributeProvider is ConstructorInfo constructor
         ? constructor.Invoke([.. constructor.GetParameters().Select(
             static parameter => ValueOrDefault(parameter.ParameterType == typeof(string) ? "" : null, parameter.ParameterType))])
-        : ValueOrDefault(null, info.Type));
+        : ValueOrDefault(null, typeInfo.Type));
 
     [UnconditionalSuppressMessage("Trimming", "IL2067", Justification = "No constructor runs, and the generated context keeps the value type.")]
     private static object? ValueOrDefault(object? value, Type type) => value is not null

@@ -59,7 +59,7 @@ internal static class JsonRoundTripValidator
     /// </summary>
     [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "Members that trimming hides are not judged; untrimmed runs judge them.")]
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Members that trimming hides are not judged; untrimmed runs judge them.")]
-    public static IEnumerable<FieldInfo> StoredFields(Type type, Type? stopAtBase)
+    public static IEnumerable<FieldInfo> GetNonIgnoredFields(Type type, Type? stopAtBase)
     {
         HashSet<string> ignoredNames = new(StringComparer.OrdinalIgnoreCase);
         List<FieldInfo> fields = [];
@@ -75,63 +75,63 @@ internal static class JsonRoundTripValidator
     public static bool IsStack(Type type) => TypeLayout.FindCollectionBaseType(type)?.Name.Contains("Stack", StringComparison.Ordinal) == true;
 
     /// <summary>Returns the name of a type without its generic arity suffix.</summary>
-    public static string NameOf(Type type) => type.Name.Split('`')[0];
+    public static string NameWithoutArity(Type type) => type.Name.Split('`')[0];
 
     /// <summary>A resolver modifier that throws if an instance of a derived class would be serialized as its base class.</summary>
-    public static void RejectUndeclaredDerivedTypes(JsonTypeInfo info)
+    public static void RejectUndeclaredDerivedTypes(JsonTypeInfo typeInfo)
     {
-        if (info.Kind != JsonTypeInfoKind.Object || info.Type.IsSealed)
+        if (typeInfo.Kind != JsonTypeInfoKind.Object || typeInfo.Type.IsSealed)
             return;
-        Action<object>? originalCallback = info.OnSerializing;
-        info.OnSerializing = value =>
+        Action<object>? originalCallback = typeInfo.OnSerializing;
+        typeInfo.OnSerializing = value =>
         {
-            if (value.GetType() != info.Type)
+            if (value.GetType() != typeInfo.Type)
             {
-                throw new NotSupportedException($"A {value.GetType().Name} would be deserialized as a {info.Type.Name}: "
-                    + $"give {info.Type.Name} a [JsonDerivedType] with a discriminator for it.");
+                throw new NotSupportedException($"A {value.GetType().Name} would be deserialized as a {typeInfo.Type.Name}: "
+                    + $"give {typeInfo.Type.Name} a [JsonDerivedType] with a discriminator for it.");
             }
             originalCallback?.Invoke(value);
         };
     }
 
-    private static string? DescribeWarning(JsonTypeInfo info, string path)
+    private static string? DescribeWarning(JsonTypeInfo typeInfo, string path)
     {
-        if (info.Type == typeof(object))
+        if (typeInfo.Type == typeof(object))
             return $"{path} is declared as object, which JSON deserializes as a JsonElement. Declare the type that it holds.";
-        if (info.Kind is not (JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary))
+        if (typeInfo.Kind is not (JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary))
             return null;
-        if (IsStack(info.Type))
+        if (IsStack(typeInfo.Type))
             return $"{path} is a stack, which JSON reverses. Use a List<T>.";
         // A collection that does not derive from a .NET collection keeps its items in its own fields. Its type alone cannot show whether data is
         // lost.
-        return TypeLayout.FindCollectionBaseType(info.Type) is { } collectionBase
-            && StoredFields(info.Type, collectionBase).FirstOrDefault() is { } field
-            ? $"JSON stores only the items of {NameOf(info.Type)}, and loses {path}.{PropertyNameOf(field.Name)}. "
+        return TypeLayout.FindCollectionBaseType(typeInfo.Type) is { } collectionBase
+            && GetNonIgnoredFields(typeInfo.Type, collectionBase).FirstOrDefault() is { } field
+            ? $"JSON stores only the items of {NameWithoutArity(typeInfo.Type)}, and loses {path}.{PropertyNameOf(field.Name)}. "
                 + "Use a class that has the collection as a property."
             : null;
     }
 
-    private static IEnumerable<(Type Type, string Step)> ReferencedTypes(JsonTypeInfo info) =>
+    private static IEnumerable<(Type Type, string Step)> ReferencedTypes(JsonTypeInfo typeInfo) =>
     [
-        .. info.Properties.Where(static property => property is { Get: not null, CustomConverter: null, IsExtensionData: false })
-            .Select(static property => (property.PropertyType, $".{TypeLayout.NameOf(property)}")),
-        .. info.PolymorphismOptions?.DerivedTypes.Select(static derived => (derived.DerivedType, "")) ?? [],
-        .. (info.ElementType is { } element ? [element] : Type.EmptyTypes).Select(static type => (type, "[]")),
+        .. typeInfo.Properties.Where(static property => property is { Get: not null, CustomConverter: null, IsExtensionData: false })
+            .Select(static property => (property.PropertyType, $".{TypeLayout.ClrMemberNameOf(property)}")),
+        .. typeInfo.PolymorphismOptions?.DerivedTypes.Select(static derived => (derived.DerivedType, "")) ?? [],
+        .. (typeInfo.ElementType is { } elementType ? [elementType] : Type.EmptyTypes).Select(static type => (type, "[]")),
     ];
 
-    private static List<string> FindUnserializedMembers(JsonTypeInfo info)
+    private static List<string> FindUnserializedMembers(JsonTypeInfo typeInfo)
     {
         HashSet<string> coveredMemberNames = new(StringComparer.OrdinalIgnoreCase);
-        foreach (JsonPropertyInfo property in info.Properties)
+        foreach (JsonPropertyInfo property in typeInfo.Properties)
         {
-            if (property.AttributeProvider is MemberInfo member && (RoundTrips(property, info) || IsIgnored(member)))
+            if (property.AttributeProvider is MemberInfo member && (SurvivesRoundTrip(property, typeInfo) || IsIgnored(member)))
                 coveredMemberNames.Add(PropertyNameOf(member.Name));
         }
-        return [.. StoredFields(info.Type, null).Select(static field => PropertyNameOf(field.Name)).Where(
+        return [.. GetNonIgnoredFields(typeInfo.Type, null).Select(static field => PropertyNameOf(field.Name)).Where(
             name => !coveredMemberNames.Contains(name))];
     }
 
-    public static bool RoundTrips(JsonPropertyInfo property, JsonTypeInfo declaringTypeInfo) =>
+    public static bool SurvivesRoundTrip(JsonPropertyInfo property, JsonTypeInfo declaringTypeInfo) =>
         property.Get is not null
             && (property.Set is not null || property.AssociatedParameter is not null || IsPopulatedInPlace(property, declaringTypeInfo));
 

@@ -25,46 +25,48 @@ internal sealed class ObjectJsonContract<TState>
         if (contextType.GetProperty("Default", BindingFlags.Public | BindingFlags.Static)?.GetValue(null) is not JsonSerializerContext context)
             throw new ArgumentException($"{ContextType.Name} is not a generated context. Make it partial, and add [JsonSerializable] for each type.");
         JsonDefaultValueOmitter defaultValueOmitter = new();
-        JsonSerializerOptions fullOptions = new(context.Options)
+        JsonSerializerOptions optionsWithEmptyValues = new(context.Options)
         {
             UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
             TypeInfoResolver = context.WithAddedModifier(JsonRoundTripValidator.RejectUndeclaredDerivedTypes),
         };
-        JsonSerializerOptions storageOptions = new(fullOptions)
+        JsonSerializerOptions storageOptions = new(optionsWithEmptyValues)
         {
-            TypeInfoResolver = fullOptions.TypeInfoResolver.WithAddedModifier(defaultValueOmitter.ModifyTypeInfo),
+            TypeInfoResolver = optionsWithEmptyValues.TypeInfoResolver.WithAddedModifier(defaultValueOmitter.ModifyTypeInfo),
         };
-        fullOptions.MakeReadOnly();
+        optionsWithEmptyValues.MakeReadOnly();
         storageOptions.MakeReadOnly();
-        StateTypeInfoWithEmptyValues = fullOptions.TryGetTypeInfo(typeof(TState), out JsonTypeInfo? state)
+        StateTypeInfoWithEmptyValues = optionsWithEmptyValues.TryGetTypeInfo(typeof(TState), out JsonTypeInfo? state)
             ? (JsonTypeInfo<TState>)state
             : throw new ArgumentException(MissingTypeMessage(typeof(TState)));
         StateTypeInfo = (JsonTypeInfo<TState>)storageOptions.GetTypeInfo(typeof(TState));
-        List<JsonCommandType> commands = [];
+        List<JsonCommandType> commandTypes = [];
         foreach (PropertyInfo property in contextType.GetProperties(BindingFlags.Public | BindingFlags.Instance))
         {
             if (property.GetValue(context) is JsonTypeInfo { Type: { IsAbstract: false } type } && type.IsAssignableTo(typeof(ICommand<TState>)))
-                commands.Add(new JsonCommandType(property.Name, Encoding.UTF8.GetBytes(property.Name), storageOptions.GetTypeInfo(type)));
+                commandTypes.Add(new JsonCommandType(property.Name, Encoding.UTF8.GetBytes(property.Name), storageOptions.GetTypeInfo(type)));
         }
-        if (commands.Count == 0)
+        if (commandTypes.Count == 0)
         {
             throw new ArgumentException(
                 $"{ContextType.Name} has no command for {typeof(TState).Name}: add [JsonSerializable] to the context for each command type.");
         }
         (CommandTypes, CommandsByType) =
-            ([.. commands], commands.DistinctBy(static entry => entry.Info.Type).ToDictionary(static entry => entry.Info.Type));
-        JsonTypeInfo[] roots = [StateTypeInfo, .. commands.Select(static command => command.Info)];
-        JsonRoundTripValidator.ThrowIfMembersLost(roots);
-        JsonTypeInfo[] types = [.. JsonRoundTripValidator.ReachableTypes(roots).Select(static entry => entry.Info)];
-        defaultValueOmitter.IsDisabled = types.Any(
-            static owner => owner.Properties.Any(property => JsonRoundTripValidator.IsPopulatedInPlace(property, owner)
-            && owner.Options.TryGetTypeInfo(property.PropertyType, out JsonTypeInfo? propertyInfo) && propertyInfo.Kind == JsonTypeInfoKind.Object));
-        Schema = new ObjectSchemaBuilder(fullOptions, defaultValueOmitter).Build(
-            StateTypeInfo, commands.Select(static command => (command.Name, command.Info)));
-        SchemaBytes = Schema.Write();
-        bool hasConverters = types.Any(static info => info.Converter.GetType().Assembly != typeof(JsonConverter).Assembly
+            ([.. commandTypes], commandTypes.DistinctBy(static entry => entry.TypeInfo.Type).ToDictionary(static entry => entry.TypeInfo.Type));
+        JsonTypeInfo[] rootTypeInfos = [StateTypeInfo, .. commandTypes.Select(static command => command.TypeInfo)];
+        JsonRoundTripValidator.ThrowIfMembersLost(rootTypeInfos);
+        JsonTypeInfo[] reachableTypeInfos = [.. JsonRoundTripValidator.ReachableTypes(rootTypeInfos).Select(static entry => entry.Info)];
+        defaultValueOmitter.IsDisabled = reachableTypeInfos.Any(
+            static declaringTypeInfo => declaringTypeInfo.Properties.Any(
+                property => JsonRoundTripValidator.IsPopulatedInPlace(property, declaringTypeInfo)
+            && declaringTypeInfo.Options.TryGetTypeInfo(property.PropertyType, out JsonTypeInfo? propertyTypeInfo)
+            && propertyTypeInfo.Kind == JsonTypeInfoKind.Object));
+        Schema = new ObjectSchemaBuilder(optionsWithEmptyValues, defaultValueOmitter).Build(
+            StateTypeInfo, commandTypes.Select(static command => (command.Name, command.TypeInfo)));
+        SchemaBytes = Schema.Encode();
+        bool hasCustomConverters = reachableTypeInfos.Any(static info => info.Converter.GetType().Assembly != typeof(JsonConverter).Assembly
             || info.Properties.Any(static property => property.CustomConverter is not null));
-        string? initialStateWarning = CheckInitialStateRoundTrip(hasConverters);
+        string? initialStateWarning = CheckInitialStateRoundTrip(hasCustomConverters);
         SerializationWarnings = JsonRoundTripValidator.FindWarnings(StateTypeInfo) ?? initialStateWarning;
     }
 
@@ -94,7 +96,7 @@ internal sealed class ObjectJsonContract<TState>
             ? cached
             : Cache.GetOrAdd(contextType, new ObjectJsonContract<TState>(contextType));
 
-    public StateFingerprint Fingerprint(TState state) => new(state, LayoutOf);
+    public StateFingerprint ComputeFingerprint(TState state) => new(state, LayoutOf);
 
     public string MissingTypeMessage(Type type) =>
         $"{ContextType.Name} does not know {type.Name}: add [JsonSerializable(typeof({type.Name}))] to it.";
@@ -104,29 +106,30 @@ internal sealed class ObjectJsonContract<TState>
 
     // Round-trips a new state. Throws only for states that release 4ad1ca47 also rejected. Any other state must still open, because it may have
     // stored commands, so its problem is returned as a warning.
-    private string? CheckInitialStateRoundTrip(bool hasConverters)
+    private string? CheckInitialStateRoundTrip(bool hasCustomConverters)
     {
         TState initialState = new();
         bool throwsOnFailure = StateTypeInfo.CreateObject is not null;
-        StateFingerprint originalFingerprint, fullFingerprint, storedFingerprint;
+        StateFingerprint originalFingerprint, fingerprintWithEmptyValues, storedFingerprint;
         try
         {
-            (fullFingerprint, storedFingerprint, originalFingerprint) =
-                (FingerprintAfterRoundTrip(StateTypeInfoWithEmptyValues), FingerprintAfterRoundTrip(StateTypeInfo), Fingerprint(initialState));
+            (fingerprintWithEmptyValues, storedFingerprint, originalFingerprint) =
+                (FingerprintAfterRoundTrip(StateTypeInfoWithEmptyValues), FingerprintAfterRoundTrip(StateTypeInfo), ComputeFingerprint(initialState));
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
             string reason = JsonFailureLocator.Explain(initialState, StateTypeInfoWithEmptyValues, failure);
             return throwsOnFailure ? throw new ArgumentException(reason, failure) : reason;
         }
-        return throwsOnFailure && !hasConverters && originalFingerprint.FindLostComparers(fullFingerprint) is { } lostComparersMessage
+        return throwsOnFailure && !hasCustomConverters
+            && originalFingerprint.DescribeLostComparers(fingerprintWithEmptyValues) is { } lostComparersMessage
             ? throw new ArgumentException(lostComparersMessage)
             : originalFingerprint.DescribeRoundTripLoss(storedFingerprint);
 
         StateFingerprint FingerprintAfterRoundTrip(JsonTypeInfo<TState> info) =>
-            Fingerprint(JsonSerializer.Deserialize(JsonSerializer.SerializeToUtf8Bytes(initialState, info), info)!);
+            ComputeFingerprint(JsonSerializer.Deserialize(JsonSerializer.SerializeToUtf8Bytes(initialState, info), info)!);
     }
 }
 
 /// <summary>A command type, named after its property in the generated context.</summary>
-internal sealed record JsonCommandType(string Name, byte[] Utf8Name, JsonTypeInfo Info);
+internal sealed record JsonCommandType(string Name, byte[] Utf8Name, JsonTypeInfo TypeInfo);

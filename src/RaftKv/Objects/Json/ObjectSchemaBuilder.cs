@@ -17,10 +17,10 @@ internal sealed class ObjectSchemaBuilder(JsonSerializerOptions options, JsonDef
     private readonly Queue<(JsonShape Shape, JsonTypeInfo Info, Type[] Ancestors)> _shapesToPopulate = new();
     private int _shapeCount;
 
-    public ObjectSchema Build(JsonTypeInfo state, IEnumerable<(string Name, JsonTypeInfo Info)> commands)
+    public ObjectSchema Build(JsonTypeInfo stateTypeInfo, IEnumerable<(string Name, JsonTypeInfo Info)> commands)
     {
-        ObjectSchema schema = new() { Name = state.Type.Name, State = CreateShape(state.Type, state, []) };
-        schema.Commands.Members = commands.ToDictionary(static command => command.Name, command => CreateShape(command.Info.Type, state, []));
+        ObjectSchema schema = new() { Name = stateTypeInfo.Type.Name, State = CreateShape(stateTypeInfo.Type, stateTypeInfo, []) };
+        schema.Commands.Members = commands.ToDictionary(static command => command.Name, command => CreateShape(command.Info.Type, stateTypeInfo, []));
         while (_shapeCount < ShapesMax && _shapesToPopulate.TryDequeue(out (JsonShape Shape, JsonTypeInfo Info, Type[] Ancestors) pendingShape))
             PopulateShape(pendingShape.Shape, pendingShape.Info, [.. pendingShape.Ancestors, pendingShape.Info.Type]);
         return schema.ResolveRecursiveShapes();
@@ -32,57 +32,58 @@ internal sealed class ObjectSchemaBuilder(JsonSerializerOptions options, JsonDef
         Type type = Nullable.GetUnderlyingType(declaredType) ?? declaredType;
         JsonShape shape = new() { RejectsNull = type == declaredType && (type.IsPrimitive || type.IsEnum || type == typeof(decimal)) };
         if (type.IsEnum)
-            shape.Names = Enum.GetNames(type).ToDictionary(static name => name, name => EnumJson(type, name, converter));
-        else if (converter is not null || !declaringTypeInfo.Options.TryGetTypeInfo(type, out JsonTypeInfo? info))
+            shape.Names = Enum.GetNames(type).ToDictionary(static name => name, name => EnumValueToJson(type, name, converter));
+        else if (converter is not null || !declaringTypeInfo.Options.TryGetTypeInfo(type, out JsonTypeInfo? typeInfo))
             return shape;
-        else if (info.Kind == JsonTypeInfoKind.None)
+        else if (typeInfo.Kind == JsonTypeInfoKind.None)
             shape.Type = type.Namespace == nameof(System) ? type.Name : null;
         else if (Array.LastIndexOf(ancestors, type) is >= 0 and var ancestorIndex)
             shape.Up = ancestors.Length - ancestorIndex;
         else if (ancestors.Length < DepthMax)
-            _shapesToPopulate.Enqueue((shape, info, ancestors));
+            _shapesToPopulate.Enqueue((shape, typeInfo, ancestors));
         return shape;
     }
 
-    private void PopulateShape(JsonShape shape, JsonTypeInfo info, Type[] ancestors)
+    private void PopulateShape(JsonShape shape, JsonTypeInfo typeInfo, Type[] ancestors)
     {
-        if (info.Kind != JsonTypeInfoKind.Object)
+        if (typeInfo.Kind != JsonTypeInfoKind.Object)
         {
-            shape.Items = CreateShape(info.ElementType!, info, ancestors);
-            shape.Keys = info.KeyType is { } key ? CreateShape(key, info, ancestors) : null;
+            shape.Items = CreateShape(typeInfo.ElementType!, typeInfo, ancestors);
+            shape.Keys = typeInfo.KeyType is { } keyType ? CreateShape(keyType, typeInfo, ancestors) : null;
             return;
         }
         shape.Members = [];
-        foreach (JsonPropertyInfo property in info.Properties)
+        foreach (JsonPropertyInfo property in typeInfo.Properties)
         {
             shape.IsOpen |= property.IsExtensionData;
             if (!property.IsExtensionData)
-                shape.Members[property.Name] = DescribeMember(property, info, ancestors);
+                shape.Members[property.Name] = CreateMemberShape(property, typeInfo, ancestors);
         }
-        if (info.PolymorphismOptions is not { } polymorphism)
+        if (typeInfo.PolymorphismOptions is not { } polymorphism)
             return;
         (shape.Discriminator, shape.Derived) = (polymorphism.TypeDiscriminatorPropertyName, []);
         foreach (JsonDerivedType derived in polymorphism.DerivedTypes.Where(static derived => derived.TypeDiscriminator is not null))
-            shape.Derived[$"{derived.TypeDiscriminator}"] = CreateShape(derived.DerivedType, info, ancestors);
+            shape.Derived[$"{derived.TypeDiscriminator}"] = CreateShape(derived.DerivedType, typeInfo, ancestors);
     }
 
-    private JsonShape DescribeMember(JsonPropertyInfo property, JsonTypeInfo declaringTypeInfo, Type[] ancestors)
+    private JsonShape CreateMemberShape(JsonPropertyInfo property, JsonTypeInfo declaringTypeInfo, Type[] ancestors)
     {
-        if (!JsonRoundTripValidator.RoundTrips(property, declaringTypeInfo))
+        if (!JsonRoundTripValidator.SurvivesRoundTrip(property, declaringTypeInfo))
             return new JsonShape { IsComputed = true };
         JsonShape shape = CreateShape(property.PropertyType, declaringTypeInfo, ancestors, property.CustomConverter);
         shape.IsRequired = property.IsRequired;
-        if (defaultValueOmitter.Find(property) is not { } member
-            || ToJson(member.InitialValue, property.PropertyType, property.CustomConverter) is not { } json)
+        if (defaultValueOmitter.FindDefaults(property) is not { } propertyDefaults
+            || ToJson(propertyDefaults.InitialValue, property.PropertyType, property.CustomConverter) is not { } initialValueJson)
             return shape;
-        shape.Initial = json.Length <= InitialValueLengthMax ? json : null;
-        shape.Omitted = member.IsOmitted && !defaultValueOmitter.IsDisabled ? json : null;
-        shape.LostInitializer = member.IsResetWhenMissing ? json : null;
-        shape.WasOmittedByOptions = member.WasOmittedByOptions;
+        shape.Initial = initialValueJson.Length <= InitialValueLengthMax ? initialValueJson : null;
+        shape.Omitted = propertyDefaults.IsOmitted && !defaultValueOmitter.IsDisabled ? initialValueJson : null;
+        shape.LostInitializer = propertyDefaults.IsResetWhenMissing ? initialValueJson : null;
+        shape.WasOmittedByOptions = propertyDefaults.WasOmittedByOptions;
         return shape;
     }
 
-    private string EnumJson(Type type, string name, JsonConverter? converter) => ToJson(Enum.Parse(type, name), type, converter) ?? $"\"{name}\"";
+    private string EnumValueToJson(Type type, string name, JsonConverter? converter) =>
+        ToJson(Enum.Parse(type, name), type, converter) ?? $"\"{name}\"";
 
     private string? ToJson(object? value, Type type, JsonConverter? converter) => JsonDefaultValueOmitter.InvokeOrNull(() =>
     {

@@ -22,7 +22,7 @@ internal sealed class StateFingerprint
     {
         _layoutOf = layoutOf;
         FieldSummary root = _fieldSummaries[typeof(StateFingerprint)] = new FieldSummary(state.GetType().Name, 0);
-        Hash = root.HashSum = Visit(state, root, isReadOnlyView: false);
+        Hash = root.HashSum = HashObjectGraph(state, root, isReadOnlyView: false);
         _mutabilityBySeenObject.Clear();
         _mutabilityBySeenObject.TrimExcess();
     }
@@ -30,7 +30,7 @@ internal sealed class StateFingerprint
     public ulong Hash { get; }
 
     /// <summary>Describes the collections whose comparers the copy has lost, with the fix. Returns null if there are none.</summary>
-    public string? FindLostComparers(StateFingerprint copy) =>
+    public string? DescribeLostComparers(StateFingerprint copy) =>
         JoinMatchingPaths(
             copy, static (original, other) => other is not null && !original.Comparers.IsSubsetOf(other.Comparers)) is { Length: > 0 } paths
             ? $"A JSON round trip would lose the comparer of {paths}. Derive a collection class whose constructor passes the comparer."
@@ -41,7 +41,8 @@ internal sealed class StateFingerprint
     {
         if (Hash == copy.Hash)
             return null;
-        if (JoinMatchingPaths(copy, static (original, other) => original.IsShared && other?.IsShared != true) is { Length: > 0 } sharedPaths)
+        if (JoinMatchingPaths(copy, static (original, other) =>
+            original.HasSharedMutableObject && other?.HasSharedMutableObject != true) is { Length: > 0 } sharedPaths)
         {
             return $"A JSON round trip would duplicate an object that is referenced twice, once in {sharedPaths}. "
                 + "Replace one reference with the object's ID, or make the object an immutable record.";
@@ -50,12 +51,13 @@ internal sealed class StateFingerprint
         {
             if (original.Types.Except(other.Types).FirstOrDefault() is { } lostType && other.Types.Except(original.Types).Any())
             {
-                return $"{original.Path} holds a {JsonRoundTripValidator.NameOf(lostType)}, which JSON would deserialize as a "
-                    + $"{JsonRoundTripValidator.NameOf(other.Types.Except(original.Types).First())}. Declare the member with the type that it holds.";
+                return $"{original.Path} holds a {JsonRoundTripValidator.NameWithoutArity(lostType)}, which JSON would deserialize as a "
+                    + $"{JsonRoundTripValidator.NameWithoutArity(other.Types.Except(original.Types).First())}. "
+                    + "Declare the member with the type that it holds.";
             }
         }
         FieldSummary deepestDifference = FindDifferingFields(copy)[^1].Own;
-        return FindLostComparers(copy) ?? $"A JSON round trip would change the value of {deepestDifference.Path}. "
+        return DescribeLostComparers(copy) ?? $"A JSON round trip would change the value of {deepestDifference.Path}. "
             + (deepestDifference.Types.Any(JsonRoundTripValidator.IsStack)
                 ? "JSON reverses a stack: use a List<T>."
                 : "Store the value in a public property with get and set of an ordinary class, and check any converter, setter or "
@@ -80,7 +82,7 @@ internal sealed class StateFingerprint
         return Mix((uint)hash.ToHashCode(), (ulong)bytes.Length);
     }
 
-    private static ulong HashValue(object value) => value switch
+    private static ulong HashScalar(object value) => value switch
     {
         string text => HashBytes(MemoryMarshal.AsBytes(text.AsSpan())),
         long number => (ulong)number,
@@ -88,43 +90,44 @@ internal sealed class StateFingerprint
         decimal number => Mix((uint)number.GetHashCode(), number.Scale),
         DateTime time => Mix((ulong)time.Ticks, (ulong)time.Kind),
         DateTimeOffset time => Mix((ulong)time.Ticks, (ulong)time.Offset.Ticks),
-        JsonElement json => HashValue(json.ValueKind == JsonValueKind.Undefined ? "" : JsonNode.Parse(json.GetRawText())?.ToJsonString() ?? "null"),
-        JsonDocument json => HashValue(json.RootElement),
-        JsonNode json => HashValue(json.ToJsonString()),
-        Uri address => HashValue(address.OriginalString),
+        JsonElement json => HashScalar(json.ValueKind == JsonValueKind.Undefined ? "" : JsonNode.Parse(json.GetRawText())?.ToJsonString() ?? "null"),
+        JsonDocument json => HashScalar(json.RootElement),
+        JsonNode json => HashScalar(json.ToJsonString()),
+        Uri uri => HashScalar(uri.OriginalString),
         ValueType => (uint)value.GetHashCode(),
-        _ => HashValue(value.ToString() ?? ""),
+        _ => HashScalar(value.ToString() ?? ""),
     };
 
     // Returns the members that differ, from the outermost to the innermost.
     private (FieldSummary Own, FieldSummary Other)[] FindDifferingFields(StateFingerprint copy) =>
     [
-        .. _fieldSummaries.Where(node => copy._fieldSummaries.TryGetValue(node.Key, out FieldSummary? other) && other.HashSum != node.Value.HashSum)
-            .Select(node => (Own: node.Value, copy._fieldSummaries[node.Key])).OrderBy(static pair => pair.Own.Depth),
+        .. _fieldSummaries.Where(
+            entry => copy._fieldSummaries.TryGetValue(entry.Key, out FieldSummary? other) && other.HashSum != entry.Value.HashSum)
+            .Select(entry => (Own: entry.Value, copy._fieldSummaries[entry.Key])).OrderBy(static pair => pair.Own.Depth),
     ];
 
     private string JoinMatchingPaths(StateFingerprint copy, Func<FieldSummary, FieldSummary?, bool> predicate) => string.Join(", ", _fieldSummaries
-        .Where(node => predicate(node.Value, copy._fieldSummaries.GetValueOrDefault(node.Key))).Select(static node => node.Value.Path)
+        .Where(entry => predicate(entry.Value, copy._fieldSummaries.GetValueOrDefault(entry.Key))).Select(static entry => entry.Value.Path)
         .Distinct().Order(StringComparer.Ordinal));
 
-    private ulong Visit(object? value, FieldSummary summary, bool isReadOnlyView)
+    private ulong HashObjectGraph(object? value, FieldSummary summary, bool isReadOnlyView)
     {
         if (value is null)
             return 0;
         if (value is JsonNode or JsonDocument)
-            return HashValue(value);
+            return HashScalar(value);
         TypeLayout layout = summary.LastLayout is { } lastLayout && lastLayout.Type == value.GetType()
             ? lastLayout
             : summary.LastLayout = _layoutOf(value);
-        Type type = isReadOnlyView && layout.IsPlainCollection ? typeof(IEnumerable) : layout.Type;
+        Type type = isReadOnlyView && layout.IsPlainListOrArray ? typeof(IEnumerable) : layout.Type;
         if (type != summary.LastType)
             summary.Types.Add(summary.LastType = type);
         ulong hash = (uint)type.GetHashCode();
         if (layout.IsFrameworkValue || value is string or Enum)
-            return Mix(hash, HashValue(value));
+            return Mix(hash, HashScalar(value));
         if (layout.HasReferenceIdentity && value is not Array { Length: 0 } && IsSharedMutable(value, !isReadOnlyView))
         {
-            summary.IsShared = true;
+            summary.HasSharedMutableObject = true;
             return 1;
         }
         if (value is byte[] or ReadOnlyMemory<byte> or Memory<byte>)
@@ -134,25 +137,26 @@ internal sealed class StateFingerprint
         {
             ref FieldSummary? existingSummary = ref CollectionsMarshal.GetValueRefOrAddDefault(_fieldSummaries, accessor, out _);
             FieldSummary childSummary = existingSummary ??= new FieldSummary($"{summary.Path}.{accessor.Name}", summary.Depth + 1);
-            ulong fieldHash = Visit(accessor.Getter(value), childSummary, accessor.IsReadOnlyView);
+            ulong fieldHash = HashObjectGraph(accessor.Getter(value), childSummary, accessor.IsReadOnlyView);
             childSummary.HashSum += Mix(0, fieldHash);
             hash = Mix(hash, fieldHash);
         }
-        return layout.IsCollection && !layout.IsDefaultImmutableArray(value) ? Mix(hash, VisitItems((IEnumerable)value, layout, summary)) : hash;
+        return layout.IsCollection && !layout.IsDefaultImmutableArray(value) ? Mix(hash, HashItems((IEnumerable)value, layout, summary)) : hash;
     }
 
-    private ulong VisitItems(IEnumerable items, TypeLayout layout, FieldSummary summary)
+    private ulong HashItems(IEnumerable items, TypeLayout layout, FieldSummary summary)
     {
         ulong hash = 0;
         if (items is IDictionary map)
         {
             for (IDictionaryEnumerator entry = map.GetEnumerator(); entry.MoveNext();)
-                AddItemHash(Mix(Visit(entry.Key, summary, isReadOnlyView: false), Visit(entry.Value, summary, layout.HasReadOnlyItems)));
+                AddItemHash(
+                    Mix(HashObjectGraph(entry.Key, summary, isReadOnlyView: false), HashObjectGraph(entry.Value, summary, layout.HasReadOnlyItems)));
         }
         else
         {
             foreach (object? item in items)
-                AddItemHash(Visit(item, summary, layout.HasReadOnlyItems));
+                AddItemHash(HashObjectGraph(item, summary, layout.HasReadOnlyItems));
         }
         if (layout.ComparerIdentityOf(items) is not { } comparer)
             return hash;
@@ -162,11 +166,11 @@ internal sealed class StateFingerprint
         void AddItemHash(ulong itemHash) => hash = layout.IsUnordered ? hash + Mix(0, itemHash) : Mix(hash, itemHash);
     }
 
-    private bool IsSharedMutable(object value, bool mayChange)
+    private bool IsSharedMutable(object value, bool isMutableReference)
     {
-        ref bool mayChangeElsewhere = ref CollectionsMarshal.GetValueRefOrAddDefault(_mutabilityBySeenObject, value, out bool wasSeen);
-        mayChangeElsewhere |= mayChange;
-        return wasSeen && mayChangeElsewhere;
+        ref bool hasMutableReference = ref CollectionsMarshal.GetValueRefOrAddDefault(_mutabilityBySeenObject, value, out bool wasSeen);
+        hasMutableReference |= isMutableReference;
+        return wasSeen && hasMutableReference;
     }
 
     /// <summary>Aggregates all values of one field. The path is the first one by which the field was reached.</summary>
@@ -178,7 +182,7 @@ internal sealed class StateFingerprint
 
         public ulong HashSum { get; set; }
 
-        public bool IsShared { get; set; }
+        public bool HasSharedMutableObject { get; set; }
 
         public HashSet<Type> Types { get; } = [];
 

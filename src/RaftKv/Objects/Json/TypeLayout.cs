@@ -23,26 +23,27 @@ internal sealed class TypeLayout
 
     [DynamicDependency("Comparer", typeof(Dictionary<,>)), DynamicDependency("Comparer", typeof(ConcurrentDictionary<,>))]
     [DynamicDependency("Comparer", typeof(HashSet<>))]
-    public TypeLayout(object sample, JsonSerializerOptions options)
+    public TypeLayout(object sampleInstance, JsonSerializerOptions options)
     {
-        Type type = Type = sample.GetType();
+        Type type = Type = sampleInstance.GetType();
         Type? collectionBaseType = FindCollectionBaseType(type);
         // .NET types are hashed by value. They may cache computed results in fields, so the fields of equal values could differ.
         IsFrameworkValue = collectionBaseType is null && !type.IsGenericType && type.Namespace?.Split('.')[0] == nameof(System)
-            && (type.IsValueType || sample.ToString() != type.ToString());
-        FieldInfo[] fields = IsFrameworkValue ? [] : [.. JsonRoundTripValidator.StoredFields(type, collectionBaseType)];
+            && (type.IsValueType || sampleInstance.ToString() != type.ToString());
+        FieldInfo[] fields = IsFrameworkValue ? [] : [.. JsonRoundTripValidator.GetNonIgnoredFields(type, collectionBaseType)];
         bool isImmutable = collectionBaseType is null
             ? type.IsValueType || IsFrameworkValue || (fields.All(static field => field.IsInitOnly) && HasValueEquality(type))
             : collectionBaseType.Namespace is "System.Collections.Immutable" or "System.Collections.Frozen";
-        HasReferenceIdentity = !isImmutable || sample is System.Text.Json.Nodes.JsonNode;
+        HasReferenceIdentity = !isImmutable || sampleInstance is System.Text.Json.Nodes.JsonNode;
         Fields = [.. fields.Select(
             field =>
                 new FieldAccessor(JsonRoundTripValidator.PropertyNameOf(field.Name), field.GetValue, IsReadOnlyType(field.FieldType, isImmutable)))];
         if (!RuntimeFeature.IsDynamicCodeSupported && !IsFrameworkValue && options.TryGetTypeInfo(type, out JsonTypeInfo? info))
         {
             Fields = [.. Fields, .. info.Properties.Where(
-                property => JsonRoundTripValidator.RoundTrips(property, info) && !Fields.Any(accessor => accessor.Name == NameOf(property)))
-                .Select(property => new FieldAccessor(NameOf(property), property.Get!, IsReadOnlyType(property.PropertyType, isImmutable)))];
+                property =>
+                    JsonRoundTripValidator.SurvivesRoundTrip(property, info) && !Fields.Any(accessor => accessor.Name == ClrMemberNameOf(property)))
+                .Select(property => new FieldAccessor(ClrMemberNameOf(property), property.Get!, IsReadOnlyType(property.PropertyType, isImmutable)))];
             HasReferenceIdentity &= fields.Length > 0 || collectionBaseType is not null || !HasValueEquality(type);
         }
         if (collectionBaseType is null)
@@ -50,7 +51,7 @@ internal sealed class TypeLayout
         (IsCollection, IsUnordered) = (true, UnorderedCollectionNames.Contains(collectionBaseType.Name));
         HasReadOnlyItems = (collectionBaseType.GetElementType() ?? collectionBaseType.GenericTypeArguments.LastOrDefault()) is { } itemType
             && IsReadOnlyType(itemType, false);
-        IsPlainCollection = collectionBaseType == type && (type.IsArray || type.Name.StartsWith('<') || (type.IsGenericType
+        IsPlainListOrArray = collectionBaseType == type && (type.IsArray || type.Name.StartsWith('<') || (type.IsGenericType
             && type.GetGenericTypeDefinition() is var definition
             && (definition == typeof(List<>) || definition == typeof(ImmutableArray<>) || definition == typeof(ImmutableList<>))));
         _isImmutableArray = type.IsGenericType && type.GetGenericTypeDefinition() == typeof(ImmutableArray<>);
@@ -72,7 +73,7 @@ internal sealed class TypeLayout
     public bool IsUnordered { get; }
 
     /// <summary>Whether the type is indistinguishable from any other list when it is accessed through a read-only interface.</summary>
-    public bool IsPlainCollection { get; }
+    public bool IsPlainListOrArray { get; }
 
     public bool HasReadOnlyItems { get; }
 
@@ -88,7 +89,7 @@ internal sealed class TypeLayout
         return type;
     }
 
-    public static string NameOf(JsonPropertyInfo property) => (property.AttributeProvider as MemberInfo)?.Name ?? property.Name;
+    public static string ClrMemberNameOf(JsonPropertyInfo property) => (property.AttributeProvider as MemberInfo)?.Name ?? property.Name;
 
     /// <summary>Whether the collection is a default <see cref="ImmutableArray{T}"/>, which cannot be enumerated.</summary>
     public bool IsDefaultImmutableArray(object instance) => _isImmutableArray && instance.Equals(RuntimeHelpers.GetUninitializedObject(Type));

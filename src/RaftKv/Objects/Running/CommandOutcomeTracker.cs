@@ -8,11 +8,11 @@ namespace RaftKv.Objects;
 /// Replicas may disagree about whether a command throws. Any replica may record its outcomes, and the first record wins. A command has failed if it
 /// has a <see cref="CommandFailureRecord"/>. It has succeeded if it has no such record and the <see cref="CommandOutcomeWatermark"/> covers it.
 /// </remarks>
-internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLayout keys, ReplicaRoster roster, Action wake)
+internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLayout keyLayout, ReplicaRoster roster, Action wakeRunner)
 {
-    private const int RecordsPerWrite = 64;
-    private const int RecordBytesMax = 192;
-    private const int IndexBytesMax = 3;
+    private const int FailureRecordsPerWriteMax = 64;
+    private const int FailureRecordBytesMax = 192;
+    private const int CommandIndexBytesMax = 3;
     private const int PriorityRecorderMissesMax = 5;
 
     // How long to let a replica with Declaration.IsPriorityRecorder record first. A replica that repeatedly misses this window gets no more head
@@ -20,13 +20,13 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
     private static readonly TimeSpan PriorityRecorderDelay = TimeSpan.FromMilliseconds(200);
 
     private readonly ThrottledBackgroundJob _recordOutcomesJob = new(
-        host, keys.Name, "store the outcomes of commands", TimeSpan.FromSeconds(1), wake);
+        host, keyLayout.ObjectName, "store the outcomes of commands", TimeSpan.FromSeconds(1), wakeRunner);
 
     // The state excludes the commands in both sets. _recordedFailures have a failure record. _localFailures threw on this replica and have no record
     // yet.
     private readonly HashSet<CommandPosition> _recordedFailures = [];
     private readonly HashSet<CommandPosition> _localFailures = [];
-    private KeyValue? _lastEntry;
+    private KeyValue? _lastAppliedEntry;
     private long _awaitedRevision;
     private long _lastWriteRevision;
     private PeerReplicaInfo? _priorityRecorder;
@@ -36,7 +36,7 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
     public long RecordedUpToRevision { get; private set; }
 
     /// <summary>The revision of the last entry with commands or a migration that the state includes; 0 for none.</summary>
-    public long LastAppliedEntryRevision => _lastEntry?.ModRevision ?? 0;
+    public long LastAppliedEntryRevision => _lastAppliedEntry?.ModRevision ?? 0;
 
     /// <summary>
     /// Whether this replica has outcomes to record. It leaves successes to other replicas unless one of its own callers depends on them.
@@ -57,8 +57,8 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
     {
         _recordedFailures.Clear();
         _localFailures.Clear();
-        (RecordedUpToRevision, _lastEntry, _awaitedRevision, _lastWriteRevision) = (0, null, 0, 0);
-        MergeRecordedOutcomes(changes, changes.Header?.CheckpointRevision ?? 0, appliedRevision: 0);
+        (RecordedUpToRevision, _lastAppliedEntry, _awaitedRevision, _lastWriteRevision) = (0, null, 0, 0);
+        MergeRecordedOutcomes(changes, changes.SnapshotHeader?.CheckpointRevision ?? 0, appliedRevision: 0);
     }
 
     /// <summary>Discards the outcomes up to a snapshot's revision, because the snapshot makes them final.</summary>
@@ -81,7 +81,7 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
             if (position.Revision > snapshotRevision && _recordedFailures.Add(position) && !_localFailures.Remove(position)
                 && position.Revision <= appliedRevision)
             {
-                ObjectLogMessages.Overruled(host.Logger, keys.Name, position.ToString());
+                ObjectLogMessages.Overruled(host.Logger, keyLayout.ObjectName, position.ToString());
                 return true;
             }
         }
@@ -90,14 +90,14 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
     }
 
     /// <summary>Called before the replica applies the commands or the migration of an entry.</summary>
-    public void BeginEntry(KeyValue entry) => _lastEntry = entry;
+    public void BeginEntry(KeyValue entry) => _lastAppliedEntry = entry;
 
-    public bool HasFailed(CommandPosition position) => _recordedFailures.Count > 0 && _recordedFailures.Contains(position);
+    public bool HasRecordedFailure(CommandPosition position) => _recordedFailures.Count > 0 && _recordedFailures.Contains(position);
 
     /// <summary>Excludes a command of the current entry that threw on this replica and has no failure record.</summary>
     /// <returns>False if the command cannot be excluded, because its caller may have seen it succeed.</returns>
     public bool TryMarkFailedLocally(CommandPosition position) =>
-        position.Revision > RecordedUpToRevision && !keys.SkipsOutcomeRecord(_lastEntry!.Key.Span) && _localFailures.Add(position);
+        position.Revision > RecordedUpToRevision && !keyLayout.SkipsOutcomeRecord(_lastAppliedEntry!.Key.Span) && _localFailures.Add(position);
 
     /// <summary>Records this replica's outcomes, if that is due.</summary>
     /// <param name="appliedRevision">The revision that the state reflects.</param>
@@ -112,22 +112,24 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
         // While another replica has a head start, settle only up to the checkpoint. If that replica is stalled, it resumes from the checkpoint, and
         // would stall again on later settled commands.
         long upToRevision = defersToPriorityRecorder && checkpointRevision > RecordedUpToRevision ? checkpointRevision : appliedRevision;
-        List<Operation> puts = [];
-        long bytesLeft = host.PayloadBytesMax - (2 * RecordBytesMax);
-        foreach (IGrouping<long, CommandPosition> entry in _localFailures.GroupBy(static position => position.Revision)
-            .OrderBy(static entry => entry.Key))
+        List<Operation> failureRecordPuts = [];
+        long bytesLeft = host.PayloadBytesMax - (2 * FailureRecordBytesMax);
+        foreach (IGrouping<long, CommandPosition> entryFailures in _localFailures.GroupBy(static position => position.Revision)
+            .OrderBy(static entryFailures => entryFailures.Key))
         {
-            bytesLeft -= RecordBytesMax + (IndexBytesMax * entry.Count());
-            if (entry.Key <= upToRevision && puts.Count < RecordsPerWrite && (bytesLeft > 0 || puts.Count == 0))
-                puts.Add(CommandFailureRecord.CreatePut(host, keys, entry.Key, [.. entry.Select(static position => position.Index)]));
+            bytesLeft -= FailureRecordBytesMax + (CommandIndexBytesMax * entryFailures.Count());
+            if (entryFailures.Key <= upToRevision && failureRecordPuts.Count < FailureRecordsPerWriteMax
+                && (bytesLeft > 0 || failureRecordPuts.Count == 0))
+                failureRecordPuts.Add(
+                    CommandFailureRecord.CreatePut(host, keyLayout, entryFailures.Key, [.. entryFailures.Select(static position => position.Index)]));
             else
-                upToRevision = Math.Min(upToRevision, entry.Key - 1);
+                upToRevision = Math.Min(upToRevision, entryFailures.Key - 1);
         }
-        Compare noNewerOutcomes = Compare.ModRevision(keys.OutcomeKeysFrom(RecordedUpToRevision + 1)).Less(appliedRevision + 1);
+        Compare noNewerOutcomesCondition = Compare.ModRevision(keyLayout.OutcomeKeysFrom(RecordedUpToRevision + 1)).Less(appliedRevision + 1);
         // Guards against a diverged store. A member that missed a write has different revisions, and would record outcomes for the wrong commands.
-        Compare entryMatches = Compare.ModRevision(KeyRange.Single(_lastEntry!.Key)).Equal(LastAppliedEntryRevision);
-        Transaction transaction = Transaction.When(entryMatches, noNewerOutcomes).Then(
-            [.. puts, CommandOutcomeWatermark.CreatePut(keys, upToRevision)]);
+        Compare lastEntryCondition = Compare.ModRevision(KeyRange.Single(_lastAppliedEntry!.Key)).Equal(LastAppliedEntryRevision);
+        Transaction transaction = Transaction.When(lastEntryCondition, noNewerOutcomesCondition).Then(
+            [.. failureRecordPuts, CommandOutcomeWatermark.CreatePut(keyLayout, upToRevision)]);
         _recordOutcomesJob.Start(() => RecordAsync(transaction, defersToPriorityRecorder));
     }
 

@@ -8,7 +8,7 @@ namespace RaftKv.Objects;
 /// Writes the commands of one replica to the store in call order. One write is in flight at a time, and batches the commands that arrived during the
 /// previous one. The store applies each write once, even if it is retried.
 /// </summary>
-internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, ObjectKeyLayout keys, ReplicaRoster roster)
+internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, ObjectKeyLayout keyLayout, ReplicaRoster roster)
 {
     private const int EntryBytesTarget = 128 * 1024;
     private const int LengthPrefixBytesMax = 4;
@@ -28,45 +28,45 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
     private int _pendingCallCount;
     private long _pendingBytes;
     private SentEntry? _applyingEntry;
-    private bool _isSending;
-    private bool _isStarted;
+    private bool _isSendLoopRunning;
+    private bool _isSendingEnabled;
     private RaftKvException? _stopReason;
 
     /// <summary>Whether any call is pending.</summary>
     public bool HasPendingCalls => Volatile.Read(ref _pendingCallCount) > 0;
 
     /// <summary>Queues a call, or fails it immediately if the sender is stopped or full.</summary>
-    public void Add(PendingObjectCall<TState> call)
+    public void EnqueueCall(PendingObjectCall<TState> call)
     {
         call.StartedAt = host.Node.Time.GetTimestamp();
-        RaftKvException? refusal;
+        RaftKvException? rejectionError;
         lock (_lock)
         {
-            refusal = _stopReason ?? (_pendingCallCount < PendingCallsMax && _pendingBytes < PendingBytesMax ? null : BusyError());
-            if (refusal is null)
+            rejectionError = _stopReason ?? (_pendingCallCount < PendingCallsMax && _pendingBytes < PendingBytesMax ? null : BusyError());
+            if (rejectionError is null)
             {
                 _queuedCalls.Enqueue(call);
-                AdjustCounts(call, 1);
+                AdjustPendingTotals(call, 1);
             }
         }
-        if (refusal is null)
-            Send();
+        if (rejectionError is null)
+            StartSendLoopIfIdle();
         else
-            call.CompleteWith(CopyError(refusal, WriteOutcome.NotApplied));
+            call.CompleteWith(CopyError(rejectionError, WriteOutcome.NotApplied));
     }
 
     /// <summary>Writes a migration, ahead of the calls that wait for <see cref="StartSending"/>.</summary>
-    public async Task MigrateAsync(int version)
+    public async Task MigrateAsync(int targetVersion)
     {
-        PendingObjectCall<TState, bool> call = new(null, static (_, _) => true, TaskCreationOptions.None) { MigrationTargetVersion = version };
+        PendingObjectCall<TState, bool> call = new(null, static (_, _) => true, TaskCreationOptions.None) { MigrationTargetVersion = targetVersion };
         SentEntry sentEntry;
         lock (_lock)
         {
             if (_stopReason is not null)
                 throw CopyError(_stopReason, WriteOutcome.NotApplied);
-            sentEntry = _sentEntries[++_lastEntryId] = new SentEntry(_lastEntryId, [AdjustCounts(call, 1)]);
+            sentEntry = _sentEntries[++_lastEntryId] = new SentEntry(_lastEntryId, [AdjustPendingTotals(call, 1)]);
         }
-        await WriteAsync(sentEntry).InPlace();
+        await AppendOrFailEntryAsync(sentEntry).InPlace();
         await call.Task.InPlace();
     }
 
@@ -74,46 +74,46 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
     public void AcceptCallsAgain()
     {
         lock (_lock)
-            (_isStarted, _stopReason) = (false, null);
+            (_isSendingEnabled, _stopReason) = (false, null);
     }
 
     /// <summary>Keeps new calls in the queue until <see cref="StartSending"/>.</summary>
     public void PauseSending()
     {
         lock (_lock)
-            _isStarted = false;
+            _isSendingEnabled = false;
     }
 
     /// <summary>Starts sending. Call it once the replica follows the store, so that the replica sees every entry that is sent.</summary>
     public void StartSending()
     {
         lock (_lock)
-            (_isStarted, _stopReason) = (true, null);
-        Send();
+            (_isSendingEnabled, _stopReason) = (true, null);
+        StartSendLoopIfIdle();
     }
 
     /// <summary>
     /// Marks the entry that is being applied, so that its calls do not time out meanwhile. Returns those calls, or null if it has none on this
     /// replica.
     /// </summary>
-    /// <param name="id">The entry's ID, or null when the replica has finished applying.</param>
-    public List<PendingObjectCall<TState>>? MarkApplying(long? id)
+    /// <param name="entryId">The entry's ID, or null when the replica has finished applying.</param>
+    public List<PendingObjectCall<TState>>? MarkApplying(long? entryId)
     {
         lock (_lock)
-            return (_applyingEntry = id is null ? null : _sentEntries.GetValueOrDefault(id.Value))?.Calls;
+            return (_applyingEntry = entryId is null ? null : _sentEntries.GetValueOrDefault(entryId.Value))?.Calls;
     }
 
     /// <summary>
     /// Removes and returns an entry's calls, for the caller to complete. Returns null if another replica sent the entry or the calls have failed.
     /// </summary>
-    public List<PendingObjectCall<TState>>? TakeCalls(long id)
+    public List<PendingObjectCall<TState>>? TakeCalls(long entryId)
     {
         lock (_lock)
         {
-            if (!_sentEntries.Remove(id, out SentEntry? sentEntry))
+            if (!_sentEntries.Remove(entryId, out SentEntry? sentEntry))
                 return null;
             foreach (PendingObjectCall<TState> call in sentEntry.Calls)
-                AdjustCounts(call, -1);
+                AdjustPendingTotals(call, -1);
             return sentEntry.Calls;
         }
     }
@@ -136,7 +136,7 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
         lock (_lock)
         {
             while (_queuedCalls.TryPeek(out PendingObjectCall<TState>? call) && HasTimedOut(call.StartedAt))
-                unsentCalls.Add(AdjustCounts(_queuedCalls.Dequeue(), -1));
+                unsentCalls.Add(AdjustPendingTotals(_queuedCalls.Dequeue(), -1));
             _applyingEntry?.WrittenAt = host.Node.Time.GetTimestamp();
             _applyingEntry?.Calls.ForEach(call => call.StartedAt = host.Node.Time.GetTimestamp());
             overdueCalls = [.. _sentEntries.Values.SelectMany(static sentEntry => sentEntry.Calls).Where(IsOverdue)];
@@ -144,14 +144,14 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
                 .Select(static sentEntry => sentEntry.Key)];
         }
         unsentCalls.ForEach(call => call.CompleteWith(createError()));
-        foreach (long id in unappliedEntryIds)
+        foreach (long entryId in unappliedEntryIds)
         {
-            string message = $"The command is stored, but this replica of '{keys.Name}' did not learn in time whether it succeeded.";
-            FailEntry(id, new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
+            string message = $"The command is stored, but this replica of '{keyLayout.ObjectName}' did not learn in time whether it succeeded.";
+            FailEntry(entryId, new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
         }
         foreach (PendingObjectCall<TState> call in overdueCalls)
         {
-            string message = $"The deadline passed; the command for '{keys.Name}' may still take effect.";
+            string message = $"The deadline passed; the command for '{keyLayout.ObjectName}' may still take effect.";
             call.CompleteWith(new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
         }
     }
@@ -165,35 +165,35 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
         {
             _stopReason = reason;
             while (_queuedCalls.TryDequeue(out PendingObjectCall<TState>? call))
-                unsentCalls.Add(AdjustCounts(call, -1));
+                unsentCalls.Add(AdjustPendingTotals(call, -1));
             sentEntryIds = [.. _sentEntries.Keys];
         }
         unsentCalls.ForEach(call => call.CompleteWith(CopyError(reason, WriteOutcome.NotApplied)));
         // The outcome is unknown even for a stored command, because it may still throw or be skipped.
-        foreach (long id in sentEntryIds)
-            FailEntry(id, CopyError(reason, WriteOutcome.Unknown));
+        foreach (long entryId in sentEntryIds)
+            FailEntry(entryId, CopyError(reason, WriteOutcome.Unknown));
     }
 
     /// <summary>Copies an exception for one caller, so that callers do not share a stack trace.</summary>
     public static RaftKvException CopyError(RaftKvException reason, WriteOutcome outcome) =>
         new(reason.Message, outcome, reason.LeaderHint, reason.InnerException) { Error = reason.Error };
 
-    private void Send()
+    private void StartSendLoopIfIdle()
     {
         lock (_lock)
         {
-            if (_isSending || !_isStarted)
+            if (_isSendLoopRunning || !_isSendingEnabled)
                 return;
-            _isSending = true;
+            _isSendLoopRunning = true;
         }
-        _ = SendAsync();
+        _ = RunSendLoopAsync();
     }
 
-    private async Task SendAsync()
+    private async Task RunSendLoopAsync()
     {
         while (TakeNextBatch() is { } sentEntry)
         {
-            await WriteAsync(sentEntry).InPlace();
+            await AppendOrFailEntryAsync(sentEntry).InPlace();
             // Calls that have already waited stay in the queue while there is no leader, so that they time out as not applied.
             while (HasPendingCalls && host.Node is { Leader: null, Status.StopReason: null })
             {
@@ -204,21 +204,22 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
         }
     }
 
-    private async ValueTask WriteAsync(SentEntry sentEntry)
+    private async ValueTask AppendOrFailEntryAsync(SentEntry sentEntry)
     {
         try
         {
             await AppendAsync(sentEntry).InPlace();
         }
-        catch (RaftKvException unexpected) when (unexpected.Error is RaftKvError.Unspecified or RaftKvError.LeaseNotFound or RaftKvError.KeyNotFound)
+        catch (RaftKvException unexpectedError)
+            when (unexpectedError.Error is RaftKvError.Unspecified or RaftKvError.LeaseNotFound or RaftKvError.KeyNotFound)
         {
             // Only a member with a diverged store rejects this write with such an error. The other members may have applied it.
-            FailEntry(sentEntry.Id, CopyError(unexpected, WriteOutcome.Unknown));
+            FailEntry(sentEntry.Id, CopyError(unexpectedError, WriteOutcome.Unknown));
         }
-        catch (RaftKvException responseLost) when (responseLost.Outcome == WriteOutcome.Applied)
+        catch (RaftKvException responseLostError) when (responseLostError.Outcome == WriteOutcome.Applied)
         {
             // Report an unknown outcome: the transaction has run, but its condition may have been false.
-            FailEntry(sentEntry.Id, CopyError(responseLost, WriteOutcome.Unknown));
+            FailEntry(sentEntry.Id, CopyError(responseLostError, WriteOutcome.Unknown));
         }
         catch (Exception failure)
         {
@@ -230,29 +231,29 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
     private async ValueTask AppendAsync(SentEntry sentEntry)
     {
         // All attempts use one key. If this member's store has diverged, an attempt may fail here although the other members have applied it.
-        byte[] key = keys.EntryKey(host.Signal.Revision, sentEntry.Id);
+        byte[] key = keyLayout.EntryKey(host.RevisionSignal.Revision, sentEntry.Id);
         for (int attempt = 0; attempt < AttemptsMax; attempt++)
         {
-            ReplicaRosterView view = roster.CurrentView;
-            if (view.HasOtherBuilds)
+            ReplicaRosterView rosterView = roster.CurrentView;
+            if (rosterView.HasOtherBuilds)
                 await new ReadThreadAwaitable(host.Node, default);
-            if (BuildEntry(sentEntry, view) is not { } entry)
+            if (BuildEntry(sentEntry, rosterView) is not { } entry)
                 return;
             lock (_lock)
                 sentEntry.Key = key;
-            ReadOnlyMemory<byte> value = entry.Write(key, !host.KeepsOldValues);
+            ReadOnlyMemory<byte> value = entry.Encode(key, !host.KeepsOldValues);
             // The snapshot of a checkpoint replaces the commands before it.
             using ReservedSpaceAccessScope? reserveScope =
                 entry is { IsCheckpoint: true, PreviousCheckpointRevision: > ObjectLogEntry.HashRequestMarker
                     or ObjectLogEntry.SnapshotRequestMarker }
                     ? new(ReservedSpaceAccessReason.CleanupStep)
                     : null;
-            Compare keyIsAbsent = Compare.Version(KeyRange.Single(key)).Equal(0);
+            Compare keyAbsentCondition = Compare.Version(KeyRange.Single(key)).Equal(0);
             Transaction guardedTransaction = value.Length > host.PayloadBytesMax - DeclarationConditionBytesMax
-                ? Transaction.When(keyIsAbsent)
-                : Transaction.When(keyIsAbsent, Compare.ModRevision(keys.DeclarationKeys).Less(view.Revision + 1));
+                ? Transaction.When(keyAbsentCondition)
+                : Transaction.When(keyAbsentCondition, Compare.ModRevision(keyLayout.DeclarationKeys).Less(rosterView.Revision + 1));
             if (!(await host.TransactAsync(
-                guardedTransaction.Then(Operation.Put(key, value), Operation.Put(keys.EntryCounterKey.Start, default))).InPlace())
+                guardedTransaction.Then(Operation.Put(key, value), Operation.Put(keyLayout.EntryCounterKey.Start, default))).InPlace())
                 .Succeeded)
             {
                 await new ReadThreadAwaitable(host.Node, default);
@@ -267,32 +268,32 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
     }
 
     // Fails the calls that a running replica could not read, and builds an entry from the rest. Returns null if no call remains.
-    private ObjectLogEntry? BuildEntry(SentEntry sentEntry, ReplicaRosterView view)
+    private ObjectLogEntry? BuildEntry(SentEntry sentEntry, ReplicaRosterView rosterView)
     {
         PendingObjectCall<TState>[] calls;
         lock (_lock)
             calls = _sentEntries.ContainsKey(sentEntry.Id) ? [.. sentEntry.Calls] : [];
-        Dictionary<PendingObjectCall<TState>, string> refusalReasonsByCall = [];
-        foreach (PendingObjectCall<TState> call in view.HasOtherBuilds ? calls : [])
+        Dictionary<PendingObjectCall<TState>, string> rejectionReasonsByCall = [];
+        foreach (PendingObjectCall<TState> call in rosterView.HasOtherBuilds ? calls : [])
         {
             if ((call.SerializedCommand is { } command
-                ? roster.FindIncompatibility(view, command)
-                : roster.FindIncompatibility(view, call.MigrationTargetVersion)) is { } reason)
-                refusalReasonsByCall[call] = reason;
+                ? roster.FindIncompatibility(rosterView, command)
+                : roster.FindIncompatibility(rosterView, call.MigrationTargetVersion)) is { } reason)
+                rejectionReasonsByCall[call] = reason;
         }
-        if (refusalReasonsByCall.Count > 0)
+        if (rejectionReasonsByCall.Count > 0)
         {
             lock (_lock)
             {
                 if (!_sentEntries.ContainsKey(sentEntry.Id))
                     return null;
-                sentEntry.Calls.RemoveAll(refusalReasonsByCall.ContainsKey);
-                foreach (PendingObjectCall<TState> call in refusalReasonsByCall.Keys)
-                    AdjustCounts(call, -1);
+                sentEntry.Calls.RemoveAll(rejectionReasonsByCall.ContainsKey);
+                foreach (PendingObjectCall<TState> call in rejectionReasonsByCall.Keys)
+                    AdjustPendingTotals(call, -1);
                 if ((calls = [.. sentEntry.Calls]).Length == 0)
                     _sentEntries.Remove(sentEntry.Id);
             }
-            foreach ((PendingObjectCall<TState> call, string reason) in refusalReasonsByCall)
+            foreach ((PendingObjectCall<TState> call, string reason) in rejectionReasonsByCall)
                 call.CompleteWith(new RaftKvException(reason, WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotActive });
         }
         return calls switch
@@ -308,18 +309,18 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
         };
     }
 
-    // Takes the next batch of commands, or a single checkpoint. If the queue is empty, clears _isSending and returns null.
+    // Takes the next batch of commands, or a single checkpoint. If the queue is empty, clears _isSendLoopRunning and returns null.
     private SentEntry? TakeNextBatch()
     {
         lock (_lock)
         {
             List<PendingObjectCall<TState>> calls = [];
             long bytesLeft = Math.Min(EntryBytesTarget, host.PayloadBytesMax - DeclarationConditionBytesMax);
-            while (_isStarted && _queuedCalls.TryPeek(out PendingObjectCall<TState>? call))
+            while (_isSendingEnabled && _queuedCalls.TryPeek(out PendingObjectCall<TState>? call))
             {
                 if (call.IsCompleted)
                 {
-                    AdjustCounts(_queuedCalls.Dequeue(), -1);
+                    AdjustPendingTotals(_queuedCalls.Dequeue(), -1);
                     continue;
                 }
                 bytesLeft -= call.SerializedCommand is { } command ? command.Length + LengthPrefixBytesMax : int.MaxValue;
@@ -327,18 +328,18 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
                     break;
                 calls.Add(_queuedCalls.Dequeue());
             }
-            _isSending = calls.Count > 0;
-            return _isSending ? _sentEntries[++_lastEntryId] = new SentEntry(_lastEntryId, calls) : null;
+            _isSendLoopRunning = calls.Count > 0;
+            return _isSendLoopRunning ? _sentEntries[++_lastEntryId] = new SentEntry(_lastEntryId, calls) : null;
         }
     }
 
-    private void FailEntry(long id, Exception failure)
+    private void FailEntry(long entryId, Exception failure)
     {
-        foreach (PendingObjectCall<TState> call in TakeCalls(id) ?? [])
+        foreach (PendingObjectCall<TState> call in TakeCalls(entryId) ?? [])
             call.CompleteWith(failure is RaftKvException error ? CopyError(error, error.Outcome) : failure);
     }
 
-    private PendingObjectCall<TState> AdjustCounts(PendingObjectCall<TState> call, int sign)
+    private PendingObjectCall<TState> AdjustPendingTotals(PendingObjectCall<TState> call, int sign)
     {
         (_pendingCallCount, _pendingBytes) = (_pendingCallCount + sign, _pendingBytes + (sign * (call.SerializedCommand?.Length ?? 0)));
         return call;
@@ -351,12 +352,12 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
         call is { SerializedCommand: not null, IsCompleted: false } && host.Node.Time.GetElapsedTime(call.StartedAt) > host.RequestTimeout * 1.05;
 
     private RaftKvException BusyError() =>
-        new($"Too many commands are waiting for the replicated object '{keys.Name}'; try again.",
+        new($"Too many commands are waiting for the replicated object '{keyLayout.ObjectName}'; try again.",
             WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
 
-    private sealed class SentEntry(long id, List<PendingObjectCall<TState>> calls)
+    private sealed class SentEntry(long entryId, List<PendingObjectCall<TState>> calls)
     {
-        public long Id => id;
+        public long Id => entryId;
 
         public List<PendingObjectCall<TState>> Calls => calls;
 

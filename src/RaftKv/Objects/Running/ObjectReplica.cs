@@ -8,12 +8,12 @@ internal sealed class ObjectReplica<TState>
     where TState : class, new()
 {
     private readonly ObjectHostServices _host;
-    private readonly ObjectKeyLayout _keys;
+    private readonly ObjectKeyLayout _keyLayout;
     private readonly ObjectCodec<TState> _codec;
     private readonly StoredObjectReader _reader;
     private readonly RebuildableObjectState<TState> _state;
     private readonly ObjectWarningTracker _warnings;
-    private readonly CommandOutcomeTracker _outcomes;
+    private readonly CommandOutcomeTracker _outcomeTracker;
     private readonly ReplicaStallTracker _stallTracker;
 
     // Held while the state is changed or read.
@@ -37,24 +37,25 @@ internal sealed class ObjectReplica<TState>
     private (ObjectLogEntry? Entry, int Index) _runningCommand;
     private (string? Position, long Since) _commandAtLastHangCheck;
 
-    public ObjectReplica(ObjectReplicaScheduler scheduler, ObjectKeyLayout keys, ObjectCodec<TState> codec, Action wake)
+    public ObjectReplica(ObjectReplicaScheduler scheduler, ObjectKeyLayout keyLayout, ObjectCodec<TState> codec, Action wakeRunner)
     {
-        (_host, _keys, _codec) = (scheduler.HostServices, keys, codec);
+        (_host, _keyLayout, _codec) = (scheduler.HostServices, keyLayout, codec);
         (int latestVersion, int targetVersion) = ReadStateVersions();
-        _reader = new StoredObjectReader(_host.Reader, keys);
-        _warnings = new ObjectWarningTracker(_host.Logger, keys.Name);
+        _reader = new StoredObjectReader(_host.Reader, keyLayout);
+        _warnings = new ObjectWarningTracker(_host.Logger, keyLayout.ObjectName);
         _state = new RebuildableObjectState<TState>(
             codec, () => _warnings.ReportDivergence("the same commands produced a different state when they were applied again"));
-        Roster = new ReplicaRoster(scheduler, keys, codec.Schema, codec.SchemaBytes) { SupportedStateVersionMax = latestVersion };
-        Sender = new ObjectCommandSender<TState>(_host, keys, Roster);
-        SnapshotManager = new ObjectSnapshotManager<TState>(_host, keys, codec, _state, Roster, Sender, _warnings, wake);
-        UpgradeCoordinator = new ObjectUpgradeCoordinator<TState>(_host, keys.Name, Roster, Sender, targetVersion, wake);
-        _outcomes = new CommandOutcomeTracker(_host, keys, Roster, wake);
-        _stallTracker = new ReplicaStallTracker(_host, keys, Roster);
+        Roster = new ReplicaRoster(scheduler, keyLayout, codec.Schema, codec.SchemaBytes) { SupportedStateVersionMax = latestVersion };
+        Sender = new ObjectCommandSender<TState>(_host, keyLayout, Roster);
+        SnapshotManager = new ObjectSnapshotManager<TState>(_host, keyLayout, codec, _state, Roster, Sender, _warnings, wakeRunner);
+        UpgradeCoordinator = new ObjectUpgradeCoordinator<TState>(_host, keyLayout.ObjectName, Roster, Sender, targetVersion, wakeRunner);
+        _outcomeTracker = new CommandOutcomeTracker(_host, keyLayout, Roster, wakeRunner);
+        _stallTracker = new ReplicaStallTracker(_host, keyLayout, Roster);
         if (codec.SerializationWarnings is { } serializationWarnings)
         {
             _warnings.Set(ObjectWarningKind.Serialization,
-                $"No snapshot of the object '{keys.Name}' is stored, because serialization would change its state: {serializationWarnings}");
+                $"No snapshot of the object '{keyLayout.ObjectName}' is stored, because serialization would change its state: "
+                    + $"{serializationWarnings}");
         }
     }
 
@@ -79,14 +80,14 @@ internal sealed class ObjectReplica<TState>
     public long StoreGenerationAtLoad => Volatile.Read(ref _storeGenerationAtLoad);
 
     /// <summary>Whether the state is loaded, and the store has not been replaced since.</summary>
-    public bool IsLoaded => StoreGenerationAtLoad == _host.Signal.StoreGeneration;
+    public bool IsLoaded => StoreGenerationAtLoad == _host.RevisionSignal.StoreGeneration;
 
     /// <summary>Whether the replica is blocked at a command that it cannot apply. Thread-safe.</summary>
     public bool IsStalled => _stallTracker.IsStalled;
 
     /// <summary>How long <see cref="StartDueWork"/> has nothing to do, unless the object's keys change.</summary>
     public TimeSpan TimeUntilWorkDue =>
-        UpgradeCoordinator.HasWork || _outcomes.HasOutcomesToRecord ? TimeSpan.Zero : SnapshotManager.TimeUntilWorkDue;
+        UpgradeCoordinator.HasWork || _outcomeTracker.HasOutcomesToRecord ? TimeSpan.Zero : SnapshotManager.TimeUntilWorkDue;
 
     /// <summary>Applies the next batch of changes from the store, and completes the calls that waited for them.</summary>
     /// <returns>Whether the state may have changed. A stalled replica is left unloaded.</returns>
@@ -97,10 +98,10 @@ internal sealed class ObjectReplica<TState>
             UpgradeCoordinator.UpdateDeclarations();
         if (_stallTracker.CheckStillStalled())
             return false;
-        long storeGeneration = _host.Signal.StoreGeneration;
+        long storeGeneration = _host.RevisionSignal.StoreGeneration;
         if (!IsLoaded)
             Unload();
-        ObjectChangeBatch changes = IsLoaded ? _reader.ReadAfter(AppliedRevision, _entryCount) : _reader.ReadAll();
+        ObjectChangeBatch changes = IsLoaded ? _reader.ReadChangesAfter(AppliedRevision, _entryCount) : _reader.ReadSnapshotAndEntries();
         if (changes.HasDeclarationChanges)
             Roster.Refresh();
         if (Roster.CurrentView.StoredSchema is var storedSchema && storedSchema != _storedSchema)
@@ -108,20 +109,21 @@ internal sealed class ObjectReplica<TState>
             _codec.UseStoredSchema(storedSchema);
             _storedSchema = storedSchema;
         }
-        bool isOutdated = !changes.IsFullLoad
-            && (MustReload(changes) || _outcomes.MergeRecordedOutcomes(changes, SnapshotManager.Header?.CheckpointRevision ?? 0, AppliedRevision));
-        bool hasChanged = !isOutdated && Apply(changes, storeGeneration);
+        bool needsReload = !changes.IsFullLoad
+            && (MustReload(changes)
+                || _outcomeTracker.MergeRecordedOutcomes(changes, SnapshotManager.LatestSnapshotHeader?.CheckpointRevision ?? 0, AppliedRevision));
+        bool hasChanged = !needsReload && Apply(changes, storeGeneration);
         if (changes.IsFullLoad)
-            SnapshotCoveredCallCompleter.Complete(_host, _keys, Sender, changes);
-        if (isOutdated || _stallTracker.IsStalled
-            || (IsLoaded && changes is { IsFullLoad: false, Header: { } header } && SnapshotManager.OnSnapshotStored(header)))
+            SnapshotCoveredCallCompleter.Complete(_host, _keyLayout, Sender, changes);
+        if (needsReload || _stallTracker.IsStalled
+            || (IsLoaded && changes is { IsFullLoad: false, SnapshotHeader: { } header } && SnapshotManager.OnSnapshotStored(header)))
         {
             Unload();
             return ApplyStoreChanges();
         }
-        if (IsLoaded && changes.Header is { } snapshot)
+        if (IsLoaded && changes.SnapshotHeader is { } snapshotHeader)
         {
-            _outcomes.DiscardUpTo(snapshot.CheckpointRevision);
+            _outcomeTracker.DiscardUpTo(snapshotHeader.CheckpointRevision);
             RunDeferredCompletions();
         }
         Roster.StalledAtRevision = SnapshotManager.ReplayVerifier.AwaitedSnapshotRevision;
@@ -129,17 +131,17 @@ internal sealed class ObjectReplica<TState>
     }
 
     /// <summary>Retries the command at which the replica is stalled.</summary>
-    public void RetryStalledCommand() => _stallTracker.End();
+    public void RetryStalledCommand() => _stallTracker.ClearStall();
 
     /// <summary>Advances to a revision up to which the object's keys have not changed.</summary>
-    public void SkipTo(long revision) => AppliedRevision = Math.Max(AppliedRevision, revision);
+    public void AdvanceAppliedRevision(long revision) => AppliedRevision = Math.Max(AppliedRevision, revision);
 
     /// <summary>Starts the background work that is due.</summary>
     public void StartDueWork()
     {
         if (!_isLoadedReadOnly)
-            _outcomes.RecordIfDue(AppliedRevision, SnapshotManager.LastCheckpointRevision);
-        UpgradeCoordinator.StartDueWork(_stateVersion, DryRunMigration, SnapshotManager.ConfirmReplay(AppliedRevision));
+            _outcomeTracker.RecordIfDue(AppliedRevision, SnapshotManager.LastCheckpointRevision);
+        UpgradeCoordinator.StartDueWork(_stateVersion, DryRunMigration, SnapshotManager.TryConfirmReplay(AppliedRevision));
         if (UpgradeCoordinator.IsReadyToServe)
             SnapshotManager.StartDueWork();
     }
@@ -147,7 +149,7 @@ internal sealed class ObjectReplica<TState>
     /// <summary>Whether a linearizable query must wait, because it saw a command whose outcome is not recorded yet.</summary>
     public bool MustWaitForRecordedOutcome(PendingObjectCall<TState> query) =>
         query is { Revision: > 0, ObservedState: var (loadCount, revision) } && loadCount == _loadCount && !_isLoadedReadOnly
-            && !_outcomes.CheckRecordedOrRequestRecording(revision);
+            && !_outcomeTracker.CheckRecordedOrRequestRecording(revision);
 
     /// <summary>Warns if a command has not returned within the request timeout. Runs on the timer's thread.</summary>
     public void WarnIfCommandHangs()
@@ -161,8 +163,9 @@ internal sealed class ObjectReplica<TState>
         else if (position is not null && _host.Node.Time.GetElapsedTime(_commandAtLastHangCheck.Since) >= _host.RequestTimeout)
         {
             _warnings.Set(
-                ObjectWarningKind.HungCommand, $"The command at {position} of the object '{_keys.Name}' has not returned, so all calls to the object "
-                + $"wait. If it never returns, run `raftkv objects skip {_keys.Name} {position}` and restart the replicas.");
+                ObjectWarningKind.HungCommand,
+                $"The command at {position} of the object '{_keyLayout.ObjectName}' has not returned, so all calls to the object "
+                + $"wait. If it never returns, run `raftkv objects skip {_keyLayout.ObjectName} {position}` and restart the replicas.");
         }
     }
 
@@ -180,7 +183,7 @@ internal sealed class ObjectReplica<TState>
                 return false;
             if (query.ObservedState?.Loads != _loadCount)
             {
-                (query.ObservedState, query.Failure) = ((_loadCount, _outcomes.LastAppliedEntryRevision), null);
+                (query.ObservedState, query.Failure) = ((_loadCount, _outcomeTracker.LastAppliedEntryRevision), null);
                 query.Run(_state.Value, command: null);
             }
         }
@@ -212,10 +215,10 @@ internal sealed class ObjectReplica<TState>
     /// <param name="storedHeader">The header of the stored snapshot, which is reported if the replica could not load it.</param>
     public ObjectFacts Describe(ObjectSnapshotHeader? storedHeader)
     {
-        ObjectSnapshotHeader? header = SnapshotManager.Header ?? storedHeader;
+        ObjectSnapshotHeader? header = SnapshotManager.LatestSnapshotHeader ?? storedHeader;
         return new ObjectFacts
         {
-            Name = _keys.Name,
+            Name = _keyLayout.ObjectName,
             Version = Math.Max(_stateVersion, storedHeader?.StateVersion ?? 0),
             LatestVersion = Roster.SupportedStateVersionMax,
             SnapshotBytes = header?.StateLength ?? 0,
@@ -246,7 +249,7 @@ internal sealed class ObjectReplica<TState>
     }
 
     private string? RunningCommandPosition() =>
-        _runningCommand is ({ } entry, int index) ? new CommandPosition(entry.StoredPair!.ModRevision, index).ToString() : null;
+        _runningCommand is ({ } entry, int commandIndex) ? new CommandPosition(entry.StoredPair!.ModRevision, commandIndex).ToString() : null;
 
     private bool DryRunMigration(int version)
     {
@@ -262,13 +265,13 @@ internal sealed class ObjectReplica<TState>
 
     private void WarnMigrationFailed(int version, Exception exception) => _warnings.Set(
         ObjectWarningKind.Migration,
-        $"The migration of the object '{_keys.Name}' to version {version} threw {exception.GetType().Name}, so the state keeps its version. Fix "
-        + $"{typeof(TState).Name}.MigrateTo and deploy again.",
+        $"The migration of the object '{_keyLayout.ObjectName}' to version {version} threw {exception.GetType().Name}, "
+        + $"so the state keeps its version. Fix {typeof(TState).Name}.MigrateTo and deploy again.",
         exception);
 
     private bool MustReload(ObjectChangeBatch changes) => _isLoadedReadOnly
-        ? !_host.Proposer.RefusesPuts || changes is not { Entries: [], FailedPositions: [], OutcomeWatermarkRevision: null, Header: null }
-        : _outcomes.HasOutcomesToRecord && _host.Proposer.RefusesPuts;
+        ? !_host.Proposer.RefusesPuts || changes is not { Entries: [], FailedPositions: [], OutcomeWatermarkRevision: null, SnapshotHeader: null }
+        : _outcomeTracker.HasOutcomesToRecord && _host.Proposer.RefusesPuts;
 
     private bool Apply(ObjectChangeBatch changes, long storeGeneration)
     {
@@ -278,7 +281,7 @@ internal sealed class ObjectReplica<TState>
             lock (_lock)
             {
                 Volatile.Write(ref _storeGenerationAtLoad, -1);
-                int applicableEntryCount = changes.IsFullLoad ? Load(changes) : changes.Entries.Count;
+                int applicableEntryCount = changes.IsFullLoad ? LoadFromSnapshot(changes) : changes.Entries.Count;
                 for (int i = 0; i < applicableEntryCount && !_stallTracker.IsStalled; i++)
                     hasChanged |= Apply(changes.Entries[i], changes.IsFullLoad);
                 if (_stallTracker.IsStalled)
@@ -300,7 +303,7 @@ internal sealed class ObjectReplica<TState>
     private void RunDeferredCompletions()
     {
         while (_deferredCompletions.TryPeek(out (long Revision, long Id, Action<long> Finish) nextCompletion)
-            && _outcomes.CheckRecordedOrRequestRecording(nextCompletion.Revision))
+            && _outcomeTracker.CheckRecordedOrRequestRecording(nextCompletion.Revision))
         {
             _deferredCompletions.Dequeue();
             if (Sender.TakeCalls(nextCompletion.Id) is not null)
@@ -309,24 +312,24 @@ internal sealed class ObjectReplica<TState>
     }
 
     // Returns how many of the entries to apply.
-    private int Load(ObjectChangeBatch changes)
+    private int LoadFromSnapshot(ObjectChangeBatch changes)
     {
         _deferredCompletions.Clear();
-        RequireSupportedStateVersion(changes.Header?.StateVersion ?? 0);
-        _state.Load(changes.State);
-        _outcomes.Reset(changes);
+        RequireSupportedStateVersion(changes.SnapshotHeader?.StateVersion ?? 0);
+        _state.Load(changes.SnapshotState);
+        _outcomeTracker.Reset(changes);
         _isLoadedReadOnly = _host.Proposer.RefusesPuts;
         int applicableEntryCount = changes.Entries.Count;
         // While frozen, drop the unsettled entries at the end. Keep entries of earlier releases, which may have been acknowledged without a record.
         while (_isLoadedReadOnly && applicableEntryCount > 0 && changes.Entries[applicableEntryCount - 1].StoredPair is { } lastPair
-            && lastPair.ModRevision > _outcomes.RecordedUpToRevision
-            && _keys.AwaitsOutcome(lastPair.Key.Span))
+            && lastPair.ModRevision > _outcomeTracker.RecordedUpToRevision
+            && _keyLayout.HasAwaitsOutcomeFlag(lastPair.Key.Span))
         {
             applicableEntryCount--;
         }
-        _entryCount = changes.Header?.EntryCount ?? 0;
+        _entryCount = changes.SnapshotHeader?.EntryCount ?? 0;
         _loadCount++;
-        SnapshotManager.OnLoaded(changes.Header);
+        SnapshotManager.OnLoaded(changes.SnapshotHeader);
         return applicableEntryCount;
     }
 
@@ -342,44 +345,46 @@ internal sealed class ObjectReplica<TState>
     private bool Apply(ObjectLogEntry entry, bool isLoading)
     {
         _entryCount++;
-        long id = _keys.ParseEntryId(entry.StoredPair!.Key.Span);
-        List<PendingObjectCall<TState>>? calls = Sender.MarkApplying(id);
+        long entryId = _keyLayout.ParseEntryId(entry.StoredPair!.Key.Span);
+        List<PendingObjectCall<TState>>? calls = Sender.MarkApplying(entryId);
         Action<long>? completionCallback = entry.IsCheckpoint
-            ? SnapshotManager.Apply(entry, _entryCount, calls?[0], isLoading)
+            ? SnapshotManager.ApplyControlEntry(entry, _entryCount, calls?[0], isLoading)
             : ApplyCommands(entry, calls);
         if (completionCallback is not null && !_stallTracker.IsStalled)
-            _deferredCompletions.Enqueue((_outcomes.LastAppliedEntryRevision, id, completionCallback));
+            _deferredCompletions.Enqueue((_outcomeTracker.LastAppliedEntryRevision, entryId, completionCallback));
         return !entry.IsCheckpoint;
     }
 
     // Returns the action that completes the entry's calls, or null if it has none on this replica.
     private Action<long>? ApplyCommands(ObjectLogEntry entry, List<PendingObjectCall<TState>>? calls)
     {
-        _outcomes.BeginEntry(entry.StoredPair!);
+        _outcomeTracker.BeginEntry(entry.StoredPair!);
         for (int i = 0; i < Math.Max(1, entry.Commands.Count) && !_stallTracker.IsStalled; i++)
             Apply(entry, i, calls?[i]);
         SnapshotManager.OnCommandEntry(entry.StoredPair!, isLocal: calls is not null);
         return calls is null ? null : _ => calls.ForEach(static call => call.Complete());
     }
 
-    private void Apply(ObjectLogEntry entry, int index, PendingObjectCall<TState>? call)
+    private void Apply(ObjectLogEntry entry, int commandIndex, PendingObjectCall<TState>? call)
     {
-        CommandPosition position = new(entry.StoredPair!.ModRevision, index);
+        CommandPosition position = new(entry.StoredPair!.ModRevision, commandIndex);
         // A command that is recorded as failed still runs if its caller is waiting, so that the caller gets the original exception.
-        bool hasFailed = _outcomes.HasFailed(position);
-        if (hasFailed && call is not { IsCompleted: false })
+        bool isRecordedAsFailed = _outcomeTracker.HasRecordedFailure(position);
+        if (isRecordedAsFailed && call is not { IsCompleted: false })
             return;
-        _runningCommand = (entry, index);
+        _runningCommand = (entry, commandIndex);
         RequireSupportedStateVersion(entry.MigrationTargetVersion);
         bool needsMigration = entry.MigrationTargetVersion > 0 && entry.MigrationTargetVersion > _state.Version;
-        Exception? exception = needsMigration ? _state.Apply((default, entry.MigrationTargetVersion), null, null, isDryRun: hasFailed) : null;
-        if (entry.MigrationTargetVersion == 0 && ReadCommandOrStall(entry, index, call) is { } command)
-            exception = _state.Apply((entry.Commands[index], 0), command, call, isDryRun: hasFailed);
-        call?.Failure = exception ?? (hasFailed ? SnapshotCoveredCallCompleter.RecordedAsFailedError(position) : null);
+        Exception? exception = needsMigration
+            ? _state.Apply((default, entry.MigrationTargetVersion), null, null, isDryRun: isRecordedAsFailed)
+            : null;
+        if (entry.MigrationTargetVersion == 0 && DeserializeCommandOrStall(entry, commandIndex, call) is { } command)
+            exception = _state.Apply((entry.Commands[commandIndex], 0), command, call, isDryRun: isRecordedAsFailed);
+        call?.Failure = exception ?? (isRecordedAsFailed ? SnapshotCoveredCallCompleter.RecordedAsFailedError(position) : null);
         if (exception is null)
         {
-            if (needsMigration && !hasFailed)
-                ObjectLogMessages.Migrated(_host.Logger, _keys.Name, entry.MigrationTargetVersion);
+            if (needsMigration && !isRecordedAsFailed)
+                ObjectLogMessages.Migrated(_host.Logger, _keyLayout.ObjectName, entry.MigrationTargetVersion);
             return;
         }
         SnapshotManager.OnRollback(_state.PendingReplayBytes);
@@ -388,36 +393,36 @@ internal sealed class ObjectReplica<TState>
             UpgradeCoordinator.OnMigrationFailed();
             WarnMigrationFailed(entry.MigrationTargetVersion, exception);
         }
-        if (!hasFailed && !_outcomes.TryMarkFailedLocally(position))
-            StallAtCommand(entry, index, exception);
+        if (!isRecordedAsFailed && !_outcomeTracker.TryMarkFailedLocally(position))
+            StallAtCommand(entry, commandIndex, exception);
     }
 
     // Returns null, and stalls the replica, if the command cannot be deserialized.
-    private ICommand<TState>? ReadCommandOrStall(ObjectLogEntry entry, int index, PendingObjectCall<TState>? call)
+    private ICommand<TState>? DeserializeCommandOrStall(ObjectLogEntry entry, int commandIndex, PendingObjectCall<TState>? call)
     {
         try
         {
-            ICommand<TState> command = call?.DeserializedCommand ?? _state.ReadCommand(entry.Commands[index]);
+            ICommand<TState> command = call?.DeserializedCommand ?? _state.DeserializeCommand(entry.Commands[commandIndex]);
             call?.DeserializedCommand = null;
             return command;
         }
-        catch (InvalidDataException unreadable)
+        catch (InvalidDataException deserializationError)
         {
-            _stallTracker.Begin(entry.StoredPair!, index, unreadable);
+            _stallTracker.BeginStall(entry.StoredPair!, commandIndex, deserializationError);
             return null;
         }
     }
 
-    private void StallAtCommand(ObjectLogEntry entry, int index, Exception exception)
+    private void StallAtCommand(ObjectLogEntry entry, int commandIndex, Exception exception)
     {
-        CommandPosition position = new(entry.StoredPair!.ModRevision, index);
+        CommandPosition position = new(entry.StoredPair!.ModRevision, commandIndex);
         InvalidOperationException fault = new(
-            $"The {(entry.MigrationTargetVersion > 0 ? "migration" : _codec.GetCommandName(entry.Commands[index].Span))} at {position} throws "
+            $"The {(entry.MigrationTargetVersion > 0 ? "migration" : _codec.GetCommandName(entry.Commands[commandIndex].Span))} at {position} throws "
             + $"{exception.GetType().Name} on this replica, but its caller may have seen it succeed. "
             + (exception is OutOfMemoryException ? "Give this replica more memory" : "Start a replica of a build in which the command succeeds")
-            + $". If there is no such build, or to discard the command, run `raftkv objects skip {_keys.Name} {position}`.",
+            + $". If there is no such build, or to discard the command, run `raftkv objects skip {_keyLayout.ObjectName} {position}`.",
             exception);
-        Roster.IsPriorityRecorder |= position.Revision <= _outcomes.RecordedUpToRevision;
-        _stallTracker.Begin(entry.StoredPair, index, fault);
+        Roster.IsPriorityRecorder |= position.Revision <= _outcomeTracker.RecordedUpToRevision;
+        _stallTracker.BeginStall(entry.StoredPair, commandIndex, fault);
     }
 }

@@ -21,7 +21,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
 
     private readonly ObjectHostServices _host;
     private readonly ObjectReplicaScheduler _scheduler;
-    private readonly ObjectKeyLayout _keys;
+    private readonly ObjectKeyLayout _keyLayout;
     private readonly ObjectCodec<TState> _codec;
     private readonly StoredObjectReader _reader;
     private readonly ThrottledBackgroundJob _deleteDeclarationJob;
@@ -32,10 +32,10 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     // The queued queries. None stays beyond its deadline.
     private readonly List<PendingObjectCall<TState>> _pendingQueries = [];
     private volatile TaskCompletionSource _nextChangeSignal;
-    private bool _isOpen;
-    private bool _isRunning;
+    private bool _isStoreOpen;
+    private bool _isStepScheduledOrRunning;
     private bool _hasWork;
-    private bool _isSending;
+    private bool _isSenderStarted;
     private volatile RaftKvException? _closeReason;
     private volatile RaftKvException? _fault;
 
@@ -53,15 +53,16 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     // The tick at which a parked replica has work again; 0 while it is not parked.
     private long _parkedUntilTick;
 
-    public ObjectReplicaRunner(ObjectReplicaScheduler scheduler, ObjectKeyLayout keys, ObjectCodec<TState> codec)
+    public ObjectReplicaRunner(ObjectReplicaScheduler scheduler, ObjectKeyLayout keyLayout, ObjectCodec<TState> codec)
     {
-        (_scheduler, _host, _keys, _codec, _name, _stepAction) = (scheduler, scheduler.HostServices, keys, codec, keys.Name, Step);
-        _reader = new StoredObjectReader(_host.Reader, keys);
+        (_scheduler, _host, _keyLayout, _codec, _name, _stepAction) =
+            (scheduler, scheduler.HostServices, keyLayout, codec, keyLayout.ObjectName, RunStep);
+        _reader = new StoredObjectReader(_host.Reader, keyLayout);
         _nextChangeSignal = new TaskCompletionSource(_host.WaiterTaskOptions);
         _deleteDeclarationJob = new ThrottledBackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero);
-        Replica = new ObjectReplica<TState>(scheduler, keys, codec, Wake);
+        Replica = new ObjectReplica<TState>(scheduler, keyLayout, codec, Wake);
         scheduler.Add(this);
-        _ = StartAsync();
+        _ = WakeWhenStoreOpensAsync();
     }
 
     public string Name => _name;
@@ -75,7 +76,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     public ObjectReplica<TState> Replica { get; }
 
     /// <inheritdoc cref="ReplicatedObject{TState}.Fault"/>
-    public RaftKvException? Fault => Volatile.Read(ref _storeGenerationAtFault) == _host.Signal.StoreGeneration ? _fault : null;
+    public RaftKvException? Fault => Volatile.Read(ref _storeGenerationAtFault) == _host.RevisionSignal.StoreGeneration ? _fault : null;
 
     /// <summary>Completes when the state may have changed, or the replica has stopped.</summary>
     public Task NextChangeTask => _nextChangeSignal.Task;
@@ -83,29 +84,30 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     /// <summary>
     /// Runs a serializable query immediately if the state is available. Otherwise queues the query until the replica reaches its revision.
     /// </summary>
-    public void Query(PendingObjectCall<TState> query)
+    public void RunOrQueueQuery(PendingObjectCall<TState> query)
     {
         bool isServing = _closeReason is null && _fault is null && _host.Node.Status is { StopReason: null, IsRebuilding: false };
         if (query.Revision == 0 && isServing && Replica.TryQuery(query, InlineQueryLockTimeout))
             return;
         if (query.StartedAt == 0)
             query.StartedAt = _host.Node.Time.GetTimestamp();
-        Enqueue(query);
+        EnqueueQuery(query);
     }
 
     public void Dispose()
     {
         bool needsSnapshot = Fault is null && Replica.MaySnapshot && Replica.SnapshotManager.HasCommandsSinceSnapshot;
-        if (!Close(new RaftKvException($"The object '{_name}' was closed.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped }))
+        if (!TryClose(new RaftKvException($"The object '{_name}' was closed.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped }))
             return;
         new ThrottledBackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero).Start(Replica.Roster.DeleteOwnDeclarationAsync);
         // The function must not capture this replica, or it would keep the state in memory.
-        (ObjectReplicaScheduler scheduler, ObjectKeyLayout keys, ObjectCodec<TState> codec) = (_scheduler, _keys, _codec);
+        (ObjectReplicaScheduler scheduler, ObjectKeyLayout keyLayout, ObjectCodec<TState> codec) = (_scheduler, _keyLayout, _codec);
         if (needsSnapshot)
         {
             scheduler.OnObjectDisposed(
                 _name, token =>
-                    SnapshotBeforeStopAsync(scheduler.HostServices, keys, () => new ObjectReplicaRunner<TState>(scheduler, keys, codec), token));
+                    SnapshotBeforeStopAsync(
+                        scheduler.HostServices, keyLayout, () => new ObjectReplicaRunner<TState>(scheduler, keyLayout, codec), token));
         }
     }
 
@@ -122,7 +124,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
     }
 
     public Task SnapshotBeforeStopAsync(CancellationToken cancellationToken) => _closeReason is null && Fault is null && Replica.MaySnapshot
-        ? SnapshotBeforeStopAsync(_host, _keys, () => this, cancellationToken)
+        ? SnapshotBeforeStopAsync(_host, _keyLayout, () => this, cancellationToken)
         : Task.CompletedTask;
 
     public ObjectFacts Describe() => Replica.Describe(_storedSnapshotHeader) with { Fault = Fault?.Message };
@@ -134,32 +136,32 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         PendingObjectCall<TState, SerializedState> call = new(
             null, (_, state) => SerializedState.Write(json => _codec.WriteJson(state, json)), _host.WaiterTaskOptions)
         {
-            Revision = Math.Max(1, _host.Signal.Revision),
+            Revision = Math.Max(1, _host.RevisionSignal.Revision),
         };
         call.RegisterCancellation(cancellationToken);
-        Query(call);
+        RunOrQueueQuery(call);
         return call.Task;
     }
 
     private static async Task SnapshotBeforeStopAsync(
-        ObjectHostServices host, ObjectKeyLayout keys, Func<ObjectReplicaRunner<TState>> open, CancellationToken token)
+        ObjectHostServices host, ObjectKeyLayout keyLayout, Func<ObjectReplicaRunner<TState>> openRunner, CancellationToken token)
     {
         TraceSuppressor.Suppress();
         try
         {
-            if (host.Node is { Leader: not null, Status.StopReason: null } && new StoredObjectReader(host.Reader, keys).HasCommandsToReplay())
-                await open().Replica.SnapshotManager.SnapshotAllCommandsAsync(token).InPlace();
+            if (host.Node is { Leader: not null, Status.StopReason: null } && new StoredObjectReader(host.Reader, keyLayout).HasCommandsToReplay())
+                await openRunner().Replica.SnapshotManager.SnapshotAllCommandsAsync(token).InPlace();
         }
         catch (Exception failure)
         {
             // No failure of the object or its serializer may keep the store from closing.
             ObjectLogMessages.Warned(
-                host.Logger, $"The object '{keys.Name}' stored no snapshot before it stopped, so its commands are kept and will be "
+                host.Logger, $"The object '{keyLayout.ObjectName}' stored no snapshot before it stopped, so its commands are kept and will be "
                 + "replayed at the next start.", failure);
         }
     }
 
-    private void Enqueue(PendingObjectCall<TState> query)
+    private void EnqueueQuery(PendingObjectCall<TState> query)
     {
         lock (_lock)
             _pendingQueries.Add(query);
@@ -168,78 +170,78 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         Wake();
     }
 
-    private async Task StartAsync()
+    private async Task WakeWhenStoreOpensAsync()
     {
         TraceSuppressor.Suppress();
         try
         {
             await _host.WaitUntilOpenAsync().InPlace();
             lock (_lock)
-                _isOpen = true;
+                _isStoreOpen = true;
             Wake();
         }
-        catch (Exception closed)
+        catch (Exception closeReason)
         {
-            OnStoreClosed(closed);
+            OnStoreClosed(closeReason);
         }
     }
 
     public void Wake()
     {
-        if (_host.Signal.CloseReason is { } closeReason)
+        if (_host.RevisionSignal.CloseReason is { } closeReason)
             OnStoreClosed(closeReason);
         lock (_lock)
         {
             _hasWork = true;
-            if (_isRunning || !_isOpen || _closeReason is not null)
+            if (_isStepScheduledOrRunning || !_isStoreOpen || _closeReason is not null)
                 return;
-            (_isRunning, _hasWork) = (true, false);
+            (_isStepScheduledOrRunning, _hasWork) = (true, false);
         }
         _host.Node.ContinueRead(_stepAction);
     }
 
     // Each step is queued separately, so that other reads are not starved.
-    private void Step()
+    private void RunStep()
     {
-        bool isBehind = false;
+        bool needsAnotherStep = false;
         try
         {
             if (Interlocked.Exchange(ref _parkedUntilTick, 0) != 0)
-                Replica.SkipTo(_scheduler.Unpark(this));
+                Replica.AdvanceAppliedRevision(_scheduler.Unpark(this));
             if (Fault is { } fault && !IsRetryDue(fault))
                 FailQueries(fault, static _ => true);
             else if (_closeReason is null)
-                isBehind = ApplyChangesAndServeQueries();
+                needsAnotherStep = ApplyChangesAndServeQueries();
         }
-        catch (RaftKvException unreadable)
+        catch (RaftKvException storeReadError)
         {
             // The store is being rebuilt or has stopped. The next change or tick retries.
-            FailQueries(unreadable, static _ => true);
+            FailQueries(storeReadError, static _ => true);
         }
-        catch (Exception fatal)
+        catch (Exception fatalError)
         {
-            EnterFaultedState(fatal);
+            EnterFaultedState(fatalError);
         }
         lock (_lock)
         {
-            _isRunning = false;
-            isBehind |= _hasWork;
+            _isStepScheduledOrRunning = false;
+            needsAnotherStep |= _hasWork;
         }
         if (_closeReason is { } reason)
             FailDelegatedSnapshots(reason);
-        if (isBehind)
+        if (needsAnotherStep)
             Wake();
     }
 
     private bool ApplyChangesAndServeQueries()
     {
         _fault = Fault;
-        Volatile.Write(ref _storeGenerationAtFault, _host.Signal.StoreGeneration);
+        Volatile.Write(ref _storeGenerationAtFault, _host.RevisionSignal.StoreGeneration);
         if (_fault is { } fault && IsOutOfMemoryRetryDue(fault))
             Replica.RetryStalledCommand();
         if (!Replica.IsLoaded && !Replica.IsStalled)
         {
-            _lastLoadAttempt = (_host.Signal.Revision, _reader.ReadRecoveryKeyRevisions(), Volatile.Read(ref _currentTick));
+            _lastLoadAttempt = (_host.RevisionSignal.Revision, _reader.ReadRecoveryKeyRevisions(), Volatile.Read(ref _currentTick));
             _storedSnapshotHeader = _reader.ReadSnapshotHeader();
             if (Environment.GetEnvironmentVariable(SuspendEnvironmentVariable)?.Split(',').Contains(_name) == true)
                 throw new NotSupportedException($"The object is suspended by {SuspendEnvironmentVariable}. Restart without that variable to run it.");
@@ -248,7 +250,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         if (!Replica.IsLoaded)
         {
             // Pause sending. A stalled replica resumes from a later snapshot, and would lose the results of new commands.
-            _isSending = false;
+            _isSenderStarted = false;
             Sender.PauseSending();
             FailQueries(_fault, _ => _fault is not null);
             return false;
@@ -260,30 +262,30 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         if (hasChanged)
             NotifyChange();
         Replica.StartDueWork();
-        StartSender();
+        StartOrPauseSender();
         long servedRevision = Replica.UpgradeCoordinator.IsReadyToServe ? Replica.AppliedRevision : 0;
         List<PendingObjectCall<TState>> readyQueries = TakeQueries(
             query => query.Revision <= servedRevision && !Replica.MustWaitForRecordedOutcome(query));
         foreach (PendingObjectCall<TState> query in readyQueries)
         {
             if (!query.IsCompleted && !Replica.TryQuery(query, Timeout.InfiniteTimeSpan))
-                Enqueue(query);
+                EnqueueQuery(query);
         }
         ParkIfIdle(isBusy: hasChanged || readyQueries.Count > 0);
-        return Replica.AppliedRevision < _host.Signal.Revision;
+        return Replica.AppliedRevision < _host.RevisionSignal.Revision;
     }
 
-    private void StartSender()
+    private void StartOrPauseSender()
     {
-        if (!_isSending && Replica.UpgradeCoordinator.IsReadyToServe)
+        if (!_isSenderStarted && Replica.UpgradeCoordinator.IsReadyToServe)
         {
-            _isSending = true;
+            _isSenderStarted = true;
             Sender.StartSending();
         }
-        else if (_isSending && !Replica.UpgradeCoordinator.IsReadyToServe)
+        else if (_isSenderStarted && !Replica.UpgradeCoordinator.IsReadyToServe)
         {
             // The replica started while the store rejected writes, and confirms its replay only now.
-            _isSending = false;
+            _isSenderStarted = false;
             Sender.PauseSending();
         }
         if (_closeReason is { } reason)
@@ -295,15 +297,15 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         long tick = Volatile.Read(ref _currentTick);
         if (isBusy || Sender.HasPendingCalls || _lastBusyTick == 0)
             _lastBusyTick = tick;
-        if (tick - _lastBusyTick < IdleTicksBeforeParking || Replica.AppliedRevision < _host.Signal.Revision)
+        if (tick - _lastBusyTick < IdleTicksBeforeParking || Replica.AppliedRevision < _host.RevisionSignal.Revision)
             return;
-        long idleTicks = (long)Math.Min(Replica.TimeUntilWorkDue.TotalSeconds, int.MaxValue);
+        long ticksUntilWorkDue = (long)Math.Min(Replica.TimeUntilWorkDue.TotalSeconds, int.MaxValue);
         lock (_lock)
         {
-            if (idleTicks < IdleTicksBeforeParking || _pendingQueries.Count > 0 || _hasWork)
+            if (ticksUntilWorkDue < IdleTicksBeforeParking || _pendingQueries.Count > 0 || _hasWork)
                 return;
         }
-        Volatile.Write(ref _parkedUntilTick, tick + idleTicks);
+        Volatile.Write(ref _parkedUntilTick, tick + ticksUntilWorkDue);
         _scheduler.ParkUntilOwnKeysChange(this, Replica.AppliedRevision, Replica.StoreGenerationAtLoad);
     }
 
@@ -314,7 +316,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         if (Interlocked.Exchange(ref _lastRetryCheckTick, tick) == tick)
             return false;
         return Replica.IsStalled || IsOutOfMemoryRetryDue(fault)
-            || (_lastLoadAttempt.Revision != _host.Signal.Revision
+            || (_lastLoadAttempt.Revision != _host.RevisionSignal.Revision
                 && (fault.InnerException is InvalidDataException { InnerException: null }
                     || _lastLoadAttempt.RecoveryKeyRevisions != _reader.ReadRecoveryKeyRevisions()));
     }
@@ -328,7 +330,7 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         bool isNewFault = _fault?.Message != message;
         ObjectFaultRegistry.Add(cause, () => Fault is not null && _closeReason is null);
         RaftKvException fault = _fault = new RaftKvException(message, WriteOutcome.NotApplied, null, cause) { Error = RaftKvError.Faulted };
-        _isSending = false;
+        _isSenderStarted = false;
         Replica.Unload();
         FailPendingCalls(fault);
         FailDelegatedSnapshots(fault);
@@ -339,10 +341,10 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
             ObjectLogMessages.Stopped(_host.Logger, message, cause);
     }
 
-    private void OnStoreClosed(Exception reason) => Close(reason as RaftKvException
+    private void OnStoreClosed(Exception reason) => TryClose(reason as RaftKvException
         ?? new RaftKvException("The store was closed.", WriteOutcome.NotApplied, null, reason) { Error = RaftKvError.Stopped });
 
-    private bool Close(RaftKvException reason)
+    private bool TryClose(RaftKvException reason)
     {
         if (Interlocked.CompareExchange(ref _closeReason, reason, null) is not null)
             return false;

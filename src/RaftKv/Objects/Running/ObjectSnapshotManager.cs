@@ -6,21 +6,23 @@ namespace RaftKv.Objects;
 
 /// <summary>Takes a replica's snapshots, checks those of other replicas, and deletes the entries that they replace. Not thread-safe.</summary>
 internal sealed class ObjectSnapshotManager<TState>(
-    ObjectHostServices host, ObjectKeyLayout keys, ObjectCodec<TState> codec, RebuildableObjectState<TState> state, ReplicaRoster roster,
+    ObjectHostServices host, ObjectKeyLayout keyLayout, ObjectCodec<TState> codec, RebuildableObjectState<TState> state, ReplicaRoster roster,
     ObjectCommandSender<TState> sender,
-    ObjectWarningTracker warnings, Action wake)
+    ObjectWarningTracker warnings, Action wakeRunner)
     where TState : class, new()
 {
     private const int PendingCheckpointsMax = 4;
 
-    private readonly StoredObjectReader _reader = new(host.Reader, keys);
-    private readonly ObjectSnapshotWriter _writer = new(host, keys);
+    private readonly StoredObjectReader _reader = new(host.Reader, keyLayout);
+    private readonly ObjectSnapshotWriter _writer = new(host, keyLayout);
     private readonly SnapshotSchedule _schedule = new(host.Node.Time, host.RequestTimeout);
-    private readonly ThrottledBackgroundJob _storeSnapshotJob = new(host, keys.Name, "store a snapshot", TimeSpan.FromSeconds(1), wake);
-    private readonly ThrottledBackgroundJob _compareStatesJob = new(host, keys.Name, "compare the states of its replicas", TimeSpan.FromSeconds(5));
-    private readonly ReplicaDivergenceDetector _hashComparer = new(host.Node.Time);
+    private readonly ThrottledBackgroundJob _storeSnapshotJob = new(
+        host, keyLayout.ObjectName, "store a snapshot", TimeSpan.FromSeconds(1), wakeRunner);
+    private readonly ThrottledBackgroundJob _compareStatesJob = new(
+        host, keyLayout.ObjectName, "compare the states of its replicas", TimeSpan.FromSeconds(5));
+    private readonly ReplicaDivergenceDetector _divergenceDetector = new(host.Node.Time);
     private readonly SnapshotReplicaSelector _replicaSelector = new(host, roster);
-    private readonly ThrottledBackgroundJob _deleteOldDataJob = new(host, keys.Name, "delete old commands or chunks", TimeSpan.Zero);
+    private readonly ThrottledBackgroundJob _deleteOldDataJob = new(host, keyLayout.ObjectName, "delete old commands or chunks", TimeSpan.Zero);
 
     // This replica's state hashes at the checkpoints whose snapshots are not stored yet.
     private readonly List<CheckpointStateHash> _pendingCheckpoints = [];
@@ -28,7 +30,7 @@ internal sealed class ObjectSnapshotManager<TState>(
     // Snapshot calls that wait for another replica to store the snapshot, because this build would drop some of the state's data.
     private readonly ConcurrentDictionary<PendingObjectCall<TState>, (long Revision, string Reason)> _callsAwaitingPeerSnapshot = new();
     private CheckpointStateHash? _mismatchedCheckpoint;
-    private bool _hasSentSinceCheckpoint;
+    private bool _hasLocalCommandSinceCheckpoint;
     private long _checkpointBytes;
 
     // When the replica applied the first checkpoint after the newest snapshot.
@@ -43,7 +45,7 @@ internal sealed class ObjectSnapshotManager<TState>(
     public StartupReplayVerifier ReplayVerifier { get; } = new(host, roster);
 
     /// <summary>The newest snapshot that this replica has seen.</summary>
-    public ObjectSnapshotHeader? Header { get; private set; }
+    public ObjectSnapshotHeader? LatestSnapshotHeader { get; private set; }
 
     /// <summary>The revision of the last checkpoint that took effect.</summary>
     public long LastCheckpointRevision { get; private set; }
@@ -60,25 +62,25 @@ internal sealed class ObjectSnapshotManager<TState>(
 
     // A comparison is useful only if there are other replicas, and this one can store the resulting snapshot.
     private TimeSpan TimeUntilStateComparison =>
-        roster.CurrentView.Peers.Length == 0 || warnings.BlocksSnapshots ? TimeSpan.MaxValue : _hashComparer.TimeUntilHashRequest;
+        roster.CurrentView.Peers.Length == 0 || warnings.BlocksSnapshots ? TimeSpan.MaxValue : _divergenceDetector.TimeUntilHashRequest;
 
     // Whether any replica is likely to be able to store this state.
-    private bool CanStoreSnapshot => !warnings.Has(ObjectWarningKind.Serialization) && host.BytesUntilQuota > (Header?.StateLength ?? 0)
+    private bool CanStoreSnapshot => !warnings.Has(ObjectWarningKind.Serialization) && host.BytesUntilQuota > (LatestSnapshotHeader?.StateLength ?? 0)
         && (state.UnknownPropertyPaths.Count == 0 || roster.CurrentView.Peers.Any(static peer => peer.PeerOnlyPropertyPath is not null));
 
     // Whether a checkpoint has produced no snapshot for a long time. The preferred replica may be unable to store one.
-    private bool HasFailedCheckpoint =>
-        LastCheckpointRevision > (Header?.CheckpointRevision ?? 0)
+    private bool IsCheckpointSnapshotOverdue =>
+        LastCheckpointRevision > (LatestSnapshotHeader?.CheckpointRevision ?? 0)
             && host.Node.Time.GetElapsedTime(Volatile.Read(ref _oldestPendingCheckpointAt)) > host.RequestTimeout;
 
     /// <summary>Completes when a snapshot is stored, by the preferred replica or else by this one. Thread-safe.</summary>
-    /// <param name="previousCheckpoint">See <see cref="ObjectLogEntry.PreviousCheckpointRevision"/>.</param>
+    /// <param name="previousCheckpointOrMarker">See <see cref="ObjectLogEntry.PreviousCheckpointRevision"/>.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    public async Task SnapshotAsync(long previousCheckpoint, CancellationToken cancellationToken)
+    public async Task SnapshotAsync(long previousCheckpointOrMarker, CancellationToken cancellationToken)
     {
         // An automatic snapshot starts from a current state. For a call, the request's entry first brings this replica up to date.
-        if (!HasFailedCheckpoint && !warnings.BlocksSnapshots
-            && (previousCheckpoint == ObjectLogEntry.UnconditionalCheckpointMarker
+        if (!IsCheckpointSnapshotOverdue && !warnings.BlocksSnapshots
+            && (previousCheckpointOrMarker == ObjectLogEntry.UnconditionalCheckpointMarker
                 ? _replicaSelector.HasCandidates
                 : _replicaSelector.PrefersOtherReplica))
         {
@@ -89,7 +91,7 @@ internal sealed class ObjectSnapshotManager<TState>(
                 return;
             }
         }
-        await WriteControlEntryAsync(previousCheckpoint, cancellationToken).InPlace();
+        await WriteControlEntryAsync(previousCheckpointOrMarker, cancellationToken).InPlace();
     }
 
     /// <summary>Completes when a snapshot includes all commands so far. Thread-safe.</summary>
@@ -98,7 +100,7 @@ internal sealed class ObjectSnapshotManager<TState>(
     {
         await WriteControlEntryAsync(ObjectLogEntry.SnapshotRequestMarker, cancellationToken).InPlace();
         (long lastCommandRevision, long checkpointRevision) = (Volatile.Read(ref _snapshotRequestedForRevision), LastCheckpointRevision);
-        if (HasFailedCheckpoint
+        if (IsCheckpointSnapshotOverdue
             || (lastCommandRevision > checkpointRevision && !_replicaSelector.PrefersOtherReplica && roster.FindPeerWithExtraProperty() is null))
             await WriteControlEntryAsync(checkpointRevision, cancellationToken).InPlace();
         if (!await _replicaSelector.WaitForSnapshotAsync(lastCommandRevision, cancellationToken).InPlace())
@@ -106,33 +108,33 @@ internal sealed class ObjectSnapshotManager<TState>(
     }
 
     /// <inheritdoc cref="StartupReplayVerifier.TryConfirmReplay"/>
-    public bool ConfirmReplay(long appliedRevision) => ReplayVerifier.TryConfirmReplay(
-        appliedRevision, _schedule.LastCommandRevision, Header?.CheckpointRevision ?? 0, !CanStoreSnapshot
+    public bool TryConfirmReplay(long appliedRevision) => ReplayVerifier.TryConfirmReplay(
+        appliedRevision, _schedule.LastCommandRevision, LatestSnapshotHeader?.CheckpointRevision ?? 0, !CanStoreSnapshot
             ? null
             : LastCheckpointRevision > ReplayVerifier.AwaitedSnapshotRevision ? _checkpointBytes : 0);
 
     // Writes an entry without commands. For a checkpoint that takes effect, it completes when the snapshot is stored.
-    private Task<bool> WriteControlEntryAsync(long previousCheckpoint, CancellationToken cancellationToken)
+    private Task<bool> WriteControlEntryAsync(long previousCheckpointOrMarker, CancellationToken cancellationToken)
     {
-        PendingObjectCall<TState, bool> call = new(null, static (_, _) => true, host.WaiterTaskOptions) { Revision = previousCheckpoint };
+        PendingObjectCall<TState, bool> call = new(null, static (_, _) => true, host.WaiterTaskOptions) { Revision = previousCheckpointOrMarker };
         call.RegisterCancellation(cancellationToken);
-        sender.Add(call);
+        sender.EnqueueCall(call);
         return call.Task;
     }
 
     /// <summary>Whether any command is newer than the current snapshot. Thread-safe.</summary>
-    public bool HasCommandsSinceSnapshot => _schedule.LastCommandRevision > (Header?.CheckpointRevision ?? 0);
+    public bool HasCommandsSinceSnapshot => _schedule.LastCommandRevision > (LatestSnapshotHeader?.CheckpointRevision ?? 0);
 
     /// <summary>Called after the state was loaded from a snapshot or newly created.</summary>
     public void OnLoaded(ObjectSnapshotHeader? header)
     {
         if (_mismatchedCheckpoint is { } localCheckpoint && localCheckpoint.Revision == header?.CheckpointRevision
-            && localCheckpoint.Compare(state.Value) is { } difference)
+            && localCheckpoint.FindDifference(state.Value) is { } difference)
             ReportDivergence(header, difference);
         _pendingCheckpoints.Clear();
-        _hashComparer.Reset();
+        _divergenceDetector.Reset();
         _schedule.Reset(header?.CheckpointRevision ?? 0);
-        (_mismatchedCheckpoint, Header, LastCheckpointRevision) = (null, header, header?.CheckpointRevision ?? 0);
+        (_mismatchedCheckpoint, LatestSnapshotHeader, LastCheckpointRevision) = (null, header, header?.CheckpointRevision ?? 0);
         _orphanChunkCheck = _reader.ReadOrphanChunkRevision() is > 0 and var newestChunkRevision
             ? (host.Node.Time.GetTimestamp(), newestChunkRevision)
             : null;
@@ -142,12 +144,12 @@ internal sealed class ObjectSnapshotManager<TState>(
 
     public void OnCommandEntry(KeyValue entry, bool isLocal)
     {
-        _hasSentSinceCheckpoint |= isLocal;
-        if (_hasSentSinceCheckpoint)
+        _hasLocalCommandSinceCheckpoint |= isLocal;
+        if (_hasLocalCommandSinceCheckpoint)
             _writer.RecordStoreSizeAtFirstUse();
         _schedule.OnCommandEntry(entry);
-        _replicaSelector.OnCommandEntry(entry.ModRevision, keys.ParseEntryId(entry.Key.Span));
-        _hashComparer.OnCommandEntry(entry.ModRevision);
+        _replicaSelector.OnCommandEntry(entry.ModRevision, keyLayout.ParseEntryId(entry.Key.Span));
+        _divergenceDetector.OnCommandEntry(entry.ModRevision);
     }
 
     public void OnRollback(long replayedBytes) => _schedule.OnRollback(replayedBytes);
@@ -156,7 +158,7 @@ internal sealed class ObjectSnapshotManager<TState>(
     /// <returns>True if the snapshot may differ from this replica's state at that checkpoint. The replica must then load the snapshot.</returns>
     public bool OnSnapshotStored(ObjectSnapshotHeader header)
     {
-        if (header.CheckpointRevision == Header?.CheckpointRevision)
+        if (header.CheckpointRevision == LatestSnapshotHeader?.CheckpointRevision)
             return false;
         CheckpointStateHash? localCheckpoint = _pendingCheckpoints.Find(checkpoint => checkpoint.Revision == header.CheckpointRevision);
         _pendingCheckpoints.RemoveAll(checkpoint => checkpoint.Revision <= header.CheckpointRevision);
@@ -170,8 +172,8 @@ internal sealed class ObjectSnapshotManager<TState>(
         }
         // The snapshot matches this build's own bytes, so it has no values that this build would drop.
         state.UnknownPropertyPaths.Clear();
-        _hashComparer.OnStatesEqual(header.CheckpointRevision);
-        Header = header;
+        _divergenceDetector.OnStatesEqual(header.CheckpointRevision);
+        LatestSnapshotHeader = header;
         return false;
     }
 
@@ -183,37 +185,38 @@ internal sealed class ObjectSnapshotManager<TState>(
     /// <returns>
     /// The action that finishes the call once the earlier outcomes are recorded. It receives the revision that the replica has reached.
     /// </returns>
-    public Action<long>? Apply(ObjectLogEntry entry, long entryCount, PendingObjectCall<TState>? call, bool isLoading)
+    public Action<long>? ApplyControlEntry(ObjectLogEntry entry, long entryCount, PendingObjectCall<TState>? call, bool isLoading)
     {
         KeyValue pair = entry.StoredPair!;
         if (entry.PreviousCheckpointRevision == ObjectLogEntry.SnapshotRequestMarker)
             ApplySnapshotRequest(isLocal: call is not null);
         else if (entry.PreviousCheckpointRevision <= ObjectLogEntry.HashRequestMarker && !isLoading)
-            _hashComparer.Apply(entry, () => codec.WriteState(state.Value));
+            _divergenceDetector.ApplyHashEntry(entry, () => codec.SerializeState(state.Value));
         if (entry.PreviousCheckpointRevision != ObjectLogEntry.UnconditionalCheckpointMarker
             && entry.PreviousCheckpointRevision != LastCheckpointRevision)
             return call is null ? null : _ => call.Complete();
-        if (LastCheckpointRevision == (Header?.CheckpointRevision ?? 0))
+        if (LastCheckpointRevision == (LatestSnapshotHeader?.CheckpointRevision ?? 0))
             Volatile.Write(ref _oldestPendingCheckpointAt, host.Node.Time.GetTimestamp());
-        (LastCheckpointRevision, _hasSentSinceCheckpoint, _hashComparer.HasMismatch) = (pair.ModRevision, false, false);
+        (LastCheckpointRevision, _hasLocalCommandSinceCheckpoint, _divergenceDetector.HasMismatch) = (pair.ModRevision, false, false);
         _schedule.OnCheckpoint();
         _orphanChunkCheck ??= (host.Node.Time.GetTimestamp(), 0);
-        if (state.TrySerializeAndReload(checksDeterminism: call is not null, out Exception? failure) is not var (bytes, compare))
+        if (state.TrySerializeAndReload(checksDeterminism: call is not null, out Exception? failure) is not var (serializedState, findDifference))
         {
-            string warning = $"The state of the object '{keys.Name}' cannot be serialized, so no snapshot is stored and its commands accumulate: "
+            string warning =
+                $"The state of the object '{keyLayout.ObjectName}' cannot be serialized, so no snapshot is stored and its commands accumulate: "
                 + $"{failure!.Message}";
             warnings.Set(ObjectWarningKind.Serialization, warning, failure);
             return call is null ? null : _ => call.CompleteWith(new InvalidOperationException(warning, failure));
         }
         warnings.Set(ObjectWarningKind.Serialization, null);
-        _checkpointBytes = bytes.Length;
-        _pendingCheckpoints.Add(new CheckpointStateHash(pair.ModRevision, bytes.Hash, compare));
+        _checkpointBytes = serializedState.Length;
+        _pendingCheckpoints.Add(new CheckpointStateHash(pair.ModRevision, serializedState.Hash, findDifference));
         _pendingCheckpoints.RemoveRange(0, Math.Max(0, _pendingCheckpoints.Count - PendingCheckpointsMax));
         if (call is null)
         {
-            long id = keys.ParseEntryId(pair.Key.Span);
+            long entryId = keyLayout.ParseEntryId(pair.Key.Span);
             if (entry.PreviousCheckpointRevision == ObjectLogEntry.UnconditionalCheckpointMarker
-                && roster.CurrentView.Peers.Any(peer => peer.LacksLocalProperty && peer.Declaration.HasSentEntry(id)))
+                && roster.CurrentView.Peers.Any(peer => peer.LacksLocalProperty && peer.Declaration.HasSentEntry(entryId)))
                 _schedule.RequestSnapshot();
             return null;
         }
@@ -231,38 +234,41 @@ internal sealed class ObjectSnapshotManager<TState>(
             {
                 CheckpointRevision = pair.ModRevision,
                 EntryCount = entryCount,
-                StateLength = bytes.Length,
-                StateHash = bytes.Hash,
+                StateLength = serializedState.Length,
+                StateHash = serializedState.Hash,
                 StateVersion = state.Version,
             };
-        long knownRevision = Header?.CheckpointRevision ?? 0;
+        long knownSnapshotRevision = LatestSnapshotHeader?.CheckpointRevision ?? 0;
         return appliedRevision =>
-            _ = StoreSnapshotAsync(pair, header, bytes, appliedRevision, currentHeader => CheckBeforeCommit(currentHeader, knownRevision), call);
+            _ = StoreSnapshotAsync(pair, header, serializedState, appliedRevision, currentHeader =>
+                ThrowIfCommitMayLoseData(currentHeader, knownSnapshotRevision), call);
     }
 
     /// <summary>Writes a checkpoint, or deletes old entries and chunks, if that is due.</summary>
     public void StartDueWork()
     {
-        _replicaSelector.OnSnapshot(Header?.CheckpointRevision ?? 0);
+        _replicaSelector.OnSnapshot(LatestSnapshotHeader?.CheckpointRevision ?? 0);
         bool isLeader = host.Node.Status.Raft.Role == Role.Leader;
-        bool isSnapshotDue = (_hasSentSinceCheckpoint && _schedule.IsLogLongEnoughToSnapshot(host.BytesUntilQuota))
+        bool isSnapshotDue = (_hasLocalCommandSinceCheckpoint && _schedule.IsLogLongEnoughToSnapshot(host.BytesUntilQuota))
             || _schedule.TimeUntilSnapshot(isLeader) <= TimeSpan.Zero
-            || (!warnings.BlocksSnapshots && (_hashComparer.HasMismatch || IsSnapshotAwaited(roster.CurrentView.StalledAtRevision)))
+            || (!warnings.BlocksSnapshots && (_divergenceDetector.HasMismatch || IsSnapshotAwaited(roster.CurrentView.LatestPeerStallRevision)))
             || (HasCommandsSinceSnapshot && LastCheckpointRevision < host.GetPendingErasureRevision());
         string? dataLossReason = isSnapshotDue || state.UnknownPropertyPaths.Count > 0 || warnings.Has(ObjectWarningKind.UnknownProperties)
             ? FindDataLossReason()
             : null;
         // No warning is needed while a reachable replica with a fuller schema takes the snapshots.
-        bool canSnapshotWithoutLoss = dataLossReason is null
+        bool canAnyReplicaStoreFullState = dataLossReason is null
             || (roster.FindPeerWithExtraProperty() is { LacksLocalProperty: false } peer && !roster.IsUnreachable(peer.Declaration.MemberId));
-        warnings.Set(ObjectWarningKind.UnknownProperties, canSnapshotWithoutLoss ? null : dataLossReason);
-        if (isSnapshotDue && (dataLossReason is null || (canSnapshotWithoutLoss && _hashComparer.HasMismatch)) && _storeSnapshotJob.CanStart)
+        warnings.Set(ObjectWarningKind.UnknownProperties, canAnyReplicaStoreFullState ? null : dataLossReason);
+        if (isSnapshotDue && (dataLossReason is null || (canAnyReplicaStoreFullState && _divergenceDetector.HasMismatch))
+            && _storeSnapshotJob.CanStart)
             _storeSnapshotJob.Start(
                 () => SnapshotAsync(dataLossReason is null ? LastCheckpointRevision : ObjectLogEntry.UnconditionalCheckpointMarker, default));
         if (TimeUntilStateComparison <= (isLeader ? TimeSpan.Zero : -SnapshotSchedule.FollowerExtraDelay) && _compareStatesJob.CanStart)
             _compareStatesJob.Start(CompareStatesAsync);
-        if (_deleteOldDataJob.CanStart && _schedule.TakeDueTruncationRevision(isLeader, host.GetPendingErasureRevision() > 0) is > 0 and var revision)
-            _deleteOldDataJob.Start(() => _writer.TruncateLogAsync(revision));
+        if (_deleteOldDataJob.CanStart
+            && _schedule.TakeDueTruncationRevision(isLeader, host.GetPendingErasureRevision() > 0) is > 0 and var truncationRevision)
+            _deleteOldDataJob.Start(() => _writer.TruncateLogAsync(truncationRevision));
         if (_deleteOldDataJob.CanStart && _orphanChunkCheck is var (checkStartedAt, newestChunkRevision)
             && host.Node.Time.GetElapsedTime(checkStartedAt) >= host.RequestTimeout)
             DeleteOrphanChunks(newestChunkRevision);
@@ -277,7 +283,7 @@ internal sealed class ObjectSnapshotManager<TState>(
         foreach ((PendingObjectCall<TState> call, (long revision, string dataLossReason)) in _callsAwaitingPeerSnapshot.OrderBy(
             static waiting => waiting.Value.Revision))
         {
-            bool isStored = Header?.CheckpointRevision >= revision;
+            bool isStored = LatestSnapshotHeader?.CheckpointRevision >= revision;
             bool isFinished = reason is not null || isStored || host.Node.Time.GetElapsedTime(call.StartedAt) > host.RequestTimeout;
             if (isFinished && _callsAwaitingPeerSnapshot.TryRemove(call, out _))
                 call.CompleteWith(isStored ? null : reason ?? (Exception)new InvalidOperationException(dataLossReason));
@@ -294,13 +300,13 @@ internal sealed class ObjectSnapshotManager<TState>(
 
     // Whether a stalled replica still needs a snapshot. A checkpoint is not enough, because its writer may be slow or have stopped.
     private bool IsSnapshotAwaited(long stalledAtRevision) =>
-        stalledAtRevision > (Header?.CheckpointRevision ?? 0) && stalledAtRevision <= _schedule.LastCommandRevision
+        stalledAtRevision > (LatestSnapshotHeader?.CheckpointRevision ?? 0) && stalledAtRevision <= _schedule.LastCommandRevision
             && stalledAtRevision > (_reader.ReadSnapshotHeader()?.CheckpointRevision ?? 0);
 
     private async Task CompareStatesAsync()
     {
         await WriteControlEntryAsync(ObjectLogEntry.HashRequestMarker, default).InPlace();
-        if (_hashComparer.LocalStateHash is { } hash)
+        if (_divergenceDetector.LocalStateHash is { } hash)
             await WriteControlEntryAsync(hash, default).InPlace();
     }
 
@@ -315,41 +321,43 @@ internal sealed class ObjectSnapshotManager<TState>(
 
     // Returns why a snapshot by this build would lose data, or null if it would not.
     private string? FindDataLossReason() => state.UnknownPropertyPaths.Count > 0
-        ? $"The stored state of the object '{keys.Name}' has values for {string.Join(", ", state.UnknownPropertyPaths)}, which this build does not "
-            + "have. To preserve those values, this replica stores no snapshot, so commands accumulate. Deploy a build with those properties, and "
-            + "clear them in a migration before you remove them."
+        ? $"The stored state of the object '{keyLayout.ObjectName}' has values for {string.Join(", ", state.UnknownPropertyPaths)}, "
+            + $"which this build does not have. To preserve those values, this replica stores no snapshot, so commands accumulate. "
+            + "Deploy a build with those properties, and clear them in a migration before you remove them."
         : roster.FindPeerWithExtraProperty() is { } peer
-            ? $"This replica stores no snapshot of the object '{keys.Name}', because the replica on member {peer.Declaration.MemberId} has "
-                + $"{peer.PeerOnlyPropertyPath} and this build does not. Finish the rollout, or remove that member if it is gone."
+            ? $"This replica stores no snapshot of the object '{keyLayout.ObjectName}', "
+                + $"because the replica on member {peer.Declaration.MemberId} has {peer.PeerOnlyPropertyPath} and this build does not. "
+                + "Finish the rollout, or remove that member if it is gone."
             : null;
 
     // Called on any thread, just before the snapshot is committed. Throws if the snapshot could now lose another build's data.
-    private void CheckBeforeCommit(ObjectSnapshotHeader? currentHeader, long knownRevision)
+    private void ThrowIfCommitMayLoseData(ObjectSnapshotHeader? currentHeader, long knownSnapshotRevision)
     {
         ObjectSchema? storedSchema = roster.Refresh().StoredSchema;
         if (roster.FindPeerWithExtraProperty() is not null
-            || ((currentHeader?.CheckpointRevision ?? 0) != knownRevision && codec.Schema is { } localSchema
-                && storedSchema?.FindMemberUnknownTo(localSchema) is not null))
+            || ((currentHeader?.CheckpointRevision ?? 0) != knownSnapshotRevision && codec.Schema is { } localSchema
+                && storedSchema?.FindPropertyUnknownTo(localSchema) is not null))
         {
             throw AbandonedError("another build changed the object meanwhile");
         }
     }
 
     private RaftKvException AbandonedError(string reason) =>
-        new($"The snapshot of the object '{keys.Name}' was abandoned, because {reason}; try again.", WriteOutcome.NotApplied)
+        new($"The snapshot of the object '{keyLayout.ObjectName}' was abandoned, because {reason}; try again.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Busy,
         };
 
     private async Task StoreSnapshotAsync(
-        KeyValue checkpoint, ObjectSnapshotHeader header, SerializedState bytes, long appliedRevision, Action<ObjectSnapshotHeader?> validate,
+        KeyValue checkpoint, ObjectSnapshotHeader header, SerializedState serializedState, long appliedRevision,
+        Action<ObjectSnapshotHeader?> validate,
         PendingObjectCall<TState> call)
     {
         try
         {
-            if (!_writer.HasRoomFor(bytes))
-                (header, bytes) = (header with { IsCompressed = true }, await CompressAsync(bytes).InPlace());
-            await _writer.WriteAsync(checkpoint, header, bytes, appliedRevision, validate).InPlace();
+            if (!_writer.HasRoomFor(serializedState))
+                (header, serializedState) = (header with { IsCompressed = true }, await CompressAsync(serializedState).InPlace());
+            await _writer.WriteAsync(checkpoint, header, serializedState, appliedRevision, validate).InPlace();
         }
         catch (Exception failure)
         {
@@ -360,14 +368,15 @@ internal sealed class ObjectSnapshotManager<TState>(
 
     // Compression is a last resort, because release 4ad1ca47 cannot read it. It is used only if every member responds to the probe, which that
     // release never does.
-    private async Task<SerializedState> CompressAsync(SerializedState bytes)
+    private async Task<SerializedState> CompressAsync(SerializedState serializedState)
     {
         bool allSupportCompression = (await roster.ProbeAndPruneAsync().InPlace()).Values.All(static response => response is not null);
         await new ReadThreadAwaitable(host.Node, default);
-        if (allSupportCompression && bytes.Compress() is var compressedState && _writer.HasRoomFor(compressedState))
+        if (allSupportCompression && serializedState.Compress() is var compressedState && _writer.HasRoomFor(compressedState))
             return compressedState;
-        string warning = $"The store has no room for a snapshot of the object '{keys.Name}' ({bytes.Length} bytes), so its commands are kept. "
-            + "Raise StoreBytesMax, or delete other keys and compact.";
+        string warning =
+            $"The store has no room for a snapshot of the object '{keyLayout.ObjectName}' ({serializedState.Length} bytes), "
+            + "so its commands are kept. Raise StoreBytesMax, or delete other keys and compact.";
         warnings.Set(ObjectWarningKind.NoSpace, warning);
         throw new RaftKvException(warning, WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
     }
@@ -384,5 +393,5 @@ internal sealed class ObjectSnapshotManager<TState>(
                 $"replaying the stored commands changed {difference.Path}, so this replica has adopted a running replica's state");
     }
 
-    private sealed record CheckpointStateHash(long Revision, ReadOnlyMemory<byte> Hash, Func<TState, StateDifference?> Compare);
+    private sealed record CheckpointStateHash(long Revision, ReadOnlyMemory<byte> Hash, Func<TState, StateDifference?> FindDifference);
 }

@@ -2,19 +2,19 @@ namespace RaftKv.Objects;
 
 /// <summary>Keeps a replica's declaration stored, and migrates the state once every replica supports the new version. Not thread-safe.</summary>
 /// <param name="host">The store.</param>
-/// <param name="name">The object's name.</param>
+/// <param name="objectName">The object's name.</param>
 /// <param name="roster">The declarations.</param>
 /// <param name="sender">Writes the migration's entry.</param>
 /// <param name="targetVersion">See <see cref="IVersionedState.TargetVersion"/>.</param>
-/// <param name="wake">Schedules another step of the replica.</param>
+/// <param name="wakeRunner">Schedules another step of the replica.</param>
 internal sealed class ObjectUpgradeCoordinator<TState>(
-    ObjectHostServices host, string name, ReplicaRoster roster, ObjectCommandSender<TState> sender, int targetVersion, Action wake)
+    ObjectHostServices host, string objectName, ReplicaRoster roster, ObjectCommandSender<TState> sender, int targetVersion, Action wakeRunner)
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
-    private readonly ThrottledBackgroundJob _storeDeclarationJob = new(host, name, "declare what this replica knows", RetryDelay, wake);
-    private readonly ThrottledBackgroundJob _migrateJob = new(host, name, "migrate its state", RetryDelay);
-    private readonly ThrottledBackgroundJob _pruneDeclarationsJob = new(host, name, "delete the declarations of ended replicas", RetryDelay);
+    private readonly ThrottledBackgroundJob _storeDeclarationJob = new(host, objectName, "declare what this replica knows", RetryDelay, wakeRunner);
+    private readonly ThrottledBackgroundJob _migrateJob = new(host, objectName, "migrate its state", RetryDelay);
+    private readonly ThrottledBackgroundJob _pruneDeclarationsJob = new(host, objectName, "delete the declarations of ended replicas", RetryDelay);
     private volatile bool _hasTriedToDeclare;
     private volatile bool _hasTriedToMigrate;
     private bool? _migrationDryRunSucceeded;
@@ -44,10 +44,10 @@ internal sealed class ObjectUpgradeCoordinator<TState>(
             _pruneDeclarationsJob.Start(roster.ProbeAndPruneAsync);
     }
 
-    /// <param name="version">The version of the state.</param>
+    /// <param name="stateVersion">The version of the state.</param>
     /// <param name="dryRunMigration">Runs the migrations up to a version without keeping the result; returns whether they succeeded.</param>
     /// <param name="isReplayConfirmed">Whether the <see cref="StartupReplayVerifier"/> lets the replica proceed.</param>
-    public void StartDueWork(int version, Func<int, bool> dryRunMigration, bool isReplayConfirmed)
+    public void StartDueWork(int stateVersion, Func<int, bool> dryRunMigration, bool isReplayConfirmed)
     {
         _isReplayConfirmed = isReplayConfirmed;
         if (!isReplayConfirmed)
@@ -59,7 +59,7 @@ internal sealed class ObjectUpgradeCoordinator<TState>(
         // Read the flags first. If an attempt has finished, its effects are then visible to the reads below.
         (bool hasTriedToDeclare, bool hasTriedToMigrate) = (_hasTriedToDeclare, _hasTriedToMigrate);
         bool isDeclared = roster.IsDeclarationCurrent;
-        bool isMigrationDue = version < targetVersion && _migrationDryRunSucceeded != false;
+        bool isMigrationDue = stateVersion < targetVersion && _migrationDryRunSucceeded != false;
         bool mayMigrate = isMigrationDue && isDeclared && hasTriedToDeclare && roster.FindIncompatibility(roster.CurrentView, targetVersion) is null
             && (_migrationDryRunSucceeded ??= dryRunMigration(targetVersion));
         if (mayMigrate && _migrateJob.CanStart)
@@ -79,7 +79,7 @@ internal sealed class ObjectUpgradeCoordinator<TState>(
         finally
         {
             _hasTriedToDeclare = true;
-            wake();
+            wakeRunner();
         }
     }
 
@@ -95,7 +95,7 @@ internal sealed class ObjectUpgradeCoordinator<TState>(
         finally
         {
             _hasTriedToMigrate = true;
-            wake();
+            wakeRunner();
         }
     }
 }

@@ -14,7 +14,7 @@ internal enum ObjectWarningKind
 }
 
 /// <summary>A replica's current warnings. Each is logged when it is raised. Thread-safe.</summary>
-internal sealed class ObjectWarningTracker(ILogger logger, string name)
+internal sealed class ObjectWarningTracker(ILogger logger, string objectName)
 {
     private readonly string?[] _warningsByKind = new string?[(int)ObjectWarningKind.NoSpace + 1];
 
@@ -41,6 +41,7 @@ internal sealed class ObjectWarningTracker(ILogger logger, string name)
 
     public void ReportDivergence(string finding) => Set(
         ObjectWarningKind.Divergence,
-        $"The object '{name}' is not deterministic: {finding}. An Apply must not use the clock, random numbers or anything else beside its command "
-        + "and the state, and a query must not change the state. Change what a command does only with a new state version (IVersionedState).");
+        $"The object '{objectName}' is not deterministic: {finding}. An Apply must not use the clock, "
+        + "random numbers or anything else beside its command and the state, and a query must not change the state. "
+        + "Change what a command does only with a new state version (IVersionedState).");
 }

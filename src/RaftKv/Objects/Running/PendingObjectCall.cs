@@ -3,7 +3,7 @@ namespace RaftKv.Objects;
 /// <summary>A pending call: a command, a query, a migration or a checkpoint.</summary>
 internal abstract class PendingObjectCall<TState>
 {
-    private CancellationTokenRegistration _cancellation;
+    private CancellationTokenRegistration _cancellationRegistration;
 
     /// <summary>The serialized command, or null for other kinds of calls.</summary>
     public byte[]? SerializedCommand { get; init; }
@@ -48,13 +48,13 @@ internal abstract class PendingObjectCall<TState>
     /// <summary>Completes the call with its result, or with the given exception.</summary>
     public void CompleteWith(Exception? failure)
     {
-        _cancellation.Unregister();
+        _cancellationRegistration.Unregister();
         SetOutcome(failure);
     }
 
     /// <summary>Registers a cancellation token. Call it before the call is shared with other threads.</summary>
     public void RegisterCancellation(CancellationToken token) =>
-        _cancellation = token.UnsafeRegister(static (call, token) => ((PendingObjectCall<TState>)call!).Cancel(token), this);
+        _cancellationRegistration = token.UnsafeRegister(static (call, token) => ((PendingObjectCall<TState>)call!).Cancel(token), this);
 
     protected abstract void SetOutcome(Exception? failure);
 

@@ -23,7 +23,7 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
     private TState? _value;
 
     /// <summary>The state. After a command has thrown, the next access rebuilds it.</summary>
-    public TState Value => _value ??= Replay().State;
+    public TState Value => _value ??= ReplayFromBaseState().State;
 
     public int Version => (Value as IVersionedState)?.Version ?? 0;
 
@@ -31,7 +31,7 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
     public SortedSet<string> UnknownPropertyPaths { get; } = new(StringComparer.Ordinal);
 
     /// <summary>The total size of the commands that a pending rebuild replays, or 0 if no rebuild is pending.</summary>
-    public long PendingReplayBytes => _value is null ? _changesSinceBaseState.Sum(static step => (long)step.Command.Length) : 0;
+    public long PendingReplayBytes => _value is null ? _changesSinceBaseState.Sum(static change => (long)change.Command.Length) : 0;
 
     /// <summary>Frees the memory of a state that is about to be loaded again.</summary>
     public void Release()
@@ -47,17 +47,17 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
         Release();
         UnknownPropertyPaths.Clear();
         (_baseStateBytes, _isBaseFromThisBuild) = (bytes, false);
-        _value = ReadBaseState();
+        _value = DeserializeBaseState();
     }
 
     /// <summary>Applies a command, or runs the migrations up to a version. If the step throws, its changes are discarded.</summary>
-    /// <param name="step">The serialized command, or the target version of a migration.</param>
+    /// <param name="change">The serialized command, or the target version of a migration.</param>
     /// <param name="command">A copy of the command that has never been applied; null for a migration.</param>
     /// <param name="call">The command's call, which receives the result. Null if no caller waits on this replica.</param>
     /// <param name="isDryRun">Whether the effect is discarded.</param>
     /// <returns>The exception that the step threw, or null if it succeeded.</returns>
     public Exception? Apply(
-        (ReadOnlyMemory<byte> Command, int Version) step, ICommand<TState>? command, PendingObjectCall<TState>? call, bool isDryRun)
+        (ReadOnlyMemory<byte> Command, int Version) change, ICommand<TState>? command, PendingObjectCall<TState>? call, bool isDryRun)
     {
         TState state = Value;
         try
@@ -65,19 +65,19 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
             (command as IValidatedCommand<TState>)?.Validate(state);
             _value = null;
             if (command is null)
-                RunMigrations(state, step.Version);
+                RunMigrations(state, change.Version);
             else if (call is null)
                 command.Apply(state);
             else
                 call.Run(state, command);
         }
-        catch (Exception thrown)
+        catch (Exception exception)
         {
-            return thrown;
+            return exception;
         }
         if (!isDryRun)
         {
-            _changesSinceBaseState.Add(step);
+            _changesSinceBaseState.Add(change);
             _value = state;
         }
         return null;
@@ -95,37 +95,37 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
         _ = Value;
         try
         {
-            (SerializedState bytes, Func<TState, StateDifference?> compare) = SerializeWithComparer();
+            (SerializedState bytes, Func<TState, StateDifference?> findDifference) = SerializeWithComparer();
             bool isStateSmall = bytes.Length <= SmallStateBytesMax;
             if (checksDeterminism && isStateSmall && _changesSinceBaseState.Count <= DeterminismCheckCommandsMax
-                && Replay() is (var replayedState, IsComplete: true)
-                && compare(replayedState) is not null && !codec.WriteState(replayedState).Hash.Span.SequenceEqual(bytes.Hash.Span))
+                && ReplayFromBaseState() is (var replayedState, IsComplete: true)
+                && findDifference(replayedState) is not null && !codec.SerializeState(replayedState).Hash.Span.SequenceEqual(bytes.Hash.Span))
             {
                 // Continue with the replayed state. It is the correct one if a query mutated the live state.
                 _value = replayedState;
-                (bytes, compare) = SerializeWithComparer();
+                (bytes, findDifference) = SerializeWithComparer();
                 onDiverged();
             }
             if (!isStateSmall && !_hasFailedRoundTrip)
                 _value = null;
-            TState copy = codec.ReadState(bytes, droppedPaths: null);
-            if (compare(copy) is { } roundTripDifference)
+            TState copy = codec.DeserializeState(bytes, droppedPaths: null);
+            if (findDifference(copy) is { } roundTripDifference)
                 throw new InvalidDataException(roundTripDifference.Advice);
             _changesSinceBaseState.Clear();
             (_value, _baseStateBytes, _isBaseFromThisBuild, _hasFailedRoundTrip, failure) = (copy, bytes, true, false, null);
-            return (bytes, compare);
+            return (bytes, findDifference);
         }
-        catch (Exception thrown)
+        catch (Exception exception)
         {
-            (_hasFailedRoundTrip, failure) = (true, thrown);
+            (_hasFailedRoundTrip, failure) = (true, exception);
             return null;
         }
     }
 
-    private static void RunMigrations(TState state, int version)
+    private static void RunMigrations(TState state, int targetVersion)
     {
         IVersionedState versionedState = (IVersionedState)state;
-        for (int nextVersion = versionedState.Version + 1; nextVersion <= version; nextVersion++)
+        for (int nextVersion = versionedState.Version + 1; nextVersion <= targetVersion; nextVersion++)
         {
             versionedState.MigrateTo(nextVersion);
             versionedState.Version = nextVersion;
@@ -135,23 +135,23 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
     // A separate method, so that no local variable keeps a released state alive.
     private (SerializedState Bytes, Func<TState, StateDifference?> Compare) SerializeWithComparer()
     {
-        SerializedState bytes = codec.WriteState(Value);
+        SerializedState bytes = codec.SerializeState(Value);
         return (bytes, codec.CreateComparer(Value, bytes));
     }
 
-    private (TState State, bool IsComplete) Replay()
+    private (TState State, bool IsComplete) ReplayFromBaseState()
     {
-        (TState state, bool isComplete) = (ReadBaseState(), true);
-        foreach ((ReadOnlyMemory<byte> bytes, int version) in _changesSinceBaseState)
+        (TState state, bool isComplete) = (DeserializeBaseState(), true);
+        foreach ((ReadOnlyMemory<byte> bytes, int targetVersion) in _changesSinceBaseState)
         {
-            ICommand<TState>? command = version == 0 ? ReadCommand(bytes) : null;
+            ICommand<TState>? command = targetVersion == 0 ? DeserializeCommand(bytes) : null;
             try
             {
                 if (command is null)
-                    RunMigrations(state, version);
+                    RunMigrations(state, targetVersion);
                 command?.Apply(state);
             }
-            catch (Exception thrown) when (thrown is not OutOfMemoryException)
+            catch (Exception exception) when (exception is not OutOfMemoryException)
             {
                 // The command did not throw the first time, so it is not deterministic. Continue, because restarting without each such command would
                 // take quadratic time.
@@ -162,28 +162,30 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
         return (state, isComplete);
     }
 
-    private TState ReadBaseState()
+    private TState DeserializeBaseState()
     {
         try
         {
-            return _baseStateBytes is null ? new TState() : codec.ReadState(_baseStateBytes, _isBaseFromThisBuild ? null : UnknownPropertyPaths);
+            return _baseStateBytes is null
+                ? new TState()
+                : codec.DeserializeState(_baseStateBytes, _isBaseFromThisBuild ? null : UnknownPropertyPaths);
         }
-        catch (Exception thrown) when (thrown is not OutOfMemoryException)
+        catch (Exception exception) when (exception is not OutOfMemoryException)
         {
-            throw new InvalidDataException($"This build cannot read the object's state. {thrown.Message}", thrown);
+            throw new InvalidDataException($"This build cannot read the object's state. {exception.Message}", exception);
         }
     }
 
     /// <exception cref="InvalidDataException">This build cannot read the command.</exception>
-    public ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes)
+    public ICommand<TState> DeserializeCommand(ReadOnlyMemory<byte> bytes)
     {
         try
         {
-            return codec.ReadCommand(bytes, isFromThisBuild: false);
+            return codec.DeserializeCommand(bytes, isFromThisBuild: false);
         }
-        catch (Exception thrown) when (thrown is not OutOfMemoryException)
+        catch (Exception exception) when (exception is not OutOfMemoryException)
         {
-            throw new InvalidDataException($"This build cannot read one of the object's commands. {thrown.Message}", thrown);
+            throw new InvalidDataException($"This build cannot read one of the object's commands. {exception.Message}", exception);
         }
     }
 }

@@ -42,14 +42,14 @@ internal sealed class ReplicaDivergenceDetector(TimeProvider time)
         _nextRequestSchedule = _lastCommandRevision > revision ? (time.GetTimestamp(), ComparisonInterval) : null;
 
     /// <summary>Applies a request or another replica's hash.</summary>
-    public void Apply(ObjectLogEntry entry, Func<SerializedState> serialize)
+    public void ApplyHashEntry(ObjectLogEntry entry, Func<SerializedState> serializeState)
     {
         if (entry.PreviousCheckpointRevision == ObjectLogEntry.HashRequestMarker)
         {
             (_hashRequestRevision, LocalStateHash) = (entry.StoredPair!.ModRevision, null);
             try
             {
-                LocalStateHash = long.MinValue | (BinaryPrimitives.ReadInt64LittleEndian(serialize().Hash.Span) >>> 2);
+                LocalStateHash = long.MinValue | (BinaryPrimitives.ReadInt64LittleEndian(serializeState().Hash.Span) >>> 2);
             }
             catch (Exception)
             {

@@ -11,17 +11,18 @@ namespace RaftKv.Objects;
 /// Declarations keep the object available during a rolling upgrade. Safety does not depend on them, because a replica stops at data that it cannot
 /// read.
 /// </remarks>
-internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyLayout keys, ObjectSchema? schema, ReadOnlyMemory<byte> schemaBytes)
+internal sealed class ReplicaRoster(
+    ObjectReplicaScheduler scheduler, ObjectKeyLayout keyLayout, ObjectSchema? localSchema, ReadOnlyMemory<byte> localSchemaBytes)
 {
     private const int AttemptsMax = 16;
 
     private readonly ObjectHostServices _host = scheduler.HostServices;
-    private readonly StoredObjectReader _reader = new(scheduler.HostServices.Reader, keys);
+    private readonly StoredObjectReader _reader = new(scheduler.HostServices.Reader, keyLayout);
     private readonly Lock _lock = new();
     private volatile ReplicaRosterView _currentView = new(0, null, 0, null, []);
     private volatile bool _mustProbeMembers;
 
-    /// <inheritdoc cref="ObjectReplicaDescriptor.ReplicaId"/>
+    /// <inheritdoc cref="ObjectReplicaDeclaration.ReplicaId"/>
     /// <remarks>
     /// Bits 46 and 47 are clear, so that incrementing the ID never sets the flag in an entry's key. Release dc9170f0 reads the top 16 bits as a build
     /// ID. It therefore treats this replica as another build, and records every outcome while this replica runs.
@@ -33,10 +34,10 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
 
     public ReplicaRosterView CurrentView => _currentView;
 
-    /// <inheritdoc cref="ObjectReplicaDescriptor.StalledAtRevision"/>
+    /// <inheritdoc cref="ObjectReplicaDeclaration.StalledAtRevision"/>
     public long StalledAtRevision { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
-    /// <inheritdoc cref="ObjectReplicaDescriptor.IsPriorityRecorder"/>
+    /// <inheritdoc cref="ObjectReplicaDeclaration.IsPriorityRecorder"/>
     public bool IsPriorityRecorder { get; set; }
 
     /// <summary>Whether the store has this replica's current declaration.</summary>
@@ -67,9 +68,9 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
             ReplicaRosterView previousView = _currentView;
             ObjectSchema? mergedSchema = schemaPair is null ? null
                 : schemaPair.ModRevision == previousView.SchemaRevision ? previousView.StoredSchema
-                : ObjectSchema.Read(ObjectValueEnvelope.OpenBodyReader(schemaPair).ReadBytes());
-            ObjectReplicaDescriptor[] allDeclarations = [.. declarationPairs.Select(ObjectReplicaDescriptor.Read)];
-            ObjectReplicaDescriptor? localDeclaration = Array.Find(
+                : ObjectSchema.Decode(ObjectValueEnvelope.OpenBodyReader(schemaPair).ReadBytes());
+            ObjectReplicaDeclaration[] allDeclarations = [.. declarationPairs.Select(ObjectReplicaDeclaration.Decode)];
+            ObjectReplicaDeclaration? localDeclaration = Array.Find(
                 allDeclarations, entry => entry.ReplicaId == ReplicaId && entry.MemberId == _host.Node.Status.NodeId.Value);
             PeerReplicaInfo[] peers =
                 [.. allDeclarations.Where(entry => entry != localDeclaration).Select(
@@ -77,7 +78,7 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
             return _currentView = new ReplicaRosterView(revision, mergedSchema, schemaPair?.ModRevision ?? 0, localDeclaration, peers);
         }
 
-        static bool IsSameDeclaration(PeerReplicaInfo knownPeer, ObjectReplicaDescriptor declaration) =>
+        static bool IsSameDeclaration(PeerReplicaInfo knownPeer, ObjectReplicaDeclaration declaration) =>
             knownPeer.Declaration.ReplicaId == declaration.ReplicaId && knownPeer.Declaration.StoredAtRevision == declaration.StoredAtRevision;
     }
 
@@ -96,10 +97,11 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
         }
         await new ReadThreadAwaitable(_host.Node, default);
         PeerReplicaInfo[] peers = Refresh().Peers;
-        ObjectReplicaDescriptor[] stoppedReplicas = [.. peers.Select(static peer => peer.Declaration).Where(HasStopped)];
+        ObjectReplicaDeclaration[] stoppedReplicas = [.. peers.Select(static peer => peer.Declaration).Where(HasStopped)];
         HasPropertiesOthersWouldDrop |= peers.Any(
             peer =>
-                peer.LacksLocalProperty && stoppedReplicas.Any(former => former.Schema?.FindMemberUnknownTo(peer.Declaration.Schema!) is not null));
+                peer.LacksLocalProperty
+                    && stoppedReplicas.Any(stoppedReplica => stoppedReplica.Schema?.FindPropertyUnknownTo(peer.Declaration.Schema!) is not null));
         (HasStoredDeclaration, IsDeclarationRejected) = (true, false);
         await DeleteDeclarationsAsync(stoppedReplicas).InPlace();
     }
@@ -107,15 +109,15 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     private async Task StoreDeclarationAsync()
     {
         await ExtendSchemaAsync().InPlace();
-        long member = _host.Node.Status.NodeId.Value;
-        ObjectReplicaDescriptor localDeclaration = new()
+        long memberId = _host.Node.Status.NodeId.Value;
+        ObjectReplicaDeclaration localDeclaration = new()
         {
-            MemberId = member, ReplicaId = ReplicaId, SupportedStateVersionMax = SupportedStateVersionMax, StalledAtRevision = StalledAtRevision,
+            MemberId = memberId, ReplicaId = ReplicaId, SupportedStateVersionMax = SupportedStateVersionMax, StalledAtRevision = StalledAtRevision,
             IsPriorityRecorder = IsPriorityRecorder,
-            SchemaBytes = schemaBytes.Length <= _host.PayloadBytesMax ? schemaBytes : default,
+            SchemaBytes = localSchemaBytes.Length <= _host.PayloadBytesMax ? localSchemaBytes : default,
         };
-        byte[] key = keys.DeclarationKey(member, ReplicaId);
-        await _host.TransactAsync(Transaction.Always(Operation.Put(key, localDeclaration.Write(key)))).InPlace();
+        byte[] key = keyLayout.DeclarationKey(memberId, ReplicaId);
+        await _host.TransactAsync(Transaction.Always(Operation.Put(key, localDeclaration.Encode(key)))).InPlace();
     }
 
     /// <summary>Deletes this replica's declaration, so that it no longer blocks other replicas.</summary>
@@ -127,8 +129,9 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     public async Task<Dictionary<long, ObjectVersionProber.ProbeResponse?>> ProbeAndPruneAsync()
     {
         _mustProbeMembers = false;
-        ObjectReplicaDescriptor[] peerDeclarations = [.. _currentView.Peers.Select(static peer => peer.Declaration)];
-        Dictionary<long, ObjectVersionProber.ProbeResponse?> responses = await scheduler.Prober.QueryAsync(keys.Name).InPlace();
+        ObjectReplicaDeclaration[] peerDeclarations = [.. _currentView.Peers.Select(static peer => peer.Declaration)];
+        Dictionary<long, ObjectVersionProber.ProbeResponse?> responses = await scheduler.VersionProber.QueryMembersAsync(keyLayout.ObjectName)
+            .InPlace();
         // Keep the declaration of a member that is reopening the object, because that member replaces the declaration itself.
         await DeleteDeclarationsAsync(
             peerDeclarations.Where(
@@ -139,22 +142,26 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     /// <summary>Returns why a command must not be sent yet, or null if every running replica can read it.</summary>
     public string? FindIncompatibility(ReplicaRosterView view, ReadOnlyMemory<byte> command)
     {
-        foreach (PeerReplicaInfo peer in view.Peers.Where(static peer => peer.HasOtherSchema))
+        foreach (PeerReplicaInfo peer in view.Peers.Where(static peer => peer.HasDifferentSchema))
         {
-            if (CommandCompatibilityChecker.FindUnreadablePart(command, schema!, peer.Declaration.Schema!, view.StoredSchema) is { } unreadablePart
-                && IsActive(peer, mustBeReachable: true))
+            if (CommandCompatibilityChecker.FindUnreadablePart(
+                command, localSchema!, peer.Declaration.Schema!, view.StoredSchema) is { } unreadablePart
+                && IsPeerPresumedRunning(peer, mustBeReachable: true))
             {
-                return $"The command was not sent, because the replica of '{keys.Name}' on member {peer.Declaration.MemberId} runs a build that "
-                    + $"cannot read {unreadablePart}. Send it again when all replicas run a build that can.";
+                return $"The command was not sent, because the replica of '{keyLayout.ObjectName}' on member "
+                    + $"{peer.Declaration.MemberId} runs a build that cannot read {unreadablePart}. "
+                    + "Send it again when all replicas run a build that can.";
             }
         }
         return null;
     }
 
     /// <summary>Returns why the state must not be migrated to a version yet, or null if every replica supports that version.</summary>
-    public string? FindIncompatibility(ReplicaRosterView view, int version) =>
-        Array.Find(view.Peers, peer => peer.Declaration.SupportedStateVersionMax < version && IsActive(peer, mustBeReachable: false)) is { } older
-            ? $"The replica of '{keys.Name}' on member {older.Declaration.MemberId} does not know version {version} of the state."
+    public string? FindIncompatibility(ReplicaRosterView view, int targetStateVersion) =>
+        Array.Find(view.Peers, peer =>
+            peer.Declaration.SupportedStateVersionMax < targetStateVersion && IsPeerPresumedRunning(peer, mustBeReachable: false)) is { } olderPeer
+            ? $"The replica of '{keyLayout.ObjectName}' on member {olderPeer.Declaration.MemberId} does not know version "
+                + $"{targetStateVersion} of the state."
             : null;
 
     /// <summary>Finds a replica whose state has a property that a snapshot by this build would drop. Returns null if there is none.</summary>
@@ -163,36 +170,36 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     /// </remarks>
     public PeerReplicaInfo? FindPeerWithExtraProperty() =>
         Array.Find(_currentView.Peers, peer =>
-            peer is { PeerOnlyPropertyPath: not null, Declaration.StalledAtRevision: 0 } && IsActive(peer, mustBeReachable: false));
+            peer is { PeerOnlyPropertyPath: not null, Declaration.StalledAtRevision: 0 } && IsPeerPresumedRunning(peer, mustBeReachable: false));
 
     /// <summary>
-    /// A running replica that gets a head start over this one (<see cref="ObjectReplicaDescriptor.IsPriorityRecorder"/>); null if there is none.
+    /// A running replica that gets a head start over this one (<see cref="ObjectReplicaDeclaration.IsPriorityRecorder"/>); null if there is none.
     /// </summary>
     public PeerReplicaInfo? FindPriorityRecorder() =>
         IsPriorityRecorder
             ? null
-            : Array.Find(_currentView.Peers, peer => peer.Declaration.IsPriorityRecorder && IsActive(peer, mustBeReachable: true));
+            : Array.Find(_currentView.Peers, peer => peer.Declaration.IsPriorityRecorder && IsPeerPresumedRunning(peer, mustBeReachable: true));
 
     /// <summary>The other replicas that have a state, and are not known to be stopped or unreachable.</summary>
     public IEnumerable<PeerReplicaInfo> FindRunningPeers() =>
-        _currentView.Peers.Where(peer => peer.Declaration.StalledAtRevision == 0 && IsActive(peer, mustBeReachable: true));
+        _currentView.Peers.Where(peer => peer.Declaration.StalledAtRevision == 0 && IsPeerPresumedRunning(peer, mustBeReachable: true));
 
     public bool IsUnreachable(long memberId) =>
         memberId != _host.Node.Status.NodeId.Value && _host.Node.Status.Health?.Absent.Contains(new NodeId(memberId)) == true;
 
-    private PeerReplicaInfo CreatePeerInfo(ObjectReplicaDescriptor declaration)
+    private PeerReplicaInfo CreatePeerInfo(ObjectReplicaDeclaration declaration)
     {
-        bool hasDifferentSchema = schema is not null && !declaration.SchemaBytes.IsEmpty
-            && !declaration.SchemaBytes.Span.SequenceEqual(schemaBytes.Span);
+        bool hasDifferentSchema = localSchema is not null && !declaration.SchemaBytes.IsEmpty
+            && !declaration.SchemaBytes.Span.SequenceEqual(localSchemaBytes.Span);
         return new PeerReplicaInfo(
             declaration, declaration.SupportedStateVersionMax != SupportedStateVersionMax || hasDifferentSchema, hasDifferentSchema)
         {
-            PeerOnlyPropertyPath = hasDifferentSchema ? declaration.Schema!.FindMemberUnknownTo(schema!) : null,
-            LacksLocalProperty = hasDifferentSchema && schema!.FindMemberUnknownTo(declaration.Schema!) is not null,
+            PeerOnlyPropertyPath = hasDifferentSchema ? declaration.Schema!.FindPropertyUnknownTo(localSchema!) : null,
+            LacksLocalProperty = hasDifferentSchema && localSchema!.FindPropertyUnknownTo(declaration.Schema!) is not null,
         };
     }
 
-    private bool IsActive(PeerReplicaInfo peer, bool mustBeReachable)
+    private bool IsPeerPresumedRunning(PeerReplicaInfo peer, bool mustBeReachable)
     {
         if (HasStopped(peer.Declaration) || (mustBeReachable && IsUnreachable(peer.Declaration.MemberId)))
             return false;
@@ -205,42 +212,44 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
     /// A restored store has the declarations of the original cluster, whose members may have the same IDs. They are recognized by their age: at least
     /// RevisionBump revisions. If a running replica's declaration gets that old and is deleted, the replica stores it again.
     /// </remarks>
-    public bool HasStopped(ObjectReplicaDescriptor declaration) => declaration.MemberId == _host.Node.Status.NodeId.Value
+    public bool HasStopped(ObjectReplicaDeclaration declaration) => declaration.MemberId == _host.Node.Status.NodeId.Value
         ? !scheduler.Runners.Any(runner => runner.Id == declaration.ReplicaId && runner.SupportedStateVersionMax is not null)
-        : _host.Signal.Revision - declaration.StoredAtRevision >= StoreRecovery.RevisionBump
+        : _host.RevisionSignal.Revision - declaration.StoredAtRevision >= StoreRecovery.RevisionBump
             || (_host.Node.Members.List() is { Count: > 0 } members && members.All(member => member.NodeId.Value != declaration.MemberId));
 
     private async Task ExtendSchemaAsync()
     {
-        for (int attempt = 0; attempt < AttemptsMax && schema is not null; attempt++)
+        for (int attempt = 0; attempt < AttemptsMax && localSchema is not null; attempt++)
         {
             await new ReadThreadAwaitable(_host.Node, default);
             ReplicaRosterView view = Refresh();
             if (view.StoredSchema is not null)
-                schema.RequireSameEnumValues(view.StoredSchema);
-            if (schema.ExtendStoredSchema(view.StoredSchema)?.Write() is not { } mergedSchema)
+                localSchema.RequireSameEnumValues(view.StoredSchema);
+            if (localSchema.ExtendStoredSchema(view.StoredSchema)?.Encode() is not { } mergedSchemaBytes)
                 return;
-            if (mergedSchema.Length > _host.PayloadBytesMax)
+            if (mergedSchemaBytes.Length > _host.PayloadBytesMax)
             {
                 ObjectLogMessages.Warned(
-                    _host.Logger, $"The schema of the object '{keys.Name}' has {mergedSchema.Length} bytes and does not fit a request, so "
+                    _host.Logger,
+                    $"The schema of the object '{keyLayout.ObjectName}' has {mergedSchemaBytes.Length} bytes and does not fit a request, so "
                     + "upgrades of the object are not checked. Raise RequestBytesMax.", null);
                 return;
             }
-            ReadOnlyMemory<byte> value = ObjectValueEnvelope.Write(
-                keys.SchemaKey.Start.Span, isTransient: false, writer => writer.WriteBytes(mergedSchema));
+            ReadOnlyMemory<byte> value = ObjectValueEnvelope.Encode(
+                keyLayout.SchemaKey.Start.Span, isTransient: false, writer => writer.WriteBytes(mergedSchemaBytes));
             Transaction transaction =
-                Transaction.When(Compare.ModRevision(keys.SchemaKey).Equal(view.SchemaRevision)).Then(Operation.Put(keys.SchemaKey.Start, value));
+                Transaction.When(Compare.ModRevision(keyLayout.SchemaKey).Equal(view.SchemaRevision)).Then(
+                    Operation.Put(keyLayout.SchemaKey.Start, value));
             if ((await _host.TransactAsync(transaction).InPlace()).Succeeded)
                 return;
         }
     }
 
-    private async Task DeleteDeclarationsAsync(IEnumerable<ObjectReplicaDescriptor> stoppedReplicas)
+    private async Task DeleteDeclarationsAsync(IEnumerable<ObjectReplicaDeclaration> stoppedReplicas)
     {
-        foreach (ObjectReplicaDescriptor declaration in stoppedReplicas.ToArray())
+        foreach (ObjectReplicaDeclaration declaration in stoppedReplicas.ToArray())
         {
-            KeyRange key = KeyRange.Single(keys.DeclarationKey(declaration.MemberId, declaration.ReplicaId));
+            KeyRange key = KeyRange.Single(keyLayout.DeclarationKey(declaration.MemberId, declaration.ReplicaId));
             await _host.TransactAsync(
                 Transaction.When(Compare.ModRevision(key).Equal(declaration.StoredAtRevision)).Then(Operation.Delete(key))).InPlace();
         }
@@ -249,16 +258,16 @@ internal sealed class ReplicaRoster(ObjectReplicaScheduler scheduler, ObjectKeyL
 
 /// <summary>The stored schema and the declarations at one revision.</summary>
 internal sealed record ReplicaRosterView(
-    long Revision, ObjectSchema? StoredSchema, long SchemaRevision, ObjectReplicaDescriptor? LocalDeclaration, PeerReplicaInfo[] Peers)
+    long Revision, ObjectSchema? StoredSchema, long SchemaRevision, ObjectReplicaDeclaration? LocalDeclaration, PeerReplicaInfo[] Peers)
 {
     public bool HasOtherBuilds { get; } = Peers.Any(static peer => peer.IsOtherBuild);
 
     /// <summary>The latest entry at which another replica waits for a snapshot; 0 for none.</summary>
-    public long StalledAtRevision { get; } = Peers.Select(static peer => peer.Declaration.StalledAtRevision).DefaultIfEmpty().Max();
+    public long LatestPeerStallRevision { get; } = Peers.Select(static peer => peer.Declaration.StalledAtRevision).DefaultIfEmpty().Max();
 }
 
 /// <summary>Another replica's declaration, compared with this replica's.</summary>
-internal sealed record PeerReplicaInfo(ObjectReplicaDescriptor Declaration, bool IsOtherBuild, bool HasOtherSchema)
+internal sealed record PeerReplicaInfo(ObjectReplicaDeclaration Declaration, bool IsOtherBuild, bool HasDifferentSchema)
 {
     /// <summary>The path of a property in the other replica's state that this build lacks, or null if there is none.</summary>
     public string? PeerOnlyPropertyPath { get; init; }

@@ -10,31 +10,31 @@ internal static class SnapshotCoveredCallCompleter
         WriteOutcome.NotApplied);
 
     /// <param name="host">The store.</param>
-    /// <param name="keys">The object's keys.</param>
+    /// <param name="keyLayout">The object's keys.</param>
     /// <param name="sender">Holds the pending calls.</param>
     /// <param name="loadedChanges">The snapshot and the records that the replica has loaded.</param>
     public static void Complete<TState>(
-        ObjectHostServices host, ObjectKeyLayout keys, ObjectCommandSender<TState> sender, ObjectChangeBatch loadedChanges)
+        ObjectHostServices host, ObjectKeyLayout keyLayout, ObjectCommandSender<TState> sender, ObjectChangeBatch loadedChanges)
     {
         // Only up to the settled revision does a missing failure record prove success. Calls for later entries time out with an unknown outcome.
-        long lastRevision = Math.Min(loadedChanges.Header?.CheckpointRevision ?? 0, loadedChanges.OutcomeWatermarkRevision ?? 0);
-        foreach ((long id, ReadOnlyMemory<byte> key) in lastRevision > 0 ? sender.ListSentEntries() : [])
+        long lastDecidedRevision = Math.Min(loadedChanges.SnapshotHeader?.CheckpointRevision ?? 0, loadedChanges.OutcomeWatermarkRevision ?? 0);
+        foreach ((long entryId, ReadOnlyMemory<byte> key) in lastDecidedRevision > 0 ? sender.ListSentEntries() : [])
         {
             // Failure records are deleted after their entries. If the entry still exists, the loaded records for it are complete.
-            if (host.Reader.Get(key.Span) is not { } entry || entry.ModRevision > lastRevision)
+            if (host.Reader.Get(key.Span) is not { } entry || entry.ModRevision > lastDecidedRevision)
                 continue;
-            foreach ((int index, PendingObjectCall<TState> call) in (sender.TakeCalls(id) ?? []).Index())
+            foreach ((int index, PendingObjectCall<TState> call) in (sender.TakeCalls(entryId) ?? []).Index())
             {
                 CommandPosition position = new(entry.ModRevision, index);
                 bool hasFailed = loadedChanges.FailedPositions.Contains(position);
                 call.CompleteWith(
-                    hasFailed ? call.Failure ?? RecordedAsFailedError(position) : call.ExpectsResult ? ResultLostError(keys.Name) : null);
+                    hasFailed ? call.Failure ?? RecordedAsFailedError(position) : call.ExpectsResult ? ResultLostError(keyLayout.ObjectName) : null);
             }
         }
     }
 
-    private static RaftKvException ResultLostError(string name) => new(
-        $"The command was applied, but its result is lost, because this replica of '{name}' continued from another replica's snapshot. "
+    private static RaftKvException ResultLostError(string objectName) => new(
+        $"The command was applied, but its result is lost, because this replica of '{objectName}' continued from another replica's snapshot. "
         + "Do not send the command again.",
         WriteOutcome.Applied);
 }

@@ -9,7 +9,7 @@ internal sealed class SnapshotReplicaSelector(ObjectHostServices host, ReplicaRo
     // How long to wait for the preferred replica. It is shorter than the patience of a stalled replica, which waits for the same snapshot.
     private static readonly TimeSpan PreferredReplicaTimeout = TimeSpan.FromSeconds(2);
 
-    private volatile TaskCompletionSource _snapshotStored = new();
+    private volatile TaskCompletionSource _snapshotStoredSignal = new();
     private long _snapshotRevision;
     private long _lastOwnCommandRevision;
     private long _lastEntryId;
@@ -21,8 +21,8 @@ internal sealed class SnapshotReplicaSelector(ObjectHostServices host, ReplicaRo
 
     /// <summary>Whether another running replica should store the snapshot.</summary>
     public bool PrefersOtherReplica => FindCandidates().Any(
-        other => other.HasSentEntry(Volatile.Read(ref _lastEntryId))
-            || other.StoredAtRevision < (roster.CurrentView.LocalDeclaration?.StoredAtRevision ?? long.MaxValue));
+        peer => peer.HasSentEntry(Volatile.Read(ref _lastEntryId))
+            || peer.StoredAtRevision < (roster.CurrentView.LocalDeclaration?.StoredAtRevision ?? long.MaxValue));
 
     public void OnCommandEntry(long revision, long entryId)
     {
@@ -35,26 +35,27 @@ internal sealed class SnapshotReplicaSelector(ObjectHostServices host, ReplicaRo
     public void OnSnapshot(long revision)
     {
         if (Interlocked.Exchange(ref _snapshotRevision, revision) != revision)
-            Interlocked.Exchange(ref _snapshotStored, new TaskCompletionSource()).SetResult();
+            Interlocked.Exchange(ref _snapshotStoredSignal, new TaskCompletionSource()).SetResult();
     }
 
     /// <summary>Waits for a snapshot that includes a revision. Returns false if none is stored in time.</summary>
     public async Task<bool> WaitForSnapshotAsync(long revision, CancellationToken cancellationToken)
     {
-        Task timeout = Task.WhenAny(Task.Delay(PreferredReplicaTimeout, host.Node.Time, CancellationToken.None), host.Node.Stopped);
-        for (Task snapshotStoredTask = _snapshotStored.Task; Volatile.Read(ref _snapshotRevision) < revision; snapshotStoredTask =
-            _snapshotStored.Task)
+        Task timeoutTask = Task.WhenAny(Task.Delay(PreferredReplicaTimeout, host.Node.Time, CancellationToken.None), host.Node.Stopped);
+        for (Task snapshotStoredTask = _snapshotStoredSignal.Task; Volatile.Read(ref _snapshotRevision) < revision; snapshotStoredTask =
+            _snapshotStoredSignal.Task)
         {
-            if (await Task.WhenAny(snapshotStoredTask, timeout).WaitAsync(cancellationToken).InPlace() == timeout)
+            if (await Task.WhenAny(snapshotStoredTask, timeoutTask).WaitAsync(cancellationToken).InPlace() == timeoutTask)
                 return false;
         }
         return true;
     }
 
     // Between builds with different properties, the properties decide. A replica that is stalled at a command that throws needs a snapshot at once.
-    private IEnumerable<ObjectReplicaDescriptor> FindCandidates() => Volatile.Read(ref _lastOwnCommandRevision) > Volatile.Read(ref _snapshotRevision)
+    private IEnumerable<ObjectReplicaDeclaration> FindCandidates() =>
+        Volatile.Read(ref _lastOwnCommandRevision) > Volatile.Read(ref _snapshotRevision)
         || roster.FindPeerWithExtraProperty() is not null
-        || roster.CurrentView.Peers.Any(static other => other.Declaration is { StalledAtRevision: > 0, IsPriorityRecorder: true })
+        || roster.CurrentView.Peers.Any(static peer => peer.Declaration is { StalledAtRevision: > 0, IsPriorityRecorder: true })
             ? []
-            : roster.FindRunningPeers().Where(static other => !other.LacksLocalProperty).Select(static other => other.Declaration);
+            : roster.FindRunningPeers().Where(static peer => !peer.LacksLocalProperty).Select(static peer => peer.Declaration);
 }

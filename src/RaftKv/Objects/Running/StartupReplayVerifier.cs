@@ -12,8 +12,8 @@ internal sealed class StartupReplayVerifier(ObjectHostServices host, ReplicaRost
     // How long to wait for a small snapshot while there is a leader. The other replicas may have crashed, or may be unable to store one.
     private static readonly TimeSpan SnapshotTimeout = TimeSpan.FromSeconds(3);
 
-    private bool _hasBegun;
-    private bool _isDone;
+    private bool _hasReachedOwnDeclaration;
+    private bool _isReplayConfirmed;
     private long _waitStartedAt;
 
     /// <summary>The revision that a snapshot must include to confirm the replay, or 0 if the replica waits for none.</summary>
@@ -29,17 +29,17 @@ internal sealed class StartupReplayVerifier(ObjectHostServices host, ReplicaRost
     /// <param name="stateBytes">The size of the snapshot that is being stored, or 0. Null if no snapshot can be expected.</param>
     public bool TryConfirmReplay(long appliedRevision, long lastCommandRevision, long snapshotRevision, long? stateBytes)
     {
-        if (_isDone)
+        if (_isReplayConfirmed)
             return true;
         // The replay ends at this replica's declaration. Until the replica has seen that, its member may still be catching up.
-        if (!_hasBegun && roster is { HasStoredDeclaration: true, CurrentView.LocalDeclaration: { } declaration }
+        if (!_hasReachedOwnDeclaration && roster is { HasStoredDeclaration: true, CurrentView.LocalDeclaration: { } declaration }
             && appliedRevision >= declaration.StoredAtRevision)
         {
-            (_hasBegun, _waitStartedAt) = (true, host.Node.Time.GetTimestamp());
+            (_hasReachedOwnDeclaration, _waitStartedAt) = (true, host.Node.Time.GetTimestamp());
             AwaitedSnapshotRevision = snapshotRevision < declaration.StoredAtRevision && !roster.HasPropertiesOthersWouldDrop
                 ? lastCommandRevision
                 : 0;
-            ExpectsEqualState = !roster.CurrentView.Peers.Any(static other => other.LacksLocalProperty);
+            ExpectsEqualState = !roster.CurrentView.Peers.Any(static peer => peer.LacksLocalProperty);
         }
         if (host.Node.Leader is null)
             _waitStartedAt = host.Node.Time.GetTimestamp();
@@ -50,8 +50,8 @@ internal sealed class StartupReplayVerifier(ObjectHostServices host, ReplicaRost
             (AwaitedSnapshotRevision, ExpectsEqualState) = (0, false);
         }
         roster.StalledAtRevision = AwaitedSnapshotRevision;
-        _isDone = _hasBegun && AwaitedSnapshotRevision == 0 && roster.IsDeclarationCurrent;
+        _isReplayConfirmed = _hasReachedOwnDeclaration && AwaitedSnapshotRevision == 0 && roster.IsDeclarationCurrent;
         // A store that rejects writes cannot confirm anything, and must stay readable.
-        return _isDone || roster.IsDeclarationRejected || host.Proposer.RefusesPuts;
+        return _isReplayConfirmed || roster.IsDeclarationRejected || host.Proposer.RefusesPuts;
     }
 }

@@ -4,15 +4,16 @@ namespace RaftKv.Objects;
 
 /// <summary>Runs one kind of background work for a replica, one run at a time and with a pause between starts. Not thread-safe.</summary>
 /// <param name="host">The store.</param>
-/// <param name="name">The object's name.</param>
+/// <param name="objectName">The object's name.</param>
 /// <param name="description">Describes the work for log messages, such as "store a snapshot".</param>
 /// <param name="interval">The minimum time between two starts.</param>
 /// <param name="onSuccess">Called after a successful run. If it is set, the pause applies only after a failure.</param>
-internal sealed class ThrottledBackgroundJob(ObjectHostServices host, string name, string description, TimeSpan interval, Action? onSuccess = null)
+internal sealed class ThrottledBackgroundJob(
+    ObjectHostServices host, string objectName, string description, TimeSpan interval, Action? onSuccess = null)
 {
     private volatile bool _isRunning;
     private long? _startedAt;
-    private string? _lastFailure;
+    private string? _lastFailureMessage;
 
     public bool IsRunning => _isRunning;
 
@@ -31,7 +32,7 @@ internal sealed class ThrottledBackgroundJob(ObjectHostServices host, string nam
         try
         {
             await work().InPlace();
-            (_lastFailure, _startedAt) = (null, onSuccess is null ? _startedAt : null);
+            (_lastFailureMessage, _startedAt) = (null, onSuccess is null ? _startedAt : null);
             _isRunning = false;
             onSuccess?.Invoke();
         }
@@ -39,9 +40,9 @@ internal sealed class ThrottledBackgroundJob(ObjectHostServices host, string nam
         {
             // Do not log warnings and faults here. They were logged where they occurred.
             bool isAlreadyLogged = failure is InvalidOperationException or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted };
-            if (!isAlreadyLogged && failure.Message != _lastFailure)
-                ObjectLogMessages.UpkeepFailed(host.Logger, name, description, failure.Message);
-            _lastFailure = failure.Message;
+            if (!isAlreadyLogged && failure.Message != _lastFailureMessage)
+                ObjectLogMessages.UpkeepFailed(host.Logger, objectName, description, failure.Message);
+            _lastFailureMessage = failure.Message;
             _isRunning = false;
         }
     }

@@ -15,68 +15,69 @@ internal static class CommandCompatibilityChecker
         ReadOnlyMemory<byte> command, ObjectSchema localSchema, ObjectSchema peerSchema, ObjectSchema? storedSchema)
     {
         int spaceIndex = command.Span.IndexOf((byte)' ');
-        string name = Encoding.UTF8.GetString(command.Span[..spaceIndex]);
-        if (peerSchema.Commands.Members?.GetValueOrDefault(name) is not { } otherShape)
-            return $"the command {name}";
+        string commandName = Encoding.UTF8.GetString(command.Span[..spaceIndex]);
+        if (peerSchema.Commands.Members?.GetValueOrDefault(commandName) is not { } peerCommandShape)
+            return $"the command {commandName}";
         using JsonDocument json = JsonDocument.Parse(command[spaceIndex..], new JsonDocumentOptions { MaxDepth = int.MaxValue });
         return FindUnreadableInValue(
-            json.RootElement, localSchema.Commands.Members![name], otherShape, storedSchema?.Commands.Members?.GetValueOrDefault(name), name);
+            json.RootElement, localSchema.Commands.Members![commandName], peerCommandShape,
+            storedSchema?.Commands.Members?.GetValueOrDefault(commandName), commandName);
     }
 
-    private static string? FindUnreadableInValue(JsonElement value, JsonShape local, JsonShape other, JsonShape? stored, string path)
+    private static string? FindUnreadableInValue(JsonElement value, JsonShape localShape, JsonShape peerShape, JsonShape? storedShape, string path)
     {
         if (value.ValueKind == JsonValueKind.Null)
-            return other.RejectsNull ? $"null in {path}" : null;
-        (local, other, stored) = (local.Target, other.Target, stored?.Target);
-        if (local.Names is not null && other.Names is not null)
-            return KnowsEnumValue(value.GetRawText(), local.Names, other.Names) ? null : $"this enum value in {path}";
-        if (!HasSameType(value, local, other))
+            return peerShape.RejectsNull ? $"null in {path}" : null;
+        (localShape, peerShape, storedShape) = (localShape.Target, peerShape.Target, storedShape?.Target);
+        if (localShape.Names is not null && peerShape.Names is not null)
+            return PeerKnowsEnumValue(value.GetRawText(), localShape.Names, peerShape.Names) ? null : $"this enum value in {path}";
+        if (!HasCompatibleType(value, localShape, peerShape))
             return $"the type of {path}";
-        if (value.ValueKind == JsonValueKind.Object && local.Members is not null)
-            return FindUnreadableInObject(value, local, other, stored, path);
-        if (local.Items is null || other.Items is null)
+        if (value.ValueKind == JsonValueKind.Object && localShape.Members is not null)
+            return FindUnreadableInObject(value, localShape, peerShape, storedShape, path);
+        if (localShape.Items is null || peerShape.Items is null)
             return null;
-        if (value.ValueKind == JsonValueKind.Object && local.Keys?.Names is { } localKeys && other.Keys?.Names is { } otherKeys
-            && value.EnumerateObject().Any(entry => localKeys.ContainsKey(entry.Name) && !otherKeys.ContainsKey(entry.Name)))
+        if (value.ValueKind == JsonValueKind.Object && localShape.Keys?.Names is { } localEnumKeys && peerShape.Keys?.Names is { } peerEnumKeys
+            && value.EnumerateObject().Any(entry => localEnumKeys.ContainsKey(entry.Name) && !peerEnumKeys.ContainsKey(entry.Name)))
         {
             return $"an enum value among the keys of {path}";
         }
         IEnumerable<JsonElement> items = value.ValueKind switch
         {
             JsonValueKind.Array => value.EnumerateArray(),
-            JsonValueKind.Object when local.Keys is not null => value.EnumerateObject().Select(static entry => entry.Value),
+            JsonValueKind.Object when localShape.Keys is not null => value.EnumerateObject().Select(static entry => entry.Value),
             _ => [],
         };
-        return items.Select(item => FindUnreadableInValue(item, local.Items, other.Items, stored?.Items, path + "[]")).FirstOrDefault(
+        return items.Select(item => FindUnreadableInValue(item, localShape.Items, peerShape.Items, storedShape?.Items, path + "[]")).FirstOrDefault(
             static unreadablePart => unreadablePart is not null);
     }
 
-    private static string? FindUnreadableInObject(JsonElement value, JsonShape local, JsonShape other, JsonShape? stored, string path)
+    private static string? FindUnreadableInObject(JsonElement value, JsonShape localShape, JsonShape peerShape, JsonShape? storedShape, string path)
     {
-        if (local.Discriminator is not null && value.TryGetProperty(local.Discriminator, out JsonElement discriminatorValue)
-            && local.Derived?.GetValueOrDefault(discriminatorValue.ToString()) is { } derivedShape)
+        if (localShape.Discriminator is not null && value.TryGetProperty(localShape.Discriminator, out JsonElement discriminatorValue)
+            && localShape.Derived?.GetValueOrDefault(discriminatorValue.ToString()) is { } derivedShape)
         {
-            if (other.Derived?.GetValueOrDefault(discriminatorValue.ToString()) is not { } otherShape)
+            if (peerShape.Derived?.GetValueOrDefault(discriminatorValue.ToString()) is not { } peerChildShape)
                 return $"the derived type {discriminatorValue} in {path}";
-            (local, other, stored) =
-                (derivedShape.Target, otherShape.Target, stored?.Derived?.GetValueOrDefault(discriminatorValue.ToString())?.Target);
+            (localShape, peerShape, storedShape) =
+                (derivedShape.Target, peerChildShape.Target, storedShape?.Derived?.GetValueOrDefault(discriminatorValue.ToString())?.Target);
         }
         foreach (JsonProperty property in value.EnumerateObject())
         {
-            if (local.Members?.GetValueOrDefault(property.Name) is not { } member)
+            if (localShape.Members?.GetValueOrDefault(property.Name) is not { } member)
                 continue;
-            JsonShape? storedShape = stored?.Members?.GetValueOrDefault(property.Name);
-            string? unreadablePart = other.Members?.GetValueOrDefault(property.Name) is { } otherShape
-                ? FindUnreadableInValue(property.Value, member, otherShape, storedShape, $"{path}.{property.Name}")
-                : other.IsOpen || JsonSchemaAdapter.IsIgnorable(property.Value, storedShape) ? null : $"{path}.{property.Name}";
+            JsonShape? storedMemberShape = storedShape?.Members?.GetValueOrDefault(property.Name);
+            string? unreadablePart = peerShape.Members?.GetValueOrDefault(property.Name) is { } peerChildShape
+                ? FindUnreadableInValue(property.Value, member, peerChildShape, storedMemberShape, $"{path}.{property.Name}")
+                : peerShape.IsOpen || JsonSchemaAdapter.IsIgnorable(property.Value, storedMemberShape) ? null : $"{path}.{property.Name}";
             if (unreadablePart is not null)
                 return unreadablePart;
         }
-        return other.Members?.Where(member => member.Value.IsRequired && local.Members?.ContainsKey(member.Key) != true)
+        return peerShape.Members?.Where(member => member.Value.IsRequired && localShape.Members?.ContainsKey(member.Key) != true)
             .Select(member => $"{path} without its required {member.Key}").FirstOrDefault();
     }
 
-    private static bool KnowsEnumValue(string json, Dictionary<string, string> localEnumValues, Dictionary<string, string> peerEnumValues)
+    private static bool PeerKnowsEnumValue(string json, Dictionary<string, string> localEnumValues, Dictionary<string, string> peerEnumValues)
     {
         string? name = localEnumValues.FirstOrDefault(member => member.Value == json).Key;
         // A combination of flags has no name, so compare its bits. A converter that writes names can also read numbers.
@@ -88,16 +89,17 @@ internal static class CommandCompatibilityChecker
             names.Values.Aggregate(0L, static (mask, text) => long.TryParse(text, out long bits) ? mask | bits : mask);
     }
 
-    private static bool HasSameType(JsonElement value, JsonShape local, JsonShape other)
+    private static bool HasCompatibleType(JsonElement value, JsonShape localShape, JsonShape peerShape)
     {
-        if (local.Type == other.Type)
+        if (localShape.Type == peerShape.Type)
         {
-            return (local.Members is null, local.Items is null, local.Keys is null) == (other.Members is null, other.Items is null,
-                other.Keys is null);
+            return (localShape.Members is null, localShape.Items is null, localShape.Keys is null) == (peerShape.Members is null,
+                peerShape.Items is null,
+                peerShape.Keys is null);
         }
         if (value.ValueKind != JsonValueKind.Number)
-            return other.Type == nameof(String) && value.ValueKind == JsonValueKind.String;
-        return other.Type switch
+            return peerShape.Type == nameof(String) && value.ValueKind == JsonValueKind.String;
+        return peerShape.Type switch
         {
             nameof(Byte) => value.TryGetByte(out _),
             nameof(Int16) => value.TryGetInt16(out _),
@@ -106,7 +108,7 @@ internal static class CommandCompatibilityChecker
             nameof(Int64) => value.TryGetInt64(out _),
             nameof(UInt64) => value.TryGetUInt64(out _),
             nameof(Decimal) => value.TryGetDecimal(out _),
-            nameof(Double) => value.TryGetInt32(out _) || local.Type == nameof(Single),
+            nameof(Double) => value.TryGetInt32(out _) || localShape.Type == nameof(Single),
             _ => false,
         };
     }

@@ -17,14 +17,14 @@ internal sealed class JsonSchemaAdapter
     // renamed it.
     private readonly int _newestPropertyGeneration;
 
-    public JsonSchemaAdapter(ObjectSchema local, ObjectSchema? stored, bool ignoresCase)
+    public JsonSchemaAdapter(ObjectSchema localSchema, ObjectSchema? storedSchema, bool ignoresCase)
     {
-        (_localSchema, _storedSchema, _ignoresCase) = (local, stored, ignoresCase);
-        StateNeedsDefaults = NeedsDefaults(local.State, stored?.State);
+        (_localSchema, _storedSchema, _ignoresCase) = (localSchema, storedSchema, ignoresCase);
+        StateNeedsDefaults = NeedsDefaults(localSchema.State, storedSchema?.State);
         _commandsNeedingDefaults =
-            [.. local.Commands.Members!.Where(entry => NeedsDefaults(entry.Value, FindStoredCommandShape(entry.Key)))
+            [.. localSchema.Commands.Members!.Where(entry => NeedsDefaults(entry.Value, FindStoredCommandShape(entry.Key)))
                 .Select(static entry => entry.Key)];
-        _newestPropertyGeneration = local.State.PairWith(stored?.State, "").Where(static pair => !pair.Own.IsComputed)
+        _newestPropertyGeneration = localSchema.State.EnumerateWithCounterparts(storedSchema?.State, "").Where(static pair => !pair.Own.IsComputed)
             .Max(static pair => pair.Other?.Since ?? int.MaxValue);
     }
 
@@ -32,9 +32,11 @@ internal sealed class JsonSchemaAdapter
     public bool StateNeedsDefaults { get; }
 
     /// <summary>Whether a build that does not know a property loses nothing by ignoring its value.</summary>
-    public static bool IsIgnorable(JsonElement value, JsonShape? stored) => stored?.IsComputed == true
+    public static bool IsIgnorable(JsonElement value, JsonShape? storedShape) => storedShape?.IsComputed == true
         || (value.ValueKind is var kind && JsonMarshal.GetRawUtf8Value(value).Length <= 1024
-            && (stored?.Initial is { } initialJson ? JsonElement.DeepEquals(value, JsonElement.Parse(initialJson)) : kind == JsonValueKind.Null));
+            && (storedShape?.Initial is { } initialJson
+                ? JsonElement.DeepEquals(value, JsonElement.Parse(initialJson))
+                : kind == JsonValueKind.Null));
 
     public bool CommandNeedsDefaults(string name) => _commandsNeedingDefaults.Count > 0 && _commandsNeedingDefaults.Contains(name);
 
@@ -51,34 +53,34 @@ internal sealed class JsonSchemaAdapter
 
     private JsonShape? FindStoredCommandShape(string name) => _storedSchema?.Commands.Members?.GetValueOrDefault(name);
 
-    private bool NeedsDefaults(JsonShape local, JsonShape? stored) =>
-        local.PairWith(stored, "").Any(pair => MissingValueJson(pair.Own, pair.Other) is not null);
+    private bool NeedsDefaults(JsonShape localShape, JsonShape? storedShape) =>
+        localShape.EnumerateWithCounterparts(storedShape, "").Any(pair => MissingValueJson(pair.Own, pair.Other) is not null);
 
     // Returns the JSON to insert for a missing property, or null if the deserializer's default is correct.
-    private string? MissingValueJson(JsonShape local, JsonShape? stored)
+    private string? MissingValueJson(JsonShape localShape, JsonShape? storedShape)
     {
-        if (stored?.Omitted is { } omittedValueJson)
-            return omittedValueJson == local.Omitted || local.IsComputed ? null : omittedValueJson;
-        bool mayPredateSchema = _storedSchema is null || stored?.Since == 1;
-        return local.WasOmittedByOptions && mayPredateSchema ? null : local.LostInitializer;
+        if (storedShape?.Omitted is { } omittedValueJson)
+            return omittedValueJson == localShape.Omitted || localShape.IsComputed ? null : omittedValueJson;
+        bool mayPredateSchema = _storedSchema is null || storedShape?.Since == 1;
+        return localShape.WasOmittedByOptions && mayPredateSchema ? null : localShape.LostInitializer;
     }
 
-    private sealed class JsonRewriter(JsonSchemaAdapter adapter, Utf8JsonWriter output, ISet<string>? droppedPaths, string root)
+    private sealed class JsonRewriter(JsonSchemaAdapter adapter, Utf8JsonWriter output, ISet<string>? droppedPaths, string rootName)
     {
-        private readonly List<string> _pathSegments = [root];
+        private readonly List<string> _pathSegments = [rootName];
 
-        public void Write(JsonElement value, JsonShape local, JsonShape? stored)
+        public void Write(JsonElement value, JsonShape localShape, JsonShape? storedShape)
         {
-            (local, stored) = (local.Target, stored?.Target);
-            if (value.ValueKind == JsonValueKind.Object && (local.Members ?? (object?)local.Items) is not null)
+            (localShape, storedShape) = (localShape.Target, storedShape?.Target);
+            if (value.ValueKind == JsonValueKind.Object && (localShape.Members ?? (object?)localShape.Items) is not null)
             {
-                WriteObject(value, local, stored);
+                WriteObject(value, localShape, storedShape);
             }
-            else if (value.ValueKind == JsonValueKind.Array && local.Items is not null)
+            else if (value.ValueKind == JsonValueKind.Array && localShape.Items is not null)
             {
                 output.WriteStartArray();
                 foreach (JsonElement item in value.EnumerateArray())
-                    Write(item, local.Items, stored?.Items);
+                    Write(item, localShape.Items, storedShape?.Items);
                 output.WriteEndArray();
             }
             else
@@ -89,31 +91,33 @@ internal sealed class JsonSchemaAdapter
                 output.Flush();
         }
 
-        private void WriteObject(JsonElement value, JsonShape local, JsonShape? stored)
+        private void WriteObject(JsonElement value, JsonShape localShape, JsonShape? storedShape)
         {
-            string? discriminator = local.Discriminator;
+            string? discriminator = localShape.Discriminator;
             if (discriminator is not null && value.TryGetProperty(discriminator, out JsonElement discriminatorValue)
-                && local.Derived?.GetValueOrDefault(discriminatorValue.ToString()) is { } derivedShape)
+                && localShape.Derived?.GetValueOrDefault(discriminatorValue.ToString()) is { } derivedShape)
             {
-                (local, stored) = (derivedShape.Target, stored?.Derived?.GetValueOrDefault(discriminatorValue.ToString())?.Target);
+                (localShape, storedShape) = (derivedShape.Target, storedShape?.Derived?.GetValueOrDefault(discriminatorValue.ToString())?.Target);
             }
             output.WriteStartObject();
             foreach (JsonProperty property in value.EnumerateObject())
             {
-                if (local.Members is null)
+                if (localShape.Members is null)
                 {
                     // A dictionary, or an array that ReferenceHandler.Preserve has wrapped.
                     output.WritePropertyName(property.Name);
-                    Write(property.Value, local.Keys is null ? local : local.Items!, local.Keys is null ? stored : stored?.Items);
+                    Write(property.Value, localShape.Keys is null ? localShape : localShape.Items!, localShape.Keys is null
+                        ? storedShape
+                        : storedShape?.Items);
                 }
                 else
                 {
-                    WriteMember(property, local, stored?.Members?.GetValueOrDefault(property.Name), discriminator);
+                    WriteMember(property, localShape, storedShape?.Members?.GetValueOrDefault(property.Name), discriminator);
                 }
             }
-            foreach ((string name, JsonShape member) in local.Members ?? [])
+            foreach ((string name, JsonShape memberShape) in localShape.Members ?? [])
             {
-                if (adapter.MissingValueJson(member, stored?.Members?.GetValueOrDefault(name)) is { } json
+                if (adapter.MissingValueJson(memberShape, storedShape?.Members?.GetValueOrDefault(name)) is { } json
                     && !value.EnumerateObject().Any(property => property.NameEquals("$ref") || NamesMatch(property.Name, name)))
                 {
                     output.WritePropertyName(name);
@@ -123,30 +127,30 @@ internal sealed class JsonSchemaAdapter
             output.WriteEndObject();
         }
 
-        private void WriteMember(JsonProperty property, JsonShape ownerShape, JsonShape? stored, string? discriminator)
+        private void WriteMember(JsonProperty property, JsonShape ownerShape, JsonShape? storedShape, string? discriminator)
         {
             string name = property.Name;
             _pathSegments.Add(name);
             if ((ownerShape.Members!.GetValueOrDefault(name)
-                ?? ownerShape.Members!.FirstOrDefault(entry => NamesMatch(entry.Key, name)).Value) is { } member)
+                ?? ownerShape.Members!.FirstOrDefault(entry => NamesMatch(entry.Key, name)).Value) is { } memberShape)
             {
                 output.WritePropertyName(name);
-                Write(property.Value, member, stored);
+                Write(property.Value, memberShape, storedShape);
             }
             else if (ownerShape.IsOpen || name == discriminator || name.StartsWith('$'))
             {
                 property.WriteTo(output);
             }
-            else if (!IsIgnorable(property.Value, stored))
+            else if (!IsIgnorable(property.Value, storedShape))
             {
-                DropUnknownProperty(string.Join('.', _pathSegments), stored);
+                DropUnknownProperty(string.Join('.', _pathSegments), storedShape);
             }
             _pathSegments.RemoveAt(_pathSegments.Count - 1);
         }
 
-        private void DropUnknownProperty(string path, JsonShape? stored)
+        private void DropUnknownProperty(string path, JsonShape? storedShape)
         {
-            if (droppedPaths is null || stored is null || stored.Since < adapter._newestPropertyGeneration)
+            if (droppedPaths is null || storedShape is null || storedShape.Since < adapter._newestPropertyGeneration)
             {
                 throw new InvalidDataException($"The stored data has a value for {path}, a property that this build does not have. If the property "
                     + $"was renamed, give it [JsonPropertyName(\"{_pathSegments[^1]}\")]. Otherwise restore the property, "

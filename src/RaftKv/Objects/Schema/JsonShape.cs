@@ -76,7 +76,7 @@ internal sealed class JsonShape
     }
 
     /// <summary>Returns the child for a path step in the format of <see cref="Children"/>, or null if there is none.</summary>
-    public JsonShape? Child(string pathSegment) => pathSegment[0] switch
+    public JsonShape? FindChild(string pathSegment) => pathSegment[0] switch
     {
         '.' => Members?.GetValueOrDefault(pathSegment[1..]),
         '(' => Derived?.GetValueOrDefault(pathSegment[1..^1]),
@@ -84,8 +84,9 @@ internal sealed class JsonShape
     };
 
     /// <summary>Visits this shape and all below it, each with its counterpart in another tree.</summary>
-    public IEnumerable<(string Path, JsonShape Own, JsonShape? Other)> PairWith(JsonShape? other, string path) =>
-        Children().SelectMany(child => child.Shape.PairWith(other?.Target.Child(child.Step), path + child.Step)).Prepend((path, this, other));
+    public IEnumerable<(string Path, JsonShape Own, JsonShape? Other)> EnumerateWithCounterparts(JsonShape? other, string path) =>
+        Children().SelectMany(child => child.Shape.EnumerateWithCounterparts(other?.Target.FindChild(child.Step), path + child.Step))
+            .Prepend((path, this, other));
 
     /// <summary>Resolves <see cref="Up"/> in the whole tree.</summary>
     public void ResolveRecursiveShapes(List<JsonShape> ancestors)

@@ -21,7 +21,7 @@ internal sealed class ObjectSchema
     public int Generation { get; set; }
 
     /// <exception cref="InvalidDataException">The bytes are not a schema.</exception>
-    public static ObjectSchema Read(ReadOnlyMemory<byte> bytes)
+    public static ObjectSchema Decode(ReadOnlyMemory<byte> bytes)
     {
         try
         {
@@ -29,13 +29,13 @@ internal sealed class ObjectSchema
             return (JsonSerializer.Deserialize(json, SchemaJsonContext.Default.ObjectSchema)
                 ?? throw new JsonException("The schema is the JSON value null.")).ResolveRecursiveShapes();
         }
-        catch (JsonException malformed)
+        catch (JsonException jsonError)
         {
-            throw new InvalidDataException($"A stored schema is malformed: {malformed.Message}");
+            throw new InvalidDataException($"A stored schema is malformed: {jsonError.Message}");
         }
     }
 
-    public byte[] Write()
+    public byte[] Encode()
     {
         using MemoryStream bytes = new();
         using (DeflateStream json = new(bytes, CompressionLevel.Optimal, leaveOpen: true))
@@ -51,22 +51,22 @@ internal sealed class ObjectSchema
     }
 
     /// <summary>Returns the path of a stored property of this schema's state that the other schema lacks, or null if there is none.</summary>
-    public string? FindMemberUnknownTo(ObjectSchema other) => State.PairWith(other.State, Name)
+    public string? FindPropertyUnknownTo(ObjectSchema other) => State.EnumerateWithCounterparts(other.State, Name)
         .Where(static pair => pair.Other is null && !pair.Own.IsComputed).Select(static pair => pair.Path).FirstOrDefault();
 
     /// <summary>Rejects a build that would read stored enum values as other members.</summary>
     /// <exception cref="InvalidDataException">An enum member's number differs from that in the stored schema.</exception>
     public void RequireSameEnumValues(ObjectSchema storedSchema)
     {
-        foreach ((string path, JsonShape local, JsonShape? other) in State.PairWith(storedSchema.State, Name).Concat(
-            Commands.PairWith(storedSchema.Commands, "")))
+        foreach ((string path, JsonShape localShape, JsonShape? storedShape) in State.EnumerateWithCounterparts(storedSchema.State, Name).Concat(
+            Commands.EnumerateWithCounterparts(storedSchema.Commands, "")))
         {
             string[] renumberedEnumMembers =
             [
-                .. from name in local.Names ?? []
-                   let before = other?.Names?.GetValueOrDefault(name.Key)
-                   where before is [not '"', ..] && name.Value is [not '"', ..] && before != name.Value
-                   select $"{name.Key} = {before}",
+                .. from name in localShape.Names ?? []
+                   let storedEnumValue = storedShape?.Names?.GetValueOrDefault(name.Key)
+                   where storedEnumValue is [not '"', ..] && name.Value is [not '"', ..] && storedEnumValue != name.Value
+                   select $"{name.Key} = {storedEnumValue}",
             ];
             if (renumberedEnumMembers.Length > 0)
             {
@@ -80,31 +80,33 @@ internal sealed class ObjectSchema
     /// <summary>Returns the stored schema extended by this one; null if it already covers this one.</summary>
     public ObjectSchema? ExtendStoredSchema(ObjectSchema? storedSchema)
     {
-        ObjectSchema merged = storedSchema is null ? new ObjectSchema { Name = Name } : Read(storedSchema.Write());
-        merged.Generation++;
+        ObjectSchema mergedSchema = storedSchema is null ? new ObjectSchema { Name = Name } : Decode(storedSchema.Encode());
+        mergedSchema.Generation++;
         // Uses | rather than ||, because both calls must run.
-        return MergeShape(State, merged.State, merged.Generation) | MergeShape(Commands, merged.Commands, merged.Generation)
-            ? merged.ResolveRecursiveShapes()
+        return MergeShape(State, mergedSchema.State, mergedSchema.Generation) | MergeShape(Commands, mergedSchema.Commands, mergedSchema.Generation)
+            ? mergedSchema.ResolveRecursiveShapes()
             : null;
     }
 
-    private static bool MergeShape(JsonShape local, JsonShape merged, int generation)
+    private static bool MergeShape(JsonShape localShape, JsonShape mergedShape, int generation)
     {
-        bool isNew = merged.Since == 0;
-        bool hasChanged = isNew || (merged.Omitted is null && local.Omitted is not null) || (merged.IsComputed && !local.IsComputed);
+        bool isNew = mergedShape.Since == 0;
+        bool hasChanged = isNew || (mergedShape.Omitted is null && localShape.Omitted is not null)
+            || (mergedShape.IsComputed && !localShape.IsComputed);
         if (isNew)
-            (merged.Since, merged.Up, merged.Initial, merged.IsComputed) = (generation, local.Up, local.Initial, local.IsComputed);
-        merged.Omitted ??= local.Omitted;
-        merged.IsComputed &= local.IsComputed;
-        if (merged.Up > 0)
+            (mergedShape.Since, mergedShape.Up, mergedShape.Initial, mergedShape.IsComputed) =
+                (generation, localShape.Up, localShape.Initial, localShape.IsComputed);
+        mergedShape.Omitted ??= localShape.Omitted;
+        mergedShape.IsComputed &= localShape.IsComputed;
+        if (mergedShape.Up > 0)
             return hasChanged;
-        foreach ((string name, string json) in local.Names ?? [])
-            hasChanged |= (merged.Names ??= []).TryAdd(name, json);
-        foreach ((string name, JsonShape member) in local.Members ?? [])
-            hasChanged |= MergeShape(member, GetOrAdd(merged.Members ??= [], name), generation);
-        foreach ((string name, JsonShape derivedShape) in local.Derived ?? [])
-            hasChanged |= MergeShape(derivedShape, GetOrAdd(merged.Derived ??= [], name), generation);
-        return (local.Items is not null && MergeShape(local.Items, merged.Items ??= new JsonShape(), generation)) || hasChanged;
+        foreach ((string name, string json) in localShape.Names ?? [])
+            hasChanged |= (mergedShape.Names ??= []).TryAdd(name, json);
+        foreach ((string name, JsonShape member) in localShape.Members ?? [])
+            hasChanged |= MergeShape(member, GetOrAdd(mergedShape.Members ??= [], name), generation);
+        foreach ((string name, JsonShape derivedShape) in localShape.Derived ?? [])
+            hasChanged |= MergeShape(derivedShape, GetOrAdd(mergedShape.Derived ??= [], name), generation);
+        return (localShape.Items is not null && MergeShape(localShape.Items, mergedShape.Items ??= new JsonShape(), generation)) || hasChanged;
     }
 
     private static JsonShape GetOrAdd(Dictionary<string, JsonShape> shapes, string name) =>

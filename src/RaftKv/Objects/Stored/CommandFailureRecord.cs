@@ -20,7 +20,7 @@ internal readonly record struct CommandPosition(long Revision, int Index)
 internal static class CommandFailureRecord
 {
     /// <exception cref="InvalidDataException">The value is not a record.</exception>
-    public static CommandPosition[] Read(KeyValue pair)
+    public static CommandPosition[] Decode(KeyValue pair)
     {
         FieldReader reader = ObjectValueEnvelope.OpenBodyReader(pair);
         long revision = reader.ReadInt64();
@@ -31,14 +31,14 @@ internal static class CommandFailureRecord
     }
 
     /// <summary>Creates the put for a record. Each record gets a unique key, so that records never overwrite each other.</summary>
-    public static Operation CreatePut(ObjectHostServices host, ObjectKeyLayout keys, long revision, IReadOnlyList<int> indexes)
+    public static Operation CreatePut(ObjectHostServices host, ObjectKeyLayout keyLayout, long revision, IReadOnlyList<int> commandIndexes)
     {
-        byte[] key = keys.FailureKey(revision, host.Node.DrawNumber());
-        return Operation.Put(key, ObjectValueEnvelope.Write(key, isTransient: false, writer =>
+        byte[] key = keyLayout.FailureKey(revision, host.Node.DrawNumber());
+        return Operation.Put(key, ObjectValueEnvelope.Encode(key, isTransient: false, writer =>
         {
             writer.WriteInt64(revision);
-            writer.WriteVarint(indexes.Count);
-            foreach (int index in indexes)
+            writer.WriteVarint(commandIndexes.Count);
+            foreach (int index in commandIndexes)
                 writer.WriteVarint(index);
         }));
     }

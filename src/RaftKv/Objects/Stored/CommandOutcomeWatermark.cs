@@ -7,15 +7,15 @@ namespace RaftKv.Objects;
 internal static class CommandOutcomeWatermark
 {
     /// <exception cref="InvalidDataException">The value is not a revision.</exception>
-    public static long Read(KeyValue pair)
+    public static long Decode(KeyValue pair)
     {
         FieldReader reader = ObjectValueEnvelope.OpenBodyReader(pair);
         long revision = reader.ReadInt64();
         return reader.IsFullyRead ? revision : throw ObjectValueEnvelope.UnknownFormatError(pair.Key);
     }
 
-    public static Operation CreatePut(ObjectKeyLayout keys, long revision) =>
+    public static Operation CreatePut(ObjectKeyLayout keyLayout, long revision) =>
         Operation.Put(
-            keys.OutcomeWatermarkKey.Start,
-            ObjectValueEnvelope.Write(keys.OutcomeWatermarkKey.Start.Span, isTransient: false, writer => writer.WriteInt64(revision)));
+            keyLayout.OutcomeWatermarkKey.Start,
+            ObjectValueEnvelope.Encode(keyLayout.OutcomeWatermarkKey.Start.Span, isTransient: false, writer => writer.WriteInt64(revision)));
 }

@@ -19,11 +19,11 @@ internal sealed class ObjectChangeBatch
     public bool HasDeclarationChanges { get; init; }
 
     /// <summary>The header of the newest snapshot among the changes, or null if there is none.</summary>
-    public ObjectSnapshotHeader? Header { get; init; }
+    public ObjectSnapshotHeader? SnapshotHeader { get; init; }
 
-    /// <summary>Whether this is a full load, which replaces the replica's state with <see cref="State"/>.</summary>
+    /// <summary>Whether this is a full load, which replaces the replica's state with <see cref="SnapshotState"/>.</summary>
     public bool IsFullLoad { get; init; }
 
     /// <summary>The snapshot's state for a full load. Null if the object has no snapshot.</summary>
-    public SerializedState? State { get; init; }
+    public SerializedState? SnapshotState { get; init; }
 }

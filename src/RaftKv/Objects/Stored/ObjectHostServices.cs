@@ -15,7 +15,7 @@ internal sealed class ObjectHostServices
 
     public required StoreProposer Proposer { get; init; }
 
-    public required RevisionSignal Signal { get; init; }
+    public required RevisionSignal RevisionSignal { get; init; }
 
     /// <inheritdoc cref="KeyValueStateMachine.WaiterTaskOptions"/>
     public required TaskCreationOptions WaiterTaskOptions { get; init; }

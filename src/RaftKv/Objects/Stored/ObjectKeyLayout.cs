@@ -26,12 +26,13 @@ internal sealed class ObjectKeyLayout
     public ObjectKeyLayout(string name)
     {
         ArgumentNullException.ThrowIfNull(name);
-        if (name.Length is 0 or > NameLengthMax || !name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.'))
+        if (name.Length is 0 or > NameLengthMax
+            || !name.All(static character => char.IsAsciiLetterOrDigit(character) || character is '-' or '_' or '.'))
         {
             throw new ArgumentException(
                 $"The object name '{name}' is invalid. Use 1 to {NameLengthMax} ASCII letters, digits, '-', '_' or '.'.", nameof(name));
         }
-        (Name, _entryPrefix, _chunkPrefix) = (name, $"{RootPrefix}{name}/e", $"{RootPrefix}{name}/s");
+        (ObjectName, _entryPrefix, _chunkPrefix) = (name, $"{RootPrefix}{name}/e", $"{RootPrefix}{name}/s");
         OutcomeWatermarkKey = KeyRange.Single($"{RootPrefix}{name}/g");
         SnapshotHeaderKey = KeyRange.Single($"{RootPrefix}{name}/h");
         EntryCounterKey = KeyRange.Single($"{RootPrefix}{name}/n");
@@ -44,7 +45,7 @@ internal sealed class ObjectKeyLayout
         WatchedRange = KeyRange.Between(EntryKeys.Start, EntryCounterKey.End!.Value);
     }
 
-    public string Name { get; }
+    public string ObjectName { get; }
 
     /// <summary>The key of the current snapshot's header.</summary>
     public KeyRange SnapshotHeaderKey { get; }
@@ -82,15 +83,15 @@ internal sealed class ObjectKeyLayout
     public byte[] EntryKey(long seenRevision, long id) => KeyRange.ToUtf8($"{_entryPrefix}{seenRevision:x12}0{id | AwaitsOutcomeFlag:x16}");
 
     /// <inheritdoc cref="AwaitsOutcomeFlag"/>
-    public bool AwaitsOutcome(ReadOnlySpan<byte> key) => HasFlags(key) && (ParseIdAndFlags(key) & AwaitsOutcomeFlag) != 0;
+    public bool HasAwaitsOutcomeFlag(ReadOnlySpan<byte> key) => HasFlags(key) && (ParseIdAndFlags(key) & AwaitsOutcomeFlag) != 0;
 
     /// <summary>Whether release dc9170f0 wrote the entry while no other build was running. It then reported a success without recording it.</summary>
-    public bool SkipsOutcomeRecord(ReadOnlySpan<byte> key) => HasFlags(key) && !AwaitsOutcome(key);
+    public bool SkipsOutcomeRecord(ReadOnlySpan<byte> key) => HasFlags(key) && !HasAwaitsOutcomeFlag(key);
 
     public byte[] FailureKey(long revision, long id) => KeyRange.ToUtf8($"{_failurePrefix}{revision:x12}{id:x16}");
 
     /// <summary>The failure records for the entries in an inclusive range of revisions.</summary>
-    public KeyRange FailuresBetween(long firstRevision, long lastRevision) =>
+    public KeyRange FailureKeysBetween(long firstRevision, long lastRevision) =>
         KeyRange.Between($"{_failurePrefix}{firstRevision:x12}", $"{_failurePrefix}{lastRevision + 1:x12}");
 
     public byte[] DeclarationKey(long memberId, long replicaId) => KeyRange.ToUtf8($"{_declarationPrefix}{memberId:x16}{replicaId:x16}");
@@ -99,16 +100,16 @@ internal sealed class ObjectKeyLayout
     public long ParseEntryId(ReadOnlySpan<byte> key) => ParseIdAndFlags(key) & ~AwaitsOutcomeFlag;
 
     /// <summary>A key range that contains all entries up to a revision. It may also contain a few later ones.</summary>
-    public KeyRange EntriesUpTo(long revision) => KeyRange.Between(_entryPrefix, $"{_entryPrefix}{revision:x12}");
+    public KeyRange EntryKeysUpTo(long revision) => KeyRange.Between(_entryPrefix, $"{_entryPrefix}{revision:x12}");
 
     public byte[] ChunkKey(long revision, int index) => KeyRange.ToUtf8($"{_chunkPrefix}{revision:x12}{index:x8}");
 
-    public KeyRange ChunksOf(long revision) => KeyRange.Prefix($"{_chunkPrefix}{revision:x12}");
+    public KeyRange ChunkKeysOf(long revision) => KeyRange.Prefix($"{_chunkPrefix}{revision:x12}");
 
-    public KeyRange ChunksBetween(long firstRevision, long lastRevision) =>
+    public KeyRange ChunkKeysBetween(long firstRevision, long lastRevision) =>
         KeyRange.Between($"{_chunkPrefix}{firstRevision:x12}", $"{_chunkPrefix}{lastRevision + 1:x12}");
 
-    public KeyRange ChunksBefore(long revision) => KeyRange.Between(_chunkPrefix, $"{_chunkPrefix}{revision:x12}");
+    public KeyRange ChunkKeysBefore(long revision) => KeyRange.Between(_chunkPrefix, $"{_chunkPrefix}{revision:x12}");
 
     /// <summary>All keys that decide outcomes: the failure records from the given revision onward, the settled revision and the header.</summary>
     public KeyRange OutcomeKeysFrom(long revision) => KeyRange.Between(KeyRange.ToUtf8($"{_failurePrefix}{revision:x12}"), SchemaKey.Start);

@@ -33,7 +33,7 @@ internal sealed class ObjectLogEntry
     public KeyValue? StoredPair { get; private init; }
 
     /// <exception cref="InvalidDataException">The value is not an entry.</exception>
-    public static ObjectLogEntry Read(KeyValue pair)
+    public static ObjectLogEntry Decode(KeyValue pair)
     {
         FieldReader reader = ObjectValueEnvelope.OpenBodyReader(pair);
         if (reader.FormatVersion == ObjectValueEnvelope.SecondFormat)
@@ -50,9 +50,9 @@ internal sealed class ObjectLogEntry
             : throw ObjectValueEnvelope.UnknownFormatError(pair.Key);
     }
 
-    public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key, bool isTransient) => MigrationTargetVersion > 0
-        ? ObjectValueEnvelope.Write(key, isTransient: false, writer => writer.WriteVarint(MigrationTargetVersion), isSecondFormat: true)
-        : ObjectValueEnvelope.Write(key, isTransient, WriteCommands);
+    public ReadOnlyMemory<byte> Encode(ReadOnlySpan<byte> key, bool isTransient) => MigrationTargetVersion > 0
+        ? ObjectValueEnvelope.Encode(key, isTransient: false, writer => writer.WriteVarint(MigrationTargetVersion), isSecondFormat: true)
+        : ObjectValueEnvelope.Encode(key, isTransient, WriteCommands);
 
     private void WriteCommands(FieldWriter writer)
     {

@@ -27,7 +27,7 @@ internal sealed record ObjectSnapshotHeader
     public long StoredAtRevision { get; private init; }
 
     /// <exception cref="InvalidDataException">The value is not a snapshot header.</exception>
-    public static ObjectSnapshotHeader Read(KeyValue pair)
+    public static ObjectSnapshotHeader Decode(KeyValue pair)
     {
         FieldReader reader = ObjectValueEnvelope.OpenBodyReader(pair);
         ObjectSnapshotHeader header = new()
@@ -41,9 +41,9 @@ internal sealed record ObjectSnapshotHeader
         return reader.IsFullyRead ? header : throw ObjectValueEnvelope.UnknownFormatError(pair.Key);
     }
 
-    public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key) => ObjectValueEnvelope.Write(key, isTransient: false, WriteBody, IsSecondFormat);
+    public ReadOnlyMemory<byte> Encode(ReadOnlySpan<byte> key) => ObjectValueEnvelope.Encode(key, isTransient: false, WriteBody, NeedsSecondFormat);
 
-    private bool IsSecondFormat => StateVersion > 0 || IsCompressed;
+    private bool NeedsSecondFormat => StateVersion > 0 || IsCompressed;
 
     private void WriteBody(FieldWriter writer)
     {
@@ -51,7 +51,7 @@ internal sealed record ObjectSnapshotHeader
         writer.WriteInt64(EntryCount);
         writer.WriteVarint(StateLength);
         writer.WriteBytes(StateHash.Span);
-        if (!IsSecondFormat)
+        if (!NeedsSecondFormat)
             return;
         writer.WriteVarint(StateVersion);
         writer.WriteFlag(IsCompressed);

@@ -6,7 +6,7 @@ namespace RaftKv.Objects;
 
 /// <summary>Stores the snapshots of an object, and deletes the entries that they cover. Any replica may do either at any time.</summary>
 /// <remarks>Calls throw <see cref="RaftKvException"/> if a write fails.</remarks>
-internal sealed class ObjectSnapshotWriter(ObjectHostServices host, ObjectKeyLayout keys)
+internal sealed class ObjectSnapshotWriter(ObjectHostServices host, ObjectKeyLayout keyLayout)
 {
     private const int ChunkBytesMax = 256 * 1024;
     private const int EntriesPerPage = 1024;
@@ -16,8 +16,8 @@ internal sealed class ObjectSnapshotWriter(ObjectHostServices host, ObjectKeyLay
     // RequestBytesMax.
     private const int EntryCountCheckPayloadBytesMin = 1024;
 
-    private readonly StoredObjectReader _reader = new(host.Reader, keys);
-    private volatile bool _hasLimitedHistory;
+    private readonly StoredObjectReader _reader = new(host.Reader, keyLayout);
+    private volatile bool _isHistoryLimitConfigured;
     private long? _storeBytesAtFirstUse;
 
     /// <summary>
@@ -35,7 +35,7 @@ internal sealed class ObjectSnapshotWriter(ObjectHostServices host, ObjectKeyLay
         host.BytesUntilQuota + (host.Proposer.RefusesPuts ? host.ReserveBytesBeyondQuota : 0) > state.Length + (state.Length / 16);
 
     /// <summary>Stores a checkpoint's state as the new snapshot, unless a later snapshot exists.</summary>
-    /// <param name="checkpoint">The checkpoint's entry.</param>
+    /// <param name="checkpointEntry">The checkpoint's entry.</param>
     /// <param name="header">The header to store.</param>
     /// <param name="state">The contents of the chunks.</param>
     /// <param name="appliedRevision">
@@ -43,19 +43,19 @@ internal sealed class ObjectSnapshotWriter(ObjectHostServices host, ObjectKeyLay
     /// </param>
     /// <param name="validate">Receives the current header, and throws if the new snapshot must no longer replace it.</param>
     public async Task WriteAsync(
-        KeyValue checkpoint, ObjectSnapshotHeader header, SerializedState state, long appliedRevision, Action<ObjectSnapshotHeader?> validate)
+        KeyValue checkpointEntry, ObjectSnapshotHeader header, SerializedState state, long appliedRevision, Action<ObjectSnapshotHeader?> validate)
     {
-        if (!_hasLimitedHistory && host.Node.Status.ActiveFormat.Machine >= MachineFormat.Second)
+        if (!_isHistoryLimitConfigured && host.Node.Status.ActiveFormat.Machine >= MachineFormat.Second)
         {
             await host.LimitHistoryAsync(_storeBytesAtFirstUse ?? host.GetStoreBytesUsed()).InPlace();
-            _hasLimitedHistory = true;
+            _isHistoryLimitConfigured = true;
         }
         using ReservedSpaceAccessScope reserveScope = new(ReservedSpaceAccessReason.CleanupStep);
         bool isStored = false;
         try
         {
-            await WriteChunksAsync(checkpoint, state).InPlace();
-            isStored = await TryCommitAsync(checkpoint, header, appliedRevision, validate).InPlace();
+            await WriteChunksAsync(checkpointEntry, state).InPlace();
+            isStored = await TryCommitAsync(checkpointEntry, header, appliedRevision, validate).InPlace();
         }
         finally
         {
@@ -80,12 +80,14 @@ internal sealed class ObjectSnapshotWriter(ObjectHostServices host, ObjectKeyLay
                 (First: firstRevision, Last: Math.Min(lastRevision, snapshotRevision - 1)),
                 (First: Math.Max(firstRevision, snapshotRevision + 1), Last: lastRevision),
             }
-                .Where(static part => part.First <= part.Last).Select(part => Operation.Delete(keys.ChunksBetween(part.First, part.Last))),
+                .Where(static revisionRange => revisionRange.First <= revisionRange.Last).Select(
+                    revisionRange => Operation.Delete(keyLayout.ChunkKeysBetween(revisionRange.First, revisionRange.Last))),
         ];
         if (deletions.Length > 0)
         {
             await host.TransactAsync(
-                Transaction.When(Compare.ModRevision(keys.SnapshotHeaderKey).Equal(currentHeader?.StoredAtRevision ?? 0)).Then(deletions)).InPlace();
+                Transaction.When(Compare.ModRevision(keyLayout.SnapshotHeaderKey).Equal(currentHeader?.StoredAtRevision ?? 0)).Then(deletions))
+                    .InPlace();
         }
     }
 
@@ -94,8 +96,9 @@ internal sealed class ObjectSnapshotWriter(ObjectHostServices host, ObjectKeyLay
     {
         await new ReadThreadAwaitable(host.Node, default);
         // Make the deletions conditional on the snapshot. If this member's store has diverged, the other members may lack the snapshot.
-        Compare snapshotExistsGuard = Compare.ModRevision(keys.SnapshotHeaderKey).Greater((_reader.ReadSnapshotHeader()?.StoredAtRevision ?? 0) - 1);
-        for (KeyRange remainingRange = keys.EntriesUpTo(revision); ;)
+        Compare snapshotExistsGuard = Compare.ModRevision(keyLayout.SnapshotHeaderKey).Greater(
+            (_reader.ReadSnapshotHeader()?.StoredAtRevision ?? 0) - 1);
+        for (KeyRange remainingRange = keyLayout.EntryKeysUpTo(revision); ;)
         {
             await new ReadThreadAwaitable(host.Node, default);
             IReadOnlyList<KeyValue> page = host.Reader.ReadPage(remainingRange, revision: 0, EntriesPerPage, keysOnly: true).Items;
@@ -110,56 +113,57 @@ internal sealed class ObjectSnapshotWriter(ObjectHostServices host, ObjectKeyLay
             Compare allCoveredGuard = Compare.ModRevision(coveredRange).Less(revision + 1);
             await host.TransactAsync(Transaction.When(snapshotExistsGuard, allCoveredGuard).Then(Operation.Delete(coveredRange))).InPlace();
         }
-        if (host.Reader.Count(keys.FailuresBetween(0, revision), revision: 0) > 0)
-            await host.TransactAsync(Transaction.When(snapshotExistsGuard).Then(Operation.Delete(keys.FailuresBetween(0, revision)))).InPlace();
+        if (host.Reader.Count(keyLayout.FailureKeysBetween(0, revision), revision: 0) > 0)
+            await host.TransactAsync(
+                Transaction.When(snapshotExistsGuard).Then(Operation.Delete(keyLayout.FailureKeysBetween(0, revision)))).InPlace();
     }
 
     // The condition that the checkpoint still has the revision that this replica saw. It fails if the object was deleted, or if this member alone
     // missed a write. In those cases, the revision could belong to another snapshot.
-    private static Compare CreateCheckpointGuard(KeyValue checkpoint) =>
-        Compare.ModRevision(KeyRange.Single(checkpoint.Key)).Equal(checkpoint.ModRevision);
+    private static Compare CreateCheckpointGuard(KeyValue checkpointEntry) =>
+        Compare.ModRevision(KeyRange.Single(checkpointEntry.Key)).Equal(checkpointEntry.ModRevision);
 
-    private async Task WriteChunksAsync(KeyValue checkpoint, SerializedState state)
+    private async Task WriteChunksAsync(KeyValue checkpointEntry, SerializedState state)
     {
         byte[] buffer = new byte[Math.Clamp(state.Length, 1, Math.Min(ChunkBytesMax, host.PayloadBytesMax))];
         using Stream input = state.OpenRead();
-        for (int index = 0; index == 0 || (long)index * buffer.Length < state.Length; index++)
+        for (int chunkIndex = 0; chunkIndex == 0 || (long)chunkIndex * buffer.Length < state.Length; chunkIndex++)
         {
             int length = input.ReadAtLeast(buffer, buffer.Length, throwOnEndOfStream: false);
-            byte[] key = keys.ChunkKey(checkpoint.ModRevision, index);
-            ReadOnlyMemory<byte> chunk = ObjectValueEnvelope.Write(key, !host.KeepsOldValues, writer => writer.WriteBytes(buffer.AsSpan(0, length)));
-            await host.TransactAsync(Transaction.When(CreateCheckpointGuard(checkpoint)).Then(Operation.Put(key, chunk))).InPlace();
+            byte[] key = keyLayout.ChunkKey(checkpointEntry.ModRevision, chunkIndex);
+            ReadOnlyMemory<byte> chunk = ObjectValueEnvelope.Encode(key, !host.KeepsOldValues, writer => writer.WriteBytes(buffer.AsSpan(0, length)));
+            await host.TransactAsync(Transaction.When(CreateCheckpointGuard(checkpointEntry)).Then(Operation.Put(key, chunk))).InPlace();
         }
     }
 
     // The commit is conditional: it fails if the keys that the approval was based on have changed.
     private async Task<bool> TryCommitAsync(
-        KeyValue checkpoint, ObjectSnapshotHeader header, long appliedRevision, Action<ObjectSnapshotHeader?> validate)
+        KeyValue checkpointEntry, ObjectSnapshotHeader header, long appliedRevision, Action<ObjectSnapshotHeader?> validate)
     {
-        byte[] firstChunkKey = keys.ChunkKey(header.CheckpointRevision, 0);
+        byte[] firstChunkKey = keyLayout.ChunkKey(header.CheckpointRevision, 0);
         for (int attempt = 0; attempt < CommitAttemptsMax; attempt++)
         {
             // After a write, execution continues on the member's own threads. Switch to a read thread, so that the reads below do not block them.
             await new ReadThreadAwaitable(host.Node, default);
-            long seenRevision = host.Signal.Revision;
+            long seenRevision = host.RevisionSignal.Revision;
             ObjectSnapshotHeader? currentHeader = _reader.ReadSnapshotHeader();
             if (currentHeader?.CheckpointRevision >= header.CheckpointRevision)
                 return false;
-            if (host.Reader.Get(checkpoint.Key.Span)?.ModRevision != header.CheckpointRevision || host.Reader.Get(firstChunkKey) is null)
+            if (host.Reader.Get(checkpointEntry.Key.Span)?.ModRevision != header.CheckpointRevision || host.Reader.Get(firstChunkKey) is null)
                 break;
             validate(currentHeader);
             Transaction commitTransaction = Transaction.When(
-                    CreateCheckpointGuard(checkpoint), Compare.Version(KeyRange.Single(firstChunkKey)).Greater(0),
-                    Compare.ModRevision(keys.HeaderAndDeclarationKeys).Less(seenRevision + 1),
-                    Compare.ModRevision(keys.FailuresBetween(0, header.CheckpointRevision)).Less(appliedRevision + 1))
+                    CreateCheckpointGuard(checkpointEntry), Compare.Version(KeyRange.Single(firstChunkKey)).Greater(0),
+                    Compare.ModRevision(keyLayout.HeaderAndDeclarationKeys).Less(seenRevision + 1),
+                    Compare.ModRevision(keyLayout.FailureKeysBetween(0, header.CheckpointRevision)).Less(appliedRevision + 1))
                 .Then(GuardByEntryCount(
-                    Operation.Put(keys.SnapshotHeaderKey.Start, header.Write(keys.SnapshotHeaderKey.Start.Span)),
-                    Operation.Delete(keys.ChunksBefore(header.CheckpointRevision))));
+                    Operation.Put(keyLayout.SnapshotHeaderKey.Start, header.Encode(keyLayout.SnapshotHeaderKey.Start.Span)),
+                    Operation.Delete(keyLayout.ChunkKeysBefore(header.CheckpointRevision))));
             if ((await host.TransactAsync(commitTransaction).InPlace()).Succeeded)
                 return true;
         }
         throw new RaftKvException(
-            $"The replicated object '{keys.Name}' changed while its snapshot was being stored; try again.", WriteOutcome.NotApplied)
+            $"The replicated object '{keyLayout.ObjectName}' changed while its snapshot was being stored; try again.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Busy,
         };
@@ -169,10 +173,11 @@ internal sealed class ObjectSnapshotWriter(ObjectHostServices host, ObjectKeyLay
     // revision, and reject its snapshot. The check works only until another entry is written.
     private Operation[] GuardByEntryCount(params Operation[] operations)
     {
-        if (host.PayloadBytesMax < EntryCountCheckPayloadBytesMin || host.Reader.Get(keys.EntryCounterKey.Start.Span) is not { } counter)
+        if (host.PayloadBytesMax < EntryCountCheckPayloadBytesMin
+            || host.Reader.Get(keyLayout.EntryCounterKey.Start.Span) is not { } entryCounterPair)
             return operations;
-        Compare counterUnchangedGuard = Compare.ModRevision(keys.EntryCounterKey).Equal(counter.ModRevision);
+        Compare counterUnchangedGuard = Compare.ModRevision(keyLayout.EntryCounterKey).Equal(entryCounterPair.ModRevision);
         return [Operation.Nested(
-            Transaction.When(counterUnchangedGuard, Compare.Version(keys.EntryCounterKey).NotEqual(counter.Version)).Else(operations))];
+            Transaction.When(counterUnchangedGuard, Compare.Version(keyLayout.EntryCounterKey).NotEqual(entryCounterPair.Version)).Else(operations))];
     }
 }

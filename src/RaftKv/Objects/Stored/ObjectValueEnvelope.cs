@@ -19,7 +19,7 @@ internal static class ObjectValueEnvelope
     /// <summary>The prefix of transient values, which are dropped from the history once they are replaced or deleted.</summary>
     public static ReadOnlyMemory<byte> TransientPrefix { get; } = new byte[] { FirstFormat, 1 };
 
-    public static ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key, bool isTransient, Action<FieldWriter> writeBody, bool isSecondFormat = false)
+    public static ReadOnlyMemory<byte> Encode(ReadOnlySpan<byte> key, bool isTransient, Action<FieldWriter> writeBody, bool isSecondFormat = false)
     {
         ReadOnlyMemory<byte> value = FieldWriter.MeasureAndWrite(writer =>
         {

@@ -177,7 +177,7 @@ internal sealed class OutcomeStory : IDisposable
 
     private void Start(SimulatedNode node, int fee = 0)
     {
-        BackupOptions backup = _site.CreateOptions(node) with { FullInterval = TimeSpan.FromHours(1) };
+        BackupOptions backup = _site.CreateBackupOptions(node) with { FullInterval = TimeSpan.FromHours(1) };
         KeyValueStore store = KeyValueStore.Over(
             node.Requests!, (KeyValueStateMachine)node.Machine!,
             new KeyValueStoreOptions { Backup = backup, TimeProvider = _site.CreateClock(node) });
@@ -225,10 +225,10 @@ internal sealed class OutcomeStory : IDisposable
     private IEnumerable<int> FindDisputedAfterSnapshot(KeyValueStore store)
     {
         long snapshot = Await(_cluster, store.GetAsync(Keys.SnapshotHeaderKey.Start)) is { } header
-            ? ObjectSnapshotHeader.Read(header).CheckpointRevision
+            ? ObjectSnapshotHeader.Decode(header).CheckpointRevision
             : 0;
         return Await(_cluster, store.RangeAsync(Keys.EntryKeys)).Items.Where(entry => entry.ModRevision > snapshot)
-            .SelectMany(static entry => ObjectLogEntry.Read(entry).Commands)
+            .SelectMany(static entry => ObjectLogEntry.Decode(entry).Commands)
             .Select(static command => ((Posting)new JournalBuild(IsFixed: true).ReadCommand(command.Span)).Id)
             .Where(id => _calls[id].Kind == PostingKind.Disputed);
     }

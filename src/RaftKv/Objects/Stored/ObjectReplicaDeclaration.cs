@@ -3,7 +3,7 @@ using RaftKv.Commands;
 namespace RaftKv.Objects;
 
 /// <summary>Describes the schema, version and status of one replica to the other replicas. The replica stores it when it opens.</summary>
-internal sealed class ObjectReplicaDescriptor
+internal sealed class ObjectReplicaDeclaration
 {
     private ObjectSchema? _schema;
 
@@ -33,16 +33,16 @@ internal sealed class ObjectReplicaDescriptor
     /// <summary>The revision at which the declaration was stored.</summary>
     public long StoredAtRevision { get; private init; }
 
-    public ObjectSchema? Schema => SchemaBytes.IsEmpty ? null : _schema ??= ObjectSchema.Read(SchemaBytes);
+    public ObjectSchema? Schema => SchemaBytes.IsEmpty ? null : _schema ??= ObjectSchema.Decode(SchemaBytes);
 
     /// <exception cref="InvalidDataException">The value is not a declaration.</exception>
-    public static ObjectReplicaDescriptor Read(KeyValue pair)
+    public static ObjectReplicaDeclaration Decode(KeyValue pair)
     {
         FieldReader reader = ObjectValueEnvelope.OpenBodyReader(pair);
-        (long member, _) = (reader.ReadInt64(), reader.ReadInt64());
-        ObjectReplicaDescriptor declaration = new()
+        (long memberId, _) = (reader.ReadInt64(), reader.ReadInt64());
+        ObjectReplicaDeclaration declaration = new()
         {
-            MemberId = member, ReplicaId = reader.ReadInt64(), SupportedStateVersionMax = (int)reader.ReadVarint(int.MaxValue),
+            MemberId = memberId, ReplicaId = reader.ReadInt64(), SupportedStateVersionMax = (int)reader.ReadVarint(int.MaxValue),
             SchemaBytes = reader.ReadBytes(),
             StalledAtRevision = reader.IsFullyRead ? 0 : reader.ReadInt64(),
             IsPriorityRecorder = !reader.IsFullyRead && reader.ReadFlag(), StoredAtRevision = pair.ModRevision,
@@ -52,9 +52,9 @@ internal sealed class ObjectReplicaDescriptor
     }
 
     /// <summary>Whether this replica wrote the entry with the given ID.</summary>
-    public bool HasSentEntry(long id) => (ulong)(id - ReplicaId) < 1UL << 34;
+    public bool HasSentEntry(long entryId) => (ulong)(entryId - ReplicaId) < 1UL << 34;
 
-    public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key) => ObjectValueEnvelope.Write(key, isTransient: false, writer =>
+    public ReadOnlyMemory<byte> Encode(ReadOnlySpan<byte> key) => ObjectValueEnvelope.Encode(key, isTransient: false, writer =>
     {
         writer.WriteInt64(MemberId);
         writer.WriteInt64(0);

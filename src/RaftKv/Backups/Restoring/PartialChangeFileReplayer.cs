@@ -12,8 +12,8 @@ namespace RaftKv.Backups;
 /// </summary>
 /// <param name="file">The change file.</param>
 /// <param name="targetRevision">The revision to restore.</param>
-/// <param name="exactRevision">The revision up to which earlier files provided the exact state.</param>
-internal sealed class ChangeFilePrefixReplayer(BackupFileName file, long targetRevision, long exactRevision)
+/// <param name="lastExactRevision">The revision up to which earlier files provided the exact state.</param>
+internal sealed class PartialChangeFileReplayer(BackupFileName file, long targetRevision, long lastExactRevision)
 {
     private readonly MissingLeaseRestorer _leaseRestorer = new();
     private readonly List<TransientValues> _transientRules = [];
@@ -30,18 +30,18 @@ internal sealed class ChangeFilePrefixReplayer(BackupFileName file, long targetR
     {
         switch (entry.Kind)
         {
-            case BackupEntryKind.Version when entry.Revision > targetRevision:
-                if (batch.Get(entry.Key.Span) is { Value.IsEmpty: true } storedPair && storedPair.ModRevision > exactRevision)
+            case BackupEntryKind.KeyVersion when entry.Revision > targetRevision:
+                if (batch.Get(entry.Key.Span) is { Value.IsEmpty: true } storedPair && storedPair.ModRevision > lastExactRevision)
                     _possiblyLostValues[Convert.ToHexString(entry.Key.Span)] = storedPair.ModRevision;
                 break;
-            case BackupEntryKind.Version when entry.LeaseId != 0 && entry.Revision > exactRevision:
+            case BackupEntryKind.KeyVersion when entry.LeaseId != 0 && entry.Revision > lastExactRevision:
                 _leaseRestorer.TrackLeaseOfKeyVersion(batch, entry);
                 break;
-            case BackupEntryKind.LeaseTableStart when !_hasJournal && targetRevision > exactRevision:
+            case BackupEntryKind.LeaseTableStart when !_hasJournal && targetRevision > lastExactRevision:
                 // Without a journal, it is unknown which leases were renewed before the target revision, so renew them all.
                 LeaseAndRecordBackupCodec.RenewLeases(batch);
                 break;
-            case BackupEntryKind.Lease when !_hasJournal && targetRevision > exactRevision:
+            case BackupEntryKind.Lease when !_hasJournal && targetRevision > lastExactRevision:
                 _leaseRestorer.RestoreLeaseWithLongestTtl(batch, entry.LeaseId, entry.TimeToLiveMillis);
                 break;
             case BackupEntryKind.RecordTableStart:
@@ -52,8 +52,8 @@ internal sealed class ChangeFilePrefixReplayer(BackupFileName file, long targetR
                 break;
             case BackupEntryKind.Record:
                 _hasJournal = true;
-                if (MetadataChangeCodec.Read(entry) is { } change && change.Revision <= targetRevision)
-                    Apply(batch, change);
+                if (MetadataChangeCodec.Decode(entry) is { } change && change.Revision <= targetRevision)
+                    ApplyMetadataChange(batch, change);
                 break;
             default:
                 break;
@@ -64,9 +64,10 @@ internal sealed class ChangeFilePrefixReplayer(BackupFileName file, long targetR
     /// <exception cref="RaftKvException">The file does not hold the exact state.</exception>
     public string? FinishAndGetWarning(MvccWriteTransaction batch)
     {
-        if (_isInRecordTable && !_hasJournal && targetRevision > exactRevision && (_recordsDiffer || _matchingRecordCount != CountRecords(batch)))
+        if (_isInRecordTable && !_hasJournal && targetRevision > lastExactRevision
+            && (_recordsDiffer || _matchingRecordCount != CountApplicationRecords(batch)))
             throw InexactStateError("users or other records changed, and the file does not say at which revision");
-        _transientRules.AddRange(TransientValueRuleRecords.Read(batch));
+        _transientRules.AddRange(TransientValueRuleRecords.ReadAll(batch));
         batch.BeginCommand();
         foreach (byte[] key in _possiblyLostValues.Keys.Select(Convert.FromHexString).Where(
             key => DroppedValueDetector.MayBeDropped(_transientRules, key)))
@@ -83,41 +84,43 @@ internal sealed class ChangeFilePrefixReplayer(BackupFileName file, long targetR
     }
 
     // RaftKv's own records are ignored, because they are derived from the keys or rewritten on demand.
-    private static bool IsApplicationRecord(ReadOnlySpan<byte> record) => !record.StartsWith("raftkv/"u8) && !record.SequenceEqual("etcd/members"u8);
+    private static bool IsApplicationRecord(ReadOnlySpan<byte> recordName) =>
+        !recordName.StartsWith("raftkv/"u8) && !recordName.SequenceEqual("etcd/members"u8);
 
-    private static int CountRecords(MvccWriteTransaction batch) =>
+    private static int CountApplicationRecords(MvccWriteTransaction batch) =>
         LeaseAndRecordBackupCodec.ListPages(
-            LeaseAndRecordBackupCodec.ListerFor(batch), BlobNames.Record([]), LeaseAndRecordBackupCodec.RecordsPerPage)
+            LeaseAndRecordBackupCodec.ListerFor(batch), BlobNames.ForRecord([]), LeaseAndRecordBackupCodec.RecordsPerPage)
             .Sum(static page => page.Count(static blob => IsApplicationRecord(BlobNames.ParseRecordName(blob.Name.Span))));
 
     private void CompareRecord(MvccWriteTransaction batch, in BackupEntry record)
     {
         // Collect all transient-value rules, because even a rule that was added after the target revision has dropped earlier values.
-        if (TransientValueRuleRecords.Parse(record.Key.Span, record.Value) is { } rule)
+        if (TransientValueRuleRecords.TryParseRule(record.Key.Span, record.Value) is { } rule)
             _transientRules.Add(rule);
         if (!IsApplicationRecord(record.Key.Span))
             return;
-        if (batch.GetBlob(BlobNames.Record(record.Key.Span)) is { } blob
+        if (batch.GetBlob(BlobNames.ForRecord(record.Key.Span)) is { } blob
             && StoredRecordTable.Decode("", blob).Value.Span.SequenceEqual(record.Value.Span))
             _matchingRecordCount++;
         else
             _recordsDiffer = true;
     }
 
-    private void Apply(MvccWriteTransaction batch, MetadataChange change)
+    private void ApplyMetadataChange(MvccWriteTransaction batch, MetadataChange change)
     {
-        if (change.Kind == MetadataChangeKind.RecordPut)
+        if (change.Kind == MetadataChangeKind.MetadataRecordWritten)
             LeaseAndRecordBackupCodec.PutRecord(batch, change.RecordNameOrKey, change.Value);
-        else if (change.Kind == MetadataChangeKind.RecordDeleted)
-            batch.DeleteBlob(BlobNames.Record(change.RecordNameOrKey));
-        else if (change.Kind == MetadataChangeKind.LeaseGranted)
+        else if (change.Kind == MetadataChangeKind.MetadataRecordDeleted)
+            batch.DeleteBlob(BlobNames.ForRecord(change.RecordNameOrKey));
+        else if (change.Kind == MetadataChangeKind.LeaseGrantedOrExtended)
             LeaseAndRecordBackupCodec.PutLease(batch, change.LeaseId, change.TimeToLiveMillis);
         else if (change.Kind == MetadataChangeKind.LeaseEnded)
-            batch.DeleteBlob(BlobNames.Lease(change.LeaseId));
-        else if (Convert.ToHexString(change.RecordNameOrKey) is var key && _possiblyLostValues.GetValueOrDefault(key) == change.Revision)
-            _possiblyLostValues.Remove(key);
+            batch.DeleteBlob(BlobNames.ForLease(change.LeaseId));
+        else if (Convert.ToHexString(change.RecordNameOrKey) is var hexKey && _possiblyLostValues.GetValueOrDefault(hexKey) == change.Revision)
+            _possiblyLostValues.Remove(hexKey);
     }
 
-    private RaftKvException InexactStateError(string reason) => BackupCatalog.RestoreError(
-        $"Revision {targetRevision} cannot be restored exactly from {file}: {reason}. Restore revision {exactRevision} or {file.Revision} instead.");
+    private RaftKvException InexactStateError(string reason) => BackupCatalog.CreateRestoreError(
+        $"Revision {targetRevision} cannot be restored exactly from {file}: {reason}. "
+            + $"Restore revision {lastExactRevision} or {file.Revision} instead.");
 }

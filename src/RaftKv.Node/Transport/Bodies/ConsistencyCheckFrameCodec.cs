@@ -5,10 +5,10 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// The body of <see cref="FrameKind.Attestation"/>: a 1-byte kind (1 for a member's digest, 2 for the majority's); the group, the term and index of
-/// the attestation entry, and the sender's incarnation, 8 bytes each; then the digest.
+/// The body of <see cref="FrameKind.ConsistencyCheck"/>: a 1-byte kind (1 for a member's digest, 2 for the majority's); the group, the term and index
+/// of the attestation entry, and the sender's incarnation, 8 bytes each; then the digest.
 /// </summary>
-internal static class AttestationFrameCodec
+internal static class ConsistencyCheckFrameCodec
 {
     private const byte MemberDigestKind = 1;
     private const byte MajorityDigestKind = 2;
@@ -19,14 +19,14 @@ internal static class AttestationFrameCodec
         frames.BeginFrame();
         int length = HeaderBytes + message.Digest.Length;
         Span<byte> body = frames.GetSpan(length);
-        SliceNotice? slice = message as SliceNotice;
-        body[0] = slice is null ? MajorityDigestKind : MemberDigestKind;
+        SliceNotice? memberDigest = message as SliceNotice;
+        body[0] = memberDigest is null ? MajorityDigestKind : MemberDigestKind;
         BinaryPrimitives.WriteInt64LittleEndian(body[1..], message.Group.Value);
-        LogPositionCodec.Write(body[9..], message.Position);
-        BinaryPrimitives.WriteInt64LittleEndian(body[25..], slice?.Incarnation ?? 0);
+        LogPositionCodec.Encode(body[9..], message.Position);
+        BinaryPrimitives.WriteInt64LittleEndian(body[25..], memberDigest?.Incarnation ?? 0);
         message.Digest.Span.CopyTo(body[HeaderBytes..]);
         frames.Advance(length);
-        frames.EndFrame(FrameKind.Attestation);
+        frames.EndFrame(FrameKind.ConsistencyCheck);
     }
 
     /// <summary>Decodes a body and copies the digest. Returns null if the body is malformed.</summary>
@@ -36,7 +36,7 @@ internal static class AttestationFrameCodec
             return null;
         long group = BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]);
         long incarnation = BinaryPrimitives.ReadInt64LittleEndian(bytes[25..]);
-        if (group < 0 || LogPositionCodec.Read(bytes[9..]) is not { } position)
+        if (group < 0 || LogPositionCodec.Decode(bytes[9..]) is not { } position)
             return null;
         byte[] digest = bytes[HeaderBytes..].ToArray();
         return bytes[0] switch
