@@ -115,7 +115,7 @@ internal sealed partial class StoreBackplane(
             catch (Exception failure)
             {
                 // An embedded store closes before the services are disposed.
-                if (_stoppingSource.IsCancellationRequested || (UnderlyingStoreAccessor.IsEmbedded(store) && failure is ObjectDisposedException))
+                if (_stoppingSource.IsCancellationRequested || (StoreEnvironment.IsEmbedded(store) && failure is ObjectDisposedException))
                     return;
                 if (failure.Message != lastLoggedError)
                     LogInterrupted(logger, cache.CacheName, lastLoggedError = failure.Message);

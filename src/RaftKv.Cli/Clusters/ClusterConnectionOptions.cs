@@ -71,7 +71,7 @@ internal sealed class ClusterConnectionOptions
         if (_serverOptions.HasEndpoints(parsed) && parsed.GetValue(_peersOption) is not null)
             throw new IOException("Give --peers for an application or --endpoints for servers, not both.");
         if (_serverOptions.HasEndpoints(parsed) || ReadOptionOrEnvironment(parsed, _peersOption) is not { } peers)
-            return new ServerClusterAdmin(_serverOptions.ReadUrls(parsed), _serverOptions.ReadCredentials(parsed));
+            return new EtcdApiClusterAdmin(_serverOptions.ReadUrls(parsed), _serverOptions.ReadCredentials(parsed));
         string[] peerList = peers.Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
         EndPoint[] addresses = [.. peerList.Select(ParseAddress)];
         string clusterId = ReadOptionOrEnvironment(parsed, _clusterIdOption)

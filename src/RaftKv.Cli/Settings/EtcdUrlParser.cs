@@ -39,7 +39,7 @@ internal static class EtcdUrlParser
     {
         Uri uri = new(url);
         if (uri.Scheme is "unix" or "unixs")
-            throw new SettingsException($"unix sockets are supported only for clients; listen on an IP address instead of {url}");
+            throw new SettingsException($"unix sockets are supported only in client URLs; listen on an IP address instead of {url}");
         if (uri.IdnHost == "localhost")
             return new IPEndPoint(IPAddress.Loopback, uri.Port);
         return IPAddress.TryParse(uri.IdnHost, out IPAddress? address)

@@ -24,7 +24,7 @@ internal sealed class JobAndQueueControlEndpoints(JobAndQueueAdminHandler adminH
         string kind = operation.StartsWith(CheckNames.Job, StringComparison.Ordinal) ? CheckNames.Job : CheckNames.Queue;
         string name = await JobAndQueueAccessPolicy.RequireAccessAsync(guard, context, kind, actionRequest.Name).ConfigureAwait(false);
         OperatorRequest request = new(operation) { Name = name, Id = actionRequest.Id, FencingToken = actionRequest.FencingToken };
-        WorkChange change = await adminHandler.RunWriteOperationAsync(request, context.RequestAborted).ConfigureAwait(false);
+        WorkChange change = await adminHandler.RunControlCommandAsync(request, context.RequestAborted).ConfigureAwait(false);
         await ConsoleRequestGuard.SendJsonAsync(context, change, WorkJson.Default.WorkChange).ConfigureAwait(false);
     }
 }

@@ -72,7 +72,7 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
     {
         ReadResult readResult = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
         while (readResult is { IsCompleted: false, IsCanceled: false }
-            && readResult.Buffer.Length <= Math.Max(MessagePrefixBytes - 1, SmallMessageLength(readResult.Buffer)))
+            && readResult.Buffer.Length <= Math.Max(MessagePrefixBytes - 1, ReadLengthIfSmallMessage(readResult.Buffer)))
         {
             reader.AdvanceTo(readResult.Buffer.Start, readResult.Buffer.End);
             readResult = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
@@ -100,7 +100,8 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
     private static Task Dispatch(HttpContext http, ReadResult readResult, GrpcDeadline deadline, FastPathHandler handler, RequestDelegate next)
     {
         ReadOnlySequence<byte> body = readResult.Buffer;
-        if (readResult.IsCompleted && body.Length == SmallMessageLength(body) && !deadline.HasPassed && handler(http, body, deadline) is { } callTask)
+        if (readResult.IsCompleted && body.Length == ReadLengthIfSmallMessage(body) && !deadline.HasPassed
+            && handler(http, body, deadline) is { } callTask)
             return callTask;
         // Since .NET 10, this also resets the examined position, so the next read does not wait for more data.
         http.Request.BodyReader.AdvanceTo(body.Start);
@@ -109,7 +110,7 @@ internal sealed class GrpcFastPathMiddleware(CallGate gate, RequestMemoryLimiter
     }
 
     // Returns the length of the first message, including its prefix. Returns -1 if the message is large or compressed, or the prefix is incomplete.
-    private static long SmallMessageLength(ReadOnlySequence<byte> body)
+    private static long ReadLengthIfSmallMessage(ReadOnlySequence<byte> body)
     {
         SequenceReader<byte> prefixReader = new(body);
         return prefixReader.TryRead(out byte flags) && flags == 0 && prefixReader.TryReadBigEndian(out int length)

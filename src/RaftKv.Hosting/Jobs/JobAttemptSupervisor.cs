@@ -20,7 +20,7 @@ internal sealed class JobAttemptSupervisor(
     private static readonly TimeSpan LeaseLostGracePeriod = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
-    private readonly TimeProvider _storeClock = UnderlyingStoreAccessor.TimeProviderOf(store);
+    private readonly TimeProvider _storeClock = StoreEnvironment.TimeProviderOf(store);
 
     /// <summary>Returns if the job's code has returned, and otherwise throws the reason why it has not.</summary>
     /// <param name="attempt">The attempt.</param>

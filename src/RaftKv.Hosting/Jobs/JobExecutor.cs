@@ -111,7 +111,7 @@ internal sealed class JobExecutor(
             }
             catch (RaftKvException failure) when (TransientFailureClassifier.IsTransient(store, failure) && commitAttempt < CommitAttemptsMax)
             {
-                await Task.Delay(CommitRetryInterval, UnderlyingStoreAccessor.TimeProviderOf(store), CancellationToken.None)
+                await Task.Delay(CommitRetryInterval, StoreEnvironment.TimeProviderOf(store), CancellationToken.None)
                     .WaitAsync(registration.Lease.InternalLostToken)
                     .ConfigureAwait(false);
             }

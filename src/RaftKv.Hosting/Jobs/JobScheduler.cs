@@ -22,7 +22,7 @@ internal sealed class JobScheduler(
     private static readonly TimeSpan ClockPollInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
-    private readonly TimeProvider _storeClock = UnderlyingStoreAccessor.TimeProviderOf(store);
+    private readonly TimeProvider _storeClock = StoreEnvironment.TimeProviderOf(store);
     private readonly JobExecutor _executor = new(store, job, runJob, clock, logger);
     private readonly Lock _lock = new();
     private volatile JobKeysSnapshot? _keysSnapshot;

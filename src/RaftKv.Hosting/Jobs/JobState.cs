@@ -30,7 +30,7 @@ internal sealed record JobState
     public DateTimeOffset? Pending { get; init; }
 
     /// <summary>The extra run that was started and is not completed. Such a run leaves the cursor alone.</summary>
-    public ExtraRun? Triggered { get; init; }
+    public RequestedRun? Triggered { get; init; }
 
     [JsonIgnore]
     public DateTimeOffset? Unfinished => Pending ?? Triggered?.DueTime;
@@ -139,7 +139,7 @@ internal sealed record JobState
     internal sealed record TimeRange(DateTimeOffset From, DateTimeOffset To);
 
     /// <summary>A requested run. It has its own retry time, because release 0.3 would drop the run and never clear the state's.</summary>
-    internal sealed record ExtraRun(DateTimeOffset DueTime, DateTimeOffset? RetryAt = null);
+    internal sealed record RequestedRun(DateTimeOffset DueTime, DateTimeOffset? RetryAt = null);
 
     /// <summary>The start of an attempt, by the replica whose registration has the create revision <paramref name="Registration"/>.</summary>
     internal sealed record AttemptInfo(long Registration, DateTimeOffset StartedAt, TimeSpan? Timeout = null);

@@ -51,7 +51,7 @@ internal sealed class JobStatePlanner(JobDefinition job, TimeProvider storeClock
         if (state.Pending is not null)
             return state with { RetryAt = null };
         if ((state.Triggered?.DueTime ?? manualTriggerDueTime) is { } requestedDueTime)
-            return state with { Triggered = new JobState.ExtraRun(job.EffectiveSchedule(state).ToScheduleTimeZone(requestedDueTime)) };
+            return state with { Triggered = new JobState.RequestedRun(job.EffectiveSchedule(state).ToScheduleTimeZone(requestedDueTime)) };
         if (_peerWaitStartedAt is { } waitStartedAt && storeClock.GetElapsedTime(waitStartedAt) < WaitForPeersTimeout)
             return null;
         if (clockTimes.Length == 1 && state.HasPeers)

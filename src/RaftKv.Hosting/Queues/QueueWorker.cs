@@ -25,14 +25,14 @@ internal sealed class QueueWorker<T>(
     /// <summary>The name under which operators see this replica's running items.</summary>
     public string ReplicaName { get; init; } = "replica";
 
-    public QueueHandlerSupervisor Supervisor { get; init; } = new(queueName, options.Timeout, UnderlyingStoreAccessor.TimeProviderOf(store), logger);
+    public QueueHandlerSupervisor Supervisor { get; init; } = new(queueName, options.Timeout, StoreEnvironment.TimeProviderOf(store), logger);
 
     /// <param name="stoppingToken">Stops the taking of items. The task completes when the items in progress are done.</param>
     /// <param name="abortToken">Releases the items in progress, which cancels their handlers.</param>
     public async Task RunAsync(CancellationToken stoppingToken, CancellationToken abortToken)
     {
         TraceSuppressor.Suppress();
-        QueueConsumer consumer = store.Queues.CreateConsumer(queueName, new QueueHandlerPolicy(UnderlyingStoreAccessor.TimeProviderOf(store))
+        QueueConsumer consumer = store.Queues.CreateConsumer(queueName, new QueueHandlerPolicy(StoreEnvironment.TimeProviderOf(store))
         {
             Options = _takeOptions,
             ReplicaName = ReplicaName,
@@ -80,7 +80,7 @@ internal sealed class QueueWorker<T>(
         // The call can begin inside the span of the previous item.
         TraceSuppressor.Suppress();
         return (await consumer.TakeAsync(
-            _takeOptions, new WaitDeadline(UnderlyingStoreAccessor.TimeProviderOf(store), _takeOptions.WaitTimeout), stoppingToken).InPlace()).Item;
+            _takeOptions, new WaitDeadline(StoreEnvironment.TimeProviderOf(store), _takeOptions.WaitTimeout), stoppingToken).InPlace()).Item;
     }
 
     private async Task ProcessAsync(
@@ -207,5 +207,5 @@ internal sealed class QueueWorker<T>(
         await item.AbandonAsync(delay, $"{failure.GetType().Name}: {failure.Message}", CancellationToken.None).ConfigureAwait(false);
     }
 
-    private Task DelayRetryAsync() => Task.Delay(_retryInterval, UnderlyingStoreAccessor.TimeProviderOf(store), CancellationToken.None);
+    private Task DelayRetryAsync() => Task.Delay(_retryInterval, StoreEnvironment.TimeProviderOf(store), CancellationToken.None);
 }

@@ -10,5 +10,5 @@ internal static class TransientFailureClassifier
     /// </summary>
     public static bool IsTransient(IKeyValueStore store, Exception failure) => failure is CompactedException
         || (failure is RaftKvException { Error: var error }
-            && (TransientErrors.Contains(error) || (error == RaftKvError.Stopped && !UnderlyingStoreAccessor.IsEmbedded(store))));
+            && (TransientErrors.Contains(error) || (error == RaftKvError.Stopped && !StoreEnvironment.IsEmbedded(store))));
 }

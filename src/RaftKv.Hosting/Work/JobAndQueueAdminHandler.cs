@@ -53,7 +53,7 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
             new() { Queues = new([await QueueSummary.ReadAsync(store, RequireName(request), cancellationToken).ConfigureAwait(false)], false) },
         QueueStatusOperation => new() { Queues = await ListQueuesAsync(ListedQueuesMax, static _ => true, cancellationToken).ConfigureAwait(false) },
         ListQueueItemsOperation => new() { Items = await ListItemsAsync(request, cancellationToken).ConfigureAwait(false) },
-        _ => new() { Change = await RunWriteOperationAsync(request, cancellationToken).ConfigureAwait(false) },
+        _ => new() { Change = await RunControlCommandAsync(request, cancellationToken).ConfigureAwait(false) },
     };
 
     /// <summary>Finds the stuck work of all jobs and registered queues. Reading a queue needs a quorum.</summary>
@@ -92,7 +92,7 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     }
 
     /// <summary>Runs one of <see cref="WriteOperations"/>.</summary>
-    public Task<WorkChange> RunWriteOperationAsync(OperatorRequest request, CancellationToken cancellationToken) => request.Operation switch
+    public Task<WorkChange> RunControlCommandAsync(OperatorRequest request, CancellationToken cancellationToken) => request.Operation switch
     {
         PauseJobOperation => ToChangeResultAsync(_jobAdministrator.PauseAsync(RequireName(request), cancellationToken)),
         ResumeJobOperation => ToChangeResultAsync(_jobAdministrator.ResumeAsync(RequireName(request), cancellationToken)),

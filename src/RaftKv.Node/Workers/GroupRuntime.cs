@@ -70,7 +70,8 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
             CreateMemberRemovalCommand = storeMachine is null ? null : storeMachine.CreateMemberRemovalCommand,
         };
         _driverRunner = new GroupDriverRunner(
-            _driverFactory.CreateDriver, _machineRunner.BeginApply, StatusPublisher, ProposalLimiter, leaseClock, host.MemoryBudget.EntryLimiter,
+            _driverFactory.CreateDriver, _machineRunner.ScheduleOrReturnApplyWork, StatusPublisher, ProposalLimiter, leaseClock,
+            host.MemoryBudget.EntryLimiter,
             options.TestHooks);
         _driverRunner.PublishStatus();
         if (options.JoinThrough is not null && !_driverFactory.WasMemberAtDriverCreation)

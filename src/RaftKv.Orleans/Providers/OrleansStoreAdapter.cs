@@ -60,7 +60,7 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
             }
             catch (Exception failure) when (TransientFailureClassifier.IsTransient(Store, failure))
             {
-                string reason = UnderlyingStoreAccessor.EmbeddedStoreOf(Store)?.Status.NotReadyReason ?? failure.Message;
+                string reason = StoreEnvironment.EmbeddedStoreOf(Store)?.Status.NotReadyReason ?? failure.Message;
                 if (TimeProvider.System.GetElapsedTime(startTimestamp) >= timeout)
                 {
                     throw new OrleansException(

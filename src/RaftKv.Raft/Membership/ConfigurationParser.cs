@@ -103,7 +103,7 @@ internal static class ConfigurationParser
         ReadOnlySpan<char> word = TakeWord(ref remainingText);
         int dotIndex = word.IndexOf('.');
         if (dotIndex < 0)
-            throw new FormatException($"The log format '{word}' is invalid. Expected two numbers separated by a dot.");
+            throw new FormatException($"The Raft log format version '{word}' is invalid. Expected two numbers separated by a dot.");
         return new LogFormat(ParseFormatNumber(word[..dotIndex]), ParseFormatNumber(word[(dotIndex + 1)..]));
     }
 

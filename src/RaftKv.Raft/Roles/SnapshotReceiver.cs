@@ -7,7 +7,7 @@ namespace RaftKv.Raft.Roles;
 internal sealed class SnapshotReceiver(Protocol protocol)
 {
     private NodeId _senderId;
-    private LogPosition _requiredPosition;
+    private LogPosition _snapshotPositionMin;
     private long _receivedBytes;
 
     public bool IsInProgress => _senderId != NodeId.None;
@@ -20,10 +20,10 @@ internal sealed class SnapshotReceiver(Protocol protocol)
             Acknowledge(offer.From, protocol.CommitIndex);
             return;
         }
-        bool isSameOffer = _senderId == offer.From && _requiredPosition >= offer.AtLeast;
+        bool isSameOffer = _senderId == offer.From && _snapshotPositionMin >= offer.AtLeast;
         if (!isSameOffer)
         {
-            (_senderId, _requiredPosition, _receivedBytes) = (offer.From, offer.AtLeast, 0);
+            (_senderId, _snapshotPositionMin, _receivedBytes) = (offer.From, offer.AtLeast, 0);
             // Use the committed configuration. An uncommitted change can be rolled back, and this member would then lack the data.
             bool isWitness = protocol.Configurations.ConfigurationAt(protocol.CommitIndex).IsWitness(protocol.Self);
             protocol.Outbox.Add(new SnapshotOrder(offer.From, offer.AtLeast, isWitness) { Configuration = offer.Configuration });
@@ -55,7 +55,7 @@ internal sealed class SnapshotReceiver(Protocol protocol)
         Reset();
     }
 
-    public void Reset() => (_senderId, _requiredPosition, _receivedBytes) = (NodeId.None, default, 0);
+    public void Reset() => (_senderId, _snapshotPositionMin, _receivedBytes) = (NodeId.None, default, 0);
 
     private void Acknowledge(NodeId leader, LogIndex matchIndex) =>
         protocol.Outbox.SendAfterPersist(protocol.MessagePool.RentAppendResponse(leader, protocol.Term, matchIndex));

@@ -125,9 +125,9 @@ internal sealed class DisasterRecoveryScenario(SimulatedBackupEnvironment origin
         {
             if (backupCount == BackupsUntilPruningMax)
             {
-                throw new SimulationException(
-                    $"Restore: backup file {newestFileName} cannot be deleted, and pruning either did not report that failure or "
-                    + "did not delete the other outdated files.");
+                throw new SimulationException(CurrentCluster.Store.BackupStatus!.PruningFailure is null
+                    ? $"Restore: pruning did not report its failure to delete {newestFileName}."
+                    : $"Restore: pruning left other outdated files behind after it failed to delete {newestFileName}.");
             }
             PutRandomValue();
             CurrentCluster.WaitForBackup();

@@ -12,8 +12,8 @@ internal sealed class CoordinationServices
 
     public CoordinationServices(IKeyValueStore store, TimeProvider timeProvider)
     {
-        LeasePool leasePool = new(store, timeProvider, UnderlyingStoreAccessor.CustomLeaseClockOf(store));
-        (_leasePool, _embeddedStore) = (leasePool, UnderlyingStoreAccessor.EmbeddedStoreOf(store));
+        LeasePool leasePool = new(store, timeProvider, StoreEnvironment.CustomLeaseClockOf(store));
+        (_leasePool, _embeddedStore) = (leasePool, StoreEnvironment.EmbeddedStoreOf(store));
         LocalWaiterRegistry localWaiters = new();
         WaiterConcurrencyLimiter waiterLimiter = new(store);
         RestoredLeaseVerifier restoredLeaseVerifier = new(store, timeProvider);
@@ -55,7 +55,7 @@ internal sealed class CoordinationServices
     {
         ArgumentNullException.ThrowIfNull(store);
         CoordinationServices services = Instances.GetValue(
-            store, static newStore => new CoordinationServices(newStore, UnderlyingStoreAccessor.TimeProviderOf(newStore)));
+            store, static newStore => new CoordinationServices(newStore, StoreEnvironment.TimeProviderOf(newStore)));
         if (services._embeddedStore is { GetHeldLeaseIds: null } embeddedStore)
             embeddedStore.GetHeldLeaseIds = CreateHeldLeaseLister(embeddedStore);
         return services;

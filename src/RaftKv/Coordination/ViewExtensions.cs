@@ -22,7 +22,7 @@ public static class ViewExtensions
             KeyRange.Prefix(prefix),
             (previous, changes, revision) =>
                 PrefixSnapshot<T>.ApplyChanges(previous, changes.Select(change => (change.Key[prefix.Length..], change.Pair)), revision, type),
-            UnderlyingStoreAccessor.TimeProviderOf(store),
+            StoreEnvironment.TimeProviderOf(store),
             nameof(PrefixView<>));
         await rangeCache.StartAsync(cancellationToken).InPlace();
         return new PrefixView<T>(rangeCache);

@@ -27,8 +27,8 @@ public sealed class DecoratorTests
         time.Advance(TimeSpan.FromHours(2));
 
         Assert.NotNull(await decorated.Queues.TakeAsync("mail").AsTask().WaitAsync(OneMember.RequestTime));
-        Assert.Same(time, UnderlyingStoreAccessor.CustomLeaseClockOf(decorated));
-        Assert.Same(store.TimeProvider, UnderlyingStoreAccessor.TimeProviderOf(decorated));
+        Assert.Same(time, StoreEnvironment.CustomLeaseClockOf(decorated));
+        Assert.Same(store.TimeProvider, StoreEnvironment.TimeProviderOf(decorated));
     }
 
     [Fact]

@@ -7,7 +7,7 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>Runs one group on the loop: feeds its driver, publishes its status and signals its end. Only the loop calls it.</summary>
 /// <param name="createDriver">Creates a driver from the log: at startup, and again after a repair or rebuild.</param>
-/// <param name="beginApply">See <see cref="StateMachineRunner.BeginApply"/>.</param>
+/// <param name="beginApply">See <see cref="StateMachineRunner.ScheduleOrReturnApplyWork"/>.</param>
 /// <param name="publisher">Publishes the group's status.</param>
 /// <param name="proposalLimiter">Bounds the proposals.</param>
 /// <param name="leaseClock">The clock for lease reads, or null if they are disabled.</param>

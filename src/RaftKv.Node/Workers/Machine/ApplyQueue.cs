@@ -146,7 +146,7 @@ internal sealed class ApplyQueue : IApplySink
     /// <param name="isNeededNow">Whether the member itself needs the entries applied.</param>
     /// <param name="hasDiskSpace">Whether the disk has space. Without it, even a quick command may block for a long time.</param>
     /// <returns>The work, not yet begun, if it is a single quick command.</returns>
-    public IInlinableWorkItem? BeginApply(bool isNeededNow, bool hasDiskSpace)
+    public IInlinableWorkItem? ScheduleOrReturnApplyWork(bool isNeededNow, bool hasDiskSpace)
     {
         bool canApplyInline = _canApplyInline && hasDiskSpace;
         _canApplyInline = false;

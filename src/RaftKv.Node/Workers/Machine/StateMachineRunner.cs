@@ -82,9 +82,9 @@ internal sealed class StateMachineRunner
     /// <summary>Pages of committed entries that wait for the machine.</summary>
     public int ApplyQueueLength => _applyQueue.QueueLength;
 
-    /// <inheritdoc cref="ApplyQueue.BeginApply"/>
-    public IInlinableWorkItem? BeginApply(bool isNeededNow) =>
-        _applyQueue.BeginApply(isNeededNow, hasDiskSpace: DiskSpaceGuard is not { IsLowOnSpace: true });
+    /// <inheritdoc cref="ApplyQueue.ScheduleOrReturnApplyWork"/>
+    public IInlinableWorkItem? ScheduleOrReturnApplyWork(bool isNeededNow) =>
+        _applyQueue.ScheduleOrReturnApplyWork(isNeededNow, hasDiskSpace: DiskSpaceGuard is not { IsLowOnSpace: true });
 
     /// <summary>Asks the state machine to free disk space and to checkpoint, so that more of the log can be released.</summary>
     public void ReclaimDiskSpace()

@@ -6,22 +6,22 @@ namespace RaftKv.Testing.Checkers;
 internal static class HistoryPartitioner
 {
     public static IEnumerable<List<TimedCall<TCall, TAnswer>>> Split<TCall, TAnswer>(
-        IEnumerable<TimedCall<TCall, TAnswer>> history, Func<TCall, IEnumerable<string>> getStateParts)
+        IEnumerable<TimedCall<TCall, TAnswer>> history, Func<TCall, IEnumerable<string>> getStateKeys)
     {
         SortedDictionary<string, string> unionFindParents = new(StringComparer.Ordinal);
         List<(TimedCall<TCall, TAnswer> Call, string Part)> calls = [];
         List<List<TimedCall<TCall, TAnswer>>> singleCallPartitions = [];
         foreach (TimedCall<TCall, TAnswer> call in history)
         {
-            string? firstPart = null;
-            foreach (string part in getStateParts(call.Call))
+            string? firstStateKey = null;
+            foreach (string stateKey in getStateKeys(call.Call))
             {
-                unionFindParents.TryAdd(part, part);
-                firstPart ??= part;
-                unionFindParents[FindRoot(unionFindParents, part)] = FindRoot(unionFindParents, firstPart);
+                unionFindParents.TryAdd(stateKey, stateKey);
+                firstStateKey ??= stateKey;
+                unionFindParents[FindRoot(unionFindParents, stateKey)] = FindRoot(unionFindParents, firstStateKey);
             }
-            if (firstPart is not null)
-                calls.Add((call, firstPart));
+            if (firstStateKey is not null)
+                calls.Add((call, firstStateKey));
             else
                 singleCallPartitions.Add([call]);
         }
@@ -29,13 +29,13 @@ internal static class HistoryPartitioner
             .Select(group => group.ToList()).Concat(singleCallPartitions);
     }
 
-    private static string FindRoot(SortedDictionary<string, string> unionFindParents, string part)
+    private static string FindRoot(SortedDictionary<string, string> unionFindParents, string stateKey)
     {
-        while (unionFindParents[part] is var parent && parent != part)
+        while (unionFindParents[stateKey] is var parent && parent != stateKey)
         {
-            unionFindParents[part] = unionFindParents[parent];
-            part = parent;
+            unionFindParents[stateKey] = unionFindParents[parent];
+            stateKey = parent;
         }
-        return part;
+        return stateKey;
     }
 }

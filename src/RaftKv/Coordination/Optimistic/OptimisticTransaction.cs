@@ -236,7 +236,7 @@ public sealed class OptimisticTransaction
         RangeOptions snapshotOptions = new()
         {
             Revision = await revisionTask.InPlace(),
-            Serializable = UnderlyingStoreAccessor.IsEmbedded(_store),
+            Serializable = StoreEnvironment.IsEmbedded(_store),
             KeysOnly = keysOnly,
         };
         try

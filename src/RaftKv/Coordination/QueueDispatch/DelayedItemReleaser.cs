@@ -73,5 +73,5 @@ internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout k
     // A lease does not count the time that it has spent in a backup, and etcd restarts every lease when its leader changes.
     private bool IsTimedByLease(DelayedItem item) => item.DelayDuration is not null
         && view.SyncedRevision - item.ClaimRevision < StoreRecovery.RevisionBump
-        && UnderlyingStoreAccessor.UnwrapDecorators(context.Store) is not IRemoteStore { IsPlainEtcd: true };
+        && StoreEnvironment.UnwrapDecorators(context.Store) is not IRemoteStore { IsPlainEtcd: true };
 }

@@ -57,7 +57,7 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeyLayout keyLayo
                 return null;
             KeyValue? tracePair = policy is not null && QueueTracing.HasListeners
                 ? await store.GetAsync(
-                    keyLayout.Attempts.Key(id + QueueKeyLayout.TraceContextKeySuffix), UnderlyingStoreAccessor.IsEmbedded(store)
+                    keyLayout.Attempts.Key(id + QueueKeyLayout.TraceContextKeySuffix), StoreEnvironment.IsEmbedded(store)
                         ? LocalReadOptions
                         : null).InPlace()
                 : null;

@@ -13,7 +13,7 @@ internal sealed class QueueItemClaimer(QueueContext context, QueueKeyLayout keyL
 
     // Leases without a key, which are kept while consumers wait, so that a new item needs no grant.
     private readonly List<HeldLease> _spareLeases = [];
-    private readonly string _replicaName = policy?.ReplicaName ?? (UnderlyingStoreAccessor.EmbeddedStoreOf(context.Store) is { } member
+    private readonly string _replicaName = policy?.ReplicaName ?? (StoreEnvironment.EmbeddedStoreOf(context.Store) is { } member
         ? $"member {member.Status.NodeId.Value}"
         : $"{Environment.MachineName}/{Environment.ProcessId}");
 

@@ -6,7 +6,7 @@ namespace RaftKv.Coordination;
 /// <param name="LeasePool">The pool of the consumers' leases.</param>
 internal sealed record QueueContext(IKeyValueStore Store, TimeProvider TimeProvider, LeasePool LeasePool)
 {
-    private readonly TimeProvider _wallClock = UnderlyingStoreAccessor.CustomLeaseClockOf(Store) ?? TimeProvider;
+    private readonly TimeProvider _wallClock = StoreEnvironment.CustomLeaseClockOf(Store) ?? TimeProvider;
 
     public QueueItemIdGenerator IdGenerator { get; } = new(Store);
 

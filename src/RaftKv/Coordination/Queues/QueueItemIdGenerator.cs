@@ -14,7 +14,7 @@ internal sealed class QueueItemIdGenerator(IKeyValueStore store)
     /// <param name="dueAt">When the item was first due.</param>
     public string NextId(long revision, DateTimeOffset? dueAt)
     {
-        long random = UnderlyingStoreAccessor.NextRandom(store);
+        long random = StoreEnvironment.NextRandom(store);
         lock (_lock)
         {
             _lastPosition = (ulong)revision > _lastPosition >> 64

@@ -41,7 +41,7 @@ internal sealed class DistributedWaitQueue(
     /// <summary>Selects the pairs that belong to this wait queue, even if they were read without values.</summary>
     public async ValueTask<List<KeyValue>> SelectContendersAsync(RangeResult page, CancellationToken cancellationToken)
     {
-        if (UnderlyingStoreAccessor.IsEmbedded(store) || page.Items.Any(static pair => pair.Lease != 0)
+        if (StoreEnvironment.IsEmbedded(store) || page.Items.Any(static pair => pair.Lease != 0)
             || !page.Items.Any(pair => IsDirectChildKey(pair) && LockKeyMatcher.HasLockKeyName(pair)))
         {
             return [.. page.Items.Where(IsWaiterOrHolderKey)];

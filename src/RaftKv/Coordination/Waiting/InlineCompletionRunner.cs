@@ -12,7 +12,7 @@ internal static class InlineCompletionRunner
     public static void RunAsLibraryThread(IKeyValueStore store, Action complete)
     {
         using DedicatedThreadContext.SynchronizationContextScope scope = Scheduler.FromTimeProvider(
-            UnderlyingStoreAccessor.TimeProviderOf(store)).MarkCurrentThread();
+            StoreEnvironment.TimeProviderOf(store)).MarkCurrentThread();
         complete();
     }
 }

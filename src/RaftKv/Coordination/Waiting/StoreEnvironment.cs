@@ -7,7 +7,7 @@ namespace RaftKv.Coordination;
 /// What lies behind an <see cref="IKeyValueStore"/> and its decorators: clocks, random numbers and the embedded member. A simulation replaces the
 /// clocks and numbers with virtual ones.
 /// </summary>
-internal static class UnderlyingStoreAccessor
+internal static class StoreEnvironment
 {
     // Bounded, because a decorator might return itself.
     private const int DecoratorDepthMax = 100;

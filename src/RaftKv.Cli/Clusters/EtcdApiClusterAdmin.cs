@@ -11,7 +11,7 @@ using MemberKind = RaftKv.Node.MemberKind;
 namespace RaftKv.Cli.Clusters;
 
 /// <summary>A cluster of RaftKv or etcd servers. It is reached through the client API, so authentication and permissions apply.</summary>
-internal sealed class ServerClusterAdmin(string[] endpoints, EtcdCredentials credentials) : IClusterAdmin
+internal sealed class EtcdApiClusterAdmin(string[] endpoints, EtcdCredentials credentials) : IClusterAdmin
 {
     private static readonly TimeSpan StatusTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan DiagnosticsTimeout = TimeSpan.FromMinutes(1);
