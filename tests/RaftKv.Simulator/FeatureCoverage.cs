@@ -37,14 +37,17 @@ internal sealed class FeatureCoverage
     public override string ToString()
     {
         (int Row, int Column)[] cells =
-            [.. from row in Enumerable.Range(0, Names.Length) from column in Enumerable.Range(0, Math.Min(row + 1, FeatureCount)) select (row,
-                column)];
+        [
+            .. from row in Enumerable.Range(0, Names.Length)
+               from column in Enumerable.Range(0, Math.Min(row + 1, FeatureCount))
+               select (row, column),
+        ];
         string[] missing = [.. cells.Where(cell => !_runs.ContainsKey(cell)).Select(static cell => $"{Names[cell.Column]}+{Names[cell.Row]}")];
         string[] lines =
         [
-            $"{"",-10}{string.Concat(Names.Take(FeatureCount).Select(static name => $"{name[..Math.Min(name.Length, 6)],7}"))}",
+            $"{"",-18}{string.Concat(Names.Take(FeatureCount).Select(static name => $"{name[..Math.Min(name.Length, 6)],7}"))}",
             .. cells.GroupBy(static cell => cell.Row, cell => $"{_runs.GetValueOrDefault(cell),7}")
-                .Select(static row => $"{Names[row.Key],-10}{string.Concat(row)}"),
+                .Select(static row => $"{Names[row.Key],-18}{string.Concat(row)}"),
             $"Pairs that were never exercised: {(missing.Length == 0 ? "none" : string.Join(' ', missing))}",
         ];
         return string.Join('\n', lines);

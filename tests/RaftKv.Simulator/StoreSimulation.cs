@@ -12,8 +12,8 @@ public static class StoreSimulation
     private const double LongShare = 0.1;
     private const double ApplicationShare = 0.25;
 
-    // A store is full only briefly. So of the remaining scenarios, these have the quota, together with many other workloads.
-    private const double QuotaShare = 0.12;
+    // The share of the remaining scenarios that are replaced by QuotaScenarios, with the quota and many other workloads.
+    private const double QuotaShare = 0.2;
 
     private static readonly WorkloadKind[] Kinds =
     [
@@ -50,6 +50,8 @@ public static class StoreSimulation
         bool isForQuota = !isLong && !random.Chance(ApplicationShare);
         if (isForQuota && (scenario.RequiresProgress || !random.Chance(QuotaShare)))
             return scenario;
+        if (isForQuota)
+            scenario = QuotaScenarios.Draw(seed);
         double share = !isForQuota && random.Chance(0.6) ? 0.25 : 0.6;
         List<ScenarioStep> steps = [];
         foreach (WorkloadKind kind in Kinds)

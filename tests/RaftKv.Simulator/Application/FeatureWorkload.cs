@@ -27,5 +27,8 @@ internal abstract class FeatureWorkload
     /// <summary>Makes the final checks, after the faults are healed and all actions have ended.</summary>
     public virtual Task FinishAsync() => Task.CompletedTask;
 
+    /// <summary>Lets the cluster's own final checks proceed after a divergence, which skips or interrupts <see cref="FinishAsync"/>.</summary>
+    public virtual Task SettleAfterDivergenceAsync() => Task.CompletedTask;
+
     protected static FormatException UnknownAction(string[] words) => new($"'{string.Join(' ', words)}' is not an action of this workload.");
 }

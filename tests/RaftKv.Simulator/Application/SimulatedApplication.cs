@@ -92,6 +92,8 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
         // A member that stays down can keep the cluster on the first format, which has no leases.
         if (!workload.HasAnyMemberEverDiverged && Monitor.Format >= MachineFormat.Second)
             await Task.WhenAll(_features.Values.Select(static feature => feature.FinishAsync()));
+        if (workload.HasAnyMemberEverDiverged)
+            await Task.WhenAll(_features.Values.Select(static feature => feature.SettleAfterDivergenceAsync()));
         _isFinished = true;
         await Task.WhenAll(Replicas.Select(replica => TryAsync(replica, replica.StopAsync)));
         await WaitUntilAsync(() => Replicas.All(static replica => replica.HasStopped), 30, () => "A scheduler or worker has not stopped");

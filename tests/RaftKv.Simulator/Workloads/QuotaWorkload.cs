@@ -17,11 +17,13 @@ internal sealed class QuotaWorkload : FeatureWorkload
     private const int QuotaBytes = 256 * 1024;
     private const int ItemBytes = 6 * 1024;
     private const long FillMicrosMax = 3 * Second;
+    private const int DrainSecondsMax = 60;
+    private const long Never = long.MaxValue;
 
     private static readonly WaitOptions Options = new() { TimeToLive = TimeSpan.FromSeconds(2), WaitTimeout = TimeSpan.Zero };
 
     private readonly SimulatedApplication _app;
-    private long _consumeAt = long.MaxValue;
+    private long _consumeAt = Never;
     private long _compactAt;
     private long _faultAt;
     private bool _hasFilled;
@@ -34,7 +36,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
         if (plan.Scenario.RequiresProgress)
             return;
         plan.Enable();
-        (bool fills, long atMicros) = (plan.Random.Chance(0.75), plan.DrawTime());
+        (bool fills, long atMicros) = (plan.Random.Chance(0.75), Math.Max(QuotaScenarios.StartupMicros, plan.DrawTime()));
         plan.Add(atMicros, fills ? "fill" : "overwrite");
         // The store is full only briefly, so an erasure at a random time would seldom meet that.
         if (plan.Random.Chance(0.4))
@@ -67,9 +69,14 @@ internal sealed class QuotaWorkload : FeatureWorkload
     }
 
     public override Task FinishAsync() => _app.WaitUntilAsync(
-        () => _app.Leader is { } leader && !HasItems() && ((KeyValueStateMachine)leader.Node.Machine!).Alarms.Count == 0,
-        60,
-        () => HasItems() ? "The queue that filled the store is not drained" : "The store still refuses writes");
+        IsDrained, DrainSecondsMax, () => HasItems() ? "The queue that filled the store is not drained" : "The store still refuses writes");
+
+    // The consumers stop next. If the store were still full or still filling, no member could serve the final writes.
+    public override async Task SettleAfterDivergenceAsync()
+    {
+        for (long end = _app.Now + (DrainSecondsMax * Second); _app.Now < end && _consumeAt != Never && (_app.Now < _consumeAt || !IsDrained());)
+            await _app.Workload.PauseAsync(ScenarioRunner.ClusterCheckIntervalMicros);
+    }
 
     private static byte[] Incompressible(SplittableRandom random) => [.. Enumerable.Range(0, ItemBytes).Select(_ => (byte)random.Next(256))];
 
@@ -109,6 +116,8 @@ internal sealed class QuotaWorkload : FeatureWorkload
             _app.Require(mayTimeOut, $"A write was refused although only history fills the store: {full.Message}");
         }
     }
+
+    private bool IsDrained() => _app.Leader is { } leader && !HasItems() && ((KeyValueStateMachine)leader.Node.Machine!).Alarms.Count == 0;
 
     private bool HasItems()
     {
