@@ -61,7 +61,7 @@ internal sealed class LazyRaftNode : IRaftNode
 
     public TimeProvider Time { get; }
 
-    public CallTimeout CallTimeout => field ??= new CallTimeout(Time, _options.RequestTimeout, CreateErrorIfNoLeader);
+    public CallTimeout CallTimeout => field ??= new CallTimeout(Time, _options.RequestTimeout, CreateErrorIfUnavailable);
 
     public RaftNodeStatus Status => _node?.Status ?? _unopenedStatus;
 
@@ -272,6 +272,8 @@ internal sealed class LazyRaftNode : IRaftNode
         await WaitUntilOpenAsync(cancellationToken).InPlace();
         return deadline;
     }
+
+    private RaftKvException? CreateErrorIfUnavailable() => IsOpen ? CreateErrorIfNoLeader() : NotOpenError(_unopenedStatus.StopReason!.Message);
 
     private RaftKvException? CreateErrorIfNoLeader() => Leader is not null
         ? null

@@ -1,3 +1,4 @@
+using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Objects;
 using RaftKv.Testing.World;
@@ -28,6 +29,24 @@ public sealed class StoreCallDeadlineTests
         AssertEndedWithin(5.4);
         Assert.All(_ended, call => Assert.Equal((RaftKvError.NoLeader, WriteOutcome.NotApplied), (call.Failure!.Error, call.Failure.Outcome)));
         Assert.DoesNotContain(_ended, call => call.Seconds < 4.7);
+    }
+
+    [Fact]
+    public async Task A_write_that_is_proposed_late_to_a_store_that_is_not_open_fails_as_not_applied()
+    {
+        KeyValueStoreOptions options = new() { RequestTimeout = TimeSpan.FromHours(1) };
+        using KeyValueStateMachine machine = new(KeyValueStateMachine.CreateMvccOptions(options));
+        LazyRaftNode node = new(options, machine, opensOnDemand: false);
+        TimeProvider virtualTime = _world.Cluster.Nodes[0].Requests!.Time;
+        StoreCallDeadline deadline = (node.CallTimeout with { TimeProvider = virtualTime, Duration = TimeSpan.FromSeconds(5) }).StartDeadline();
+        _world.Cluster.Run(Second);
+
+        Task write = deadline.ProposeAsync(node, new byte[1], CancellationToken.None).AsTask();
+        _world.Cluster.Run(5 * Second);
+
+        RaftKvException failure = await Assert.ThrowsAsync<RaftKvException>(() => write);
+        await node.StopAsync(static () => ValueTask.CompletedTask);
+        Assert.Equal((RaftKvError.NotOpen, WriteOutcome.NotApplied), (failure.Error, failure.Outcome));
     }
 
     [Theory, Long]
