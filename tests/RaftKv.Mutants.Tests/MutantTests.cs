@@ -26,20 +26,30 @@ public sealed class MutantTests
         ("Semaphore", "semaphores", false), ("Quota", "quota", false), ("Update", "updates", false),
     ];
 
-    public static TheoryData<string> Names =>
-        [.. Environment.GetEnvironmentVariable("RAFTKV_MUTANTS")?.Split(',') ?? All.Keys.Where(name => !SearchMutantTests.Owns(name))];
+    /// <summary>The mutants that RAFTKV_MUTANTS names, or all.</summary>
+    internal static string[] Chosen { get; } =
+        Environment.GetEnvironmentVariable("RAFTKV_MUTANTS")?.Split(',', StringSplitOptions.RemoveEmptyEntries) ?? [.. All.Keys];
 
-    [Theory]
+    public static TheoryData<string> Names => [.. Chosen.Where(name => !SearchMutantTests.Owns(name))];
+
+    [Theory(SkipTestWithoutData = true)]
     [MemberData(nameof(Names))]
     public void A_mutant_is_caught(string name)
     {
         Mutant mutant = All[name];
-        Find? find = Try(mutant, mutant.Seed) ?? Search(mutant);
-
-        Assert.True(find is not null, $"{name} survived {SeedsMax} seeds");
-        TestContext.Current.TestOutputHelper?.WriteLine($"seed {find.Seed}: {find.Failure}");
-        if (Environment.GetEnvironmentVariable("RAFTKV_REWRITE") == "1")
+        Find? find = Try(mutant, mutant.Seed);
+        if (find is null && Environment.GetEnvironmentVariable("RAFTKV_REWRITE") == "1")
+        {
+            find = Search(mutant);
+            Assert.True(find is not null, $"{name} survived {SeedsMax} seeds.");
             Catalog.Record(mutant, find.Seed);
+        }
+
+        Assert.True(
+            find is not null,
+            $"The recorded seed {mutant.Seed} does not catch {name}, or also fails without it. To search for a new seed and record it, run: "
+            + $"RAFTKV_REWRITE=1 RAFTKV_MUTANTS={name} dotnet run --project tests/RaftKv.Mutants");
+        TestContext.Current.TestOutputHelper?.WriteLine($"seed {find.Seed}: {find.Failure}");
     }
 
     private static Find? Search(Mutant mutant) => Enumerable.Range(1, SeedsMax).Chunk(4 * Environment.ProcessorCount)

@@ -8,13 +8,15 @@ namespace RaftKv.Mutants.Tests;
 public sealed class SearchMutantTests
 {
     public static TheoryData<string, string> Pairs =>
-        [.. SearchPlan.Names.SelectMany(search => SearchPlan.Read(search).Mutants.Select(mutant => (search, mutant)))];
+    [
+        .. SearchPlan.Names.SelectMany(search => SearchPlan.Read(search).Mutants.Intersect(MutantTests.Chosen).Select(mutant => (search, mutant))),
+    ];
 
     /// <summary>Whether a mutant is left to the searches, so that no seed has to find it.</summary>
     internal static bool Owns(string mutant) =>
         mutant.StartsWith("Search", StringComparison.Ordinal) && SearchPlan.Names.Any(search => SearchPlan.Read(search).Mutants.Contains(mutant));
 
-    [Theory]
+    [Theory(SkipTestWithoutData = true)]
     [MemberData(nameof(Pairs))]
     public void A_search_finds_its_mutant_and_writes_a_trace_that_reproduces_it(string search, string mutant)
     {

@@ -13,7 +13,8 @@ public static partial class Catalog
 
     /// <summary>All mutants.</summary>
     /// <exception cref="InvalidDataException">An entry is malformed.</exception>
-    public static IReadOnlyList<Mutant> Read() => [.. Directory.GetFiles(Folder, "*.txt").Order(StringComparer.Ordinal).SelectMany(Read)];
+    public static IReadOnlyList<Mutant> Read() =>
+        [.. Directory.GetFiles(Folder, "*.txt").Order(StringComparer.Ordinal).SelectMany(path => Parse(path, File.ReadAllText(path)))];
 
     /// <summary>The scenario of a mutant that random scenarios seldom reach, with its seed replaced; null for other mutants.</summary>
     public static string? ScenarioOf(Mutant mutant, ulong seed)
@@ -22,7 +23,7 @@ public static partial class Catalog
         return File.Exists(path) ? SeedLine().Replace(File.ReadAllText(path), $"seed {seed}") : null;
     }
 
-    /// <summary>Notes the seed to try first.</summary>
+    /// <summary>Records the seed that catches a mutant.</summary>
     public static void Record(Mutant mutant, ulong seed)
     {
         string path = Path.Combine(Folder, mutant.Project + ".txt");
@@ -30,9 +31,9 @@ public static partial class Catalog
             File.ReadAllText(path), $@"(?m)(?<=^{mutant.Name}: .*\n  seed )\d+", seed.ToString(CultureInfo.InvariantCulture)));
     }
 
-    private static IEnumerable<Mutant> Read(string path)
+    internal static IEnumerable<Mutant> Parse(string path, string content)
     {
-        foreach (string text in File.ReadAllText(path).ReplaceLineEndings("\n").Split("\n\n"))
+        foreach (string text in content.ReplaceLineEndings("\n").Split("\n\n"))
         {
             if (Entry().Match(text.Trim()) is not { Success: true, Groups: var parts })
                 throw new InvalidDataException($"{path}: this is no entry as README.md describes it:\n{text}");

@@ -2,12 +2,21 @@ using System.Diagnostics;
 using RaftKv.Mutants;
 
 // Builds a copy of the source with all mutants in it, and runs its tests. Arguments go to `dotnet test`.
-MutatedSource source = new(Catalog.Read());
+IReadOnlyList<Mutant> mutants = Catalog.Read();
+MutatedSource source = new(mutants);
 foreach (string error in source.Errors)
     Console.Error.WriteLine($"error: {error}");
 if (source.Errors.Count > 0)
     return 1;
 SourceCopy.Update(source);
+
+if (Environment.GetEnvironmentVariable("RAFTKV_MUTANTS_SINCE") is { } commit)
+{
+    string[] changed = [.. ChangedMutants.Since(commit, mutants).Select(mutant => mutant.Name)];
+    Console.WriteLine($"{changed.Length} of {mutants.Count} mutants have changed since {commit}, or are in files that have.");
+    // The comma keeps an empty list from being taken for a variable that is not set.
+    Environment.SetEnvironmentVariable("RAFTKV_MUTANTS", string.Join(',', changed) + ",");
+}
 
 string tests = Path.Combine(SourceCopy.Folder, "tests", "RaftKv.Mutants.Tests");
 int built = Dotnet(["build", tests, "-v:q", "-p:GenerateDocumentationFile=false", "-p:TreatWarningsAsErrors=false"]);

@@ -21,6 +21,18 @@ public sealed class MutantCatalogTests
     }
 
     [Fact]
+    public void A_mutant_counts_as_changed_if_its_file_scenario_or_replacement_has_changed()
+    {
+        Mutant[] released = [In("Same", "Same.cs"), In("NewSeed", "Same.cs"), In("Edited", "Same.cs"), In("Story", "Same.cs"), In("File", "Role.cs")];
+        Mutant[] current = [released[0], released[1] with { Seed = 2 }, In("Edited", "Other.cs"), released[3], released[4], In("Added", "Same.cs")];
+        string[] changedFiles = ["src/RaftKv/Roles/Role.cs", "src/RaftKv.Node/Same.cs", "tests/RaftKv.Mutants/Scenarios/Story.txt"];
+
+        Assert.Equal(["Edited", "Story", "File", "Added"], ChangedMutants.Select(current, released, changedFiles).Select(mutant => mutant.Name));
+
+        static Mutant In(string name, string file) => new("RaftKv", name, 1, [new Replacement(file, "old", "$on")]);
+    }
+
+    [Fact]
     public void Product_source_does_not_mention_mutants() =>
         Offenders.None(Repository.Files("src/", ".cs", ".csproj", ".props", ".targets")
             .Where(file => Repository.Read(file).Contains("mutant", StringComparison.OrdinalIgnoreCase)));
