@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Builds what users download into artifacts/release, and tests it with eng/verify-release: the packages, validated against those of the last release,
 # an archive of raftkv for each platform, and their checksums. It runs on Linux, and needs clang or gcc, zlib's headers, curl, zip and unzip.
+# It also runs the checks that .ci/run leaves out: all mutants, and the smoke run on emulated platforms, which needs root on Debian 12 x64.
 # Arguments go to dotnet pack, such as -p:NuGetAudit=true, or -p:RepositoryUrl=... where the checkout has no remote.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -40,3 +41,10 @@ done
 (cd "$output" && sha256sum -- * >SHA256SUMS)
 
 eng/verify-release "$output"
+
+dotnet run --project tests/RaftKv.Mutants
+if [ "$(id -u) $(uname -m)" = "0 x86_64" ] && grep -qs '^12' /etc/debian_version; then
+  eng/smoke
+else
+  echo "The smoke run was skipped. Before you publish, run eng/smoke as root on Debian 12 x64." >&2
+fi

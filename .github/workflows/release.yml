@@ -16,7 +16,11 @@ jobs:
   # Builds and verifies the files of a release. Publishing them is a manual step.
   build:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 90
+    # The smoke run on emulated platforms needs root on Debian 12, and creates network namespaces.
+    container:
+      image: node:20-bookworm
+      options: --privileged --init --shm-size 2g
     steps:
       # The packages are validated against the last release, which is built from the history.
       - uses: actions/checkout@v4
@@ -26,7 +30,9 @@ jobs:
         with:
           global-json-file: global.json
       # The native program needs a linker and the headers of zlib. The other programs pack and verify the archives.
-      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends clang zlib1g-dev curl zip unzip
+      - run: apt-get update && apt-get install -y --no-install-recommends clang zlib1g-dev curl zip unzip
+      # The checkout belongs to the runner's user, so git would refuse to read it as root.
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # A known vulnerability in any dependency is a warning, and warnings fail the build.
       - run: eng/release.sh -p:NuGetAudit=true -p:NuGetAuditMode=all
       - uses: actions/upload-artifact@v4
