@@ -4,7 +4,7 @@
 # Arguments go to dotnet pack, such as -p:NuGetAudit=true, or -p:RepositoryUrl=... where the checkout has no remote.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-last_release=d5c63cea
+last_release=c45f9e60
 output=$PWD/artifacts/release
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT

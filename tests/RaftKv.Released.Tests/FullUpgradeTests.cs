@@ -8,18 +8,20 @@ using Replica = System.Func<string, System.Threading.Tasks.Task<string>>;
 
 namespace RaftKv.Released.Tests;
 
-/// <summary>Three replicas of <see cref="FullReplica"/> move from the last release's libraries to today's.</summary>
+/// <summary>Three replicas of <see cref="FullReplica"/> move from a release's libraries to today's.</summary>
 public sealed class FullUpgradeTests
 {
     private readonly List<string> _tokens = [];
 
     private string Expected => string.Join(", ", "sold locked optimistic tokens handled".Split(' ').Select(what => $"{_tokens.Count} {what}"));
 
-    [Fact, External]
-    public async Task Three_replicas_upgrade_one_by_one_while_all_features_are_in_use()
+    [Theory, External]
+    [InlineData("d5c63cea", true)]
+    [InlineData(null, false)]
+    public async Task Three_replicas_upgrade_one_by_one_while_all_features_are_in_use(string? commit, bool ignoresPauses)
     {
         Requires.Tls();
-        LibraryContext released = MixedObjectTests.LastRelease();
+        LibraryContext released = MixedObjectTests.Release(commit);
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(3)];
         List<Replica> replicas = [.. await Task.WhenAll(Enumerable.Range(0, 3).Select(
@@ -35,7 +37,7 @@ public sealed class FullUpgradeTests
                 await OrderAsync(replicas);
                 replicas.Add(await FullReplica.StartAsync(folder.Path, member, addresses));
                 await CheckAsync(replicas);
-                await PauseAndResumeAsync(addresses[2], isMixed: member < 2);
+                await PauseAndResumeAsync(addresses[2], isIgnored: ignoresPauses && member < 2);
                 // The erasure is requested on an old replica, except after the last upgrade.
                 Assert.Equal("complete", await replicas[0]("erase"));
             }
@@ -56,13 +58,13 @@ public sealed class FullUpgradeTests
     }
 
     // The tool is given the member that is upgraded last, so it must find a member that knows the operations.
-    private static async Task PauseAndResumeAsync(IPEndPoint peer, bool isMixed)
+    private static async Task PauseAndResumeAsync(IPEndPoint peer, bool isIgnored)
     {
         foreach ((string kind, string name) in ((string, string)[])[("jobs", "report"), ("queues", "orders")])
         {
             await Until.True(
-                async () => (await RunAsync(kind, "pause", name)).Contains("Warning: ", StringComparison.Ordinal) == isMixed,
-                $"{kind} pause warns only while an old replica runs");
+                async () => (await RunAsync(kind, "pause", name)).Contains("Warning: ", StringComparison.Ordinal) == isIgnored,
+                $"{kind} pause warns only while a replica ignores it");
             await RunAsync(kind, "resume", name);
         }
 

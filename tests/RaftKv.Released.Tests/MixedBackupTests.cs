@@ -4,7 +4,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Released.Tests;
 
-/// <summary>Servers of this build and of the last release save to one folder while the leadership moves between them.</summary>
+/// <summary>Servers of this build and of a release save to one folder while the leadership moves between them.</summary>
 public sealed class MixedBackupTests : IAsyncDisposable
 {
     private readonly TemporaryFolder _folder = new();
@@ -14,10 +14,13 @@ public sealed class MixedBackupTests : IAsyncDisposable
 
     private RestoreOptions Backups => new() { Folder = Path.Combine(_folder.Path, "backups"), EncryptionKey = _key };
 
-    [Fact, External]
-    public async Task Both_builds_continue_one_backup_chain_and_can_restore_it()
+    // Beside d5c63cea, this build must save its files without machine format 8.
+    [Theory, External]
+    [InlineData("d5c63cea")]
+    [InlineData(null)]
+    public async Task Both_builds_continue_one_backup_chain_and_can_restore_it(string? commit)
     {
-        string released = Requires.Release();
+        string released = Requires.Release(commit);
         await StartAsync(released, ServerProcess.RaftKv);
         await using RaftKvClient client =
             new(new RaftKvClientOptions { EndPoints = string.Join(',', _servers.Select(server => server.Url)), RequestTimeout = Until.WaitLimit });

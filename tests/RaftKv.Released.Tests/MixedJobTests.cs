@@ -16,7 +16,7 @@ public sealed class MixedJobTests
     [Fact, External]
     public async Task Each_operation_works_or_reports_the_old_replica_and_every_due_time_completes_once()
     {
-        LibraryContext libraries = MixedObjectTests.Release(null);
+        LibraryContext libraries = MixedObjectTests.Release("d5c63cea");
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(2)];
         Task<Func<Task>> starting = libraries.Call<Task<Func<Task>>>(typeof(JobReplica), nameof(JobReplica.StartOldAsync), folder.Path, addresses);

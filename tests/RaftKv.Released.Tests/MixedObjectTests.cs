@@ -4,13 +4,16 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Released.Tests;
 
-/// <summary>Replicas of an object run with the last release's libraries and with today's in one cluster.</summary>
+/// <summary>Replicas of an object run with a release's libraries and with today's in one cluster.</summary>
 public sealed class MixedObjectTests
 {
-    [Fact, External]
-    public async Task An_object_is_upgraded_from_the_released_libraries_to_the_current_ones_and_rolled_back()
+    // Release d5c63cea does not know the entry that requests a snapshot.
+    [Theory, External]
+    [InlineData("d5c63cea")]
+    [InlineData(null)]
+    public async Task An_object_is_upgraded_from_the_released_libraries_to_the_current_ones_and_rolled_back(string? commit)
     {
-        LibraryContext libraries = LastRelease();
+        LibraryContext libraries = Release(commit);
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(3)];
         Task<Func<string, Task<string>>> StartAsync(int member, int version) => version == 2
@@ -46,7 +49,7 @@ public sealed class MixedObjectTests
     [InlineData(false)]
     public async Task Both_releases_agree_on_the_outcome_of_a_command_that_only_one_can_apply(bool isReleaseFixed)
     {
-        (LibraryContext released, LibraryContext today) = (LastRelease(), new LibraryContext(AppContext.BaseDirectory));
+        (LibraryContext released, LibraryContext today) = (Release(commit: null), new LibraryContext(AppContext.BaseDirectory));
         (LibraryContext canary, LibraryContext others) = isReleaseFixed ? (released, today) : (today, released);
         canary.Call<bool>(typeof(ShopReplica), nameof(ShopReplica.Fix));
         using TemporaryFolder folder = new();
@@ -68,8 +71,6 @@ public sealed class MixedObjectTests
             await Task.WhenAll(replicas.Select(replica => replica("stop")));
         }
     }
-
-    internal static LibraryContext LastRelease() => Release(commit: null);
 
     internal static LibraryContext Release(string? commit) => new(Path.GetDirectoryName(Requires.Release(commit))!);
 

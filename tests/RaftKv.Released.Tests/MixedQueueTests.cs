@@ -15,6 +15,7 @@ public sealed class MixedQueueTests
 
     [Theory, External]
     [InlineData("dc9170f0", false)]
+    [InlineData("d5c63cea", true)]
     [InlineData(null, true)]
     public Task Consumers_of_both_releases_share_items_and_respect_claims_delays_and_dead_letters(string? commit, bool recordsAges) =>
         RunAsync(commit, async (store, old) =>
@@ -43,8 +44,11 @@ public sealed class MixedQueueTests
             Assert.Equal(0, await store.CountAsync(KeyRange.Prefix($"{Name}/")));
         });
 
-    [Fact, External]
-    public Task Racing_consumers_of_both_releases_complete_each_item_once_and_none_early() => RunAsync(null, async (store, old) =>
+    // Release d5c63cea claims one item at a time, and later releases claim batches.
+    [Theory, External]
+    [InlineData("d5c63cea")]
+    [InlineData(null)]
+    public Task Racing_consumers_of_both_releases_complete_each_item_once_and_none_early(string? commit) => RunAsync(commit, async (store, old) =>
     {
         TakeOptions noWait = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = TimeSpan.FromHours(1) };
         string[] values = [.. Enumerable.Range(0, 100).Select(static i => $"{i:d2}")];
@@ -72,7 +76,7 @@ public sealed class MixedQueueTests
 
     // No consumer of this build runs, as after a rollback.
     [Fact, External]
-    public Task An_older_consumer_alone_delivers_scheduled_items_and_follows_every_operation_but_the_pause() => RunAsync(null, async (store, old) =>
+    public Task A_consumer_of_0_3_alone_delivers_scheduled_items_and_follows_all_but_the_pause() => RunAsync("d5c63cea", async (store, old) =>
     {
         DateTimeOffset due = TimeProvider.System.GetUtcNow().AddSeconds(1);
         string dated = await store.Queues.ScheduleAsync(Name, "dated"u8.ToArray(), due);

@@ -8,17 +8,18 @@ using Member = System.Func<string, System.Threading.Tasks.Task>;
 
 namespace RaftKv.Released.Tests;
 
-/// <summary>Two full members and a witness. One full member runs the last release, so the cluster keeps that release's format.</summary>
+/// <summary>Two full members and a witness. One full member runs an earlier release, so the cluster keeps that release's format.</summary>
 public sealed class MixedWitnessTests
 {
     private const int Witness = 2;
 
     [Theory, External]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Each_full_member_serves_with_the_witness_while_the_other_is_stopped(bool isWitnessReleased)
+    [InlineData("d5c63cea", false)]
+    [InlineData("d5c63cea", true)]
+    [InlineData(null, true)]
+    public async Task Each_full_member_serves_with_the_witness_while_the_other_is_stopped(string? commit, bool isWitnessReleased)
     {
-        LibraryContext libraries = MixedObjectTests.Release(null);
+        LibraryContext libraries = MixedObjectTests.Release(commit);
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(3)];
         Task<Member> Start(int member) => member == 0 || (member == Witness && isWitnessReleased)

@@ -1,4 +1,7 @@
+using System.Globalization;
+using RaftKv.Coordination;
 using RaftKv.Node;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
@@ -125,6 +128,55 @@ public sealed class ReleasedDataTests
 
         Assert.Equal(files.Seen("closed"), await Contents.DescribeAsync(store));
         await WritesAsync(store);
+    }
+
+    // Release c45f9e60 has leaked most of this store's space (skewed.space.txt). A later build may reclaim that space at any time.
+    [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithPauses), MemberType = typeof(ReleasedFiles))]
+    public async Task A_store_with_an_often_overwritten_working_set_opens_with_all_its_data(string release) =>
+        await OpensWholeAsync(release, "skewed", Layout.WithSmallCache);
+
+    [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithPauses), MemberType = typeof(ReleasedFiles))]
+    public async Task A_killed_full_store_replays_the_commands_that_used_its_reserve(string release)
+    {
+        using ReleasedFiles files = new(release, "full");
+        await using KeyValueStore store =
+            await KeyValueStore.OpenAsync(Layout.WithQuota(files.PathOf("full"), new ManualTime { Epoch = files.WrittenAt }));
+
+        Assert.Equal(files.Seen("full"), await Contents.DescribeAsync(store));
+        QueueItem next = (await store.Queues.TakeAsync(Reminders.Queue, Reminders.NoWait))!;
+        Assert.Equal(Layout.CompletedWhileFull, int.Parse(next.ValueText, CultureInfo.InvariantCulture));
+        await next.CompleteAsync();
+    }
+
+    [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithPauses), MemberType = typeof(ReleasedFiles))]
+    public async Task A_lease_that_ended_after_the_last_backup_is_saved_with_its_time_to_live(string release)
+    {
+        using ReleasedFiles files = new(release, "ended");
+        await using (KeyValueStore store = await KeyValueStore.OpenAsync(Layout.BackedUp(files.PathOf("ended"))))
+        {
+            long newest = (await store.PutAsync("later", "today")).Revision;
+            await Until.True(() => store.BackupStatus?.Revision == newest, "the write is saved");
+        }
+
+        long revision = Assert.Single(files.SavedRevisions("ended"));
+        await using KeyValueStore restored = await files.RestoreAsync("ended/backups", revision);
+        Assert.Equal(files.Seen($"ended.{revision}"), await Contents.DescribeWithLeasesAsync(restored));
+    }
+
+    [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithPauses), MemberType = typeof(ReleasedFiles))]
+    public async Task An_InMemoryStateMachine_loads_its_checkpoint_and_applies_the_later_commands_once(string release)
+    {
+        using ReleasedFiles files = new(release, "words");
+        WordCountMachine machine = new();
+        await using RaftNode node = await WordCountMachine.StartAsync(files.PathOf("words"), machine);
+
+        Assert.True(machine.IsLoaded);
+        Assert.Equal(files.Seen("words"), machine.Describe());
+        Assert.Equal(3, await WordCountMachine.CountAsync(node, "größe"));
     }
 
     private static async Task OpensWholeAsync(string release, string name, Func<string, KeyValueStoreOptions>? options = null)

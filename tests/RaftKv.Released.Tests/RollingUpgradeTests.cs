@@ -10,7 +10,7 @@ using RaftKv.Watch;
 
 namespace RaftKv.Released.Tests;
 
-/// <summary>Three servers of the last release are upgraded one by one while clients write, watch and hold a lock.</summary>
+/// <summary>Three servers of a release are upgraded one by one while clients write, watch and hold a lock.</summary>
 public sealed class RollingUpgradeTests : IAsyncDisposable
 {
     private const int PutsBetweenSteps = 200;
@@ -23,10 +23,13 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
     private readonly HttpClient _http = new();
     private long _watched;
 
-    [Fact, External]
-    public async Task A_rolling_upgrade_loses_no_acknowledged_write_and_leaves_the_members_identical()
+    // The upgrade from d5c63cea also activates machine format 8 while the clients write.
+    [Theory, External]
+    [InlineData("d5c63cea")]
+    [InlineData(null)]
+    public async Task A_rolling_upgrade_loses_no_acknowledged_write_and_leaves_the_members_identical(string? commit)
     {
-        string released = Requires.Release();
+        string released = Requires.Release(commit);
         await Task.WhenAll(Enumerable.Range(0, 3).Select(member => StartAsync(member, released)));
         await using RaftKvClient client = new(
             new RaftKvClientOptions { EndPoints = string.Join(',', _clientUrls), RequestTimeout = Until.WaitLimit });

@@ -11,3 +11,4 @@ await HostingUse.RunAsync(Path.Combine(directory, "hosting"));
 await ObjectUse.RunAsync(Path.Combine(directory, "objects"));
 await ShopUse.RunAsync(Path.Combine(directory, "shop"));
 await BillingUse.RunAsync(Path.Combine(directory, "billing"));
+await ReminderUse.RunAsync(Path.Combine(directory, "reminders"));

@@ -9,6 +9,9 @@ internal static class Layout
 {
     public const string ClusterId = "released";
 
+    /// <summary>How many items were completed after the store full had reached its quota.</summary>
+    public const int CompletedWhileFull = 5;
+
     public static readonly NodeId[] Members = [new(1), new(2), new(3)];
 
     public static readonly GroupId[] Groups = [new(1), new(2), new(3)];
@@ -27,6 +30,28 @@ internal static class Layout
         CheckpointBytes = 64 * 1024,
         RequestTimeout = RequestTimeout,
         TimeProvider = time ?? TimeProvider.System,
+    };
+
+    public static KeyValueStoreOptions WithQuota(string directory, TimeProvider? time = null) => new()
+    {
+        DataDirectory = directory,
+        ClusterId = ClusterId,
+        StoreBytesMax = 1 << 20,
+        LogSegmentBytes = 1 << 20,
+        RequestTimeout = RequestTimeout,
+        TimeProvider = time ?? TimeProvider.System,
+    };
+
+    /// <summary>A few thousand keys exceed this cache, so the store buffers their overwrites as a large store does.</summary>
+    public static KeyValueStoreOptions WithSmallCache(string directory) => new()
+    {
+        DataDirectory = directory,
+        ClusterId = ClusterId,
+        CacheBytes = 1 << 20,
+        CheckpointBytes = 64 * 1024,
+        LogSegmentBytes = 64 * 1024,
+        LogBytesKeptMax = 0,
+        RequestTimeout = RequestTimeout,
     };
 
     public static KeyValueStoreOptions OnSqlite(string directory) => new()

@@ -17,6 +17,9 @@ await BackupWriter.WriteAsync(target);
 await File.WriteAllTextAsync(Path.Combine(target, "written.txt"), $"{TimeProvider.System.GetUtcNow():O}");
 await ShopWriter.WriteAsync(target);
 await BillingWriter.WriteAsync(target);
+await ReminderWriter.WriteAsync(target);
+await SpaceWriter.WriteEndedLeaseAsync(target);
+await SpaceWriter.WriteSkewedAsync(target);
 
 // These replicas use the ports of the cluster below, so they stop first.
 KeyValueStore[] replicas =
@@ -62,6 +65,9 @@ foreach (GroupId group in Layout.Groups)
     await store.PutAsync("group", $"{group.Value}");
     await DescribeAsync(store, $"host.{group.Value}");
 }
+
+await WordCountWriter.WriteAsync(target);
+await SpaceWriter.WriteFullAsync(target);
 
 // All that still run end as a process that is killed leaves them: the log holds more than the last checkpoint.
 Process.GetCurrentProcess().Kill();
