@@ -30,7 +30,7 @@ public sealed class UserAdministration
 
     internal UserAdministration(RetryingCallRunner callRunner) => _callRunner = callRunner;
 
-    /// <summary>Adds a user.</summary>
+    /// <summary>Adds a user. The password can have up to 72 bytes in UTF-8, and no NUL character.</summary>
     public Task AddAsync(string user, string password, CancellationToken cancellationToken = default) =>
         CallAsync(attempt =>
             attempt.Endpoint.AuthClient.UserAddAsync(new AuthUserAddRequest { Name = user, Password = password }, attempt.Options),
@@ -41,7 +41,7 @@ public sealed class UserAdministration
         CallAsync(
             attempt => attempt.Endpoint.AuthClient.UserDeleteAsync(new AuthUserDeleteRequest { Name = user }, attempt.Options), cancellationToken);
 
-    /// <summary>Changes a user's password.</summary>
+    /// <summary>Changes a user's password. The new one must have 1 to 72 bytes in UTF-8, and no NUL character.</summary>
     public Task ChangePasswordAsync(string user, string password, CancellationToken cancellationToken = default) => CallAsync(
         attempt =>
             attempt.Endpoint.AuthClient.UserChangePasswordAsync(

@@ -48,6 +48,14 @@ internal static class EtcdErrorStatus
         new(StatusCode.Unknown, "auth: authentication failed, password was given for no password user");
     public static readonly Status PasswordHashNotBase64 =
         new(StatusCode.InvalidArgument, "etcdserver: hashedPassword is not base64; encode the bcrypt hash in base64, or set password instead");
+    public static readonly Status PasswordEmpty =
+        new(StatusCode.InvalidArgument, "etcdserver: the new password is empty; set password or hashedPassword");
+    public static readonly Status PasswordHashOfEmpty =
+        new(StatusCode.InvalidArgument, "etcdserver: hashedPassword is a hash of the empty password; hash a password that is not empty");
+    public static readonly Status PasswordTooLong =
+        new(StatusCode.InvalidArgument, "etcdserver: password length exceeds 72 bytes in UTF-8, and bcrypt ignores the rest; choose a shorter one");
+    public static readonly Status PasswordHasNul =
+        new(StatusCode.InvalidArgument, "etcdserver: the password contains a NUL character, which bcrypt can mistake for its end; remove it");
     public static readonly Status InvalidAuthManagement = new(StatusCode.InvalidArgument, "etcdserver: invalid auth management");
     public static readonly Status AuthRevisionOld = new(StatusCode.InvalidArgument, "etcdserver: revision of auth store is old");
     public static readonly Status InvalidToken = new(StatusCode.Unauthenticated, "etcdserver: invalid auth token");

@@ -73,6 +73,8 @@ internal sealed class AuthService(
     public override async Task<AuthUserChangePasswordResponse> UserChangePassword(
         AuthUserChangePasswordRequest request, ServerCallContext context)
     {
+        // As in etcd, only a new user can have the empty password.
+        await NewPasswordValidator.RequireNotEmptyAsync(request.Password, request.HashedPassword).ConfigureAwait(false);
         ByteString passwordHash = await HashPasswordAsync(request.Password, request.HashedPassword).ConfigureAwait(false);
         await ChangeAuthDataAsync(data => AuthDataEditor.ChangePassword(data, request.Name, passwordHash), context).ConfigureAwait(false);
         return new AuthUserChangePasswordResponse { Header = headers.ForCurrentRevision() };
@@ -141,6 +143,7 @@ internal sealed class AuthService(
 
     private async Task<ByteString> HashPasswordAsync(string password, string hashedPassword)
     {
+        NewPasswordValidator.RequireFullyHashed(password);
         if (hashedPassword.Length > 0)
             return AuthDataEditor.DecodeHash(hashedPassword);
         int bcryptCost = options.Value.PasswordCost;

@@ -1,4 +1,3 @@
-using System.Security.Cryptography.X509Certificates;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
@@ -108,8 +107,7 @@ internal sealed class AccessChecker(
         }
         // Fall back to the common name of the client's certificate. This applies only to gRPC, not to the JSON gateway.
         if (options.Value.TakesUsersFromCertificates && context.GetHeader(JsonGatewayCallContext.GatewayMarkerKey) is null
-            && context.ResolveHttpContext()
-                .Connection.ClientCertificate?.GetNameInfo(X509NameType.SimpleName, forIssuer: false) is { Length: > 0 } commonName)
+            && context.ResolveHttpContext().Connection.ClientCertificate is { } certificate && CommonNameReader.Read(certificate) is { } commonName)
         {
             return AuthStore.FindUser(data, commonName) ?? throw EtcdErrorStatus.PermissionDenied.ToException();
         }

@@ -24,7 +24,8 @@ internal sealed class PasswordAuthenticator(AuthStore authStore, IAuthTokenProvi
         return tokenProvider.Issue(data, name);
     }
 
-    private static bool Matches(string password, string hash)
+    /// <summary>Whether a password has the given hash. This is slow by design.</summary>
+    public static bool Matches(string password, string hash)
     {
         try
         {

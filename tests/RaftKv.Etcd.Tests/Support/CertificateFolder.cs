@@ -76,17 +76,22 @@ internal sealed class CertificateFolder : IDisposable
     }
 
     /// <summary>Writes <c>name.crt</c> and <c>name.key</c>; by default for this machine, and for servers and clients.</summary>
-    public void Issue(string name, string? host = null, bool isExpired = false, bool onlyServes = false, DateTimeOffset? end = null)
+    /// <remarks>The default subject has the name as its common name. All certificates with another subject share one key.</remarks>
+    public void Issue(
+        string name, string? host = null, bool isExpired = false, bool onlyServes = false, DateTimeOffset? end = null,
+        X500DistinguishedName? subject = null)
     {
         using RSA key = RSA.Create();
-        key.ImportFromPem(Keys.GetOrAdd(_issued++, static _ => NewKey()));
-        CertificateRequest request = new($"CN={name}", key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
+        key.ImportFromPem(Keys.GetOrAdd(subject is null ? _issued++ : 0, static _ => NewKey()));
+        CertificateRequest request = new(subject ?? new($"CN={name}"), key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(onlyServes ? [BothSides[0]] : BothSides, false));
         SubjectAlternativeNameBuilder names = new();
         foreach (string named in host is null ? ["localhost", "127.0.0.1"] : new[] { host })
         {
             if (IPAddress.TryParse(named, out IPAddress? address))
                 names.AddIpAddress(address);
+            else if (named.Contains('@', StringComparison.Ordinal))
+                names.AddEmailAddress(named);
             else
                 names.AddDnsName(named);
         }

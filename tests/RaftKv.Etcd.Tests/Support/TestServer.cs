@@ -107,6 +107,10 @@ internal sealed class TestServer : IAsyncDisposable
     public static Task<TestServer> StartEtcdAsync(string program, string[] flags) =>
         new TestServer("http").StartProgramAsync(new ProcessStartInfo(program), flags);
 
+    /// <summary>Starts an etcd with TLS, and clients that must show a certificate.</summary>
+    public static Task<TestServer> StartSecureEtcdAsync(string program, CertificateFolder files) =>
+        new TestServer("https").StartProgramAsync(new ProcessStartInfo(program), files.ServerFlags);
+
     /// <summary>Runs a command of <c>raftkv</c> to its end.</summary>
     public static async Task<(int ExitCode, string Output)> RunAsync(IReadOnlyDictionary<string, string> environment, params string[] arguments)
     {

@@ -78,11 +78,14 @@ internal sealed class EtcdCertificateValidator
 
     private string? FindDisallowedNameError(X509Certificate2 certificate)
     {
-        const string CommonNameOid = "2.5.4.3";
-        string? name = certificate.SubjectName.EnumerateRelativeDistinguishedNames()
-            .FirstOrDefault(part => !part.HasMultipleElements && part.GetSingleElementType().Value == CommonNameOid)?.GetSingleElementValue();
+        string? name = CommonNameReader.Read(certificate);
         if (AllowedCommonNames.Length > 0 && !AllowedCommonNames.Contains(name))
-            return $"its certificate has the common name '{name}', not {string.Join(" or ", AllowedCommonNames)}";
+        {
+            string allowedNames = string.Join(" or ", AllowedCommonNames);
+            return name is null
+                ? $"its certificate has no common name, but needs {allowedNames}"
+                : $"its certificate has the common name '{name}', not {allowedNames}";
+        }
         return AllowedHosts.Length > 0 && !AllowedHosts.Any(host => MatchesHost(certificate, host))
             ? $"its certificate is not for {string.Join(" or ", AllowedHosts)}"
             : null;
