@@ -7,7 +7,8 @@ internal static class ObjectWriter
 {
     public static async Task WriteAsync(string target)
     {
-        await using KeyValueStore store = await KeyValueStore.OpenAsync(Layout.Alone(Path.Combine(target, "objects")));
+        // Not disposed: an orderly shutdown would replace the objects' commands with a snapshot.
+        KeyValueStore store = await KeyValueStore.OpenAsync(Layout.Alone(Path.Combine(target, "objects")));
         foreach (string name in Layout.Objects)
         {
             using ReplicatedObject<Bank> bank = store.OpenObject<Bank, BankJson>(name);

@@ -12,10 +12,8 @@ Directory.CreateDirectory(target);
 
 await ServerWriter.WriteAsync(target);
 await ApplicationWriter.WriteAsync(target);
-await ObjectWriter.WriteAsync(target);
 await BackupWriter.WriteAsync(target);
 await File.WriteAllTextAsync(Path.Combine(target, "written.txt"), $"{TimeProvider.System.GetUtcNow():O}");
-await ShopWriter.WriteAsync(target);
 await BillingWriter.WriteAsync(target);
 await ReminderWriter.WriteAsync(target);
 await SpaceWriter.WriteEndedLeaseAsync(target);
@@ -66,6 +64,9 @@ foreach (GroupId group in Layout.Groups)
     await DescribeAsync(store, $"host.{group.Value}");
 }
 
+// These stores stay open, so they come last. Otherwise their keys would expire, and idle time would cause checkpoints.
+await ObjectWriter.WriteAsync(target);
+await ShopWriter.WriteAsync(target);
 await WordCountWriter.WriteAsync(target);
 await SpaceWriter.WriteFullAsync(target);
 

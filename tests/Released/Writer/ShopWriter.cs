@@ -8,7 +8,8 @@ internal static class ShopWriter
 {
     public static async Task WriteAsync(string target)
     {
-        await using KeyValueStore store = await KeyValueStore.OpenAsync(Layout.Alone(Path.Combine(target, "shop")));
+        // Not disposed: an orderly shutdown would replace the objects' commands with a snapshot.
+        KeyValueStore store = await KeyValueStore.OpenAsync(Layout.Alone(Path.Combine(target, "shop")));
         Clear.IsBroken = true;
         foreach (string name in Layout.Objects)
         {
