@@ -6,7 +6,7 @@ namespace RaftKv;
 
 /// <summary>Reads the common name of a certificate's subject as Go does, so that a certificate has the same identity here as in etcd.</summary>
 /// <remarks>
-/// <see cref="X509Certificate2.GetNameInfo"/> must not identify anyone: without a common name, it returns another attribute or an email address.
+/// <c>GetNameInfo</c> must not identify anyone: without a common name, it returns another attribute or an email address.
 /// <see cref="X500RelativeDistinguishedName"/> cannot read a part of the subject that has several attributes.
 /// </remarks>
 internal static class CommonNameReader
