@@ -55,7 +55,7 @@ internal static class NodeOptionsValidator
             return false;
         return string.IsNullOrWhiteSpace(dataDirectory) || dataDirectory.Contains('\0', StringComparison.Ordinal)
             || Path.GetRelativePath(dataDirectory, logDirectory)
-                .Split(Path.DirectorySeparatorChar)[0] is not ("." or DataDirectoryNames.StoreFolder or "groups");
+                .Split(Path.DirectorySeparatorChar)[0] is not ("." or DataDirectoryNames.StoreFolder or DataDirectoryNames.GroupsFolder);
     }
 
     private static IEnumerable<string> IdentityErrors(RaftNodeOptions options)

@@ -6,6 +6,7 @@ internal static class DataDirectoryNames
     public const string LockFile = "LOCK";
     public const string LogFolder = "wal";
     public const string StoreFolder = "store";
+    public const string GroupsFolder = "groups";
 
     /// <summary>A marker file that prevents a member from starting in a directory whose restore is incomplete.</summary>
     public const string IncompleteRestoreMarker = "founding";

@@ -36,6 +36,24 @@ public sealed class OfflineToolTests : IDisposable
         }
     }
 
+    [Theory]
+    [InlineData("wal", "is missing: ")]
+    [InlineData("store", "is missing or too old")]
+    public async Task Check_and_the_start_report_the_same_missing_files(string folder, string report)
+    {
+        await (await WriteAsync()).DisposeAsync();
+        // The log of a restored member begins after its store, so it cannot replace the store.
+        await Tool.SucceedAsync("snapshot", "restore", Named("backup"), "--embedded", $"--data-dir={Named("new")}");
+        await (await OpenAsync("new")).DisposeAsync();
+        Array.ForEach(Directory.GetFiles(Named($"new/{folder}")), File.Delete);
+
+        string output = await FailAsync("check", $"--data-dir={Named("new")}");
+
+        Assert.Contains("sound: false", output, StringComparison.Ordinal);
+        Assert.Contains(report, output, StringComparison.Ordinal);
+        Assert.Contains(report, (await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync("new"))).Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task Snapshot_status_and_restore_reject_a_truncated_or_corrupt_backup()
     {

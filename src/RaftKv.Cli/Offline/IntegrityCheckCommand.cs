@@ -9,7 +9,7 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Cli.Offline;
 
-/// <summary><c>raftkv check</c>: reads every byte of a member's log and store.</summary>
+/// <summary><c>raftkv check</c>: reads every byte of a member's log and store, and checks that they fit together.</summary>
 internal static class IntegrityCheckCommand
 {
     public static Command Create(CommandOutputWriter output, BackupKeyFileOptions keyFileOptions)
@@ -21,7 +21,9 @@ internal static class IntegrityCheckCommand
         command.SetAction(parsed =>
         {
             using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(dataDirOption)!, () => keyFileOptions.ReadKeys(parsed));
-            WalVerification? walVerification = files.OpenLog(parsed.GetValue(walDirOption)) is { } walDirectory
+            IStorageDirectory? walDirectory = files.OpenLog(parsed.GetValue(walDirOption));
+            string? logLoss = walDirectory is null ? null : files.DescribeLostLog(walDirectory);
+            WalVerification? walVerification = walDirectory is not null && logLoss is null
                 ? WalInspector.Verify(walDirectory, progress => output.ShowProgress("log", progress.SegmentsDone, progress.Segments))
                 : null;
             List<string> defects = [];
@@ -30,13 +32,16 @@ internal static class IntegrityCheckCommand
                 CheckReport report = StoreInspector.Check(storeDirectory, progress => output.ShowProgress(name, progress.Done, progress.Total));
                 defects.AddRange(report.Defects.Select(defect => files.Stores.Count > 1 ? $"{name}: {defect}" : defect));
             }
-            bool isIntact = walVerification?.IsSound != false && defects.Count == 0;
+            if (walVerification is { IsSound: true })
+                defects.AddRange(files.FindStateDefects(walVerification));
+            string[] logDefects = logLoss is null ? [.. (walVerification?.Damage ?? []).Select(damage => damage.ToString())] : [logLoss];
+            bool isIntact = logDefects.Length == 0 && defects.Count == 0;
             output.Write(parsed.GetValue(formatOption)!, new JsonObject
             {
                 ["sound"] = isIntact,
                 ["stores checked"] = files.Stores.Count,
                 ["log checked"] = walVerification is not null,
-                ["log"] = new JsonArray([.. (walVerification?.Damage ?? []).Select(damage => JsonValue.Create(damage.ToString()))]),
+                ["log"] = new JsonArray([.. logDefects.Select(defect => JsonValue.Create(defect))]),
                 ["store"] = new JsonArray([.. defects.Select(defect => JsonValue.Create(defect))]),
             });
             return isIntact ? 0 : 1;

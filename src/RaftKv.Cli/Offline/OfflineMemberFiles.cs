@@ -2,8 +2,10 @@ using System.CommandLine;
 using RaftKv.Cli.Directories;
 using RaftKv.Encryption;
 using RaftKv.EtcdFiles;
+using RaftKv.Node.Start;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
+using RaftKv.Storage.Wal;
 
 namespace RaftKv.Cli.Offline;
 
@@ -14,7 +16,7 @@ internal sealed class OfflineMemberFiles : IDisposable
 {
     private readonly List<IDisposable> _openResources = [];
     private readonly List<(string Name, IStorageDirectory Files)> _stores = [];
-    private string? _rootPath;
+    private IStorageDirectory? _root;
 
     private OfflineMemberFiles(string path) => Path = path;
 
@@ -22,7 +24,7 @@ internal sealed class OfflineMemberFiles : IDisposable
     public string Path { get; }
 
     /// <summary>Whether the path is a backup instead of a member's directory.</summary>
-    public bool IsBackup => _rootPath is null;
+    public bool IsBackup => _root is null;
 
     /// <summary>Why only the first part of the backup could be read, or null.</summary>
     public string? DamageReason { get; private set; }
@@ -91,9 +93,16 @@ internal sealed class OfflineMemberFiles : IDisposable
     /// <param name="walDirectory">The value of <c>--wal-dir</c>.</param>
     /// <exception cref="RaftKvException">The log is missing, or belongs to another member.</exception>
     public IStorageDirectory? OpenLog(string? walDirectory) =>
-        _rootPath is not null && WalDirectoryLocator.FindForStoppedMember(_rootPath, walDirectory) is { } logPath
+        _root is not null && WalDirectoryLocator.FindForStoppedMember(_root.Path, walDirectory) is { } logPath
             ? TrackForDisposal(OsDirectory.Open(logPath))
             : null;
+
+    /// <summary>Returns the error that a start would report if the log that <see cref="OpenLog"/> returned is lost, or null.</summary>
+    public string? DescribeLostLog(IStorageDirectory logFolder) =>
+        LostLogGuard.IsLogLost(_root!, logFolder) ? LostLogGuard.DescribeLoss(_root!, logFolder) : null;
+
+    /// <inheritdoc cref="StoppedMemberChecker.FindStateDefects"/>
+    public List<string> FindStateDefects(WalVerification log) => StoppedMemberChecker.FindStateDefects(_root!, log, OsDirectory.OpenExisting);
 
     /// <summary>Returns the only key-value store.</summary>
     /// <exception cref="IOException">There is none, or there are several.</exception>
@@ -109,8 +118,8 @@ internal sealed class OfflineMemberFiles : IDisposable
 
     private void OpenMemberDirectory(string root)
     {
-        _openResources.Add(TrackForDisposal(OsDirectory.Open(root)).Lock());
-        _rootPath = root;
+        _root = TrackForDisposal(OsDirectory.Open(root));
+        _openResources.Add(_root.Lock());
         string groupsPath = System.IO.Path.Combine(root, "groups");
         string[] folders = [System.IO.Path.Combine(root, "store"), .. Directory.Exists(groupsPath) ? Directory.GetDirectories(groupsPath) : []];
         foreach (string folder in folders.Where(folder => File.Exists(System.IO.Path.Combine(folder, MvccStore.FileName))))

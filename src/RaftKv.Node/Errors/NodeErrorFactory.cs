@@ -6,6 +6,11 @@ namespace RaftKv.Node;
 /// <summary>The errors that callers get when a node has stopped or cannot serve requests.</summary>
 internal static class NodeErrorFactory
 {
+    /// <summary>What to do about files of a data directory that are missing or too old.</summary>
+    public const string LostFilesAdvice =
+        "Put the current files back. If they are lost and the other members have a quorum, empty the data directory, and those members will resend "
+        + "the data. Otherwise restore a backup.";
+
     public static RaftKvException Stopped() =>
         new("The node was stopped.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped };
 

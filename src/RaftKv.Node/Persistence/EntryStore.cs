@@ -44,6 +44,9 @@ public sealed class EntryStore
     /// <summary>The group's members, or null if none are recorded or the log is damaged.</summary>
     internal PersistedMembership? MembershipInLog => IsFresh || !Repair.Damage.IsNone ? null : _groupLog.ReadMembership();
 
+    /// <summary>The file with the state machine's state, for errors. Null if it is unknown.</summary>
+    internal string? StatePath { get; set; }
+
     /// <summary>Starts the group in a new cluster, or moves it to another one.</summary>
     internal NewClusterLogWriter NewClusterWriter { get; }
 
@@ -82,18 +85,8 @@ public sealed class EntryStore
         if (log.FirstIndex(walGroupId) <= basePosition.Index.Value)
             log.Release(walGroupId, basePosition.Index.Value);
         LogIndex lastIndex = LogIndex.Max(basePosition.Index, new LogIndex(log.LastIndex(walGroupId)));
-        if (machineApplied.Index > lastIndex)
-        {
-            throw RaftGroupLog.DamagedLogError(
-                $"Log entries are missing. The state machine has applied entry {machineApplied}, but the log ends at {lastIndex}.");
-        }
-        // A witness has no state, so it needs no entries.
-        bool isWitness = _groupLog.State.BaseConfiguration.IsWitness(self);
-        if (machineApplied.Index < basePosition.Index && !isWitness)
-        {
-            throw RaftGroupLog.DamagedLogError(
-                $"Log entries are missing. The state machine needs the entries after {machineApplied}, but the log begins after {basePosition}.");
-        }
+        if (_groupLog.State.DescribeStateMismatch(self, machineApplied, lastIndex, StatePath) is { } mismatch)
+            throw RaftGroupLog.DamagedLogError(mismatch);
         if (lastIndex > basePosition.Index && log.FirstIndex(walGroupId) > basePosition.Index.Next.Value)
             throw RaftGroupLog.DamagedLogError($"The log should begin after {basePosition}, but its first entry is {log.FirstIndex(walGroupId)}.");
         IReadOnlyList<ConfigurationEntry> configurations = _groupLog.ReadConfigurations(lastIndex);

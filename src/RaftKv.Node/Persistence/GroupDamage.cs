@@ -113,7 +113,7 @@ public sealed class GroupDamage
         List<string> lossDescriptions =
             [.. missingRanges.Select(range => range.First == range.Last ? $"entry {range.First}" : $"entries {range.First} to {range.Last}")];
         if (LogDamageRecorder.WasPreviousLogQuarantined(log) && log.State(walGroupId).IsEmpty)
-            return $"all entries of group {walGroupId} (the log could not be read and was set aside; its files end with .damaged)";
+            return $"all entries of group {walGroupId} (the log was missing or unreadable; see the files that end with .damaged)";
         if (mayHaveLostData)
             lossDescriptions.Add("possibly newer entries or the term and vote");
         List<string> locations =

@@ -60,6 +60,30 @@ internal sealed record PersistedGroupState(HardState HardState, LogPosition LogB
     /// <summary>The snapshot that is being installed, or null.</summary>
     public PendingSnapshotInstall? PendingInstall { get; init; }
 
+    /// <summary>Whether the log has released entries that a state machine lacks. A witness has no state, so it needs no entries.</summary>
+    public bool IsStateBehindLog(NodeId self, LogPosition machineApplied) =>
+        machineApplied.Index < LogBasePosition.Index && !BaseConfiguration.IsWitness(self);
+
+    /// <summary>Says why the log cannot continue a state machine's state, and what to do. Returns null if it can.</summary>
+    /// <param name="self">This member's ID.</param>
+    /// <param name="machineApplied">The last command that the state machine has applied.</param>
+    /// <param name="lastIndex">The log's last entry.</param>
+    /// <param name="statePath">Where the state is stored, or null if that is unknown.</param>
+    public string? DescribeStateMismatch(NodeId self, LogPosition machineApplied, LogIndex lastIndex, string? statePath)
+    {
+        string stateText = statePath is null ? "The state machine's state" : $"The state in {statePath}";
+        LogIndex logEnd = LogIndex.Max(LogBasePosition.Index, lastIndex);
+        if (machineApplied.Index > logEnd)
+        {
+            return $"Log entries are missing. {stateText} includes entry {machineApplied}, but the log (*.wal) ends at {logEnd}. "
+                + NodeErrorFactory.LostFilesAdvice;
+        }
+        return IsStateBehindLog(self, machineApplied)
+            ? $"{stateText} is missing or too old: it ends at entry {machineApplied.Index}, but the log begins after {LogBasePosition}. "
+                + NodeErrorFactory.LostFilesAdvice
+            : null;
+    }
+
     public byte[] Encode()
     {
         byte[] encodedConfiguration = ConfigurationCodec.Encode(BaseConfiguration);

@@ -15,10 +15,13 @@ public sealed class StateReplacement
     private readonly RaftGroupLog _groupLog;
     private readonly WalBatch _batch = new();
 
+    // Not stored, because each start finds the loss again. An operator can therefore put the files back, even if every member has lost them.
+    private bool _isStateLost;
+
     internal StateReplacement(RaftGroupLog groupLog) => _groupLog = groupLog;
 
     /// <summary>Whether the state machine's state is untrusted, and must be replaced by a snapshot before it is used.</summary>
-    public bool IsDistrusted => _groupLog.State.NeedsStateRebuild;
+    public bool IsDistrusted => _groupLog.State.NeedsStateRebuild || _isStateLost;
 
     /// <summary>The number of rebuilds since the whole state last matched the majority's, up to three.</summary>
     public int Rebuilds => _groupLog.State.RebuildsSinceLastMatch;
@@ -38,7 +41,7 @@ public sealed class StateReplacement
     /// <summary>Marks the state machine's state as untrusted until <see cref="End"/>.</summary>
     public void Distrust()
     {
-        if (!_groupLog.State.NeedsStateRebuild)
+        if (!IsDistrusted)
         {
             _groupLog.WriteState(_groupLog.State with
             {
@@ -98,10 +101,18 @@ public sealed class StateReplacement
         };
         _batch.SetState(walGroupId, state.Encode());
         log.Append(_batch);
-        _groupLog.State = state;
+        (_groupLog.State, _isStateLost) = (state, false);
         log.Release(walGroupId, snapshotIndex);
         _groupLog.RefreshDamage();
     }
+
+    /// <summary>Whether the state machine's files were deleted or replaced by older ones, so that the log no longer continues them.</summary>
+    internal bool IsStateLost(NodeId self, LogPosition machineApplied) =>
+        !_groupLog.State.NeedsStateRebuild && _groupLog.State.IsStateBehindLog(self, machineApplied);
+
+    /// <summary>Treats a lost state as untrusted, if another member can replace it. Returns whether it does.</summary>
+    internal bool DistrustIfLost(NodeId self, LogPosition machineApplied) =>
+        _isStateLost = _groupLog.Damage.IsNone && IsStateLost(self, machineApplied) && IsPossible(self);
 
     /// <summary>
     /// Calls <see cref="ResolvePendingInstall"/>. Then, if the state machine is empty and no entry has been released, lets the state be rebuilt from

@@ -101,6 +101,27 @@ internal sealed class DataDirectory : IDisposable
             _customLogStore = CustomLogStoreHandle.Open(_root, identity, options);
     }
 
+    /// <summary>Detects a lost log or identity, whose absence would look like a first start. Call it before anything is created.</summary>
+    /// <param name="peerCount">The number of other members that could readmit this member.</param>
+    /// <exception cref="RaftKvException">A file is lost, and cannot be repaired. Nothing was changed.</exception>
+    public void CheckForLostFiles(int peerCount)
+    {
+        NodeIdentity? identity = IdentityFile.Read(_root);
+        // Opening a custom log store has already checked that it holds the recorded log.
+        if (identity?.ExternalLogLocation?.CustomStoreLogIdentity is not null)
+            return;
+        // A custom log store would receive a copy of the new log, without the evidence of the loss.
+        bool isRepairable = identity is not null && _customLogStore is null;
+        LostLogGuard.PrepareRepairOrThrow(_root, CurrentLogFolder(identity), isRepairable ? peerCount : 0);
+        // A new identity is a new incarnation, which only a quorum of other members could admit.
+        if (identity is null && peerCount < 2 && WalInspector.HasLog(CurrentLogFolder(identity)))
+        {
+            throw RaftGroupLog.DamagedLogError(
+                $"The file {Path.Combine(_root.Path, IdentityFile.FileName)} is missing, although the directory holds a member's log. "
+                + NodeErrorFactory.LostFilesAdvice);
+        }
+    }
+
     /// <summary>Moves the log to the location that <see cref="OpenLogLocation"/> has checked, and records that location.</summary>
     public void RelocateLog(NodeIdentity identity, WalOptions options)
     {
@@ -117,12 +138,14 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>
     /// Opens the log at its current location with all intact records, so that damage that was already repaired does not fail the call.
     /// </summary>
+    /// <exception cref="RaftKvException">The log is lost.</exception>
     public WriteAheadLog OpenLogAtCurrentLocation()
     {
-        WalOptions options = new() { KeepWhatFollowsDamage = true };
-        if (IdentityFile.Read(_root)?.ExternalLogLocation is null)
-            return WriteAheadLog.Open(_defaultLogFolder ??= _root.OpenDirectory(LogDirectory.DefaultFolderName), options);
-        return _customLogStore?.OpenLog() ?? WriteAheadLog.Open(_logDirectory!.LogFolder, options);
+        CheckForLostFiles(peerCount: 0);
+        NodeIdentity? identity = IdentityFile.Read(_root);
+        return identity?.ExternalLogLocation is not null && _customLogStore is not null
+            ? _customLogStore.OpenLog()
+            : WriteAheadLog.Open(CurrentLogFolder(identity), new WalOptions { KeepWhatFollowsDamage = true });
     }
 
     /// <summary>Opens the directory of a group's state machine. The state machine owns it, and outlives the node.</summary>
@@ -130,7 +153,7 @@ internal sealed class DataDirectory : IDisposable
     {
         if (group == default)
             return _root.OpenDirectory(DataDirectoryNames.StoreFolder);
-        using IStorageDirectory groupsFolder = _root.OpenDirectory("groups");
+        using IStorageDirectory groupsFolder = _root.OpenDirectory(DataDirectoryNames.GroupsFolder);
         return groupsFolder.OpenDirectory(group.ToString());
     }
 
@@ -160,6 +183,11 @@ internal sealed class DataDirectory : IDisposable
         if (_ownsRoot)
             _root.Dispose();
     }
+
+    // The built-in log stays in the folder wal until the identity records another location.
+    private IStorageDirectory CurrentLogFolder(NodeIdentity? identity) => identity?.ExternalLogLocation is null
+        ? _defaultLogFolder ??= _root.OpenDirectory(LogDirectory.DefaultFolderName)
+        : _logDirectory!.LogFolder;
 
     private void VerifyIdentity(RaftNodeOptions options)
     {

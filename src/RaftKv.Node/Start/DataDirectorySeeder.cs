@@ -52,6 +52,7 @@ internal static class DataDirectorySeeder
         NodeIdentity identity = directory.GetOrCreateIdentity(options);
         root.Delete(IncompleteMarkerFileName);
         root.Flush();
+        LostLogGuard.RecordLogCreated(root);
         directory.RelocateLog(identity, new WalOptions());
     }
 

@@ -11,6 +11,9 @@ namespace RaftKv.Node.Persistence;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unreadable)
 {
+    /// <summary>An empty file that represents a lost log. It counts as a quarantined segment, so the log that replaces it is not trusted.</summary>
+    internal const string LostLogFileName = "missing" + QuarantineSuffix;
+
     private const string SegmentSuffix = ".wal";
     private const string QuarantineSuffix = ".wal.damaged";
 

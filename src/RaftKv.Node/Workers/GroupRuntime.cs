@@ -51,6 +51,8 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
             && !host.HasBootstrapProposalFile;
         ValidateConfiguredMembers(entryStore, persistedMembership, members, options);
         IStateMachine machine = openStateMachine(entryStore);
+        entryStore.StatePath = StateFileLocator.FilePath(host.RootDirectory, id, machine);
+        StateFileLocator.RecordLocation(host.RootDirectory, id, machine);
         _revisionedMachine = machine as IRevisionedMachine;
         EnvelopePool = machine.KeepsCommands ? null : host.EnvelopePool;
         CommitLatencyTracker commitLatencyTracker = new(host.Metrics);

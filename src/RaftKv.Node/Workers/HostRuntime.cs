@@ -181,6 +181,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         {
             DataDirectory directory = DataDirectory.Open(options);
             openedResources.Push(directory);
+            directory.CheckForLostFiles(CountPeers(options, IdentityFile.Read(directory.Root)));
             Socket? listener = PeerListenSocketFactory.Open(options);
             if (listener is not null)
                 openedResources.Push(listener);
@@ -189,13 +190,11 @@ internal sealed class HostRuntime : IHostMetricsSource
             NodeIdentity identity = directory.GetOrCreateIdentity(options);
             options = options.WithNodeId(identity.NodeId);
             WalOptions logOptions = new() { KeepWhatFollowsDamage = true, SegmentBytes = options.LogSegmentBytes, SpareSegmentsMax = 1 };
-            // A member that joined has no configured members, but it does have peers. The exception is a standalone store that now uses discovery: it
-            // keeps ID 1, and may have the only copy of the log.
-            bool hasJoinedCluster = options.UsesDiscovery ? identity.NodeId.Value != 1 && options.Voters > 1 : options.WaitsToJoin;
             directory.RelocateLog(identity, logOptions);
             long openId = Scheduler.FromTimeProvider(options.TimeProvider).NextRandom();
-            OpenedLog openedLog = directory.OpenLog(logOptions, hasJoinedCluster ? 2 : options.Members.Count - 1, openId);
+            OpenedLog openedLog = directory.OpenLog(logOptions, CountPeers(options, identity), openId);
             openedResources.Push(openedLog.Log);
+            LostLogGuard.RecordLogCreated(directory.Root);
             HostRuntime runtime = new(
                 options, directory, identity.DeriveRaftIncarnation(openedLog.Log.Identity), openedLog.Log, listener, additionalListeners);
             if (openedLog.Unreadable is { } corruptionError)
@@ -298,6 +297,14 @@ internal sealed class HostRuntime : IHostMetricsSource
 
     /// <summary>Releases the directory's lock.</summary>
     public void UnlockDirectory() => _directory.Dispose();
+
+    // A member that joined has no configured members, but it does have peers. The exception is a standalone store that now uses discovery: it keeps
+    // ID 1, and may have the only copy of the log.
+    private static int CountPeers(RaftNodeOptions options, NodeIdentity? identity)
+    {
+        bool hasJoinedCluster = options.UsesDiscovery ? identity?.NodeId.Value != 1 && options.Voters > 1 : options.WaitsToJoin;
+        return hasJoinedCluster ? 2 : options.Members.Count - 1;
+    }
 
     // Describes the first group, which is usually the only one.
     private MemberDataAgeAndRevision? GetDataAgeAndRevision(long createdAtUnixSeconds) =>

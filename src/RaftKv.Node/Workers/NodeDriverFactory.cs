@@ -29,6 +29,12 @@ internal sealed class NodeDriverFactory(
     public NodeDriver CreateDriver()
     {
         GroupDamage damage = entryStore.Repair.Examine(options.NodeId, machineRunner.DurablePosition);
+        if (machineRunner.SupportsSnapshots && entryStore.Replacement.DistrustIfLost(options.NodeId, machineRunner.InitialPosition))
+        {
+            NodeLog.DamageReported(
+                host.Logger, options.NodeId, id, $"{entryStore.StatePath ?? "the state"} is missing or too old for the log",
+                "It rejects requests until the state is rebuilt from another member's.");
+        }
         bool isIntact = damage.IsNone && !entryStore.Replacement.IsDistrusted;
         RaftRestore restoredState = isIntact
             ? entryStore.Restore(options.NodeId, machineRunner.InitialPosition)

@@ -28,7 +28,17 @@ public static class WalInspector
 
         WalGroupInfo[] groups =
             [.. reader.Groups.Values.Select(group => new WalGroupInfo(group.GroupId, group.FirstIndex, group.LastIndex, group.StateBlob.Length))];
-        return new WalVerification(segments, groups, reader.TornTail, reader.Damage);
+        return new WalVerification(segments, groups, reader.TornTail, reader.Damage)
+        {
+            GroupStates = reader.Groups.ToDictionary(group => group.Key, ReadOnlyMemory<byte> (group) => group.Value.StateBlob),
+        };
+    }
+
+    /// <summary>Whether a directory holds a log, intact or not. If it holds none, opening it creates one.</summary>
+    internal static bool HasLog(IStorageDirectory directory)
+    {
+        using LogRecoveryReader reader = new(directory, readsAhead: false);
+        return !reader.IsNewLog;
     }
 
     /// <summary>Lists the intact records of one segment, in order.</summary>

@@ -85,7 +85,8 @@ internal static class ScenarioGenerator
             "power" or "storepower" => FormatInvariant($"{faultName} {member} {1 + random.Next(40)}"),
             "flushpower" => FormatInvariant($"{faultName} {member} {1 + random.Next(6)}"),
             "installpower" => FormatInvariant($"{faultName} {1 + random.Next(12)}"),
-            "rot" or "logrot" or "distort" => FormatInvariant($"{faultName} {member} {random.Next(1 << 20)}"),
+            "rot" or "logrot" => FileDamageStep(faultName, member, random.Next(1 << 20)),
+            "distort" => FormatInvariant($"{faultName} {member} {random.Next(1 << 20)}"),
             "memory" => FormatInvariant($"memory {member} {(random.Chance(0.3) ? 0 : random.Next(2000))}"),
             "slow" => FormatInvariant($"slow {member} {10_000 << random.Next(5)}"),
             "weather" => RandomNetworkFaultStep(random),
@@ -97,6 +98,11 @@ internal static class ScenarioGenerator
             yield return new ScenarioStep(atMicros, recoveryStep);
         }
     }
+
+    // One damage in four takes the whole files instead of a bit.
+    private static string FileDamageStep(string faultName, int member, int place) => place % 4 != 0
+        ? FormatInvariant($"{faultName} {member} {place}")
+        : FormatInvariant($"{(faultName == "rot" ? "statedeleted" : "logdeleted")} {member}");
 
     // Returns the steps that end a fault. Damage is followed by a restart, because it shows only then.
     private static string[] RecoverySteps(string faultName, int member) => faultName switch

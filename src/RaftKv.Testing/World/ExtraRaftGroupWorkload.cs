@@ -53,6 +53,8 @@ internal sealed class ExtraRaftGroupWorkload
                 ReportViolation(id, "has a corrupt checkpoint, and the simulation did not cause the corruption");
             return _machine;
         }), ownsHost: false);
+        if (_runtime.Driver.IsRebuilding)
+            ReportViolation(id, "has lost its checkpoint, and the simulation did not cause the loss");
     }
 
     public GroupId Id => _runtime.Id;

@@ -4,6 +4,7 @@ using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
 using RaftKv.Storage;
+using RaftKv.Storage.Disk;
 using RaftKv.Testing.Disk;
 using RaftKv.Testing.Network;
 
@@ -270,6 +271,17 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
         foreach ((string path, byte[] content) in files)
             Disk.WriteFile(path, content);
         DiskIncarnation = incarnation;
+    }
+
+    /// <summary>Takes the member down, and deletes the files in a folder of its disk.</summary>
+    internal void DeleteFiles(string folder)
+    {
+        Crash();
+        // The planned faults are meant for the member's own operations.
+        (Func<DiskOperation, DiskFault>? faults, Disk.Faults) = (Disk.Faults, null);
+        using (IStorageDirectory directory = Disk.Root.OpenDirectory(folder))
+            directory.DeleteMatchingDurably(static _ => true);
+        Disk.Faults = faults;
     }
 
     /// <summary>Passes an input to the driver. A paused member gets it when it resumes.</summary>

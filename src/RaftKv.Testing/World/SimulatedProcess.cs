@@ -8,6 +8,7 @@ using RaftKv.Node.Transport;
 using RaftKv.Node.Workers;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
+using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Wal;
 
@@ -181,12 +182,29 @@ internal sealed class SimulatedProcess
     {
         WalOptions options = _cluster.Options.WalOptionsFor(_node.Id, _node.BootNumber);
         int peerCount = _cluster.Options.Members - 1;
-        return _node.UsesCustomLogStore
-            ? OpenedLog.Of(SimulatedLogStore.OpenLog(root, options.Identity), peerCount, _node.BootNumber).Log
-            : OpenedLog.Open(root.OpenDirectory("wal"), options, peerCount, _node.BootNumber).Log;
+        if (_node.UsesCustomLogStore)
+            return OpenedLog.Of(SimulatedLogStore.OpenLog(root, options.Identity), peerCount, _node.BootNumber).Log;
+        IStorageDirectory logFolder = root.OpenDirectory(DataDirectoryNames.LogFolder);
+        LostLogGuard.PrepareRepairOrThrow(root, logFolder, peerCount);
+        WriteAheadLog log = OpenedLog.Open(logFolder, options, peerCount, _node.BootNumber).Log;
+        LostLogGuard.RecordLogCreated(root);
+        return log;
     }
 
-    private IStateMachine OpenMachine(EntryStore store, DataDirectory directory) => MachineFiles.Open(
+    // Reports a lost state like a damaged one. Its automatic rebuild would otherwise hide a log that was released too early.
+    private IStateMachine OpenMachine(EntryStore store, DataDirectory directory)
+    {
+        IStateMachine machine = OpenMachineFiles(store, directory);
+        if (store.Replacement.IsStateLost(_node.Id, machine.Applied))
+        {
+            string description = $"the state ends at {machine.Applied}, but the log begins after {store.Base}";
+            _cluster.TraceEvent(_node.Id, description);
+            _cluster.OnStateQuarantined?.Invoke(_node, new StorageCorruptException(DataDirectoryNames.StoreFolder, 0, description));
+        }
+        return machine;
+    }
+
+    private IStateMachine OpenMachineFiles(EntryStore store, DataDirectory directory) => MachineFiles.Open(
         store,
         _node.Id,
         () => directory.OpenStateMachineDirectory(default),

@@ -10,7 +10,8 @@ namespace RaftKv.Node;
 /// </summary>
 internal sealed class CheckpointFileStore
 {
-    private const string FileName = "checkpoint";
+    public const string FileName = "checkpoint";
+
     private const string NewCheckpointFileName = "checkpoint.new";
     private const string ReceivedCheckpointFileName = "checkpoint.received";
 

@@ -1,3 +1,5 @@
+using System.Collections.ObjectModel;
+
 namespace RaftKv.Storage.Wal;
 
 /// <summary>The content of a log, and any damage.</summary>
@@ -10,6 +12,9 @@ public sealed record WalVerification(
 {
     /// <summary>Whether all durable data is intact.</summary>
     public bool IsSound => Damage.Count == 0;
+
+    /// <summary>The state blob of each group.</summary>
+    internal IReadOnlyDictionary<long, ReadOnlyMemory<byte>> GroupStates { get; init; } = ReadOnlyDictionary<long, ReadOnlyMemory<byte>>.Empty;
 }
 
 /// <summary>One segment.</summary>

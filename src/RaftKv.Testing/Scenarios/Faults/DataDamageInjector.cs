@@ -39,6 +39,13 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
             case "wipe":
                 WipeDisk(node);
                 return true;
+            case "logdeleted":
+                DeleteLog(node);
+                return true;
+            case "statedeleted":
+                if (node.Disk.Files().Contains(StoreFile) && faultTracker.TryMarkDamaged(node.Id))
+                    node.DeleteFiles(DataDirectoryNames.StoreFolder);
+                return true;
             case "copy":
                 SaveDiskForRollback(node);
                 return true;
@@ -120,6 +127,29 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
             node.Disk.Corrupt(SimulatedLogStore.JournalFilePath, startOffset + (offset % (endOffset - startOffset)));
     }
 
+    // Deletes the log of a member that has finished a start, and starts the member again. It must not take part in the protocol with a new log.
+    private void DeleteLog(SimulatedNode node)
+    {
+        if (!node.IsUp || node.UsesCustomLogStore || !faultTracker.TryMarkDamaged(node.Id))
+            return;
+        node.DeleteFiles(LogDirectory);
+        TryStart(node);
+        if (node.IsWorking && !node.Driver!.IsRepairing)
+            throw new SimulationException($"Member {node.Id} started as if it were new, although its log was deleted.");
+    }
+
+    private void TryStart(SimulatedNode node)
+    {
+        try
+        {
+            node.Start();
+        }
+        catch (RaftKvException error) when (error.Error == RaftKvError.Storage)
+        {
+            cluster.TraceEvent(node.Id, $"cannot start: {error.Message}");
+        }
+    }
+
     // Gives the member an empty disk.
     private void WipeDisk(SimulatedNode node)
     {
@@ -153,15 +183,8 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
             return;
         node.RestoreDisk(copy!.Files);
         cluster.Network.SinglePeerRestriction = (node.Id, leader.Id);
-        try
-        {
-            node.Start();
-        }
-        catch (RaftKvException error) when (error.Error == RaftKvError.Storage)
-        {
-            // The copy was already damaged.
-            cluster.TraceEvent(node.Id, $"cannot start: {error.Message}");
-        }
+        // The start fails if the copy was already damaged.
+        TryStart(node);
         ScheduleRollbackCheck(node, acknowledgedIndex, leader, status.Term, RollbackDetectionTicksMax);
     }
 

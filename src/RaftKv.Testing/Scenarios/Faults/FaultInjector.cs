@@ -55,6 +55,7 @@ namespace RaftKv.Testing.Scenarios;
 ///   rot n place          flip a bit in those files
 ///   logloses n, logstrays n, logrot n place    the same for the log, where the damage is detectable
 ///   distort n bit        flip a bit of the next command before it is applied, if the members compare their states
+///   logdeleted n, statedeleted n    delete the files of the log, or of the state machine
 ///   wipe n               replace the disk with an empty one
 ///   copy n, restore n    copy the disk, and later roll it back to the copy
 ///   volume n             switch to an empty disk regardless of the fault tracker, and back at the next such step; never generated

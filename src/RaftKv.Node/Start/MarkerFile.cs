@@ -1,0 +1,33 @@
+using RaftKv.Storage;
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Node.Start;
+
+/// <summary>Empty files that record a fact by their existence. Earlier releases ignore them.</summary>
+internal static class MarkerFile
+{
+    /// <summary>Durably creates the file, unless it exists.</summary>
+    public static void Create(IStorageDirectory directory, string name)
+    {
+        if (directory.Exists(name))
+            return;
+        // Flush first, because a crash could otherwise keep the marker and lose the folder that it describes.
+        directory.Flush();
+        directory.Create(name).Dispose();
+        directory.Flush();
+    }
+
+    /// <summary>As <see cref="Create"/>, but leaves the file to the next start if the disk is full, because a member must start there too.</summary>
+    public static bool TryCreate(IStorageDirectory directory, string name)
+    {
+        try
+        {
+            Create(directory, name);
+            return true;
+        }
+        catch (StorageFullException)
+        {
+            return false;
+        }
+    }
+}

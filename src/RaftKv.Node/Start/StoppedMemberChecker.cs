@@ -1,0 +1,65 @@
+using RaftKv.Node.Persistence;
+using RaftKv.Raft;
+using RaftKv.Storage;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Node.Start;
+
+/// <summary>Compares a stopped member's state machines with its log by the rules of a start, without changing anything.</summary>
+internal static class StoppedMemberChecker
+{
+    /// <summary>Returns a message for each group whose state is unreadable, missing, or does not fit its log.</summary>
+    /// <param name="root">The data directory, locked.</param>
+    /// <param name="log">The content of its log.</param>
+    /// <param name="openFolder">Opens a folder by its path, or returns null if it does not exist.</param>
+    public static List<string> FindStateDefects(IStorageDirectory root, WalVerification log, Func<string, IStorageDirectory?> openFolder)
+    {
+        NodeId self = IdentityFile.Read(root)?.NodeId ?? NodeId.None;
+        List<string> defects = [];
+        foreach (long groupId in log.Groups.Select(group => group.Group).Where(id => id < WalGroupIdMapper.FirstReservedId))
+        {
+            long walGroupId = DecodeState(log, groupId) is { MovedToWalGroupId: not 0 and var movedTo } ? movedTo : groupId;
+            // A state that is being replaced need not fit the log.
+            if (DecodeState(log, walGroupId) is not { PendingInstall: null, NeedsStateRebuild: false, MayHaveLostData: false } state)
+                continue;
+            long lastIndex = log.Groups.Single(group => group.Group == walGroupId).LastIndex;
+            try
+            {
+                if (ReadStatePosition(root, new GroupId(groupId), openFolder) is var (path, applied)
+                    && state.DescribeStateMismatch(self, applied, new LogIndex(lastIndex), path) is { } mismatch)
+                    defects.Add(mismatch);
+            }
+            catch (StorageCorruptException damage)
+            {
+                defects.Add($"{StateFileLocator.FolderPath(root, new GroupId(groupId))}: {damage.Message}");
+            }
+        }
+        return defects;
+    }
+
+    private static PersistedGroupState? DecodeState(WalVerification log, long walGroupId) =>
+        PersistedGroupState.Decode(log.GroupStates.GetValueOrDefault(walGroupId).Span);
+
+    // Returns null for a state machine whose files only the application can read.
+    private static (string Path, LogPosition Applied)? ReadStatePosition(
+        IStorageDirectory root, GroupId group, Func<string, IStorageDirectory?> openFolder)
+    {
+        string folderPath = StateFileLocator.FolderPath(root, group);
+        using IStorageDirectory? folder = openFolder(folderPath);
+        if (folder?.Exists(MvccStore.FileName) == true)
+        {
+            StorePosition applied = StoreInspector.Inspect(folder).Applied;
+            return (Path.Combine(folderPath, MvccStore.FileName), new LogPosition(new Term(applied.Term), new LogIndex(applied.Index)));
+        }
+        if (!StateFileLocator.IsStateInFolder(root, group))
+            return null;
+        if (folder?.Exists(CheckpointFileStore.FileName) != true)
+            return (folderPath, LogPosition.Zero);
+        using IStorageFile file = folder.Open(CheckpointFileStore.FileName);
+        using CheckpointReader checkpoint = new(file);
+        checkpoint.Verify();
+        return (Path.Combine(folderPath, CheckpointFileStore.FileName), checkpoint.Header.Position);
+    }
+}
