@@ -82,6 +82,11 @@ internal static partial class NodeLog
         "Node {Node}, group {Group} is waiting, because the group already exists without it: {Configuration}; add it with ClusterMembers.AddAsync")]
     public static partial void NotAdmitted(ILogger logger, NodeId node, GroupId group, string configuration);
 
+    [LoggerMessage(15, LogLevel.Warning,
+        "Node {Node} has an empty data directory, but a member of an existing cluster has dialed it; it waits for that cluster's leader instead of "
+        + "bootstrapping a new cluster")]
+    public static partial void RejoinsExistingCluster(ILogger logger, NodeId node);
+
     [LoggerMessage(40, LogLevel.Warning, "Node {Node} found damage in its log: {File}, offset {Offset}: {What}")]
     public static partial void DamageFound(ILogger logger, NodeId node, string file, long offset, string what);
 

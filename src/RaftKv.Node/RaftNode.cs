@@ -280,9 +280,12 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         try
         {
             host = StorageExceptionTranslator.Run(() => HostRuntime.Open(options));
-            return StorageExceptionTranslator.Run(() => new GroupRuntime(
-                default, host.Options.ConfiguredMembersOrSelf(), host.Options, host, host.CreateStateMachineFactory(default, openMachine),
+            RaftNodeOptions groupOptions = StorageExceptionTranslator.Run(() => SoleMemberBootstrapGuard.DecideHowToStart(host));
+            GroupRuntime group = StorageExceptionTranslator.Run(() => new GroupRuntime(
+                default, groupOptions.ConfiguredMembersOrSelf(), groupOptions, host, host.CreateStateMachineFactory(default, openMachine),
                 ownsHost: true)).RequireSupportedLogFormat();
+            SoleMemberBootstrapGuard.StopWhenClaimed(group);
+            return group;
         }
         catch
         {

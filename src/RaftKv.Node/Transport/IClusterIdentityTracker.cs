@@ -29,6 +29,9 @@ internal interface IClusterIdentityTracker
     /// <param name="hasCluster">Whether it refused the hello because it has a cluster.</param>
     void RecordHandshakeResponse(NodeId member, MemberIdentityInfo? identityInfo, bool hasCluster);
 
+    /// <summary>Records the statement of a node that dials this member in order to send it messages, and so has it in its list of members.</summary>
+    void RecordHello(MemberIdentityInfo? identityInfo);
+
     /// <summary>Notes whether a process has accepted a connection at a member's address and has not finished the handshake.</summary>
     void SetHandshakePending(NodeId member, bool isPending);
 

@@ -65,7 +65,10 @@ internal sealed class HostRuntime : IHostMetricsSource
         Peers = new PeerRegistry(options.NodeId, options.Members);
         long createdAt = IdentityFile.LastWriteUnixSeconds(directory.Root);
         _conflictReporter = new ClusterConflictReporter(options.NodeId, options.ClusterId, logger, _clock, () => GetDataAgeAndRevision(createdAt));
-        IdentityTracker = new ClusterIdentityTracker(options.NodeId, options.ClusterId, Scheduler.NextRandom() | 1, _conflictReporter);
+        IdentityTracker = new ClusterIdentityTracker(options.NodeId, options.ClusterId, Scheduler.NextRandom() | 1, _conflictReporter)
+        {
+            IsLeader = () => FindGroup(default)?.Status is { StopReason: null, Raft.Role: Role.Leader },
+        };
         Discovery = options.UsesDiscovery ? new DiscoveryWorker(options, directory.Root, listener, Services, _conflictReporter) : null;
         Transport = OpenTransport(options, listener, additionalListeners);
         StateMachineReadThreads = CreateExecutor(ExecutorKind.Read);
@@ -228,8 +231,11 @@ internal sealed class HostRuntime : IHostMetricsSource
     public void EnableSharedLogCompaction() =>
         LogCompactor = new SharedLogCompactor(Log, LogWriteWorker, Options.LogSegmentBytes, Services, FindGroup);
 
+    /// <summary>Starts the transport, the loop and the clock. Idempotent.</summary>
     public void Start()
     {
+        if (_tickTimer is not null)
+            return;
         (Transport as TcpTransport)?.Start();
         if (Discovery is null)
             Peers.AttachTransport(Transport);

@@ -74,6 +74,8 @@ internal static class HandshakeRequestReader
 
         if (isForOtherMember)
             return new($"it looks for member {hello.To}, this is member {options.Self}");
+        if (hello.Purpose == ConnectionPurpose.Messages && hello.From != options.Self)
+            options.IdentityTracker?.RecordHello(hello.IdentityInfo);
         if (!isPeer(hello.From) && !(isMembershipRequest && hello.From != options.Self))
             return new($"it says it is member {hello.From}, which is no other member here", HandshakeRefusalCode.NotAPeer);
         return Enum.IsDefined(hello.Purpose) ? null : new($"it connects for purpose {(int)hello.Purpose}, which is unknown here");

@@ -29,6 +29,21 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     // Initial members that accept connections but have not yet reported whether they have a group's data.
     private readonly HashSet<NodeId> _membersWithPendingHandshake = [];
 
+    private readonly TaskCompletionSource _dialedByMemberWithData = new();
+    private Action? _onClaimedByOtherCluster;
+
+    /// <summary>Completes when a member that has a cluster's data connects in order to send messages to this member.</summary>
+    public Task WhenDialedByMemberWithData => _dialedByMemberWithData.Task;
+
+    /// <summary>Whether this member leads group 0.</summary>
+    public Func<bool> IsLeader { private get; init; } = static () => false;
+
+    /// <summary>
+    /// Called once, if this member is alone in its cluster, and the leader of another cluster has it on record. Only a leader counts, because it has
+    /// a quorum. A stray or cloned member has none.
+    /// </summary>
+    public Action OnClaimedByOtherCluster { set => _onClaimedByOtherCluster = value; }
+
     public string? ExistingClusterMessage
     {
         get
@@ -108,6 +123,12 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
         }
     }
 
+    public void RecordHello(MemberIdentityInfo? identityInfo)
+    {
+        if (identityInfo?.Groups.Any(reportedGroup => reportedGroup.Group == default) == true)
+            _dialedByMemberWithData.TrySetResult();
+    }
+
     /// <inheritdoc cref="Driver.NodeDriverOptions.IsAwaitingHasDataReport"/>
     public bool IsHandshakePending(NodeId member)
     {
@@ -132,17 +153,19 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     {
         lock (_lock)
         {
-            GroupIdentityInfo[] ageAndRevisionRows = conflictReporter?.LocalDataAgeAndRevision is { } ageAndRevision
-                ? [ageAndRevision.EncodeAsGroupIdentity()]
-                : [];
+            List<GroupIdentityInfo> extraRows = [];
+            if (_groups.GetValueOrDefault(default).CurrentConfiguration?.IncarnationOf(to) is { } recordedIncarnation and not 0 && IsLeader())
+                extraRows.Add(new LeaderClaim(to, recordedIncarnation).EncodeAsGroupIdentity());
+            if (conflictReporter?.LocalDataAgeAndRevision is { } ageAndRevision)
+                extraRows.Add(ageAndRevision.EncodeAsGroupIdentity());
             GroupIdentityInfo[] groups =
             [
                 .. _groups.Where(pair => pair.Value.Incarnation != 0).OrderBy(pair => !pair.Value.HasMember(to)).Take(
-                    MemberIdentityInfo.GroupsPerHandshakeMax - ageAndRevisionRows.Length)
+                    MemberIdentityInfo.GroupsPerHandshakeMax - extraRows.Count)
                     .Select(pair => new GroupIdentityInfo(pair.Key, pair.Value.Identity, pair.Value.Incarnation)),
             ];
-            // Omit the history row if there are no groups, because a statement without rows means that the directory is empty.
-            return new MemberIdentityInfo(processInstanceId, groups.Length == 0 ? [] : [.. groups, .. ageAndRevisionRows]);
+            // Omit the extra rows if there are no groups, because a statement without rows means that the directory is empty.
+            return new MemberIdentityInfo(processInstanceId, groups.Length == 0 ? [] : [.. groups, .. extraRows]);
         }
     }
 
@@ -151,6 +174,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
         if (identityInfo is null)
             return null;
         string? mismatch = null;
+        bool isSoleMember;
         lock (_lock)
         {
             if (identityInfo.Groups.Count == 0)
@@ -168,10 +192,14 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
                 else if (!IsKnownIncarnation(localGroup, member, reportedGroup))
                     mismatch ??= DescribeUnknownHistory(member, reportedGroup.Group);
             }
+            isSoleMember = _groups.GetValueOrDefault(default).CurrentConfiguration?.Members() is [var onlyMember] && onlyMember == self;
         }
-        return mismatch is null || conflictReporter is null
-            ? mismatch
-            : conflictReporter.ReportClusterMismatch(member, mismatch, MemberDataAgeAndRevision.FromIdentityInfo(identityInfo));
+        if (mismatch is null)
+            return null;
+        string? report = conflictReporter?.ReportClusterMismatch(member, mismatch, MemberDataAgeAndRevision.FromIdentityInfo(identityInfo));
+        if (isSoleMember && LeaderClaim.Claims(identityInfo, self))
+            Interlocked.Exchange(ref _onClaimedByOtherCluster, null)?.Invoke();
+        return report ?? mismatch;
     }
 
     // Also accepts a member that is being added, which is recorded without an incarnation.

@@ -1,0 +1,27 @@
+using RaftKv.Raft;
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Node.Start;
+
+/// <summary>
+/// Marks the directory of a sole member that has bootstrapped a second cluster. Without the mark, every restart would serve requests again until the
+/// first cluster's leader has reconnected.
+/// </summary>
+internal static class SecondClusterMarker
+{
+    private const string FileName = "second-cluster";
+
+    public static void Create(IStorageDirectory root) => _ = MarkerFile.TryCreate(root, FileName);
+
+    /// <exception cref="RaftKvException">The directory is marked.</exception>
+    public static void ThrowIfMarked(IStorageDirectory root, NodeId self)
+    {
+        if (root.Exists(FileName))
+            throw CreateError(root, self);
+    }
+
+    public static RaftKvException CreateError(IStorageDirectory root, NodeId self) => DirectoryErrors.WrongDirectory(
+        $"Member {self} does not serve the cluster in {root.Path}, in which it is alone, because another cluster with the same name has a leader and "
+        + "lists it as a member. Copy the directory if you need its writes. Then empty it, and start the member again while that cluster runs. To "
+        + $"keep this cluster instead, stop the other one, and delete {Path.Combine(root.Path, FileName)}.");
+}
