@@ -30,7 +30,8 @@ public static class EtcdDirectoryWriter
         string temporaryFolder = Path.Combine(dataDirectory, EtcdDirectory.MemberFolder + ".new");
         if (Directory.Exists(temporaryFolder))
             RetryingFileOperations.DeleteDirectory(temporaryFolder);
-        if (Directory.Exists(dataDirectory) && Directory.EnumerateFileSystemEntries(dataDirectory).Any())
+        if (Directory.Exists(dataDirectory)
+            && Directory.EnumerateFileSystemEntries(dataDirectory).Any(entry => Path.GetFileName(entry) != DataDirectoryNames.LostAndFoundFolder))
             throw new EtcdFileException(dataDirectory, "is not empty; specify a directory that does not exist yet.");
         string snapFolder = Path.Combine(temporaryFolder, "snap");
         string walFolder = Path.Combine(temporaryFolder, "wal");

@@ -85,7 +85,9 @@ public static class ClusterRecovery
         ArgumentException.ThrowIfNullOrWhiteSpace(dataDirectory);
         return StorageExceptionTranslator.Run(() =>
         {
-            using IStorageDirectory root = OsDirectory.OpenExisting(dataDirectory) ?? throw NotMemberDirectoryError(dataDirectory);
+            using IStorageDirectory root = Directory.Exists(dataDirectory)
+                ? OsDirectory.OpenReadOnly(dataDirectory)
+                : throw NotMemberDirectoryError(dataDirectory);
             NodeIdentity? identity = IdentityFile.Read(root);
             if (identity?.ExternalLogLocation?.CustomStoreLogIdentity is not null)
                 return null;

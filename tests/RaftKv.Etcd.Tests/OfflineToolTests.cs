@@ -54,6 +54,46 @@ public sealed class OfflineToolTests : IDisposable
         Assert.Contains(report, (await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync("new"))).Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("snapshot", "--name=default")]
+    [InlineData("backup", "--mark-compacted=false")]
+    [InlineData("backup", "--embedded")]
+    public async Task A_restore_accepts_a_new_volume_with_lost_and_found(string file, string flag)
+    {
+        await (await WriteAsync()).DisposeAsync();
+        Directory.CreateDirectory(Named("volume/lost+found"));
+
+        await Tool.SucceedAsync("snapshot", "restore", Named(file), $"--data-dir={Named("volume")}", flag);
+
+        Assert.True(File.Exists(Named(flag == "--embedded" ? "volume/identity" : "volume/member/snap/db")));
+    }
+
+    [Theory]
+    [External]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_member_on_a_read_only_mount_is_checked_inspected_and_salvaged(bool isLogElsewhere)
+    {
+        KeyValueStoreOptions options = new() { DataDirectory = Named("disk/app"), LogDirectory = isLogElsewhere ? Named("disk/log") : null };
+        await using (KeyValueStore store = await KeyValueStore.OpenAsync(options))
+            await store.PutAsync("a", "1");
+        // A copy need not have the lock file.
+        if (isLogElsewhere)
+            File.Delete(Named("disk/app/LOCK"));
+        string unshare = Programs.Require("unshare");
+        string[] inside = ["--map-root-user", "--mount", "sh", "-c", "mount --bind -o ro \"$0\" \"$0\" && exec \"$@\"", Named("disk")];
+        Assert.SkipUnless((await Programs.RunAsync(new ProcessStartInfo(unshare), [.. inside, "true"])).ExitCode == 0, "Mounting is not allowed.");
+
+        foreach (string[] command in (string[][])[["check"], ["inspect"], ["salvage", $"--output={Named("copy")}"]])
+        {
+            string tool = Path.Combine(AppContext.BaseDirectory, "RaftKv.Cli.dll");
+            (int exitCode, string output) = await Programs.RunAsync(
+                new ProcessStartInfo(unshare), [.. inside, "dotnet", tool, .. command, $"--data-dir={Named("disk/app")}"]);
+            Assert.True(exitCode == 0, output);
+        }
+        Assert.Equal(1, (long)(await JsonAsync("inspect", $"--data-dir={Named("copy/store.db")}"))["keys"]!);
+    }
+
     [Fact]
     public async Task Snapshot_status_and_restore_reject_a_truncated_or_corrupt_backup()
     {

@@ -10,7 +10,8 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Cli.Offline;
 
 /// <summary>
-/// The files of a stopped member, or a store's backup. A member's directory is locked, so that the member cannot start in the meantime.
+/// The files of a stopped member, or a store's backup. A member's directory is only read. It is locked, so that the member cannot
+/// start in the meantime.
 /// </summary>
 internal sealed class OfflineMemberFiles : IDisposable
 {
@@ -94,7 +95,7 @@ internal sealed class OfflineMemberFiles : IDisposable
     /// <exception cref="RaftKvException">The log is missing, or belongs to another member.</exception>
     public IStorageDirectory? OpenLog(string? walDirectory) =>
         _root is not null && WalDirectoryLocator.FindForStoppedMember(_root.Path, walDirectory) is { } logPath
-            ? TrackForDisposal(OsDirectory.Open(logPath))
+            ? TrackForDisposal(OsDirectory.OpenReadOnly(logPath))
             : null;
 
     /// <summary>Returns the error that a start would report if the log that <see cref="OpenLog"/> returned is lost, or null.</summary>
@@ -102,7 +103,7 @@ internal sealed class OfflineMemberFiles : IDisposable
         LostLogGuard.IsLogLost(_root!, logFolder) ? LostLogGuard.DescribeLoss(_root!, logFolder) : null;
 
     /// <inheritdoc cref="StoppedMemberChecker.FindStateDefects"/>
-    public List<string> FindStateDefects(WalVerification log) => StoppedMemberChecker.FindStateDefects(_root!, log, OsDirectory.OpenExisting);
+    public List<string> FindStateDefects(WalVerification log) => StoppedMemberChecker.FindStateDefects(_root!, log);
 
     /// <summary>Returns the only key-value store.</summary>
     /// <exception cref="IOException">There is none, or there are several.</exception>
@@ -118,12 +119,12 @@ internal sealed class OfflineMemberFiles : IDisposable
 
     private void OpenMemberDirectory(string root)
     {
-        _root = TrackForDisposal(OsDirectory.Open(root));
+        _root = TrackForDisposal(OsDirectory.OpenReadOnly(root));
         _openResources.Add(_root.Lock());
         string groupsPath = System.IO.Path.Combine(root, "groups");
         string[] folders = [System.IO.Path.Combine(root, "store"), .. Directory.Exists(groupsPath) ? Directory.GetDirectories(groupsPath) : []];
         foreach (string folder in folders.Where(folder => File.Exists(System.IO.Path.Combine(folder, MvccStore.FileName))))
-            _stores.Add((System.IO.Path.GetRelativePath(root, folder), TrackForDisposal(OsDirectory.Open(folder))));
+            _stores.Add((System.IO.Path.GetRelativePath(root, folder), TrackForDisposal(OsDirectory.OpenReadOnly(folder))));
         // A server always has a key-value store, whereas an application may use a custom state machine.
         if (root != Path)
             RequireSingleStore();

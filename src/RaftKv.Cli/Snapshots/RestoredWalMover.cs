@@ -16,7 +16,7 @@ internal sealed class RestoredWalMover
         if (memberCount > 1)
             throw new SettingsException("--wal-dir is for one member, but several members would be restored; select the member with --name");
         if (Directory.Exists(walDirectory)
-            && Directory.EnumerateFileSystemEntries(walDirectory).Any(entry => Path.GetFileName(entry) != "lost+found"))
+            && Directory.EnumerateFileSystemEntries(walDirectory).Any(entry => Path.GetFileName(entry) != DataDirectoryNames.LostAndFoundFolder))
             throw new IOException($"{walDirectory} is not empty; empty it, or specify another --wal-dir.");
         return new RestoredWalMover(walDirectory);
     }

@@ -48,11 +48,15 @@ internal sealed class LogDirectory : IDisposable
     /// <summary>
     /// Opens an external log directory. It is created only if no log is recorded there, because it may be on a disk that is not mounted.
     /// </summary>
-    public static IStorageDirectory OpenExternal(IStorageDirectory dataDirectory, NodeIdentity? identity, string path) =>
-        identity?.ExternalLogLocation is null
-        ? OsDirectory.Open(path)
-        : OsDirectory.OpenExisting(path)
-            ?? throw DirectoryErrors.LogMissing(dataDirectory, identity.ExternalLogLocation, $"{Path.GetFullPath(path)} does not exist");
+    public static IStorageDirectory OpenExternal(IStorageDirectory dataDirectory, NodeIdentity? identity, string path)
+    {
+        if (identity?.ExternalLogLocation is not { } location)
+            return OsDirectory.Open(path);
+        IStorageDirectory? folder = dataDirectory is OsDirectory { IsReadOnly: true } && Directory.Exists(path)
+            ? OsDirectory.OpenReadOnly(path)
+            : OsDirectory.OpenExisting(path);
+        return folder ?? throw DirectoryErrors.LogMissing(dataDirectory, location, $"{Path.GetFullPath(path)} does not exist");
+    }
 
     /// <summary>Verifies a directory and takes ownership of it. Locks it, unless the data directory's lock covers it.</summary>
     /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
@@ -84,12 +88,12 @@ internal sealed class LogDirectory : IDisposable
         if (identity.ExternalLogLocation is not { CustomStoreLogIdentity: null } location)
             return null;
         using IStorageDirectory defaultFolder = dataDirectory.OpenDirectory(DefaultFolderName);
-        using IStorageDirectory? logFolder = OsDirectory.OpenExisting(location.Path);
+        using IStorageDirectory logFolder = OsDirectory.OpenReadOnly(location.Path);
         // An operator has moved the log back into the data directory.
-        if (LogOwnerFile.Read(defaultFolder) is not null && (logFolder is null || LogOwnerFile.Read(logFolder) is null))
+        if (LogOwnerFile.Read(defaultFolder) is not null && LogOwnerFile.Read(logFolder) is null)
             return null;
         // Refuse a copied or moved data directory, because operations on a copy must not touch the original's log.
-        if (logFolder is not null && LogOwnerFile.Read(logFolder) is { } owner && owner.Incarnation == identity.Incarnation
+        if (LogOwnerFile.Read(logFolder) is { } owner && owner.Incarnation == identity.Incarnation
             && owner.DataDirectory != dataDirectory.Path)
         {
             throw DirectoryErrors.WrongDirectory($"The log in {location.Path} was last used with {owner.DataDirectory}, "

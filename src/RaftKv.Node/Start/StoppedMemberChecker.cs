@@ -13,8 +13,7 @@ internal static class StoppedMemberChecker
     /// <summary>Returns a message for each group whose state is unreadable, missing, or does not fit its log.</summary>
     /// <param name="root">The data directory, locked.</param>
     /// <param name="log">The content of its log.</param>
-    /// <param name="openFolder">Opens a folder by its path, or returns null if it does not exist.</param>
-    public static List<string> FindStateDefects(IStorageDirectory root, WalVerification log, Func<string, IStorageDirectory?> openFolder)
+    public static List<string> FindStateDefects(IStorageDirectory root, WalVerification log)
     {
         NodeId self = IdentityFile.Read(root)?.NodeId ?? NodeId.None;
         List<string> defects = [];
@@ -27,7 +26,7 @@ internal static class StoppedMemberChecker
             long lastIndex = log.Groups.Single(group => group.Group == walGroupId).LastIndex;
             try
             {
-                if (ReadStatePosition(root, new GroupId(groupId), openFolder) is var (path, applied)
+                if (ReadStatePosition(root, new GroupId(groupId)) is var (path, applied)
                     && state.DescribeStateMismatch(self, applied, new LogIndex(lastIndex), path) is { } mismatch)
                     defects.Add(mismatch);
             }
@@ -43,19 +42,18 @@ internal static class StoppedMemberChecker
         PersistedGroupState.Decode(log.GroupStates.GetValueOrDefault(walGroupId).Span);
 
     // Returns null for a state machine whose files only the application can read.
-    private static (string Path, LogPosition Applied)? ReadStatePosition(
-        IStorageDirectory root, GroupId group, Func<string, IStorageDirectory?> openFolder)
+    private static (string Path, LogPosition Applied)? ReadStatePosition(IStorageDirectory root, GroupId group)
     {
         string folderPath = StateFileLocator.FolderPath(root, group);
-        using IStorageDirectory? folder = openFolder(folderPath);
-        if (folder?.Exists(MvccStore.FileName) == true)
+        using IStorageDirectory folder = OsDirectory.OpenReadOnly(folderPath);
+        if (folder.Exists(MvccStore.FileName))
         {
             StorePosition applied = StoreInspector.Inspect(folder).Applied;
             return (Path.Combine(folderPath, MvccStore.FileName), new LogPosition(new Term(applied.Term), new LogIndex(applied.Index)));
         }
         if (!StateFileLocator.IsStateInFolder(root, group))
             return null;
-        if (folder?.Exists(CheckpointFileStore.FileName) != true)
+        if (!folder.Exists(CheckpointFileStore.FileName))
             return (folderPath, LogPosition.Zero);
         using IStorageFile file = folder.Open(CheckpointFileStore.FileName);
         using CheckpointReader checkpoint = new(file);

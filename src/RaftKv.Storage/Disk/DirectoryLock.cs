@@ -23,15 +23,19 @@ internal sealed class DirectoryLock : IDisposable
     private static readonly HashSet<string> LockedDirectories = new(StringComparer.Ordinal);
 
     private readonly string _directory;
-    private readonly SafeFileHandle _handle;
 
-    private DirectoryLock(string directory, SafeFileHandle handle) => (_directory, _handle) = (directory, handle);
+    // Null for a reader of a directory that has no lock file, and in which none can be created.
+    private readonly SafeFileHandle? _handle;
+    private bool _isReleased;
+
+    private DirectoryLock(string directory, SafeFileHandle? handle) => (_directory, _handle) = (directory, handle);
 
     /// <summary>Takes the lock of a directory.</summary>
     /// <param name="directory">Its full path.</param>
+    /// <param name="isReader">Whether the caller only reads. It then needs no write access, and excludes only processes that write.</param>
     /// <exception cref="StorageLockedException">This process or another running process holds the lock.</exception>
     /// <exception cref="StorageIoException">The file cannot be opened or locked.</exception>
-    public static DirectoryLock Acquire(string directory)
+    public static DirectoryLock Acquire(string directory, bool isReader = false)
     {
         lock (LockedDirectories)
         {
@@ -42,7 +46,12 @@ internal sealed class DirectoryLock : IDisposable
         try
         {
             string path = Path.Combine(directory, FileName);
-            return new DirectoryLock(directory, OperatingSystem.IsWindows() ? OpenUnshared(directory, path) : OpenAndLock(directory, path));
+            // A reader creates a missing file if it can, so that no member starts meanwhile.
+            bool exists = isReader && (File.Exists(path) || (!OperatingSystem.IsWindows() && LibC.CreateEmptyOwnerOnlyFile(path) == 0));
+            if (isReader && !exists)
+                return new DirectoryLock(directory, handle: null);
+            return new DirectoryLock(
+                directory, OperatingSystem.IsWindows() ? OpenUnshared(directory, path, isReader) : OpenAndLock(directory, path, isReader));
         }
         catch
         {
@@ -53,11 +62,11 @@ internal sealed class DirectoryLock : IDisposable
 
     public void Dispose()
     {
-        if (_handle.IsClosed)
+        if (Interlocked.Exchange(ref _isReleased, true))
             return;
-        if (!OperatingSystem.IsWindows())
+        if (_handle is not null && !OperatingSystem.IsWindows())
             LibC.Unlock(_handle);
-        _handle.Dispose();
+        _handle?.Dispose();
         Unregister(_directory);
     }
 
@@ -70,23 +79,26 @@ internal sealed class DirectoryLock : IDisposable
             $"{directory} cannot be locked: {LibC.DescribeError(errno)}. The directory was not opened, "
             + "because without a lock two processes could corrupt it; put it on a file system that can lock files.");
 
-    private static SafeFileHandle OpenAndLock(string directory, string path)
+    private static SafeFileHandle OpenAndLock(string directory, string path, bool isReader)
     {
-        SafeFileHandle file = LibC.OpenOrCreate(path, out int errno)
+        SafeFileHandle file = (isReader ? LibC.OpenForReading(path, out int errno) : LibC.OpenOrCreate(path, out errno))
             ?? throw new StorageIoException($"Opening {path} failed: {LibC.DescribeError(errno)}.");
-        errno = LibC.LockExclusively(file);
+        errno = isReader ? LibC.LockShared(file) : LibC.LockExclusively(file);
         if (errno == 0)
             return file;
         file.Dispose();
         throw CreateLockError(directory, errno);
     }
 
-    private static SafeFileHandle OpenUnshared(string directory, string path)
+    private static SafeFileHandle OpenUnshared(string directory, string path, bool isReader)
     {
         try
         {
             return RetryingFileOperations.Open(
-                () => File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None), VirusScannerWaitMax);
+                () => isReader
+                    ? File.OpenHandle(path, FileMode.Open, FileAccess.Read, FileShare.Read)
+                    : File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None),
+                VirusScannerWaitMax);
         }
         catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {

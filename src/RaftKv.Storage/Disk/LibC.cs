@@ -18,9 +18,11 @@ internal static partial class LibC
     private const int ErrnoNoSuchFile = 2;
     private const int ErrnoInterrupted = 4;
     private const int ErrnoNoSuchAddress = 6;
+    private const int OpenReadOnly = 0;
     private const int OpenReadWrite = 2;
     private const uint OwnerOnlyFileMode = 0b110_000_000;
     private const int RlimitFileSize = 1;
+    private const int FlockShared = 1;
     private const int FlockExclusive = 2;
     private const int FlockNonBlocking = 4;
     private const int FlockUnlock = 8;
@@ -68,11 +70,16 @@ internal static partial class LibC
     }
 
     /// <summary>Locks a file exclusively, without waiting. Returns zero or the error number.</summary>
-    public static int LockExclusively(SafeFileHandle file)
+    public static int LockExclusively(SafeFileHandle file) => Lock(file, FlockExclusive);
+
+    /// <summary>As <see cref="LockExclusively"/>, but other shared locks are allowed. On NFS, only this kind works without write access.</summary>
+    public static int LockShared(SafeFileHandle file) => Lock(file, FlockShared);
+
+    private static int Lock(SafeFileHandle file, int kind)
     {
         int errno;
         do
-            errno = FLock(file, FlockExclusive | FlockNonBlocking) == 0 ? 0 : Marshal.GetLastPInvokeError();
+            errno = FLock(file, kind | FlockNonBlocking) == 0 ? 0 : Marshal.GetLastPInvokeError();
         while (errno == ErrnoInterrupted);
         return errno;
     }
@@ -136,6 +143,9 @@ internal static partial class LibC
         new SafeFileHandle(descriptor, ownsHandle: true).Dispose();
         return 0;
     }
+
+    /// <summary>Opens an existing file for reading. Returns null and the error number on failure.</summary>
+    public static SafeFileHandle? OpenForReading(string path, out int errno) => Open(path, OpenReadOnly, out errno);
 
     private static SafeFileHandle? Open(string path, int access, out int errno)
     {

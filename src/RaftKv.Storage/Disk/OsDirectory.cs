@@ -34,6 +34,13 @@ public sealed class OsDirectory : IStorageDirectory
     /// <inheritdoc cref="Open(string)"/>
     public static IStorageDirectory? OpenExisting(string path) => Open(path, createIfMissing: false);
 
+    /// <summary>Whether the directory was opened by <see cref="OpenReadOnly"/>.</summary>
+    internal bool IsReadOnly { get; private init; }
+
+    /// <summary>Opens a directory only for reading, which works on a read-only file system too. A missing directory appears empty.</summary>
+    internal static IStorageDirectory OpenReadOnly(string path) =>
+        new OsDirectory(System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path)), handle: null) { IsReadOnly = true };
+
     private static OsDirectory? Open(string path, bool createIfMissing)
     {
         ArgumentException.ThrowIfNullOrEmpty(path);
@@ -78,6 +85,10 @@ public sealed class OsDirectory : IStorageDirectory
             names.Sort(StringComparer.Ordinal);
             return names;
         }
+        catch (DirectoryNotFoundException) when (IsReadOnly)
+        {
+            return [];
+        }
         catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
             throw OsErrorTranslator.Translate($"Listing {Path} failed", error);
@@ -118,7 +129,7 @@ public sealed class OsDirectory : IStorageDirectory
 
     private void Rename(string from, string to, bool overwrite)
     {
-        ThrowIfFailed();
+        ThrowIfNotWritable();
         try
         {
             (string source, string target) = (ResolvePath(from), ResolvePath(to));
@@ -137,7 +148,7 @@ public sealed class OsDirectory : IStorageDirectory
     /// <inheritdoc/>
     public void Delete(string name)
     {
-        ThrowIfFailed();
+        ThrowIfNotWritable();
         try
         {
             RetryingFileOperations.Delete(ResolvePath(name));
@@ -149,12 +160,12 @@ public sealed class OsDirectory : IStorageDirectory
     }
 
     /// <inheritdoc/>
-    public IStorageDirectory OpenDirectory(string name) => Open(ResolvePath(name));
+    public IStorageDirectory OpenDirectory(string name) => IsReadOnly ? OpenReadOnly(ResolvePath(name)) : Open(ResolvePath(name));
 
     /// <inheritdoc/>
     public void Flush()
     {
-        ThrowIfFailed();
+        ThrowIfNotWritable();
         int error = _handle is null ? 0 : DiskFlusher.FlushDirectory(_handle);
         if (error == 0)
             return;
@@ -163,7 +174,7 @@ public sealed class OsDirectory : IStorageDirectory
     }
 
     /// <inheritdoc/>
-    public IDisposable Lock() => DirectoryLock.Acquire(Path);
+    public IDisposable Lock() => DirectoryLock.Acquire(Path, IsReadOnly);
 
     /// <inheritdoc/>
     public void Dispose() => _handle?.Dispose();
@@ -209,7 +220,8 @@ public sealed class OsDirectory : IStorageDirectory
 
     private OsFile OpenFile(string name, FileMode mode, string operation)
     {
-        ThrowIfFailed();
+        if (!IsReadOnly || mode != FileMode.Open)
+            ThrowIfNotWritable();
         string path = ResolvePath(name);
         try
         {
@@ -223,7 +235,8 @@ public sealed class OsDirectory : IStorageDirectory
                     throw new IOException(LibC.DescribeError(errorNumber), errorNumber);
                 mode = FileMode.Open;
             }
-            return new OsFile(path, RetryingFileOperations.Open(() => File.OpenHandle(path, mode, FileAccess.ReadWrite, share)), lengthMax);
+            FileAccess access = IsReadOnly ? FileAccess.Read : FileAccess.ReadWrite;
+            return new OsFile(path, RetryingFileOperations.Open(() => File.OpenHandle(path, mode, access, share)), lengthMax);
         }
         catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
@@ -239,8 +252,10 @@ public sealed class OsDirectory : IStorageDirectory
         return System.IO.Path.Combine(Path, name);
     }
 
-    private void ThrowIfFailed()
+    private void ThrowIfNotWritable()
     {
+        if (IsReadOnly)
+            throw new StorageIoException($"The directory {Path} was opened only for reading.");
         if (_hasFailed)
             throw new StorageFailedException($"An earlier flush of the directory {Path} failed, so it can no longer be used.");
     }
