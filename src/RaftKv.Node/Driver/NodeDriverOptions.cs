@@ -153,4 +153,7 @@ public sealed class NodeDriverOptions
 
     /// <summary>Appends the known outages to the error of a request that found no leader.</summary>
     internal string AppendOutageDescription(string message) => Outages?.Invoke() is { Length: > 0 } outages ? $"{message} {outages}" : message;
+
+    /// <summary>Whether the member's settings give it no way to connect to other members.</summary>
+    internal bool IsStandalone { get; init; }
 }

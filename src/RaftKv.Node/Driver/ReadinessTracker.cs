@@ -61,11 +61,23 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents c
         // With peer discovery, the reason includes the peers that the replica waits for.
         if (context.Options.Voters > 0 && (_catchUpTracker.HasLostLeader || context.State.Leader == NodeId.None))
             _noLeaderReason = context.Options.AppendOutageDescription(NoLeaderMessage);
-        ElectionStallReason = membership.DuplicateBootstrapGuard.BootstrapBlockedReason
+        ElectionStallReason = DescribeMissingNetworkSettings(membership.Configuration)
+            ?? membership.DuplicateBootstrapGuard.BootstrapBlockedReason
             ?? (_catchUpTracker.IsLeaderElectionOverdue ? membership.WipedVoters.DescribeQuorumLoss(membership.Configuration) : null);
         if (ElectionStallReason is not null && ElectionStallReason != _loggedStallReason
             && _catchUpTracker.LeaderlessTicks >= StallLogDelayElectionTimeouts * context.Options.ElectionTicks)
             context.Observer.Stalled(_loggedStallReason = ElectionStallReason);
+    }
+
+    private string? DescribeMissingNetworkSettings(Configuration configuration)
+    {
+        NodeId self = context.Options.Self;
+        NodeId[] otherVoters = context.Options.IsStandalone ? [.. configuration.Voters.ToArray().Where(voter => voter != self)] : [];
+        return otherVoters.Length == 0
+            ? null
+            : $"The data directory belongs to a cluster that needs the votes of {MemberListFormatter.Format(otherVoters)}, but neither Peers nor "
+                + "Listen is set, so this member cannot reach them. Restore the previous settings. To run alone with this data instead, stop all "
+                + "members, run raftkv force-new-cluster on this directory, and set ClusterId to the new name.";
     }
 
     // Whether the committed configuration gives this member its intended role. Called only after catching up, so that the configuration is not older

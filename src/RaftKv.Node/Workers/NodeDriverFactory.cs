@@ -61,6 +61,7 @@ internal sealed class NodeDriverFactory(
             IsRemoved = options.AutomaticVoterCount == 0 && entryStore.Repair.IsRemoved(options.NodeId, machineRunner.InitialPosition),
             Voters = options.AutomaticVoterCount,
             CampaignsAtStartup = options.AutomaticVoterCount > 0 && options.ElectionDelayTicks == 0,
+            IsStandalone = host.Transport is Transport.StandaloneTransport,
             Zone = options.Zone,
             PodOrdinal = options.UsesDiscovery ? PodOrdinalParser.Parse(Environment.MachineName) : options.PodOrdinal,
             MembersChanged = configuration => host.OnConfigurationChanged(id, configuration),
