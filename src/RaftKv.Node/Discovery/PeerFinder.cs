@@ -312,6 +312,9 @@ internal sealed class PeerFinder
 
         if (hasNoCluster)
             HandleReportAsEmptyNode(report, contact.IsFoundByOwnDiscovery, status);
+        // A node that has lost its log never bootstraps. But it must learn which cluster to join, because that cluster may have removed it.
+        else if (status.Configuration.Voters.IsEmpty && ClusterIdentityOf(status) == 0 && report.HasCluster && contact.IsFoundByOwnDiscovery)
+            _firstClusterReport = report;
         if (IsOtherCluster(report, status) || report.Node == _options.Self)
         {
             if (contact.IsFoundByOwnDiscovery)

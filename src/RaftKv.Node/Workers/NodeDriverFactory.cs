@@ -1,6 +1,7 @@
 using RaftKv.Node.Driver;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
+using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Workers;
 
@@ -65,7 +66,7 @@ internal sealed class NodeDriverFactory(
             Zone = options.Zone,
             PodOrdinal = options.UsesDiscovery ? PodOrdinalParser.Parse(Environment.MachineName) : options.PodOrdinal,
             MembersChanged = configuration => host.OnConfigurationChanged(id, configuration),
-            MembersCommitted = configuration => host.IdentityTracker.OnConfigurationCommitted(id, configuration, incarnation),
+            MembersCommitted = configuration => ReportCommittedConfiguration(configuration, incarnation),
             Outages = () => publisher.ExplainNoLeader(host.DescribeUnreachablePeers()),
             TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
             IsAwaitingHasDataReport = host.IdentityTracker.IsHandshakePending,
@@ -87,6 +88,16 @@ internal sealed class NodeDriverFactory(
         WasMemberAtDriverCreation = driverOptions.AdmittedAt is not null || !isIntact;
         INodeObserver observer = options.TestHooks?.Intercept(publisher, core, driverOptions) ?? publisher;
         return new NodeDriver(driverOptions, core, logSink, machineRunner.ApplySink, host.Transport, observer);
+    }
+
+    private void ReportCommittedConfiguration(Configuration configuration, long incarnation)
+    {
+        // A member that has replaced its log may know only the members in its settings, or a snapshot from before the cluster had an identity. If it
+        // stated those with its new incarnation, the others would reject it as having an unknown history, and could never readmit it.
+        long recordedIncarnation = configuration.IncarnationOf(options.NodeId);
+        bool hasReplacedLog = recordedIncarnation == 0 ? incarnation != host.Incarnation : incarnation != recordedIncarnation;
+        if (configuration.Identity != 0 || !hasReplacedLog)
+            host.IdentityTracker.OnConfigurationCommitted(id, configuration, incarnation);
     }
 
     // At least two election timeouts, because a shorter outage may be only a process pause.

@@ -29,11 +29,15 @@ public sealed class PeersSettingTests : IAsyncDisposable
         Assert.Contains("Restore the previous settings", _nodes[0].Status.NotReadyReason, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task A_replica_that_lost_its_log_is_repaired()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_replica_that_lost_its_log_is_repaired(bool wasRemoved)
     {
         await GrowAsync();
         await _nodes[2].DisposeAsync();
+        if (wasRemoved)
+            await _nodes[0].Members.RemoveAsync(_nodes[2].NodeId, Token);
         Directory.Delete(Path.Combine(_directory.Path, "2", "wal"), recursive: true);
 
         await StartAsync(2, hasPeers: true);
