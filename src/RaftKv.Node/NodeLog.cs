@@ -84,7 +84,7 @@ internal static partial class NodeLog
 
     [LoggerMessage(15, LogLevel.Warning,
         "Node {Node} has an empty data directory, but a member of an existing cluster has dialed it; it waits for that cluster's leader instead of "
-        + "bootstrapping a new cluster")]
+        + "bootstrapping a new cluster. For a new cluster, stop the old one's members, and empty the directory again")]
     public static partial void RejoinsExistingCluster(ILogger logger, NodeId node);
 
     [LoggerMessage(40, LogLevel.Warning, "Node {Node} found damage in its log: {File}, offset {Offset}: {What}")]

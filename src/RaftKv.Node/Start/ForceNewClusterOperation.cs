@@ -78,6 +78,7 @@ internal static class ForceNewClusterOperation
                 inspection.Store.NewClusterWriter.StageSingleMemberConfiguration(self, inspection.RestoredState, batch);
         }
         log.Append(batch);
+        SecondClusterMarker.Delete(root);
         IdentityFile.CommitPending(root);
     }
 

@@ -13,15 +13,18 @@ internal static class SecondClusterMarker
 
     public static void Create(IStorageDirectory root) => _ = MarkerFile.TryCreate(root, FileName);
 
-    /// <exception cref="RaftKvException">The directory is marked.</exception>
-    public static void ThrowIfMarked(IStorageDirectory root, NodeId self)
+    public static bool Exists(IStorageDirectory root) => root.Exists(FileName);
+
+    public static void Delete(IStorageDirectory root)
     {
-        if (root.Exists(FileName))
-            throw CreateError(root, self);
+        if (!Exists(root))
+            return;
+        root.Delete(FileName);
+        root.Flush();
     }
 
     public static RaftKvException CreateError(IStorageDirectory root, NodeId self) => DirectoryErrors.WrongDirectory(
         $"Member {self} does not serve the cluster in {root.Path}, in which it is alone, because another cluster with the same name has a leader and "
         + "lists it as a member. Copy the directory if you need its writes. Then empty it, and start the member again while that cluster runs. To "
-        + $"keep this cluster instead, stop the other one, and delete {Path.Combine(root.Path, FileName)}.");
+        + "keep this cluster instead, give it another name with raftkv force-new-cluster.");
 }

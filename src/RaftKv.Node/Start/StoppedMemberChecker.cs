@@ -10,13 +10,13 @@ namespace RaftKv.Node.Start;
 /// <summary>Compares a stopped member's state machines with its log by the rules of a start, without changing anything.</summary>
 internal static class StoppedMemberChecker
 {
-    /// <summary>Returns a message for each group whose state is unreadable, missing, or does not fit its log.</summary>
+    /// <summary>Returns a message for each group whose state is unreadable or missing, does not fit its log, or is a second cluster's.</summary>
     /// <param name="root">The data directory, locked.</param>
     /// <param name="log">The content of its log.</param>
     public static List<string> FindStateDefects(IStorageDirectory root, WalVerification log)
     {
         NodeId self = IdentityFile.Read(root)?.NodeId ?? NodeId.None;
-        List<string> defects = [];
+        List<string> defects = SecondClusterMarker.Exists(root) ? [SecondClusterMarker.CreateError(root, self).Message] : [];
         foreach (long groupId in log.Groups.Select(group => group.Group).Where(id => id < WalGroupIdMapper.FirstReservedId))
         {
             long walGroupId = DecodeState(log, groupId) is { MovedToWalGroupId: not 0 and var movedTo } ? movedTo : groupId;

@@ -20,7 +20,8 @@ internal static class SoleMemberBootstrapGuard
     public static RaftNodeOptions DecideHowToStart(HostRuntime host)
     {
         RaftNodeOptions options = host.Options;
-        SecondClusterMarker.ThrowIfMarked(host.RootDirectory, options.NodeId);
+        if (SecondClusterMarker.Exists(host.RootDirectory))
+            throw SecondClusterMarker.CreateError(host.RootDirectory, options.NodeId);
         bool wouldBootstrapAlone = options is { WaitsToJoin: false, Members.Count: <= 1 } && host.Log.State(group: 0).IsEmpty;
         bool mayHaveKnownAddress = host.Transport is TcpTransport && options.Listen is not { Port: 0 };
         if (!wouldBootstrapAlone || !mayHaveKnownAddress)

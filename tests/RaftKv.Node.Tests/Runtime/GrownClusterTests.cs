@@ -48,6 +48,11 @@ public sealed class GrownClusterTests
         await cluster[2].ProposeAsync(new byte[] { 8 }, Token);
         await cluster.StopAsync(1);
         Assert.Equal(RaftKvError.WrongDirectory, (await Assert.ThrowsAsync<RaftKvException>(() => cluster.StartAsync(1))).Error);
+
+        ClusterRecovery.ForceNewCluster(cluster.DirectoryOf(1), cluster.ClusterIds[1] = "apart");
+        await cluster.StartAsync(1);
+        await cluster[1].ReadBarrierAsync(Token);
+        Assert.Equal([[9]], cluster.Machine(1).Commands);
     }
 
     private static async Task<bool> StopsInsteadOfRejoiningAsync(TestCluster cluster)
