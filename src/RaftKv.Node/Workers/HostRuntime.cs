@@ -65,7 +65,10 @@ internal sealed class HostRuntime : IHostMetricsSource
         Peers = new PeerRegistry(options.NodeId, options.Members);
         long createdAt = IdentityFile.LastWriteUnixSeconds(directory.Root);
         _conflictReporter = new ClusterConflictReporter(options.NodeId, options.ClusterId, logger, _clock, () => GetDataAgeAndRevision(createdAt));
-        IdentityTracker = new ClusterIdentityTracker(options.NodeId, options.ClusterId, Scheduler.NextRandom() | 1, _conflictReporter);
+        IdentityTracker = new ClusterIdentityTracker(options.NodeId, options.ClusterId, Scheduler.NextRandom() | 1, _conflictReporter)
+        {
+            IsLeader = () => FindGroup(default)?.Status is { StopReason: null, Raft.Role: Role.Leader },
+        };
         Discovery = options.UsesDiscovery ? new DiscoveryWorker(options, directory.Root, listener, Services, _conflictReporter) : null;
         Transport = OpenTransport(options, listener, additionalListeners);
         StateMachineReadThreads = CreateExecutor(ExecutorKind.Read);
@@ -181,6 +184,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         {
             DataDirectory directory = DataDirectory.Open(options);
             openedResources.Push(directory);
+            directory.CheckForLostFiles(CountPeers(options, IdentityFile.Read(directory.Root)));
             Socket? listener = PeerListenSocketFactory.Open(options);
             if (listener is not null)
                 openedResources.Push(listener);
@@ -189,13 +193,11 @@ internal sealed class HostRuntime : IHostMetricsSource
             NodeIdentity identity = directory.GetOrCreateIdentity(options);
             options = options.WithNodeId(identity.NodeId);
             WalOptions logOptions = new() { KeepWhatFollowsDamage = true, SegmentBytes = options.LogSegmentBytes, SpareSegmentsMax = 1 };
-            // A member that joined has no configured members, but it does have peers. The exception is a standalone store that now uses discovery: it
-            // keeps ID 1, and may have the only copy of the log.
-            bool hasJoinedCluster = options.UsesDiscovery ? identity.NodeId.Value != 1 && options.Voters > 1 : options.WaitsToJoin;
             directory.RelocateLog(identity, logOptions);
             long openId = Scheduler.FromTimeProvider(options.TimeProvider).NextRandom();
-            OpenedLog openedLog = directory.OpenLog(logOptions, hasJoinedCluster ? 2 : options.Members.Count - 1, openId);
+            OpenedLog openedLog = directory.OpenLog(logOptions, CountPeers(options, identity), openId);
             openedResources.Push(openedLog.Log);
+            LostLogGuard.RecordLogCreated(directory.Root);
             HostRuntime runtime = new(
                 options, directory, identity.DeriveRaftIncarnation(openedLog.Log.Identity), openedLog.Log, listener, additionalListeners);
             if (openedLog.Unreadable is { } corruptionError)
@@ -229,8 +231,11 @@ internal sealed class HostRuntime : IHostMetricsSource
     public void EnableSharedLogCompaction() =>
         LogCompactor = new SharedLogCompactor(Log, LogWriteWorker, Options.LogSegmentBytes, Services, FindGroup);
 
+    /// <summary>Starts the transport, the loop and the clock. Idempotent.</summary>
     public void Start()
     {
+        if (_tickTimer is not null)
+            return;
         (Transport as TcpTransport)?.Start();
         if (Discovery is null)
             Peers.AttachTransport(Transport);
@@ -298,6 +303,14 @@ internal sealed class HostRuntime : IHostMetricsSource
 
     /// <summary>Releases the directory's lock.</summary>
     public void UnlockDirectory() => _directory.Dispose();
+
+    // A member that joined has no configured members, but it does have peers. The exception is a standalone store that now uses discovery: it keeps
+    // ID 1, and may have the only copy of the log.
+    private static int CountPeers(RaftNodeOptions options, NodeIdentity? identity)
+    {
+        bool hasJoinedCluster = options.UsesDiscovery ? identity?.NodeId.Value != 1 && options.Voters > 1 : options.WaitsToJoin;
+        return hasJoinedCluster ? 2 : options.Members.Count - 1;
+    }
 
     // Describes the first group, which is usually the only one.
     private MemberDataAgeAndRevision? GetDataAgeAndRevision(long createdAtUnixSeconds) =>
