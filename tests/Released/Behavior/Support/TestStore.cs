@@ -1,0 +1,64 @@
+using System.Net;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using RaftKv.Client;
+using RaftKv.Etcd;
+using RaftKv.Hosting;
+using RaftKv.Node.Tests.Support;
+
+namespace RaftKv.Released.Behavior;
+
+/// <summary>A new store in memory. Its leases expire only when the scenario advances <see cref="Clock"/>.</summary>
+internal sealed class TestStore(IHost host, ManualTime clock, RaftKvClient? client) : IAsyncDisposable
+{
+    public static readonly DateTimeOffset Epoch = new(2030, 1, 1, 12, 0, 0, TimeSpan.Zero);
+
+    public ManualTime Clock => clock;
+
+    public KeyValueStore Member { get; } = host.Services.GetRequiredService<KeyValueStore>();
+
+    /// <summary>The member or a client of it, depending on the access of the scenario's run.</summary>
+    public IKeyValueStore Store => client ?? (IKeyValueStore)Member;
+
+    public static async Task<TestStore> OpenAsync(Observer observer, Action<RaftKvOptions>? configure = null)
+    {
+        ManualTime clock = new() { Epoch = Epoch };
+        if (observer.Access == Access.Embedded)
+        {
+            HostApplicationBuilder embedded = Host.CreateEmptyApplicationBuilder(null);
+            embedded.AddRaftKv(Configure);
+            IHost host = embedded.Build();
+            await host.StartAsync();
+            return new TestStore(host, clock, client: null);
+        }
+
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.AddRaftKv(Configure);
+        builder.Services.AddRouting().AddEtcdApi(api => api.ServesJson = false);
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.ListenEtcd(new IPEndPoint(IPAddress.Loopback, 0)));
+        WebApplication server = builder.Build();
+        server.MapEtcdApi();
+        await server.StartAsync();
+        await server.WaitUntilEtcdApiServesAsync();
+        return new TestStore(server, clock, Connect(server.Urls.First()));
+
+        void Configure(RaftKvOptions options)
+        {
+            (options.InMemory, options.LeaseTimeProvider, options.RequestTimeout, options.LogSegmentBytes) = (true, clock, Wait.Limit, 1 << 20);
+            configure?.Invoke(options);
+        }
+    }
+
+    public static RaftKvClient Connect(string url) =>
+        new(new RaftKvClientOptions { EndPoints = url, RequestTimeout = Wait.Limit, ConnectTimeout = Wait.Limit, KeepAliveInterval = Wait.Limit });
+
+    public async ValueTask DisposeAsync()
+    {
+        if (client is not null)
+            await client.DisposeAsync();
+        await host.StopAsync();
+        await ((IAsyncDisposable)host).DisposeAsync();
+    }
+}
