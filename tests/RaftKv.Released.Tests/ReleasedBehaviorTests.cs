@@ -44,7 +44,7 @@ public sealed class ReleasedBehaviorTests
         Task<string> errors = process.StandardError.ReadToEndAsync();
         try
         {
-            // The program needs up to four minutes to report scenarios that hang.
+            // The program needs four minutes to report a scenario that hangs with tracing off and on.
             await process.WaitForExitAsync().WaitAsync(2 * Until.WaitLimit);
         }
         finally

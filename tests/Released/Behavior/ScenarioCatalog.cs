@@ -1,6 +1,6 @@
 namespace RaftKv.Released.Behavior;
 
-/// <summary>The scenarios, in the order of the output.</summary>
+/// <summary>The scenarios, in the order in which they start. Those that wait for seconds come first.</summary>
 internal static class ScenarioCatalog
 {
     private static readonly Access[] Both = [Access.Embedded, Access.Client];
@@ -8,6 +8,8 @@ internal static class ScenarioCatalog
 
     public static IReadOnlyList<Scenario> All { get; } =
     [
+        new("prepared-delay", [Access.Etcd], QueueScenarios.PreparedDelayAsync),
+        new("blocked-updates", Embedded, UpdateScenarios.BlockedFunctionsAsync),
         new("keys", Both, KeyScenarios.KeysAsync),
         new("ranges", Both, KeyScenarios.RangesAsync),
         new("history", Both, WatchScenarios.HistoryAsync),
@@ -15,7 +17,6 @@ internal static class ScenarioCatalog
         new("transactions", Both, TransactionScenarios.PlainAsync),
         new("optimistic", Both, TransactionScenarios.OptimisticAsync),
         new("updates", Both, UpdateScenarios.UpdatesAsync),
-        new("blocked-updates", Embedded, UpdateScenarios.BlockedFunctionsAsync),
         new("counters", Both, UpdateScenarios.CountersAsync),
         new("leases", Both, LeaseScenarios.LeasesAsync),
         new("expiry", Both, LeaseScenarios.ExpiryAsync),
@@ -26,7 +27,6 @@ internal static class ScenarioCatalog
         new("dead-letters", Both, QueueScenarios.DeadLettersAsync),
         new("outbox", Both, QueueScenarios.OutboxAsync),
         new("delays", Embedded, QueueScenarios.DelaysAsync),
-        new("prepared-delay", [Access.Etcd], QueueScenarios.PreparedDelayAsync),
         new("queue-operations", Both, QueueOperationScenarios.OperationsAsync) { Since = new(0, 4) },
         new("handler-timeout", Both, QueueOperationScenarios.HandlerTimeoutAsync) { Since = new(0, 4) },
         new("handlers", Both, HandlerScenarios.OutcomesAsync),
@@ -34,6 +34,8 @@ internal static class ScenarioCatalog
         new("retry-order", Both, HandlerScenarios.RetryOrderAsync),
         new("full-store", Both, OutageScenarios.FullStoreAsync),
         new("outage", Embedded, OutageScenarios.LostQuorumAsync),
+        new("released-item", Embedded, OutageScenarios.ReleasedItemAsync),
+        new("crashed-consumer", Embedded, OutageScenarios.CrashedConsumerAsync),
         new("jobs", Both, JobScenarios.RunsAsync),
         new("integrations", Both, IntegrationScenarios.CacheAndLocksAsync),
         new("objects", Embedded, ObjectScenarios.CommandsAsync),

@@ -5,6 +5,9 @@ namespace RaftKv.Released.Behavior;
 /// <summary>Runs all scenarios without tracing and then with it, and prints their observations in a fixed order.</summary>
 internal static class ScenarioRunner
 {
+    // Each run has a store with several threads, and the tests that run beside this program need the processors too.
+    private const int ConcurrentRunsMax = 8;
+
     private static readonly ActivitySource Source = new("RaftKv.Behavior");
 
     /// <param name="etcdUrl">The client URL of an etcd.</param>
@@ -26,20 +29,22 @@ internal static class ScenarioRunner
 
     private static async Task<bool> RunAllAsync(string tracing, string etcdUrl, string filter)
     {
-        List<(Observer Observer, Task<bool> HasFinished)> runs = [];
-        foreach (Scenario scenario in ScenarioCatalog.All)
+        (Scenario Scenario, Observer Observer)[] runs =
+        [
+            .. from scenario in ScenarioCatalog.All
+               from access in scenario.Accesses
+               let name = $"{scenario.Name}/{access.ToString().ToLowerInvariant()}/{tracing}"
+               where name.Contains(filter, StringComparison.Ordinal)
+               select (scenario, new Observer(name, access, etcdUrl)),
+        ];
+        int unfinished = 0;
+        await Parallel.ForEachAsync(runs, new ParallelOptions { MaxDegreeOfParallelism = ConcurrentRunsMax }, async (run, _) =>
         {
-            foreach (Access access in scenario.Accesses)
-            {
-                Observer observer = new($"{scenario.Name}/{access.ToString().ToLowerInvariant()}/{tracing}", access, etcdUrl);
-                if (observer.Name.Contains(filter, StringComparison.Ordinal))
-                    runs.Add((observer, RunOneAsync(scenario, observer)));
-            }
-        }
-
-        bool[] haveFinished = await Task.WhenAll(runs.Select(run => run.HasFinished));
+            if (!await RunOneAsync(run.Scenario, run.Observer))
+                Interlocked.Increment(ref unfinished);
+        });
         Console.Out.Write(string.Concat(runs.SelectMany(run => run.Observer.Lines).Select(line => line + "\n")));
-        return !haveFinished.Contains(false);
+        return unfinished == 0;
     }
 
     private static async Task<bool> RunOneAsync(Scenario scenario, Observer observer)

@@ -38,7 +38,7 @@ internal static class IntegrationScenarios
             List<string?> values = [];
             foreach (string key in (string[])["forever", "removed", "absolute", "sliding"])
                 values.Add(await cache.GetStringAsync(key));
-            see.Note($"cache after {test.Clock.Now}", values);
+            see.Note($"cache after {test.Clock.GetUtcNow() - TestStore.Epoch}", values);
         }
     }
 

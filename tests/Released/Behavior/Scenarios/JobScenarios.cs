@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Time.Testing;
 using RaftKv.Hosting;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Released.Behavior;
 
@@ -21,7 +21,7 @@ internal static class JobScenarios
     // The job's first attempt throws, and its second has a false condition. The scenario ends with the run for the day lastDue of the month.
     private static async Task RunAsync(Observer see, IKeyValueStore store, string name, TimeSpan jump, Action<RaftKvBuilder> addJob, int lastDue)
     {
-        ManualTime clock = new() { Epoch = TestStore.Epoch };
+        FakeTimeProvider clock = new(TestStore.Epoch);
         ConcurrentQueue<JobRun> runs = new();
         Job job = new(run =>
         {

@@ -3,7 +3,7 @@ using RaftKv.Housekeeping;
 
 namespace RaftKv.Released.Behavior;
 
-/// <summary>Healthy items meet trouble of the cluster.</summary>
+/// <summary>What happens to healthy items when the cluster or their consumer has trouble.</summary>
 internal static class OutageScenarios
 {
     private const int Handlers = 4;
@@ -48,12 +48,7 @@ internal static class OutageScenarios
         await using TestStore test = await TestStore.OpenAsync(see);
         await QueueScenarios.EnqueueAsync(test.Store.Queues, "q", [.. Enumerable.Repeat("\"item\"", Handlers)]);
         (bool hasQuorum, int running) = (true, 0);
-        InterceptingStore store = new(test.Store)
-        {
-            BeforeRequest = () => Volatile.Read(ref hasQuorum)
-                ? Task.CompletedTask
-                : throw new RaftKvException("There is no quorum.", WriteOutcome.NotApplied) { Error = RaftKvError.NoLeader },
-        };
+        InterceptingStore store = FailingStore(test.Store, () => Volatile.Read(ref hasQuorum));
         TaskCompletionSource finish = Wait.Signal();
         QueueHandlerOptions options = new() { ConcurrencyMax = Handlers };
         await using TestApplication application = await TestApplication.HandleAsync(store, "q", options, async (_, token) =>
@@ -70,13 +65,51 @@ internal static class OutageScenarios
         await Wait.UntilAsync(() => Volatile.Read(ref running) == 0);
         Volatile.Write(ref hasQuorum, true);
 
-        // The lease clock stands still, so an item that is delayed now stays delayed.
-        bool canListItems = typeof(Queues).Assembly.GetName().Version >= new Version(0, 4);
-        await Wait.UntilAsync(async () => Volatile.Read(ref running) == Handlers || (canListItems && await AreAllDelayedAsync(test.Store)));
+        await Wait.UntilAsync(async () => Volatile.Read(ref running) == Handlers || await CountDelayedAsync(test.Store) == Handlers);
         see.Note("when the quorum is back", Volatile.Read(ref running) == Handlers ? "all handlers work again" : "all items are delayed");
         finish.SetResult();
     }
 
-    private static async Task<bool> AreAllDelayedAsync(IKeyValueStore store) =>
-        (await store.Queues.ListItemsAsync("q", QueueItemState.Delayed)).Items.Count == Handlers;
+    public static async Task ReleasedItemAsync(Observer see)
+    {
+        await using TestStore test = await TestStore.OpenAsync(see);
+        await test.Store.Queues.EnqueueAsync("q", "item", Json.Default.String);
+        await (await test.Store.Queues.TakeAsync("q"))!.DisposeAsync();
+        await NoteNextDeliveryAsync(see, test.Store);
+    }
+
+    public static async Task CrashedConsumerAsync(Observer see)
+    {
+        await using TestStore test = await TestStore.OpenAsync(see);
+        await test.Store.Queues.EnqueueAsync("q", "item", Json.Default.String);
+        bool isAlive = true;
+        await FailingStore(test.Store, () => Volatile.Read(ref isAlive)).Queues.TakeAsync("q");
+        Volatile.Write(ref isAlive, false);
+        test.Clock.Advance(new HoldOptions().TimeToLive * 1.2);
+        await NoteNextDeliveryAsync(see, test.Store);
+    }
+
+    private static async Task NoteNextDeliveryAsync(Observer see, IKeyValueStore store)
+    {
+        TaskCompletionSource<int> attempt = new();
+        await using TestApplication application = await TestApplication.HandleAsync(
+            store, "q", new QueueHandlerOptions(), (delivery, _) => Task.FromResult(attempt.TrySetResult(delivery.Attempt)));
+        await Wait.UntilAsync(async () => attempt.Task.IsCompleted || await CountDelayedAsync(store) == 1);
+        see.Note("the next handler", attempt.Task.IsCompleted ? $"runs attempt {await attempt.Task}" : "delays the item");
+    }
+
+    private static InterceptingStore FailingStore(IKeyValueStore store, Func<bool> isReachable) => new(store)
+    {
+        BeforeRequest = () => isReachable()
+            ? Task.CompletedTask
+            : throw new RaftKvException("There is no quorum.", WriteOutcome.NotApplied) { Error = RaftKvError.NoLeader },
+    };
+
+    // The lease clock stands still, so a delay never ends. Before 0.4, items cannot be listed, and only a failed attempt delays an item.
+    private static async Task<int> CountDelayedAsync(IKeyValueStore store)
+    {
+        return typeof(Queues).Assembly.GetName().Version < new Version(0, 4) ? 0 : await ListAsync();
+
+        async Task<int> ListAsync() => (await store.Queues.ListItemsAsync("q", QueueItemState.Delayed)).Items.Count;
+    }
 }

@@ -1,26 +1,28 @@
 using System.Net;
-using RaftKv.Node.Tests.Support;
+using Microsoft.Extensions.Time.Testing;
 
 namespace RaftKv.Released.Behavior;
 
 /// <summary>An embedded store whose timers stand still while it is open, so that no timeout of the library can change an observation.</summary>
-internal sealed class FrozenStore(KeyValueStore store, ManualTime clock) : IAsyncDisposable
+internal sealed class FrozenStore(KeyValueStore store, FakeTimeProvider clock) : IAsyncDisposable
 {
     public IKeyValueStore Store => store;
 
     public static async Task<FrozenStore> OpenAsync()
     {
-        ManualTime clock = new();
+        FakeTimeProvider clock = new();
 
         // A member without an address would use the given clock only for leases.
         Task<KeyValueStore> opening = KeyValueStore.OpenAsync(new KeyValueStoreOptions
         {
-            Storage = new MemoryDirectory(), Listen = new IPEndPoint(IPAddress.Loopback, 0), TimeProvider = clock, LogSegmentBytes = 1 << 20,
+            Storage = new MemoryDirectory(), Listen = new IPEndPoint(IPAddress.Loopback, 0), TimeProvider = clock, RequestTimeout = Wait.Limit,
+            LogSegmentBytes = 1 << 20,
         });
         await TickUntilAsync(clock, () => opening.IsCompleted);
         KeyValueStore store = await opening;
-        await TickUntilAsync(clock, () => store.Status.IsReady);
-        return new FrozenStore(store, clock);
+        FrozenStore frozen = new(store, clock);
+        await frozen.ThawUntilAsync(Wait.ForFormatAsync(store));
+        return frozen;
     }
 
     /// <summary>Lets the timers run until a task has completed.</summary>
@@ -32,7 +34,7 @@ internal sealed class FrozenStore(KeyValueStore store, ManualTime clock) : IAsyn
 
     public async ValueTask DisposeAsync() => await ThawUntilAsync(store.DisposeAsync().AsTask());
 
-    private static Task TickUntilAsync(ManualTime clock, Func<bool> condition) => Wait.UntilAsync(() =>
+    private static Task TickUntilAsync(FakeTimeProvider clock, Func<bool> condition) => Wait.UntilAsync(() =>
     {
         clock.Advance(TimeSpan.FromMilliseconds(20));
         return condition();

@@ -3,19 +3,19 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Time.Testing;
 using RaftKv.Client;
 using RaftKv.Etcd;
 using RaftKv.Hosting;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Released.Behavior;
 
 /// <summary>A new store in memory. Its leases expire only when the scenario advances <see cref="Clock"/>.</summary>
-internal sealed class TestStore(IHost host, ManualTime clock, RaftKvClient? client) : IAsyncDisposable
+internal sealed class TestStore(IHost host, FakeTimeProvider clock, RaftKvClient? client) : IAsyncDisposable
 {
     public static readonly DateTimeOffset Epoch = new(2030, 1, 1, 12, 0, 0, TimeSpan.Zero);
 
-    public ManualTime Clock => clock;
+    public FakeTimeProvider Clock => clock;
 
     public KeyValueStore Member { get; } = host.Services.GetRequiredService<KeyValueStore>();
 
@@ -24,23 +24,25 @@ internal sealed class TestStore(IHost host, ManualTime clock, RaftKvClient? clie
 
     public static async Task<TestStore> OpenAsync(Observer observer, Action<RaftKvOptions>? configure = null)
     {
-        ManualTime clock = new() { Epoch = Epoch };
+        FakeTimeProvider clock = new(Epoch);
         if (observer.Access == Access.Embedded)
         {
             HostApplicationBuilder embedded = Host.CreateEmptyApplicationBuilder(null);
             embedded.AddRaftKv(Configure);
             IHost host = embedded.Build();
             await host.StartAsync();
+            await Wait.ForFormatAsync(host.Services.GetRequiredService<KeyValueStore>());
             return new TestStore(host, clock, client: null);
         }
 
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.AddRaftKv(Configure);
-        builder.Services.AddRouting().AddEtcdApi(api => api.ServesJson = false);
+        builder.Services.AddRouting().AddEtcdApi();
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.ListenEtcd(new IPEndPoint(IPAddress.Loopback, 0)));
         WebApplication server = builder.Build();
         server.MapEtcdApi();
         await server.StartAsync();
+        await Wait.ForFormatAsync(server.Services.GetRequiredService<KeyValueStore>());
         await server.WaitUntilEtcdApiServesAsync();
         return new TestStore(server, clock, Connect(server.Urls.First()));
 

@@ -23,6 +23,20 @@ internal static class Wait
     public static Task ForKeysAsync(IKeyValueStore store, string prefix, long count) =>
         UntilAsync(async () => await store.CountAsync(KeyRange.Prefix(prefix)) == count);
 
+    /// <summary>Waits until a new store has activated its format. Until then, a call that needs the format can fail on a busy machine.</summary>
+    public static Task ForFormatAsync(KeyValueStore store) => UntilAsync(async () =>
+    {
+        try
+        {
+            await store.OpenWriteSessionAsync();
+            return true;
+        }
+        catch (RaftKvException refusal) when (refusal.Error == RaftKvError.FormatNotActive)
+        {
+            return false;
+        }
+    });
+
     /// <summary>Creates a signal whose waiters do not run on the thread that sets it.</summary>
     public static TaskCompletionSource Signal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 }
