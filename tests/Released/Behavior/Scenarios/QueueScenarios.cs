@@ -128,7 +128,8 @@ internal static class QueueScenarios
         {
             string queue = $"behavior/{Guid.NewGuid():N}";
             Operation enqueue = await client.Queues.PrepareEnqueueAsync(queue, "item"u8.ToArray(), delay);
-            await Task.Delay(2 * delay, TimeProvider.System);
+            DateTimeOffset longOverdue = DateTimeOffset.UtcNow + 2 * delay;
+            await Wait.UntilAsync(() => DateTimeOffset.UtcNow >= longOverdue);
             long beforeCommit = Stopwatch.GetTimestamp();
             await client.TransactAsync(Transaction.Always(enqueue));
             await using QueueItem? item = await client.Queues.TakeAsync(queue, AtOnce);
