@@ -62,9 +62,11 @@ internal static class FailureScenarios
             await see.CallAsync("put with a canceled token", () => store.PutAsync("a", "2", null, new CancellationToken(true)));
             await test.Member.Alarms.RaiseAsync(AlarmKind.NoSpace);
             await CallEverythingAsync("full");
-            await see.CallAsync("full, delete", () => store.DeleteAsync("a"));
+
+            // A consumer may have written keys of its own, so the revisions vary from here on.
+            await see.CallAsync("full, delete", async () => (await store.DeleteAsync("a")).Deleted);
             await test.Member.Alarms.EndAsync(AlarmKind.NoSpace);
-            await see.CallAsync("put after the alarm", () => store.PutAsync("a", "3"));
+            await see.CallAsync("put after the alarm", async () => (await store.PutAsync("a", "3")).Previous);
         }
 
         await CallEverythingAsync("disposed");
