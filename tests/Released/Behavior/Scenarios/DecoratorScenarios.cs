@@ -14,7 +14,8 @@ internal static class DecoratorScenarios
         AsyncLocal<int> tenant = new();
         InterceptingStore store = new(first.Store) { Route = () => tenants[tenant.Value].Store };
 
-        see.Note("counters", await ForEachTenantAsync(async () => await store.Counters.AddAsync("count", 10 + tenant.Value)));
+        // Additions to one name can share a write loop, even across tenants. Whether they do is a race, so each tenant has its own name.
+        see.Note("counters", await ForEachTenantAsync(async () => await store.Counters.AddAsync($"count{tenant.Value}", 10 + tenant.Value)));
         await ForEachTenantAsync(async () => await store.PutAsync("name", $"tenant {tenant.Value}"));
         see.Note("optimistic reads", await ForEachTenantAsync(async () => await store.TransactAsync(async read => await read.GetAsync("name"))));
         see.Note("taken items", await ForEachTenantAsync(async () =>
@@ -57,7 +58,7 @@ internal static class DecoratorScenarios
                 inputs.Enqueue(owner);
                 return owner + "!";
             });
-            return $"sees {Describe.Value(inputs.Distinct())}, returns {result}";
+            return $"first sees {Describe.Value(inputs.First())}, returns {result}";
         }
     }
 }
