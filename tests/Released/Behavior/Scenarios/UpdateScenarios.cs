@@ -21,7 +21,7 @@ internal static class UpdateScenarios
                 store.PutAsync("n", "10").AsTask().Wait();
             return number + 1;
         });
-        see.Note("inputs around a conflict", inputs);
+        see.Note("first and last input around a conflict", (int[])[inputs[0], inputs[^1]]);
         int[] results = await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => store.UpdateAsync("n", Json.Default.Int32, n => n + 1).AsTask()));
         see.Note("concurrent results", results.Order());
         await see.CallAsync("stored after concurrent updates", () => store.GetAsync("n"));
