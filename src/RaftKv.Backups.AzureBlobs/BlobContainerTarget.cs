@@ -1,3 +1,4 @@
+using System.Xml;
 using Azure;
 using Azure.Storage;
 using Azure.Storage.Blobs;
@@ -51,12 +52,25 @@ internal sealed class BlobContainerTarget(BlobContainerClient container, string 
         return await request.ReadRangeResponseAsync(response.Content, response.Details.ContentRange, offset, buffer).ConfigureAwait(false);
     }
 
-    protected override async Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? pageToken, CancellationToken cancellationToken)
+    // Only its token marks a page as truncated, so startAfter is never set.
+    protected override async Task<BucketPage> ListPageAsync(string? pageToken, string? startAfter, CancellationToken cancellationToken)
     {
-        Page<BlobHierarchyItem> response = await container
-            .GetBlobsByHierarchyAsync(BlobTraits.None, BlobStates.None, "/", ObjectKeyPrefix, cancellationToken)
-            .AsPages(pageToken).FirstAsync(cancellationToken).ConfigureAwait(false);
-        return (response.Values.Where(static item => item.IsBlob).Select(static item => item.Blob.Name), response.ContinuationToken);
+        Page<BlobHierarchyItem> response;
+        try
+        {
+            response = await container.GetBlobsByHierarchyAsync(BlobTraits.None, BlobStates.None, "/", ObjectKeyPrefix, cancellationToken)
+                .AsPages(pageToken).FirstAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (NullReferenceException)
+        {
+            // The SDK fails in this way for any other document, such as a proxy's page.
+            throw new XmlException("The response is not a listing.");
+        }
+        return new BucketPage(
+            [.. response.Values.Where(static item => item.IsBlob).Select(static item => item.Blob.Name)],
+            [.. response.Values.Where(static item => item.IsPrefix).Select(static item => item.Prefix)],
+            response.ContinuationToken,
+            IsTruncated: !string.IsNullOrEmpty(response.ContinuationToken));
     }
 
     protected override (int Status, string? Code)? GetErrorResponse(Exception failure) =>

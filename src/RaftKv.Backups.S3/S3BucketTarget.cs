@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Security.Cryptography;
+using System.Xml;
 using Amazon.S3;
 using Amazon.S3.Model;
 using RaftKv.Backups.Buckets;
@@ -9,6 +10,8 @@ namespace RaftKv.Backups.S3;
 /// <summary>Implements a backup target's requests for S3.</summary>
 internal sealed class S3BucketTarget(Lazy<IAmazonS3> client, string bucket, string prefix) : BucketTarget($"s3://{bucket}", prefix)
 {
+    private const int DefaultPageKeys = 1000;
+
     private static readonly TimeSpan AbortUploadTimeout = TimeSpan.FromSeconds(5);
 
     protected override Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken) => SendWithTimeoutAsync(
@@ -70,11 +73,22 @@ internal sealed class S3BucketTarget(Lazy<IAmazonS3> client, string bucket, stri
         return await request.ReadRangeResponseAsync(response.ResponseStream, response.ContentRange, offset, buffer).ConfigureAwait(false);
     }
 
-    protected override async Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? pageToken, CancellationToken cancellationToken)
+    protected override async Task<BucketPage> ListPageAsync(string? pageToken, string? startAfter, CancellationToken cancellationToken)
     {
-        ListObjectsV2Request listRequest = new() { BucketName = bucket, Prefix = ObjectKeyPrefix, Delimiter = "/", ContinuationToken = pageToken };
+        ListObjectsV2Request listRequest = new()
+        {
+            BucketName = bucket, Prefix = ObjectKeyPrefix, Delimiter = "/", ContinuationToken = pageToken, StartAfter = startAfter,
+        };
         ListObjectsV2Response response = await client.Value.ListObjectsV2Async(listRequest, cancellationToken).ConfigureAwait(false);
-        return (response.S3Objects?.Select(static file => file.Key) ?? [], response.NextContinuationToken);
+        (string[] keys, List<string> subfolders) = ([.. response.S3Objects?.Select(static file => file.Key) ?? []], response.CommonPrefixes ?? []);
+        // The SDK reads any other document, such as a proxy's page, as an empty last page. That would end the listing early.
+        if ((pageToken ?? startAfter) is not null && keys.Length + subfolders.Count == 0
+            && response is { Name: null, IsTruncated: null, NextContinuationToken: null })
+            throw new XmlException("The response is not a listing.");
+        // Without the flag, a full page may be followed by more.
+        bool isFull = keys.Length + subfolders.Count >= (response.MaxKeys is > 0 and int keysMax ? keysMax : DefaultPageKeys);
+        return new BucketPage(
+            keys, subfolders, response.NextContinuationToken, response.IsTruncated ?? (isFull || response.NextContinuationToken is { Length: > 0 }));
     }
 
     protected override (int Status, string? Code)? GetErrorResponse(Exception failure) =>

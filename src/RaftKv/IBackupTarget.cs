@@ -27,6 +27,7 @@ public interface IBackupTarget
 
     /// <summary>Lists the names of all files, in any order. Files that are not backups are ignored.</summary>
     /// <param name="cancellationToken">Cancels the call.</param>
+    /// <remarks>Throw rather than return a partial list. If the newest files are not listed, a restore may choose an older state.</remarks>
     Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken);
 
     /// <summary>Deletes a file, if it exists.</summary>

@@ -208,7 +208,7 @@ public sealed class ServiceRuleTests
         protected override Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request) =>
             throw new NotSupportedException();
 
-        protected override Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? pageToken, CancellationToken cancellationToken) =>
+        protected override Task<BucketPage> ListPageAsync(string? pageToken, string? startAfter, CancellationToken cancellationToken) =>
             throw new NotSupportedException();
 
         protected override (int Status, string? Code)? GetErrorResponse(Exception failure) => null;

@@ -1,5 +1,7 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using System.Xml;
 
 namespace RaftKv.Backups.Buckets;
 
@@ -23,16 +25,33 @@ internal static class BucketErrorMapper
     /// <summary>Translates a failure without a response, such as a broken connection or missing credentials.</summary>
     public static IOException FromClientFailure(string messagePrefix, Exception failure)
     {
-        string causeMessage = UrlRedactor.RedactAllUrls(((failure as AggregateException)?.InnerException ?? failure).Message.ReplaceLineEndings(" "));
-        string message = $"{messagePrefix}: {causeMessage.TrimEnd('.')}.";
         List<Exception> exceptionChain = [];
         for (Exception? exception = failure; exception is not null; exception = exception.InnerException)
             exceptionChain.Add(exception);
+        if (exceptionChain.Find(static exception => exception is AuthenticationException) is { } tlsFailure)
+            return new TargetRefusedException($"{messagePrefix}: the TLS handshake failed: {DescribeTlsFailure(tlsFailure)}");
+        if (exceptionChain.Exists(static exception => exception is XmlException))
+            return new IOException($"{messagePrefix}: the service's response is cut off or malformed.");
+        Exception cause = (failure as AggregateException)?.InnerException ?? failure;
+        // The HTTP client's message often only refers to its inner exception. A socket's error lacks the address, which the client's message adds.
+        if (exceptionChain.Find(static exception => exception is HttpRequestException) is { InnerException: IOException connectionFailure })
+            cause = connectionFailure;
+        string message = $"{messagePrefix}: {RedactedMessageOf(cause)}.";
         bool isNetworkError = exceptionChain.Exists(static exception =>
             exception is IOException or HttpRequestException or SocketException or TimeoutException or OperationCanceledException);
-        return isNetworkError && !exceptionChain.Exists(static exception => exception is AuthenticationException)
-            ? new IOException(message)
-            : new TargetRefusedException(message);
+        return isNetworkError ? new IOException(message) : new TargetRefusedException(message);
+    }
+
+    private static string RedactedMessageOf(Exception failure) => UrlRedactor.RedactAllUrls(failure.Message.ReplaceLineEndings(" ")).TrimEnd('.');
+
+    // Only the message tells why a certificate was rejected. It includes the names of the chain's errors in every language.
+    private static string DescribeTlsFailure(Exception failure)
+    {
+        string cause = RedactedMessageOf(failure.GetBaseException());
+        return cause.Contains(nameof(X509ChainStatusFlags.UntrustedRoot), StringComparison.Ordinal)
+            || cause.Contains(nameof(X509ChainStatusFlags.PartialChain), StringComparison.Ordinal)
+            ? $"{cause}. Install the package ca-certificates, or add the service's CA to the system's root certificates."
+            : $"{cause}. Check the URL's scheme, host and port, and the names and dates in the service's certificate.";
     }
 
     private static string DescribeErrorResponse(int status, string? code) => (status, code) switch

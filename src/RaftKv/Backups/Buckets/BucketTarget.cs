@@ -42,18 +42,13 @@ internal abstract class BucketTarget(string bucketUrl, string prefix) : IBackupT
 
     public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
     {
-        List<string> names = [];
-        string? pageToken = null;
-        // A page may be empty although more follow.
-        do
+        BucketListing listing = new($"Cannot list {this}");
+        for ((string? Token, string? StartAfter)? next = (null, null); next is var (token, startAfter);)
         {
-            (IEnumerable<string> keys, pageToken) = await SendWithTimeoutAsync(
-                "list", request => ListPageAsync(pageToken, request.Token), cancellationToken)
-                .ConfigureAwait(false);
-            names.AddRange(keys.Select(key => key[ObjectKeyPrefix.Length..]));
+            next = listing.Add(await SendWithTimeoutAsync("list", request => ListPageAsync(token, startAfter, request.Token), cancellationToken)
+                .ConfigureAwait(false));
         }
-        while (!string.IsNullOrEmpty(pageToken));
-        return names;
+        return [.. listing.Keys.Where(key => key.StartsWith(ObjectKeyPrefix, StringComparison.Ordinal)).Select(key => key[ObjectKeyPrefix.Length..])];
     }
 
     public Task DeleteAsync(string name, CancellationToken cancellationToken) => DeleteObjectAsync(ObjectKeyPrefix + name, cancellationToken);
@@ -71,8 +66,12 @@ internal abstract class BucketTarget(string bucketUrl, string prefix) : IBackupT
     /// <inheritdoc cref="BucketRequest.ReadRangeResponseAsync"/>
     protected abstract Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request);
 
-    /// <summary>Lists keys directly below <see cref="ObjectKeyPrefix"/>, and returns the token of the next page if there is one.</summary>
-    protected abstract Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? pageToken, CancellationToken cancellationToken);
+    /// <summary>Lists one page of the keys directly below <see cref="ObjectKeyPrefix"/>.</summary>
+    /// <param name="pageToken">The previous page's token, or null.</param>
+    /// <param name="startAfter">The key after which to begin. It is set only after a truncated page without a token.</param>
+    /// <param name="cancellationToken">Cancels the request.</param>
+    /// <exception cref="System.Xml.XmlException">The response is not a whole page.</exception>
+    protected abstract Task<BucketPage> ListPageAsync(string? pageToken, string? startAfter, CancellationToken cancellationToken);
 
     /// <summary>Returns the HTTP status and error code, or null if the exception does not represent a response from the service.</summary>
     protected abstract (int Status, string? Code)? GetErrorResponse(Exception failure);
