@@ -28,7 +28,8 @@ public sealed class BackupReport
 
     internal static BackupReport Examine(BackupReader reader, Action<long, long>? progress)
     {
-        IReadOnlyList<BackupHistory> histories = new BackupCatalog(reader).Histories;
+        BackupCatalog catalog = new(reader);
+        IReadOnlyList<BackupHistory> histories = catalog.Histories;
         (long verifiedFileCount, long totalFileCount) = (0, histories.Sum(static history => history.FullBackups.Count + history.ChangeFiles.Count));
         (List<BackupRange> ranges, List<string> defects, HashSet<string> missingKeyMessages) = ([], [], []);
         foreach (BackupHistory history in histories)
@@ -62,6 +63,7 @@ public sealed class BackupReport
                 LastTime = range.Last.CapturedAt,
             }));
         }
+        defects.AddRange(catalog.FullBackupsAfterLastChangeFile.Select(static file => $"{file}: the change file after it is missing."));
         return new BackupReport(ranges, defects);
     }
 

@@ -28,11 +28,14 @@ public sealed class RestorePoint
     /// <inheritdoc cref="BackupRange.History"/>
     public string History => BackupFileName.ToDisplayString(_plan.History.Id);
 
-    /// <summary>Explains why a newer backup history was skipped, or is null. That happens if its first full backup was never completed.</summary>
+    /// <summary>
+    /// Reports a newer backup history that was skipped because its first full backup was never completed, or a missing later file of the requested
+    /// revision. Null if there is neither.
+    /// </summary>
     /// <remarks>
     /// After <see cref="Restore"/>, it also reports a later erasure, and keys that will not expire because the backup lacks their time to live.
     /// </remarks>
-    public string? Warning => _contentWarning is null ? _plan.SkippedHistoryWarning : $"{_plan.SkippedHistoryWarning} {_contentWarning}".TrimStart();
+    public string? Warning => _contentWarning is null ? _plan.Warning : $"{_plan.Warning} {_contentWarning}".TrimStart();
 
     /// <summary>The backup file that contains the state.</summary>
     internal BackupFileName LastChangeFile => _plan.LastChangeFile;

@@ -18,6 +18,10 @@ internal sealed class SimulatedBackupConnection(SimulatedBackupEnvironment envir
 
     private SimulatedBackupTarget Target => environment.Target;
 
+    private IEnumerable<string> OmittedNames => Target.ActiveFaultName == "omits"
+        ? Target.AllWrittenFiles.Where(static file => file.Name is { IsFullBackup: true }).SkipLast(1).Select(static file => file.Name!.ToString())
+        : [];
+
     public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
     {
         Target.HasBackupOfCorruptState |= !environment.IsNodeStateTrusted(node);
@@ -36,7 +40,7 @@ internal sealed class SimulatedBackupConnection(SimulatedBackupEnvironment envir
     public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) => SimulateRequestAsync(() => Target.Open(name));
 
     public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) =>
-        SimulateRequestAsync<IReadOnlyList<string>>(() => [.. Target.Files.Keys]);
+        SimulateRequestAsync<IReadOnlyList<string>>(() => [.. Target.Files.Keys.Except(OmittedNames)]);
 
     public Task DeleteAsync(string name, CancellationToken cancellationToken)
     {

@@ -15,7 +15,8 @@ internal sealed class SimulatedBackupTarget(SplittableRandom random) : IBackupTa
 
     /// <summary>
     /// The fault for members' requests, or null: <c>refuses</c>, <c>throttles</c> (refuses half), <c>hangs</c>, <c>drops</c> (responses),
-    /// <c>garbles</c>, <c>locks</c> (refuses deletions), or <c>interrupts</c> (refuses full backups).
+    /// <c>garbles</c>, <c>locks</c> (refuses deletions), <c>interrupts</c> (refuses full backups), or <c>omits</c> (lists no full backup but the
+    /// newest).
     /// </summary>
     public string? ActiveFaultName { get; set; }
 

@@ -35,6 +35,13 @@ internal sealed class BackupHistory
     /// <summary>Whether the history has its first change file but no full backup, as when the first one was interrupted.</summary>
     public bool LacksFirstFullBackup => FullBackups.Count == 0 && ChangeFiles is [{ ParentId: 0 }, ..];
 
+    /// <summary>The full backups that are newer than all change files. A full backup starts after its change file, so that file is missing.</summary>
+    public IEnumerable<BackupFileName> FullBackupsAfterLastChangeFile =>
+        FullBackups.Where(fullBackup => fullBackup.Revision > NewestChangeFile.Revision);
+
+    /// <summary>Whether a change file follows a file that is missing or was pruned.</summary>
+    public bool LacksParentOf(BackupFileName changeFile) => changeFile.ParentId != 0 && ParentOf(changeFile) is null;
+
     public bool Contains(BackupFileName changeFile) => _changeFilesById.ContainsKey(changeFile.Id);
 
     /// <summary>Returns a copy of the history with the file added.</summary>
@@ -80,8 +87,7 @@ internal sealed class BackupHistory
 
     /// <summary>Returns the change files whose parent is missing although older files exist.</summary>
     public IEnumerable<BackupFileName> ChangeFilesMissingParent() =>
-        ChangeFiles.Skip(1).Where(
-            file => file.ParentId != 0 && ParentOf(file) is null && FullBackupOf(file) is null && ChangeFiles[0].Revision <= file.FromRevision);
+        ChangeFiles.Skip(1).Where(file => LacksParentOf(file) && FullBackupOf(file) is null && ChangeFiles[0].Revision <= file.FromRevision);
 
     private void ComputeTreePositions()
     {

@@ -8,14 +8,22 @@ internal sealed class BackupHistoryGraph
     public BackupHistoryGraph(IReadOnlyList<string> fileNames)
     {
         _replacementMarkers = [.. fileNames.Select(HistoryReplacementMarker.Parse).OfType<HistoryReplacementMarker>()];
-        Histories =
+        BackupHistory[] allHistories =
         [
             .. fileNames.Select(BackupFileName.Parse).OfType<BackupFileName>().GroupBy(static file => file.HistoryId)
-                .Select(static files => new BackupHistory(files.Key, files)).Where(static history => history.ChangeFiles.Count > 0)
+                .Select(static files => new BackupHistory(files.Key, files)),
+        ];
+        Histories =
+        [
+            .. allHistories.Where(static history => history.ChangeFiles.Count > 0)
                 .OrderBy(history => SelfAndPredecessorIds(history.Id).Count).ThenBy(static history => history.NewestChangeFile.CapturedAt)
                 .ThenBy(static history => history.Id),
         ];
+        FullBackupsWithoutHistory = [.. allHistories.Except(Histories).SelectMany(static history => history.FullBackups)];
     }
+
+    /// <summary>The full backups of the histories that have no change files.</summary>
+    public IReadOnlyList<BackupFileName> FullBackupsWithoutHistory { get; }
 
     /// <summary>The histories that have change files. Each comes after the histories that it replaces.</summary>
     public IReadOnlyList<BackupHistory> Histories { get; }

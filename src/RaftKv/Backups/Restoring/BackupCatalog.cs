@@ -12,6 +12,11 @@ internal sealed class BackupCatalog(BackupReader reader)
     /// <inheritdoc cref="BackupHistoryGraph.Histories"/>
     public IReadOnlyList<BackupHistory> Histories => _historyGraph.Histories;
 
+    /// <summary>The full backups which show that the newest change files are missing.</summary>
+    public IEnumerable<BackupFileName> FullBackupsAfterLastChangeFile =>
+        Histories.SelectMany(static history => history.FullBackupsAfterLastChangeFile).Concat(
+            _historyGraph.FullBackupsWithoutHistory.Where(file => Histories.All(history => file.CapturedAt > history.NewestChangeFile.CapturedAt)));
+
     public static RaftKvException CreateRestoreError(string message, Exception? cause = null) =>
         new(message, WriteOutcome.NotApplied, null, cause) { Error = RaftKvError.Storage };
 
@@ -52,7 +57,7 @@ internal sealed class BackupCatalog(BackupReader reader)
                     + "To restore the revision, specify the abandoned history (--history, or Restore:History).");
             }
             if (plans.FirstOrDefault(static plan => plan.CandidateFullBackups.Any()) is { } plan)
-                return RequireUnforkedHistory(plan);
+                return RequireUnforkedHistory(CheckForMissingFiles(plan, options));
             if (plans is [var brokenPlan, ..])
                 throw CreateRestoreError($"{DescribeMissingFile(brokenPlan)} {brokenPlan.DescribeNewestStateWithout([])}");
         }
@@ -98,7 +103,20 @@ internal sealed class BackupCatalog(BackupReader reader)
     private string DescribeMissingFile(RestorePlan plan) => plan.History.SelfAndAncestors(plan.LastChangeFile).Last() is var oldestFile
         && oldestFile.ParentId == 0
         ? $"{reader} lacks the full backup *-{oldestFile.Id:x12}.full, which {oldestFile} follows; it may never have been completed."
-        : $"{reader} lacks the file *-{oldestFile.FromRevision}-{oldestFile.ParentId:x12}-*.changes, which {oldestFile} follows.";
+        : $"{reader} lacks {MissingFileDetector.DescribeParentOf(oldestFile)}.";
+
+    // A requested revision is restored with a warning, because its keys are exact and the other refusals recommend it.
+    private RestorePlan CheckForMissingFiles(RestorePlan plan, RestoreOptions options)
+    {
+        if (MissingFileDetector.Describe(_historyGraph, plan, options) is not { } missingFile)
+            return plan;
+        if (options.Revision != 0)
+            return plan with { MissingFileWarning = $"{reader} lacks {missingFile}. Its changes to leases and records are not restored." };
+        throw CreateRestoreError(
+            $"{reader} lacks {missingFile}, so the requested state may be missing. The last state before it is revision {plan.Revision} of "
+            + $"{BackupFileName.ToDisplayString(plan.LastChangeFile.CapturedAt)}. To restore that state, specify its revision and the history "
+            + $"{BackupFileName.ToDisplayString(plan.History.Id)} (--revision and --history, or Restore:Revision and Restore:History).");
+    }
 
     private BackupHistory SelectHistory(string? historyId)
     {

@@ -72,14 +72,17 @@ internal sealed class BootstrapRestoreRunner(
     {
         TraceSuppressor.Suppress();
         LogStep("opens once it has its cluster's state; if the cluster is new, the leader restores the backup");
+        RestoreProgressReporter reporter = new(_jobRunner.Scheduler, LogStep, Warn);
         try
         {
-            while (IsRestorePending(out _))
+            while (IsRestorePending(out BackupLoadProgress? progress))
             {
                 if (node.Status.StopReason is { } stopReason)
                     throw stopReason;
                 if (node.Status.Raft.Role == Role.Leader)
                     await RestoreAsLeaderAsync().InPlace();
+                else
+                    reporter.ReportProgress(() => DescribeWait(progress));
                 await _jobRunner.Pause(PollInterval, cancellationToken);
             }
         }
@@ -90,6 +93,10 @@ internal sealed class BootstrapRestoreRunner(
                 scratchDirectory.Delete(name);
         }
     }
+
+    private string DescribeWait(BackupLoadProgress? progress) => node.Leader is null
+        ? "waits for a leader to restore the backup; an election needs a quorum of the members"
+        : $"has received {FindingFormatter.FormatSize(progress?.AppliedBytes ?? 0)} of the restored state from the leader";
 
     private async Task RestoreAsLeaderAsync()
     {
@@ -135,7 +142,7 @@ internal sealed class BootstrapRestoreRunner(
         RestorePlan plan = resumePosition is null
             ? catalog.ChoosePlan(restoreOptions, options.TimeProvider.GetUtcNow())
             : catalog.RebuildInterruptedPlan(resumePosition.LastChangeFile, resumePosition.Revision, resumePosition.HighestKnownRevision);
-        if (plan.SkippedHistoryWarning is { } warning)
+        if (plan.Warning is { } warning)
             Warn(warning);
         LogStep($"restores revision {plan.Revision} of {BackupFileName.ToDisplayString(plan.LastChangeFile.CapturedAt)} from {reader}");
         StoreMemory memoryBudget = options.DivideMemoryBudget();

@@ -16,6 +16,12 @@ internal sealed record RestorePlan(BackupHistory History, BackupFileName LastCha
     /// <summary>Explains why a newer history was skipped, or is null.</summary>
     public string? SkippedHistoryWarning { get; init; }
 
+    /// <summary>Explains that a later file of the requested revision is missing, or is null.</summary>
+    public string? MissingFileWarning { get; init; }
+
+    /// <summary>The plan's warning, or null. There is at most one, because a request for a revision skips no history.</summary>
+    public string? Warning => SkippedHistoryWarning ?? MissingFileWarning;
+
     /// <summary>The full backups that the restore can start from, newest first. Each produces the same state.</summary>
     public IEnumerable<BackupFileName> CandidateFullBackups =>
         History.BaseFullBackupsFor(LastChangeFile).Where(fullBackup => fullBackup.Revision <= Revision);

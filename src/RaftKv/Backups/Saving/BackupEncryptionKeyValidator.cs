@@ -13,8 +13,7 @@ internal static class BackupEncryptionKeyValidator
     public static async Task<BackupState> SwitchToCurrentKeyAsync(BackupState state, BackupKeyRing keys, BackupJob job)
     {
         // Allow a new key if the target has no backups, so that backups can resume after a key was lost.
-        if (!keys.CanRead(state.EncryptionKeyId)
-            && (keys.IsEmpty || (await job.ListFiles()).Any(static name => BackupFileName.Parse(name) is not null)))
+        if (!keys.CanRead(state.EncryptionKeyId) && (keys.IsEmpty || await HasBackupsAsync(state, job).InPlace()))
         {
             throw new IOException(
                 $"{DescribeMissingKey(state, keys)} No backup is saved or deleted until you configure that key on the leader, as the "
@@ -38,6 +37,15 @@ internal static class BackupEncryptionKeyValidator
         (_, 0) => "only PreviousBackupEncryptionKey is set, so backups are no longer encrypted",
         _ => $"the backup encryption key has changed from {BackupKey.FormatId(oldKeyId)} to {BackupKey.FormatId(newKeyId)}",
     };
+
+    // Also opens a recorded file, because a listing can be incomplete.
+    private static async Task<bool> HasBackupsAsync(BackupState state, BackupJob job)
+    {
+        if ((await job.ListFiles()).Any(static name => BackupFileName.Parse(name) is not null))
+            return true;
+        using Stream? file = state.LastChangeFile is { } lastChangeFile ? await job.TryOpenFileAsync(lastChangeFile).InPlace() : null;
+        return file is not null;
+    }
 
     private static string DescribeMissingKey(BackupState state, BackupKeyRing keys) =>
         $"The cluster's backups are encrypted with {keys.DescribeMissingKey(state.EncryptionKeyId)}.";
