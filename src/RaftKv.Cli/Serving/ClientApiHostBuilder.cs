@@ -24,7 +24,7 @@ internal static class ClientApiHostBuilder
 
     public static WebApplication Build(
         ServerSettings settings, KeyValueStore store, IReadOnlyList<EtcdMember> initialMembers, ClientPortBinder portBinder,
-        ILoggerFactory loggerFactory)
+        StartupProbeServer probeServer, ILoggerFactory loggerFactory)
     {
         // The empty builder ignores ASP.NET Core's own files and variables, so only the flags configure the server.
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
@@ -43,7 +43,12 @@ internal static class ClientApiHostBuilder
         {
             // This saves one system call per read, at the cost of a buffer for each idle connection.
             sockets.WaitForDataBeforeAllocatingBuffer = false;
-            sockets.CreateBoundListenSocket = portBinder.Bind;
+            // Take over the ports at the last moment, so that hardly any probe is refused.
+            sockets.CreateBoundListenSocket = address =>
+            {
+                probeServer.ReleasePorts();
+                return portBinder.Bind(address);
+            };
         });
         builder.WebHost.ConfigureKestrel(portBinder.Listen);
         WebApplication app = builder.Build();

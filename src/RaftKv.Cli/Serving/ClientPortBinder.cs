@@ -24,24 +24,15 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
     public void Listen(KestrelServerOptions kestrel)
     {
         ApiPortBinder portBinder = ApiPortBinder.ForDedicatedServer(kestrel, kestrel.ApplicationServices);
-        kestrel.AddServerHeader = false;
         if (settings.KeepAlive is var (interval, timeout))
             (kestrel.Limits.Http2.KeepAlivePingDelay, kestrel.Limits.Http2.KeepAlivePingTimeout) =
                 (RoundUpToSeconds(interval), RoundUpToSeconds(timeout));
-        foreach (ClientListenAddress listenAddress in settings.ClientListenAddresses)
-        {
-            listenAddress.RemoveStaleSocket();
-            // Applies to the endpoints that are added next. It tags each connection with its listener, which requests then see as a feature.
-            kestrel.ConfigureEndpointDefaults(options => options.Use(next => connection =>
-            {
-                connection.Features.Set(listenAddress);
-                return next(connection);
-            }));
-            portBinder.Listen(listenAddress.Address, listenAddress.IsSecure ? tls ?? throw new UnreachableException(
-                "A TLS port was configured without certificates.") : null);
-        }
+        Listen(kestrel, portBinder, settings.ClientListenAddresses);
         kestrel.Limits.Http2.MaxStreamsPerConnection = settings.ConcurrentStreamsMax;
     }
+
+    public void ListenForProbes(KestrelServerOptions kestrel, IEnumerable<ClientListenAddress> listenAddresses) =>
+        Listen(kestrel, new ApiPortBinder(kestrel, kestrel.ApplicationServices) { ServesOnlyProbes = true }, listenAddresses);
 
     /// <summary>Binds a socket. As in etcd, both 0.0.0.0 and [::] accept IPv4 and IPv6.</summary>
     public Socket Bind(EndPoint address)
@@ -84,6 +75,23 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
 
     // Kestrel checks its connections once a second, and rejects shorter intervals.
     private static TimeSpan RoundUpToSeconds(TimeSpan time) => TimeSpan.FromSeconds(Math.Ceiling(time.TotalSeconds));
+
+    private void Listen(KestrelServerOptions kestrel, ApiPortBinder portBinder, IEnumerable<ClientListenAddress> listenAddresses)
+    {
+        kestrel.AddServerHeader = false;
+        foreach (ClientListenAddress listenAddress in listenAddresses)
+        {
+            listenAddress.RemoveStaleSocket();
+            // Applies to the endpoints that are added next. It tags each connection with its listener, which requests then see as a feature.
+            kestrel.ConfigureEndpointDefaults(options => options.Use(next => connection =>
+            {
+                connection.Features.Set(listenAddress);
+                return next(connection);
+            }));
+            portBinder.Listen(listenAddress.Address, listenAddress.IsSecure ? tls ?? throw new UnreachableException(
+                "A TLS port was configured without certificates.") : null);
+        }
+    }
 
     private Task FilterRequestAsync(HttpContext context, RequestDelegate next)
     {

@@ -35,7 +35,10 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
                 settings.PeerUrlResolver, loggerFactory.CreateLogger<PemCertificateSource>());
             EtcdTls? clientTls = settings.Tls.CreateTlsForClients();
             ClientPortBinder portBinder = new(settings, clientTls);
-            await new EtcdDirectoryImporter(settings, certificates, log).ImportUnlessStoreIsNewerAsync().ConfigureAwait(false);
+            await using StartupProbeServer probeServer = new(settings, portBinder, loggerFactory, log);
+            await probeServer.OpenMetricsPortsAsync().ConfigureAwait(false);
+            await new EtcdDirectoryImporter(settings, certificates, log).ImportUnlessStoreIsNewerAsync(probeServer.OpenClientPortsAsync)
+                .ConfigureAwait(false);
             MemberIdentity identity = await MemberIdentityResolver.ResolveAsync(settings, certificates).ConfigureAwait(false);
             IReadOnlyList<EtcdMember> initialMembers = settings.InitialMembers(identity);
             foreach (EtcdMember initialMember in initialMembers.Where(
@@ -44,6 +47,8 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
             KeyValueStoreOptions options = settings.CreateStoreOptions(identity, certificates, loggerFactory);
             if (settings.WalDirectory is not null && options.LogDirectory is null)
                 WarnWalDirUnused();
+            if (options.Restore is not null)
+                await probeServer.OpenClientPortsAsync().ConfigureAwait(false);
             await using KeyValueStore store = await KeyValueStore.OpenAsync(options, stopToken).ConfigureAwait(false);
             // Use the store's peer URLs before the initial ones, because an initial member's URL may have switched to TLS since the bootstrap.
             settings.PeerUrlResolver.UseUrlsFromStore(store);
@@ -52,8 +57,8 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
             store.Diagnostics.NameOf = log.MemberIdRewriter.FormatAsEtcdId;
             if (clientTls is not null)
                 store.Diagnostics.AddCertificates("clients", () => ReadCertificates(clientTls));
-            await using WebApplication app = ClientApiHostBuilder.Build(settings, store, initialMembers, portBinder, loggerFactory);
-            return await ServeAsync(store, app, loggerProvider).ConfigureAwait(false);
+            await using WebApplication app = ClientApiHostBuilder.Build(settings, store, initialMembers, portBinder, probeServer, loggerFactory);
+            return await ServeAsync(store, app, probeServer, loggerProvider).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (stopToken.IsCancellationRequested)
         {
@@ -104,7 +109,7 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
     }
 
     // Probes and metrics are served from the start, because a member that is waiting for the others is still alive.
-    private async Task<int> ServeAsync(KeyValueStore store, WebApplication app, LibraryLoggerProvider loggerProvider)
+    private async Task<int> ServeAsync(KeyValueStore store, WebApplication app, StartupProbeServer probeServer, LibraryLoggerProvider loggerProvider)
     {
         IHostApplicationLifetime lifetime = app.Services.GetRequiredService<IHostApplicationLifetime>();
         using ShutdownSignalHandler signalHandler = new(signal =>
@@ -121,6 +126,7 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
         {
             return 0;
         }
+        await probeServer.DisposeAsync().ConfigureAwait(false);
         log.Info("now serving peer/client/metrics", ("local-member-id", store.Status.NodeId));
         foreach (ClientListenAddress listenAddress in settings.ClientListenAddresses.Where(
             listenAddress => listenAddress.TrafficKind == ClientListenAddress.MetricsTraffic))

@@ -24,15 +24,19 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
     private string StorePath => DataDirectoryLayout.StorePath(_dataDirectory);
 
     /// <summary>Takes over the files from an etcd or a restore, unless the store is newer.</summary>
+    /// <param name="beforeTakeover">Runs if there is something to take over, which can take long.</param>
     /// <exception cref="IOException">The files cannot be taken over, and were not changed. The message gives the reason.</exception>
-    public async Task ImportUnlessStoreIsNewerAsync()
+    public async Task ImportUnlessStoreIsNewerAsync(Func<Task> beforeTakeover)
     {
         try
         {
             RequireServerDirectory();
             DataDirectoryLayoutMigrator.RecoverInterruptedTakeover(_dataDirectory);
             if (!DataDirectoryLayout.IsStoreDirectory(StorePath) ? EtcdDirectory.Exists(_dataDirectory) : !IsStoreNewerThanEtcd())
+            {
+                await beforeTakeover().ConfigureAwait(false);
                 await TakeOverAsync().ConfigureAwait(false);
+            }
             MigrateLayout();
         }
         catch (StorageException e)

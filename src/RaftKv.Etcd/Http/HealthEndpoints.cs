@@ -25,10 +25,12 @@ internal sealed class HealthEndpoints(
     private static readonly string[] LivenessChecks = [SerializableReadCheck];
     private static readonly string[] ReadinessChecks = [CorruptionCheck, SerializableReadCheck, LinearizableReadCheck, NonLearnerCheck];
 
+    private bool IsStoreOpening => store.Status.Fault is RaftKvException { Error: RaftKvError.NotOpen };
+
     public void Map(IEndpointRouteBuilder endpoints)
     {
         endpoints.Map("/version", context => ServeGetOnly(context, ServeVersionAsync));
-        endpoints.Map("/health", context => ServeGetOnly(context, ServeHealthAsync));
+        endpoints.Map("/health", context => ServeGetOnly(context, IsStoreOpening ? StartupProbeResponder.ServeHealthAsync : ServeHealthAsync));
         endpoints.Map("/livez/{check?}", context => ServeGetOnly(context, http => ServeChecksAsync(http, LivenessChecks)));
         endpoints.Map("/readyz/{check?}", context => ServeGetOnly(context, http => ServeChecksAsync(http, ReadinessChecks)));
     }
@@ -76,6 +78,12 @@ internal sealed class HealthEndpoints(
         {
             context.Response.StatusCode = StatusCodes.Status404NotFound;
             await context.Response.WriteAsync("404 page not found\n").ConfigureAwait(false);
+            return;
+        }
+        if (IsStoreOpening)
+        {
+            await (checks == LivenessChecks ? StartupProbeResponder.ServeLivenessAsync(context) : StartupProbeResponder.ServeReadinessAsync(context))
+                .ConfigureAwait(false);
             return;
         }
         bool hasFailedCheck = false;

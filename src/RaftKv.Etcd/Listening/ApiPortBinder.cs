@@ -23,6 +23,9 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
     /// <summary>On a server that is shared with an application, the middleware that lifts its limits for one port.</summary>
     public Func<ConnectionDelegate, ConnectionDelegate> RelaxLimitsMiddleware { get; init; } = static http => http;
 
+    /// <summary>Whether the ports serve only probes. They then reject HTTP/2, so that gRPC clients use another member.</summary>
+    public bool ServesOnlyProbes { get; init; }
+
     /// <summary>Prepares a server that has no other ports. Its limits can simply be lifted for all of them.</summary>
     public static ApiPortBinder ForDedicatedServer(KestrelServerOptions kestrel, IServiceProvider services)
     {
@@ -54,7 +57,9 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
         kestrel.Listen(listenerFactory.AddEndPoint(address, ConnectionProtocol.Http2), listenOptions =>
         {
             listenOptions.Protocols = HttpProtocols.Http2;
-            listenOptions.Use(next => connection => DelayUntilServingAsync(services.GetRequiredService<MemberStartupService>(), connection, next));
+            listenOptions.Use(next => connection => ServesOnlyProbes
+                ? Task.CompletedTask
+                : DelayUntilServingAsync(services.GetRequiredService<MemberStartupService>(), connection, next));
             listenOptions.Use(AuthorityHeaderRewritingPipe.CreateMiddleware).Use(RelaxLimitsMiddleware);
         });
     }
@@ -76,7 +81,7 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
             listenOptions.UseHttps(new TlsHandshakeCallbackOptions
             {
                 OnConnection = context =>
-                    ValueTask.FromResult(OfferOnlyHttp1UntilServing(certificateProvider.GetTlsOptions(context.Connection), services)),
+                    ValueTask.FromResult(OfferOnlyHttp1UntilServing(certificateProvider.GetTlsOptions(context.Connection))),
             });
             listenOptions.Use(CertificateRejectionResponder.CreateMiddleware).Use(certificateProvider.CreateTrustMonitorMiddleware);
             listenOptions.Use(AuthorityHeaderRewritingPipe.CreateMiddleware).Use(RelaxLimitsMiddleware);
@@ -94,9 +99,9 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
 
     // The TLS counterpart of DelayUntilServingAsync: offers only HTTP/1.1 until the member can serve. Delaying HTTP/2 instead would block probes,
     // which choose it too.
-    private static SslServerAuthenticationOptions OfferOnlyHttp1UntilServing(SslServerAuthenticationOptions options, IServiceProvider services)
+    private SslServerAuthenticationOptions OfferOnlyHttp1UntilServing(SslServerAuthenticationOptions options)
     {
-        if (services.GetService<MemberStartupService>() is { MustCallsWaitForStartup: true })
+        if (ServesOnlyProbes || services.GetService<MemberStartupService>() is { MustCallsWaitForStartup: true })
             options.ApplicationProtocols = [SslApplicationProtocol.Http11];
         return options;
     }
