@@ -68,6 +68,10 @@ internal static partial class NodeLog
     [LoggerMessage(37, LogLevel.Information, "Node {Node}, group {Group} is healthy again. {Health}")]
     public static partial void Healthy(ILogger logger, NodeId node, GroupId group, ClusterHealth health);
 
+    [LoggerMessage(38, LogLevel.Warning, "Node {Node}, group {Group} stops and leaves the cluster without a quorum. These voters are "
+        + "stopping or did not respond: {Members}. The cluster is unavailable until a majority of its voters run again.")]
+    public static partial void StopEndsQuorum(ILogger logger, NodeId node, GroupId group, string members);
+
     [LoggerMessage(39, LogLevel.Information, "Node {Node}, group {Group} stays in the quorum while other replicas drain: {Members}.")]
     public static partial void StaysForOthers(ILogger logger, NodeId node, GroupId group, string members);
 

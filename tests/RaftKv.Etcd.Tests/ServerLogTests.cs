@@ -14,6 +14,18 @@ public sealed class ServerLogTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
+    public async Task A_server_that_stops_while_another_is_down_logs_that_the_quorum_ends()
+    {
+        Seat[] three = [new(_folder.Path, "a"), new(_folder.Path, "b"), new(_folder.Path, "c")];
+        await using ServerRun remaining = ServerRun.Here(three[1].Flags(three));
+        await using ServerRun stopping = await ServerRun.Here(three[2].Flags(three)).ServesAsync();
+
+        await stopping.DisposeAsync();
+
+        Assert.Contains("leaves the cluster without a quorum", stopping.Log, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task The_log_has_the_lines_that_tools_wait_for_and_a_removed_member_exits_with_zero()
     {
         (Seat a, Seat b) = (WithTopBit("a"), new(_folder.Path, "b"));

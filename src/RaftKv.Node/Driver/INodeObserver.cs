@@ -53,6 +53,13 @@ public interface INodeObserver
         // Only logged.
     }
 
+    /// <summary>The member is a voter and stops, although the voters that keep running are not a quorum.</summary>
+    /// <param name="members">The voters that are not running, including this one, formatted for the log.</param>
+    internal void StopEndsQuorum(string members)
+    {
+        // Only logged.
+    }
+
     /// <summary>Called on the leader when the cluster becomes degraded, is degraded in a different way, or recovers.</summary>
     void HealthChanged(ClusterHealth health)
     {

@@ -54,7 +54,7 @@ internal sealed class MemberStopCoordinator(DriverContext context, DriverCompone
     public void AdvanceClusterShutdown()
     {
         if (components.ActiveRepair is null)
-            components.ShutdownCoordinator.AdvanceShutdown();
+            components.ShutdownCoordinator.AdvanceShutdown(components.Autopilot.Health);
         while ((components.ActiveRepair is not null || components.ShutdownCoordinator.MayBackUpAndStop)
             && _closeWaiters.TryDequeue(out ApplicationDrainedInput? closeWaiter))
             closeWaiter.AllowClose();
@@ -122,9 +122,14 @@ internal sealed class MemberStopCoordinator(DriverContext context, DriverCompone
             && (components.ShutdownCoordinator.IsClusterShutdownComplete
                 || (isExitAllowed && _requests.LeadershipTransfers.TryFinishTransferBeforeStop(context.Core)));
         if (isReadyToStop || (_state.CurrentTick >= _gracefulStopDeadlineTick && (!isNeededForQuorum || _state.CurrentTick >= _gracePeriodEndTick)))
+        {
+            components.ShutdownCoordinator.ReportIfStopEndsQuorum();
             StopImmediately(NodeErrorFactory.Stopped());
+        }
         else
+        {
             _requests.MustResubmitToCore |= context.Core.HasReady;
+        }
     }
 
     /// <summary>Rejects an input that has a waiting caller.</summary>

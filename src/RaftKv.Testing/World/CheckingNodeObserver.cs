@@ -71,6 +71,12 @@ internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNo
 
     public void HealthChanged(ClusterHealth health) => inner.HealthChanged(health);
 
+    void INodeObserver.StopEndsQuorum(string members)
+    {
+        inner.StopEndsQuorum(members);
+        testHooks.TraceEvent($"ends the quorum, which also lacks {members}");
+    }
+
     public void LogMended()
     {
         inner.LogMended();

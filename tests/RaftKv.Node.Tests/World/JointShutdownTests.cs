@@ -76,6 +76,37 @@ public sealed class JointShutdownTests
         cluster.RunUntil(() => !followers[1].IsWorking, Second / 2);
     }
 
+    [Theory]
+    [InlineData(3, 1, 1, true, true)]
+    [InlineData(3, 1, 1, false, true)]
+    [InlineData(5, 2, 1, true, true)]
+    [InlineData(3, 0, 2, true, true)]
+    [InlineData(3, 0, 1, true, false)]
+    [InlineData(3, 0, 1, false, false)]
+    [InlineData(5, 1, 1, true, false)]
+    [InlineData(3, 0, 3, true, false)]
+    [InlineData(1, 0, 1, true, false)]
+    public void A_voter_reports_its_stop_only_if_it_leaves_running_voters_without_a_quorum(
+        int members, int down, int stopping, bool drains, bool isReported)
+    {
+        foreach (bool includesLeader in (bool[])[false, true])
+        {
+            SimulatedCluster cluster = Settled(1, members);
+            SimulatedNode[] nodes = [.. Followers(cluster), cluster.Leader!];
+            SimulatedNode[] leaving = includesLeader ? nodes[^stopping..] : nodes[down..(down + stopping)];
+            Array.ForEach(nodes[..down], node => node.Kill());
+            cluster.Run(5 * Second);
+            List<string> trace = [];
+            cluster.TraceLine = trace.Add;
+
+            Drain(drains ? leaving : []);
+            Stop(leaving);
+            cluster.RunUntil(() => leaving.All(node => !node.IsWorking));
+
+            Assert.Equal(isReported ? stopping : 0, trace.Count(line => line.Contains("ends the quorum", StringComparison.Ordinal)));
+        }
+    }
+
     [Fact]
     public void A_member_whose_signal_comes_a_moment_later_still_has_a_quorum()
     {

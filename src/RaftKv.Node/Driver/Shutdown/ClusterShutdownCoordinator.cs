@@ -30,6 +30,9 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     // Whether this member was the leader when it began to close, with no other member still draining. Its last backup is then the cluster's last.
     private bool _isFinalLeader;
 
+    // The members that were running when this one finished draining. They stop responding to its notices once it has closed.
+    private NodeId[] _runningPeersAtClose = [];
+
     /// <summary>Whether the layer above may save its last backup and stop the member. It does that only once.</summary>
     public bool MayBackUpAndStop { get; private set; }
 
@@ -128,8 +131,15 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
     }
 
     /// <summary>Advances the phase, and notifies the others if it has changed.</summary>
-    public void AdvanceShutdown()
+    /// <param name="health">The leader's last report. Without a drain, nothing is announced, so only the report shows who is running.</param>
+    public void AdvanceShutdown(ClusterHealth? health)
     {
+        if (_isApplicationDrained && !MayBackUpAndStop)
+        {
+            _runningPeersAtClose = _drainStartTick is null && health is not null
+                ? [.. _phaseTracker.Peers.Except(health.Absent)]
+                : [.. _phaseTracker.PeersInPhase(ShutdownPhase.Running)];
+        }
         if (!_isApplicationDrained || _drainStartTick is null)
         {
             MayBackUpAndStop |= _isApplicationDrained;
@@ -142,6 +152,19 @@ internal sealed class ClusterShutdownCoordinator(DriverContext context, Membersh
             (MayBackUpAndStop, _isFinalLeader) = (true, _isFinalLeader || (IsLeader && IsNeededForQuorum));
         if (_phaseTracker.LocalPhase != ShutdownPhase.Draining || IsLeader || requests.Proposals.Count == 0)
             _phaseTracker.Announce(PhaseAfterDrain());
+    }
+
+    /// <summary>Reports a stop that leaves running voters without a quorum. A shutdown of all voters is intended, and is not reported.</summary>
+    public void ReportIfStopEndsQuorum()
+    {
+        NodeId[] voters = CurrentConfiguration.Voters.ToArray();
+        NodeId[] runningVoters =
+        [
+            .. _runningPeersAtClose.Union(_phaseTracker.PeersInPhase(ShutdownPhase.Running)).Intersect(voters)
+                .Where(voter => !_phaseTracker.IsShuttingDown(voter)),
+        ];
+        if (voters.Contains(_options.Self) && runningVoters.Length > 0 && 2 * runningVoters.Length <= voters.Length)
+            context.Observer.StopEndsQuorum(MemberListFormatter.Format(voters.Except(runningVoters)));
     }
 
     private ShutdownPhase PhaseAfterDrain() => !MayBackUpAndStop ? ShutdownPhase.Drained

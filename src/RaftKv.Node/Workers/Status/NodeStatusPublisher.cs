@@ -132,6 +132,8 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
 
     void INodeObserver.StopDelayedForQuorum(string members) => NodeLog.StaysForOthers(logger, self, group, members);
 
+    void INodeObserver.StopEndsQuorum(string members) => NodeLog.StopEndsQuorum(logger, self, group, members);
+
     void INodeObserver.HealthChanged(ClusterHealth health)
     {
         if (health.IsDegraded)
