@@ -68,6 +68,7 @@ spec:
           ports:
             - { name: http, containerPort: 8080 }
             - { name: peers, containerPort: 7001 }
+          # /live passes while the store opens or restores a backup, so this limit covers only the start of the web server.
           startupProbe: { httpGet: { path: /live, port: http }, periodSeconds: 2, failureThreshold: 60 }
           # Passes without a quorum too, because a restart would not restore it.
           livenessProbe: { httpGet: { path: /live, port: http }, periodSeconds: 10, timeoutSeconds: 5 }

@@ -33,6 +33,7 @@ networkPolicy:
 autoCompactionRetention: 1h
 
 # The leader saves backups to this claim. Any member can lead, so the claim must be ReadWriteMany.
+# User 65532 must own the volume: see ../README.md.
 backup:
   existingClaim: ""
 

@@ -17,7 +17,7 @@ metadata:
 spec:
   serviceName: {{ $name }}-peers
   replicas: {{ .Values.replicas }}
-  # No member is ready before a majority runs.
+  # No member is ready before a majority runs. With this policy, a rollout does not wait for a member that is down: see ../../README.md.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {{- include "raftkv.selector" . | nindent 6 }}
@@ -91,7 +91,7 @@ spec:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
             - { name: metrics, containerPort: 2381 }
-          # Taking over a large directory of etcd takes minutes.
+          # /livez passes during a restore or a takeover of etcd's directory, so this limit does not apply to them.
           startupProbe:
             httpGet: { path: /livez, port: metrics }
             periodSeconds: 2
