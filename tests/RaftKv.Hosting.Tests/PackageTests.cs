@@ -25,6 +25,32 @@ public sealed partial class PackageTests
         Assert.All(links, link => Assert.StartsWith("https://", link, StringComparison.Ordinal));
     }
 
+    [Theory(Timeout = 900_000)]
+    [InlineData("https://github.com/owner/raftkv")]
+    [InlineData("https://github.com/owner/raftkv.git")]
+    public async Task The_readme_takes_its_image_from_the_host_of_GitHub_that_the_gallery_allows(string repository)
+    {
+        DirectoryInfo output = Directory.CreateTempSubdirectory("raftkv-readme-");
+        try
+        {
+            await PackageFeed.RunAsync(
+                "dotnet",
+                [
+                    "msbuild", "src/RaftKv.Raft", "-t:WritePackageReadme", $"-p:RepositoryUrl={repository}", "-p:SourceRevisionId=abc",
+                    $"-p:IntermediateOutputPath={output.FullName}/",
+                ],
+                PackageFeed.Root);
+
+            string readme = await File.ReadAllTextAsync(Path.Combine(output.FullName, "README.md"));
+            Assert.Contains("](https://raw.githubusercontent.com/owner/raftkv/abc/docs/images/", readme, StringComparison.Ordinal);
+            Assert.Contains("](https://github.com/owner/raftkv/blob/abc/docs/", readme, StringComparison.Ordinal);
+        }
+        finally
+        {
+            output.Delete(recursive: true);
+        }
+    }
+
     private static string Read(ZipArchive package, string name)
     {
         using StreamReader reader = new(package.GetEntry(name)!.Open());
