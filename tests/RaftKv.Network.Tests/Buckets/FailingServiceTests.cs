@@ -92,6 +92,17 @@ public sealed class FailingServiceTests
     }
 
     [Fact]
+    public async Task A_failure_of_the_HTTP_client_is_reported_by_its_inner_exception()
+    {
+        IBackupTarget target = Target(
+            Service.Azure, static (_, _) => throw new HttpRequestException("See inner exception.", new InvalidOperationException("No home.")));
+
+        IOException failure = await Assert.ThrowsAsync<IOException>(() => target.ListAsync(default));
+
+        Assert.EndsWith("/bucket/p: No home.", failure.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_request_without_a_cancellation_token_still_times_out()
     {
         ManualTime time = new();

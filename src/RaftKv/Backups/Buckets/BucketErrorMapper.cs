@@ -34,8 +34,8 @@ internal static class BucketErrorMapper
             return new IOException($"{messagePrefix}: the service's response is cut off or malformed.");
         Exception cause = (failure as AggregateException)?.InnerException ?? failure;
         // The HTTP client's message often only refers to its inner exception. A socket's error lacks the address, which the client's message adds.
-        if (exceptionChain.Find(static exception => exception is HttpRequestException) is { InnerException: IOException connectionFailure })
-            cause = connectionFailure;
+        if (exceptionChain.Find(static exception => exception is HttpRequestException) is { InnerException: { } inner and not SocketException })
+            cause = inner;
         string message = $"{messagePrefix}: {RedactedMessageOf(cause)}.";
         bool isNetworkError = exceptionChain.Exists(static exception =>
             exception is IOException or HttpRequestException or SocketException or TimeoutException or OperationCanceledException);
