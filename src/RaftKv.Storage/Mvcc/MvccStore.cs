@@ -189,8 +189,8 @@ public sealed class MvccStore : IDisposable
     public bool TidyDue => _maintenance.IsDue;
 
     /// <summary>
-    /// Does one step of deferred maintenance, in its own batches: merges buffered versions into their leaves, removes compacted versions, converts
-    /// values of an earlier format, and releases space. Call it between batches while <see cref="TidyDue"/> is true. It blocks the writer.
+    /// Does one step of deferred maintenance, in its own batches: merges buffered versions into their leaves, removes dead and compacted versions,
+    /// converts values of an earlier format, and releases space. Call it between batches while <see cref="TidyDue"/> is true. It blocks the writer.
     /// </summary>
     /// <param name="stepsMax">The maximum number of versions or pages to process. The default of 64 takes well under a millisecond.</param>
     /// <returns>Whether more work can be done now. If not, <see cref="CheckpointDue"/> reports whether a checkpoint would free more space.</returns>
@@ -202,6 +202,7 @@ public sealed class MvccStore : IDisposable
             CompactStep(stepsMax);
         else if (_maintenance.IsShrinkDue)
             ShrinkStep(stepsMax);
+        _maintenance.CleanBufferedVersions(stepsMax);
         // Do these last, because they fail on a full disk, and the other steps free space.
         MergeBufferedVersionsStep(stepsMax);
         UpgradeValueFormatStep(stepsMax);

@@ -3,9 +3,9 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Runs deferred maintenance in short slices. It merges buffered versions into their leaves, removes compacted versions, converts values of an
-/// earlier format, and moves pages toward the start of the file so that the file can be truncated. The last three tasks request a checkpoint, because
-/// freed pages are reusable only after one.
+/// Runs deferred maintenance in short slices. It merges buffered versions into their leaves, removes dead buffered versions and compacted
+/// versions, converts values of an earlier format, and moves pages toward the start of the file so that the file can be truncated. All tasks but the
+/// first request a checkpoint, because freed pages are reusable only after one.
 /// </summary>
 internal sealed class StoreMaintenanceRunner(MvccStore mvccStore, TreeStore treeStore, bool shrinksWhenIdle)
 {
@@ -20,7 +20,7 @@ internal sealed class StoreMaintenanceRunner(MvccStore mvccStore, TreeStore tree
     private readonly CompactedChangeSweeper _changeSweeper = new(mvccStore.VersionWriter);
     private readonly BufferedVersionMerger _merger = new(treeStore, mvccStore.BufferedVersionWriter);
     private readonly ValueFormatUpgrader _valueUpgrader = new(treeStore);
-    private bool _isDiskReserveLow;    // after the last sweep
+    private bool _isDiskReserveLow;    // after the last slice that swept or cleaned
     private long _lastStepTransactionId;       // the last slice's transaction number
     private uint _smallestPageCount = uint.MaxValue;     // the smallest file size after a round, since the last sweep
     private int _ineffectiveShrinkRounds;
@@ -28,12 +28,12 @@ internal sealed class StoreMaintenanceRunner(MvccStore mvccStore, TreeStore tree
 
     /// <summary>Whether slices have freed enough pages to justify a checkpoint, and can free no more until it happens.</summary>
     public bool AwaitsCheckpoint => SweepNeedsCheckpoint
-        || (!IsSweepDue && (!_isShrinking || DefersShrinkUntilIdle) && _ineffectiveShrinkRounds < IneffectiveShrinkRoundsMax
+        || (!IsSweepDue && !IsCleaningDue && (!_isShrinking || DefersShrinkUntilIdle) && _ineffectiveShrinkRounds < IneffectiveShrinkRoundsMax
         && _lastStepTransactionId > treeStore.LastCheckpoint.TransactionId
         && treeStore.Shrinker.IsEarlyCheckpointWorthwhile(treeStore.PendingReplayCost.PagesToReread));
 
     /// <summary>Whether there is maintenance work to do.</summary>
-    public bool IsDue => IsSweepDue || IsShrinkDue || _merger.IsDue(treeStore.CurrentState) || _valueUpgrader.IsDue;
+    public bool IsDue => IsSweepDue || IsCleaningDue || IsShrinkDue || IsMergeDue || _valueUpgrader.IsDue;
 
     /// <summary>Whether compacted versions should be removed now.</summary>
     public bool IsSweepDue => mvccStore.CompactionPending && !SweepNeedsCheckpoint;
@@ -41,11 +41,17 @@ internal sealed class StoreMaintenanceRunner(MvccStore mvccStore, TreeStore tree
     /// <summary>Whether pages should be moved toward the start of the file.</summary>
     public bool IsShrinkDue => !SweepNeedsCheckpoint && !DefersShrinkUntilIdle && (_isShrinking || (treeStore.Shrinker.IsDue && MayBeginShrinkRound));
 
+    private bool IsCleaningDue => BufferedVersionCleaner.IsDue(treeStore.CurrentState) && !SweepNeedsCheckpoint;
+
+    // Merging needs space. On a full disk it would fail every call, although the cleaner is about to free that space.
+    private bool IsMergeDue =>
+        _merger.IsDue(treeStore.CurrentState) && !(treeStore.SpaceAllocator.IsDiskFull && BufferedVersionCleaner.IsDue(treeStore.CurrentState));
+
     private bool DefersShrinkUntilIdle => shrinksWhenIdle && treeStore.Shrinker.CanWaitForIdle;
 
-    // Removing fragments copies their leaves. On a full disk, a checkpoint must free the originals before the copies use up the reserve.
-    private bool SweepNeedsCheckpoint =>
-        _isDiskReserveLow && mvccStore.CompactionPending && _lastStepTransactionId > treeStore.LastCheckpoint.TransactionId;
+    // Sweeping and cleaning copy pages. On a full disk, a checkpoint must free the originals before the copies use up the reserve.
+    private bool SweepNeedsCheckpoint => _isDiskReserveLow && _lastStepTransactionId > treeStore.LastCheckpoint.TransactionId
+        && (mvccStore.CompactionPending || BufferedVersionCleaner.IsDue(treeStore.CurrentState));
 
     private bool MayBeginShrinkRound => _ineffectiveShrinkRounds < IneffectiveShrinkRoundsMax
         ? _lastStepTransactionId <= treeStore.LastCheckpoint.TransactionId
@@ -72,6 +78,22 @@ internal sealed class StoreMaintenanceRunner(MvccStore mvccStore, TreeStore tree
         return mvccStore.CompactionPending;
     }
 
+    /// <summary>Removes dead versions from the write buffer in a separate batch, if there are too many.</summary>
+    public void CleanBufferedVersions(int versionsMax)
+    {
+        if (!IsCleaningDue)
+            return;
+        using MvccWriteTransaction batch = mvccStore.BeginUnthrottledWrite();
+        // Another thread's batch may have emptied the buffer while this one waited.
+        if (!IsCleaningDue)
+            return;
+        if (treeStore.SpaceAllocator.IsDiskFull)
+            versionsMax = Math.Min(versionsMax, SweepChangesOnFullDiskMax);
+        BufferedVersionCleaner.Step(treeStore, mvccStore.BufferedVersionWriter, batch.TreeTransaction, versionsMax);
+        _isDiskReserveLow = treeStore.SpaceAllocator.IsReserveLow;
+        CommitAndResetShrinking(batch);
+    }
+
     /// <summary>Converts values of an earlier format in a separate batch. Returns true if more may remain.</summary>
     public bool UpgradeValueFormat(int pagesMax)
     {
@@ -87,7 +109,7 @@ internal sealed class StoreMaintenanceRunner(MvccStore mvccStore, TreeStore tree
     /// <summary>Merges buffered versions into their leaves in a separate batch, if too many are waiting. Returns true if it ran a batch.</summary>
     public bool MergeBufferedVersions(int versionsMax)
     {
-        if (!_merger.IsDue(treeStore.CurrentState))
+        if (!IsMergeDue)
             return false;
         using MvccWriteTransaction batch = mvccStore.BeginUnthrottledWrite();
         _merger.Step(batch.TreeTransaction, batch.VersionReader, versionsMax);

@@ -17,12 +17,16 @@ internal static class BufferedVersionLookup
     public static bool TryGet(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> versionBytes)
     {
         versionBytes = default;
-        if (!TreePointReader.TryGet(reader, trees[MvccTreeId.BufferedKeys].Root, key, out ReadOnlySpan<byte> generation, out _)
-            && !TreePointReader.TryGet(reader, trees[MvccTreeId.OlderBufferedKeys].Root, key, out generation, out _))
+        if (!TryGetGeneration(reader, trees, key, out ReadOnlySpan<byte> generation))
             return false;
         versionBytes = GetFromGeneration(reader, trees, key, generation);
         return true;
     }
+
+    /// <summary>Gets the generation of a key's buffered version, if it has one. It is valid until the reader's access ends.</summary>
+    public static bool TryGetGeneration(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> generation) =>
+        TreePointReader.TryGet(reader, trees[MvccTreeId.BufferedKeys].Root, key, out generation, out _)
+            || TreePointReader.TryGet(reader, trees[MvccTreeId.OlderBufferedKeys].Root, key, out generation, out _);
 
     /// <summary>Returns a key's version from a generation that is known to contain it.</summary>
     public static ReadOnlySpan<byte> GetFromGeneration(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> key, ReadOnlySpan<byte> generation)

@@ -22,6 +22,9 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
     // At most one in this many keys has a buffered version, because reading such a key costs an extra page.
     private const int KeysPerBufferedVersionMin = 4;
 
+    // The most generations whose start is remembered. Forgetting the oldest start only delays the drop of the generation before it.
+    private const int GenerationStartsMax = 4096;
+
     private readonly List<MovedEntryLocation> _entriesToMove = [];
     private byte[] _movedEntryBuffer = [];
     private int _usedBytes;
@@ -80,6 +83,8 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
     {
         if (_uncommittedProgress.Generation != _progress.Generation)
             _progressAtGenerationStarts.Enqueue(_uncommittedProgress);
+        if (_progressAtGenerationStarts.Count > GenerationStartsMax)
+            _progressAtGenerationStarts.Dequeue();
         _progress = _uncommittedProgress;
         while (_progressAtGenerationStarts.TryPeek(out MergeProgress generationStart) && _progress.IsFullRoundAfter(generationStart))
             _progress = _progress with

@@ -10,7 +10,8 @@ namespace RaftKv.Storage.Mvcc;
 /// </summary>
 /// <remarks>
 /// <para>The versions written between roughly two checkpoints form a generation, which is stored contiguously in key order. Its pages are built in
-/// memory and written about once. They are dropped together after <see cref="BufferedVersionMerger"/> has completed a full round.</para>
+/// memory and written about once. They are dropped together after <see cref="BufferedVersionMerger"/> has completed a full round. If they
+/// pile up before that, <see cref="BufferedVersionCleaner"/> removes them.</para>
 /// <para>The version in such a key's leaf is stale and is never read. The change that replaced it has a copy. Neither the stale nor the waiting
 /// version may use an overflow run, because the run would have two owners.</para>
 /// </remarks>
@@ -28,6 +29,9 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
     // The cache size required per entry of the BufferedKeys tree. An entry takes about 40 bytes, and every checkpoint writes the whole tree.
     private const int CacheBytesPerRecentKey = 384;
 
+    // The buffer holds at most one version for each key of the store, and this many more.
+    private const int ExtraVersionsMax = 1024;
+
     private readonly long _inMemoryLeafBytesMax = options.SettledBytesMax ?? options.CheckpointDirtyBytesThreshold;
     private double _averageEntriesPerLeaf;
     private long _generationStartTransactionId;                // the transaction that began the current generation
@@ -36,6 +40,10 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
 
     /// <summary>The most entries in <see cref="MvccTreeId.BufferedKeys"/>. Its pages change constantly, so they must stay in memory.</summary>
     public long RecentKeysMax { get; set; } = options.CacheBytes / CacheBytesPerRecentKey;
+
+    /// <summary>Whether the buffer takes no more versions, because maintenance has fallen behind. Puts then go to their leaves.</summary>
+    public static bool IsFull(TreeRoot[] trees) =>
+        trees[MvccTreeId.BufferedVersions].EntryCount >= trees[MvccTreeId.Keys].EntryCount + ExtraVersionsMax;
 
     /// <summary>Estimates the number of leaves for a number of keys. Returns 0 until a leaf has been sampled.</summary>
     public long EstimateLeafCount(long keyCount) => _averageEntriesPerLeaf == 0 ? 0 : (long)(keyCount / _averageEntriesPerLeaf);
@@ -103,18 +111,21 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
             store.Writer.DeleteRange(transaction, treeId, startKey, endKey, isUnbounded: false);
     }
 
+    /// <summary>Closes the current generation.</summary>
+    public void StartGeneration(TreeTransaction transaction)
+    {
+        transaction.MetaFields[MvccMetaFieldIndex.BufferGeneration]++;
+        _generationStartTransactionId = transaction.Id;
+        _currentGenerationBytes = 0;
+    }
+
     // Returns the generation for a new version. After a checkpoint it starts a new generation, because changing checkpointed pages would copy them. A
     // generation that is still small is continued instead.
     private uint GetOrStartGeneration(TreeTransaction transaction)
     {
-        ref long generation = ref transaction.MetaFields[MvccMetaFieldIndex.BufferGeneration];
         if (store.PageManager.LatestCheckpointTransactionId >= _generationStartTransactionId
             && _currentGenerationBytes >= options.CacheBytes / CacheToGenerationSizeRatio)
-        {
-            generation++;
-            _generationStartTransactionId = transaction.Id;
-            _currentGenerationBytes = 0;
-        }
-        return (uint)generation;
+            StartGeneration(transaction);
+        return (uint)transaction.MetaFields[MvccMetaFieldIndex.BufferGeneration];
     }
 }

@@ -144,7 +144,8 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersionWriter buffe
         TreeTransaction transaction, ReadOnlySpan<byte> key, bool mayBuffer, out bool exists, out VersionRecord oldVersion)
     {
         bool isBuffered = BufferedVersionLookup.TryGet(transaction.Reader, transaction.Trees, key, out ReadOnlySpan<byte> storedRecord);
-        bool shouldBuffer = mayBuffer && (isBuffered || bufferedWriter.ShouldBuffer(transaction, key, out storedRecord));
+        bool shouldBuffer = mayBuffer && !BufferedVersionWriter.IsFull(transaction.Trees)
+            && (isBuffered || bufferedWriter.ShouldBuffer(transaction, key, out storedRecord));
         exists = isBuffered || shouldBuffer;
         oldVersion = exists ? CopyPreviousVersion(VersionRecord.Parse(storedRecord, isOverflow: false)) : default;
         if (shouldBuffer)
