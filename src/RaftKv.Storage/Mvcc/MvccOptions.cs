@@ -14,8 +14,8 @@ public sealed class MvccOptions
     /// </summary>
     /// <remarks>
     /// The cache never exceeds this size. If all of it is in use, an operation waits, and fails with <see cref="StorageBusyException"/> after 30 s.
-    /// Write buffers take about 3 MiB more. An open read transaction uses 16 bytes of the cache for each page written since it began. If the cache is
-    /// too small, pages are read repeatedly, and large batches are written twice.
+    /// Write buffers take about 3 MiB more. Each page that was written since the last few checkpoints takes about 50 bytes more. If the cache is too
+    /// small, pages are read repeatedly, and large batches are written twice. No size of store or batch needs a larger cache.
     /// </remarks>
     public long CacheBytes { get; init; } = 256L << 20;
 
@@ -68,6 +68,9 @@ public sealed class MvccOptions
 
     /// <summary>The size of the dirty pages at which a checkpoint is due.</summary>
     internal long CheckpointDirtyBytesThreshold => CacheBytes / 8 * 5;
+
+    /// <summary>The number of pages written ahead at which a checkpoint is due, because their checksums take memory until then.</summary>
+    internal long CheckpointWrittenPagesThreshold => Math.Max(32 << 10, CacheBytes / 2048);
 
     internal void Validate()
     {

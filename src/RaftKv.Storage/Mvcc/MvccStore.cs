@@ -56,11 +56,12 @@ public sealed class MvccStore : IDisposable
     public StorePosition Durable => AppliedPositionOf(_treeStore.LastCheckpoint.MetaFields);
 
     /// <summary>
-    /// Whether you should call <see cref="Checkpoint"/>. It becomes true when a replay would take too long, when dirty pages use too much memory, or
-    /// when <see cref="Tidy"/> has freed space that only a checkpoint can release.
+    /// Whether you should call <see cref="Checkpoint"/>. It becomes true when a replay would take too long, when changed pages use too much memory,
+    /// or when <see cref="Tidy"/> has freed space that only a checkpoint can release.
     /// </summary>
     public bool CheckpointDue => _treeStore.PendingReplayCost.ToEquivalentPutBytes(_treeStore.PageSizeBytes) >= _options.CheckpointBytes
-        || _treeStore.Cache.DirtyPages.DirtyBytes > _options.CheckpointDirtyBytesThreshold || _maintenance.AwaitsCheckpoint;
+        || _treeStore.Cache.DirtyPages.DirtyBytes > _options.CheckpointDirtyBytesThreshold
+        || _treeStore.Cache.PendingChecksums.CountSinceCheckpoint > _options.CheckpointWrittenPagesThreshold || _maintenance.AwaitsCheckpoint;
 
     /// <summary>Whether compacted versions wait to be removed by <see cref="Tidy"/>.</summary>
     public bool CompactionPending

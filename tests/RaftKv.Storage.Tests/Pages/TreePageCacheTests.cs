@@ -65,8 +65,8 @@ public sealed unsafe class TreePageCacheTests : IDisposable
     {
         NewLeaf(_cache.CreateDirtyPage(Child, _writer));
         _cache.PendingChecksums.MarkWritten(Child, 7);
-        uint leaf = 0;
-        while (_cache.PendingChecksums.PruneUnneededChecksums(ref leaf, 1, mayDiscard: true, []))
+        int shard = 0;
+        while (_cache.PendingChecksums.PruneUnneededChecksums(ref shard, transactionId: 1, trees: [], snapshots: []))
         {
         }
         var branch = new NodePage(_cache.CreateDirtyPage(Branch, _writer));

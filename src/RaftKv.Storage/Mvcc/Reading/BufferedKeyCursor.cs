@@ -32,8 +32,10 @@ internal sealed class BufferedKeyCursor(VersionReader versionReader, bool recent
         SelectCursorWithSmallerKey();
     }
 
+    /// <summary>Moves to the next key in a new access, because the versions of one leaf's keys may lie in hundreds of pages.</summary>
     public void MoveNext()
     {
+        versionReader.PageReader.Pin();
         _currentCursor!.MoveNext();
         SelectCursorWithSmallerKey();
     }

@@ -100,10 +100,7 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
         var keyCursor = new BufferedKeyCursor(versionReader);
         for (BeginCollecting(keyCursor, versionReader, _progress.ResumeKey); keyCursor.IsValid
             && _entriesToMove.Count < versionsMax; keyCursor.MoveNext())
-        {
-            versionReader.PageReader.Pin();
             CollectEntry(keyCursor.Key, keyCursor.NewestVersionBytes);
-        }
         if (_entriesToMove.Count == 0)
             return _progress with { RoundNumber = _progress.RoundNumber + 1, ResumeKey = [] };
         PutCollectedEntries(transaction, MvccTreeId.Keys);
@@ -118,10 +115,7 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
     {
         var keyCursor = new BufferedKeyCursor(versionReader, recentOnly: true);
         for (BeginCollecting(keyCursor, versionReader, _moveResumeKey); keyCursor.IsValid && _entriesToMove.Count < keysMax; keyCursor.MoveNext())
-        {
-            versionReader.PageReader.Pin();
             CollectEntry(keyCursor.Key, keyCursor.Generation);
-        }
         _moveResumeKey = [];
         if (_entriesToMove.Count == 0)
             return;

@@ -133,7 +133,10 @@ internal sealed class KeyRangeDeleter(TreeStore store, VersionWriter writer, Buf
             {
                 BufferedDeletion deletion = _deletions[i];
                 if (deletion.LeaseId != 0)
+                {
+                    transaction.Reader.Pin();     // each key may have another lease, and one access cannot hold all their pages
                     writer.DetachFromLease(transaction, deletion.LeaseId, KeyOf(deletion));
+                }
                 int keyLength = HistoryKeyCodec.EncodedLength(deletion.KeyLength);
                 entries[i] = CreateEntry(bytes + deletion.RecordEnd, keyLength, deletion.TombstoneLength - keyLength, isOverflow: false);
             }

@@ -10,6 +10,11 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     // checkpoint is about to write.
     private const int NearLimitMarginDivisor = 32;
 
+    // The queue of unwritten pages also lists pages that were freed since. It is compacted when it exceeds this length.
+    private const int QueuedPerDirtyPageMax = 4;
+    private const int QueuedPagesMin = 1024;
+
+    private readonly HashSet<uint> _distinctPages = [];
     private Queue<uint> _unwrittenPages = new();     // dirtied since the last freeze, oldest first; writer only
     private Queue<uint> _dirtyBeforeCheckpoint = new();      // dirtied before the last freeze
     private readonly Queue<uint> _requeuedPages = new();    // returned unwritten by the background thread; guarded by the cache's lock
@@ -40,7 +45,10 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     public bool IsBeingWritten(uint page)
     {
         lock (cacheLock)
-            return table.Find(page)->DirtyState == PageTableEntry.BeingWritten;
+        {
+            PageTableEntry* entry = table.Find(page);
+            return entry != null && entry->DirtyState == PageTableEntry.BeingWritten;
+        }
     }
 
     /// <summary>
@@ -59,10 +67,9 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
         {
             foreach (uint page in pages)
             {
-                PageTableEntry* entry = table.Find(page);
-                if (entry->DirtyState != PageTableEntry.BeingWritten)
+                if (!IsBeingWritten(page))
                     continue;
-                entry->DirtyState = PageTableEntry.InMemoryOnly;
+                table.Find(page)->DirtyState = PageTableEntry.InMemoryOnly;
                 _requeuedPages.Enqueue(page);
             }
         }
@@ -74,8 +81,11 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     public void Add(uint page, bool isWriterChange)
     {
         _dirtyPageCount++;
-        if (isWriterChange)
-            _unwrittenPages.Enqueue(page);
+        if (!isWriterChange)
+            return;
+        _unwrittenPages.Enqueue(page);
+        if (_unwrittenPages.Count > QueuedPerDirtyPageMax * _dirtyPageCount + QueuedPagesMin)
+            RemoveStaleQueueEntries();
     }
 
     /// <summary>Decrements the count of dirty pages. Under the cache's lock.</summary>
@@ -153,6 +163,18 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
             entry->ReferencedBit = 0;
             queue.Enqueue(page);
         }
+    }
+
+    // A spill examines a limited number of entries. If most were stale, a large transaction would dirty pages faster than they are written.
+    private void RemoveStaleQueueEntries()
+    {
+        for (int i = _unwrittenPages.Count; i > 0; i--)
+        {
+            uint page = _unwrittenPages.Dequeue();
+            if (IsDirty(page) && _distinctPages.Add(page))
+                _unwrittenPages.Enqueue(page);
+        }
+        _distinctPages.Clear();
     }
 
     private bool IsDirty(uint page)

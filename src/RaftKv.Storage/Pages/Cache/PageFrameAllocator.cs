@@ -85,6 +85,22 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     /// <summary>Queues a frame that was just unlinked, to be freed after the current accesses end.</summary>
     public void FreeAfterReadersFinish(long frameAddress) => _framePool.Retire(frameAddress);
 
+    /// <summary>Removes a cached page from the page table, and frees its frame.</summary>
+    /// <param name="page">The page.</param>
+    /// <param name="isReachable">Whether a running access may be reading the page.</param>
+    public void Unlink(uint page, bool isReachable)
+    {
+        PageTableEntry* entry = _table.Find(page);
+        long frameAddress = entry->FrameAddress;
+        Volatile.Write(ref entry->FrameAddress, 0);
+        (long Leaf, long Branch) tableNodes = _table.RemoveEmptyNodes(page);
+        // The frame waits as long as its nodes do. Otherwise a slow access would let retired nodes take over the cache.
+        if (isReachable || tableNodes.Leaf != 0)
+            _framePool.Retire(frameAddress, tableNodes);
+        else
+            _framePool.Free(frameAddress);
+    }
+
     /// <summary>
     /// Returns the page table entry for a page that is about to get a frame. If there is no memory for the entry, frees the frame and throws.
     /// </summary>
@@ -104,7 +120,12 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     private void EvictInAdvance()
     {
         if (_framePool.AvailableFrameCount >= _spareFramesMin)
+        {
+            // Prefer retired frames to new memory, so that a small store stays small.
+            if (!_framePool.HasFreedFrame)
+                _framePool.FreeRetired();
             return;
+        }
         // If nothing is evictable, back off. Otherwise the clock hand would make a full turn for every frame.
         if (_framePool.FreeOrRetiredFrameCount < 2 * _spareFramesMin && --_evictionsToSkip < 0)
         {
@@ -126,34 +147,31 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
             uint leavesToAdvance = 1;
             if (entries == null)
                 leavesToAdvance = _table.MissingLeavesToSkip(_evictionClockHand);
-            else if (!EvictFromPageTableLeaf(entries, ref evictedCount))
-                _framePool.RetireTableNode(_table.RemoveLeaf(_evictionClockHand));
+            else
+                evictedCount += EvictFromPageTableLeaf(entries, _evictionClockHand * PageTable.EntriesPerLeaf);
             _evictionClockHand += leavesToAdvance;
             scannedLeafCount += leavesToAdvance;
         }
         return evictedCount;
     }
 
-    // Evicts pages from one leaf of the page table. Returns true if any of the leaf's entries is still needed.
-    private bool EvictFromPageTableLeaf(PageTableEntry* entries, ref int evictedCount)
+    // Evicts pages from one leaf of the page table, and returns how many.
+    private int EvictFromPageTableLeaf(PageTableEntry* entries, uint firstPage)
     {
-        bool isLeafInUse = false;
-        for (int i = 0; i < PageTable.EntriesPerLeaf; i++)
+        int evictedCount = 0;
+        for (uint i = 0; i < PageTable.EntriesPerLeaf; i++)
         {
             PageTableEntry* entry = entries + i;
-            if (entry->FrameAddress != 0 && entry->DirtyState == 0)
+            if (entry->FrameAddress == 0 || entry->DirtyState != 0)
+                continue;
+            if (entry->ReferencedBit == 0)
             {
-                if (entry->ReferencedBit == 0)
-                {
-                    _framePool.Retire(entry->FrameAddress);
-                    Volatile.Write(ref entry->FrameAddress, 0);
-                    evictedCount++;
-                }
-                entry->ReferencedBit = 0;
+                Unlink(firstPage + i, isReachable: true);
+                evictedCount++;
             }
-            isLeafInUse |= entry->FrameAddress != 0 || (entry->WriteState | entry->DirtyState | entry->LacksChildChecksums) != 0;
+            entry->ReferencedBit = 0;
         }
-        return isLeafInUse;
+        return evictedCount;
     }
 
     public void Dispose()

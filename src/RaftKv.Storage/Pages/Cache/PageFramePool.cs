@@ -5,8 +5,10 @@ namespace RaftKv.Storage.Pages;
 /// every access that might still read it has ended (epoch-based reclamation).
 /// </summary>
 /// <remarks>
-/// Some frames are reserved for the oldest running access, because it has no older access to wait for. Freed frames refill the reserve first. Guarded
-/// by the cache's lock.
+/// <para>Some frames are reserved for the oldest running access, because it has no older access to wait for. Freed frames refill the reserve first.
+/// Guarded by the cache's lock.</para>
+/// <para>The page table keeps the frames that it gets, but it never has more than two nodes for each frame that is cached or retired. With pages of
+/// 4 KiB, that is at most a fifth of the budget.</para>
 /// </remarks>
 internal sealed unsafe class PageFramePool : IDisposable
 {
@@ -37,19 +39,22 @@ internal sealed unsafe class PageFramePool : IDisposable
         _slabs = new FrameSlabAllocator(pageSizeBytes, _framesMax);
     }
 
-    private readonly record struct RetiredMemory(long Address, long Epoch, bool IsTableNode);
+    private readonly record struct RetiredMemory(long Frame, (long Leaf, long Branch) TableNodes, long Epoch);
 
     /// <summary>The number of frames, excluding the reserve.</summary>
     public long FrameBudget { get; }
 
     /// <summary>The number of frames in <see cref="FrameBudget"/> that are currently available for pages.</summary>
-    public long PagesMax => Math.Max(FrameBudget - Volatile.Read(ref _pageTableFrameCount), FrameBudget / 4);
+    public long PagesMax => FrameBudget - Volatile.Read(ref _pageTableFrameCount);
 
     /// <summary>The frames that are free or retired, excluding the reserve.</summary>
     public long FreeOrRetiredFrameCount => AvailableFrameCount + _retiredMemory.Count;
 
     /// <summary>The frames that can be taken now, excluding the reserve. Negative while the reserve is in use.</summary>
     public long AvailableFrameCount => _freeFrames.Count + FrameBudget - _allocatedFrameCount;
+
+    /// <summary>Whether a frame that was used before can be taken.</summary>
+    public bool HasFreedFrame => _freeFrames.Count > 0;
 
     /// <summary>Bytes of native memory in use.</summary>
     public long NativeMemoryBytes => _slabs.CommittedBytes + _table.RootBytes;
@@ -82,11 +87,9 @@ internal sealed unsafe class PageFramePool : IDisposable
     /// <summary>Frees a frame that no reader can access.</summary>
     public void Free(long frameAddress) => _freeFrames.Push(frameAddress);
 
-    /// <summary>Queues a frame that was just unlinked, to be freed after the current accesses end.</summary>
-    public void Retire(long frameAddress) => _retiredMemory.Enqueue(new RetiredMemory(frameAddress, _readers.ReclamationEpoch, false));
-
-    /// <summary>Queues a piece of the page table that was just unlinked, to be reused after the current accesses end.</summary>
-    public void RetireTableNode(long nodeAddress) => _retiredMemory.Enqueue(new RetiredMemory(nodeAddress, _readers.ReclamationEpoch, true));
+    /// <summary>Queues a frame and any page table nodes that were just unlinked, to be freed after the current accesses end.</summary>
+    public void Retire(long frameAddress, (long Leaf, long Branch) tableNodes = default) =>
+        _retiredMemory.Enqueue(new RetiredMemory(frameAddress, tableNodes, _readers.ReclamationEpoch));
 
     /// <summary>
     /// Frees retired memory that was unlinked before the oldest running access began. A frame that an idle reader has pinned stays retired.
@@ -102,12 +105,14 @@ internal sealed unsafe class PageFramePool : IDisposable
         for (int i = _retiredMemory.Count; i > 0 && _retiredMemory.Peek().Epoch < oldestEpoch; i--)
         {
             RetiredMemory retired = _retiredMemory.Dequeue();
-            if (retired.IsTableNode)
-                _table.ReturnNode(retired.Address);
-            else if (_pinnedFrames.Contains(retired.Address))
-                Retire(retired.Address);
+            if (retired.TableNodes.Leaf != 0)
+                _table.ReturnNode(retired.TableNodes.Leaf);
+            if (retired.TableNodes.Branch != 0)
+                _table.ReturnNode(retired.TableNodes.Branch);
+            if (_pinnedFrames.Contains(retired.Frame))
+                Retire(retired.Frame);
             else
-                Free(retired.Address);
+                Free(retired.Frame);
         }
     }
 

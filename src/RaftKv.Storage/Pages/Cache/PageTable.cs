@@ -5,14 +5,11 @@ namespace RaftKv.Storage.Pages;
 
 /// <summary>
 /// Maps a page number to its <see cref="PageTableEntry"/> with a three-level radix tree. The native memory never moves, so readers need no lock. Only
-/// pages with in-memory state have entries, so the table grows with the cache and not with the file.
+/// cached pages have entries, so the table grows with the cache and not with the file: each cached page needs at most two nodes.
 /// </summary>
 /// <remarks>
-/// <para>A pointer in a dirty page has checksum 0 if its child had not been written when the page was copied. When the child is written, its checksum
-/// is kept here, and reads and writes through that pointer look it up. A published page therefore never changes, and pages can be written in any
-/// order that puts children before parents.</para>
-/// <para>Changes require the cache's lock. Entries are added and removed in leaves of consecutive pages. Readers may still access a removed leaf, so
-/// its memory must stay unchanged until their accesses end.</para>
+/// Changes require the cache's lock. Entries are added and removed in leaves of consecutive pages. Readers may still access a removed node, so its
+/// memory must stay unchanged until their accesses end.
 /// </remarks>
 internal sealed unsafe class PageTable : IDisposable
 {
@@ -75,7 +72,7 @@ internal sealed unsafe class PageTable : IDisposable
             _freeNodes.Push((long)(memory + offset));
     }
 
-    /// <summary>Reuses the memory of a leaf that no reader can access any more.</summary>
+    /// <summary>Reuses the memory of a node that no reader can access any more.</summary>
     public void ReturnNode(long nodeAddress) => _freeNodes.Push(nodeAddress);
 
     /// <summary>Returns a page's entry, and creates it if necessary. <see cref="HasFreeNodesForOneEntry"/> must be true.</summary>
@@ -96,13 +93,22 @@ internal sealed unsafe class PageTable : IDisposable
         return entries + (page & (EntriesPerLeaf - 1));
     }
 
-    /// <summary>Unlinks a leaf whose entries are all unused, and returns its memory.</summary>
-    public long RemoveLeaf(uint leafIndex)
+    /// <summary>Unlinks the nodes on a page's path that lead to no cached page. Returns their memory, with 0 for a node that stays.</summary>
+    public (long Leaf, long Branch) RemoveEmptyNodes(uint page)
     {
-        ref PageTableEntry* entries = ref _root[leafIndex >> BranchShift][leafIndex & BranchMask];
-        long nodeAddress = (long)entries;
-        entries = null;
-        return nodeAddress;
+        uint leafIndex = page >> LeafShift;
+        PageTableEntry** branch = _root[leafIndex >> BranchShift];
+        PageTableEntry* entries = branch[leafIndex & BranchMask];
+        for (int i = 0; i < EntriesPerLeaf; i++)
+        {
+            if (entries[i].FrameAddress != 0)
+                return default;
+        }
+        branch[leafIndex & BranchMask] = null;
+        if (new ReadOnlySpan<nint>(branch, BranchMask + 1).ContainsAnyExcept(0))
+            return ((long)entries, 0);
+        _root[leafIndex >> BranchShift] = null;
+        return ((long)entries, (long)branch);
     }
 
     private void* AllocateNode()

@@ -82,6 +82,14 @@ internal sealed class ReaderRegistry
         return false;
     }
 
+    /// <summary>Lists the snapshots that readers use.</summary>
+    public long[] ListSnapshots()
+    {
+        Interlocked.MemoryBarrier();
+        return [.. Volatile.Read(ref _slots).Select(static slot => Volatile.Read(ref slot.SnapshotTransactionId))
+            .Where(static snapshot => snapshot != ReaderSlot.IdleSentinel).Distinct()];
+    }
+
     /// <summary>The oldest epoch at which a reader may still touch frames.</summary>
     public long OldestAccessEpoch()
     {

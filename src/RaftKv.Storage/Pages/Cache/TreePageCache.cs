@@ -174,14 +174,14 @@ internal sealed unsafe class TreePageCache : IDisposable
 
     private void Discard(uint page)
     {
+        PendingChecksums.Remove(page);
         PageTableEntry* entry = Table.Find(page);
-        if (entry == null)
+        if (entry == null || entry->FrameAddress == 0)
             return;
         if (entry->DirtyState != 0)
             DirtyPages.DecrementCount();
-        if (entry->FrameAddress != 0)
-            _frameAllocator.Free(entry->FrameAddress);
-        *entry = default;
+        entry->DirtyState = 0;
+        _frameAllocator.Unlink(page, isReachable: false);
     }
 
     /// <summary>
@@ -198,10 +198,8 @@ internal sealed unsafe class TreePageCache : IDisposable
             foreach (uint page in pages)
             {
                 PageTableEntry* entry = Table.Find(page);
-                if (entry == null || entry->FrameAddress == 0 || (entry->DirtyState | entry->LacksChildChecksums) != 0)
-                    continue;
-                _frameAllocator.Free(entry->FrameAddress);
-                entry->FrameAddress = 0;
+                if (entry != null && entry->FrameAddress != 0 && !PendingChecksums.NeedsCheckpointWrite(page))
+                    _frameAllocator.Unlink(page, isReachable: false);
             }
         }
     }

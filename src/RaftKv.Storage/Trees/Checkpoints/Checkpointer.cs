@@ -15,7 +15,6 @@ internal sealed class Checkpointer(
 {
     // Work that blocks the writer is split into slices of well under a millisecond. A waiting writer runs between slices.
     private const long BytesTruncatedPerSlice = 1 << 20;
-    private const int PageTableLeavesPrunedPerSlice = 512;
 
     // While the store is being written to, the file is truncated only if the excess is more than 1/TruncateThresholdDivisor of the size to keep.
     private const int TruncateThresholdDivisor = 8;
@@ -178,12 +177,9 @@ internal sealed class Checkpointer(
     {
         writeLock.RunInSlices(() => MarkDurable(input));
         writeLock.RunInSlices(() => pageManager.Cache.DirtyPages.PruneCheckpointedPages(PageManager.PagesReclaimedPerSlice));
-        uint[] roots = [.. input.State.Trees.Select(tree => tree.Root.PageNumber)];
-        uint pageTableLeafIndex = 0;
+        int shardIndex = 0;
         writeLock.RunInSlices(() => pageManager.Cache.PendingChecksums.PruneUnneededChecksums(
-            ref pageTableLeafIndex, PageTableLeavesPrunedPerSlice,
-            pageManager.Readers.OldestSnapshot(input.State.TransactionId) >= input.State.TransactionId,
-            roots));
+            ref shardIndex, pageManager.CurrentState.TransactionId, pageManager.CurrentState.Trees, pageManager.Readers.ListSnapshots()));
         ReleaseSpace(isUnderLoad: pageManager.CurrentState.TransactionId > input.State.TransactionId);
     }
 

@@ -64,8 +64,8 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
         {
             foreach (TreeRoot tree in state.Trees)
                 CollectDirtyPages(tree.Root, -1);
-            foreach (List<uint> levelPages in _dirtyPagesByLevel)
-                WriteLevel(levelPages);
+            for (int level = 0; level < _dirtyPagesByLevel.Count; level++)
+                WriteLevel(_dirtyPagesByLevel[level], isBranchLevel: level > 0);
             _reader.Pin();
             var trees = (TreeRoot[])state.Trees.Clone();
             for (int i = 0; i < trees.Length; i++)
@@ -82,10 +82,11 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
     private PagePointer WithChecksum(PagePointer pointer)
         => pointer.IsNone ? pointer : pointer with { Checksum = _cache.PendingChecksums.ChecksumOf(pointer) };
 
-    // Collects the pages to write. A clean page was written after its whole subtree, so the walk stops there. Level -1 means unknown.
+    // Collects the pages to write. A clean page was written after its whole subtree, so the walk stops there. A pointer has a checksum only if its
+    // page is clean. Level -1 means unknown.
     private void CollectDirtyPages(PagePointer pointer, int level)
     {
-        if (pointer.IsNone || !_cache.PendingChecksums.NeedsCheckpointWrite(pointer.PageNumber))
+        if (pointer.IsNone || pointer.Checksum != 0 || !_cache.PendingChecksums.NeedsCheckpointWrite(pointer.PageNumber))
             return;
         int firstChildIndex = _childStack.Count;
         if (level != 0)
@@ -108,7 +109,7 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
         return page.Level;
     }
 
-    private void WriteLevel(List<uint> pages)
+    private void WriteLevel(List<uint> pages, bool isBranchLevel)
     {
         pages.Sort();
         int pagesPerWriteBack = WriteBackIntervalBytes / _cache.PageSizeBytes;
@@ -119,6 +120,9 @@ internal sealed unsafe class TreeCheckpointWriter : IDisposable
                 _writeCoalescer.WriteStagedPages();
                 _file.BeginWriteBack(pages[i - pagesPerWriteBack], pages[i - 1]);
             }
+            // A spilled branch is dirty again while it is staged, and the staging buffer may hold more pages than the cache can spare.
+            if (isBranchLevel && _cache.DirtyPages.IsOverLimit)
+                _writeCoalescer.WriteStagedPages();
             StagePageForWrite(pages[i]);
         }
         _writeCoalescer.WriteStagedPages();
