@@ -36,6 +36,9 @@ public sealed class MvccWriteTransaction : IDisposable
 
     internal TreeTransaction TreeTransaction => _transaction;
 
+    /// <summary>The number of puts in this batch.</summary>
+    internal long PutCount { get; private set; }
+
     /// <summary>The leases that have lost a key in this batch, or null. Read it before the commit.</summary>
     internal IReadOnlyCollection<long>? LeasesWithDetachedKeys
     {
@@ -87,6 +90,7 @@ public sealed class MvccWriteTransaction : IDisposable
             ApplyBufferedPuts();
         long revision = AllocateRevision(out int subRevision);
         _mvccStore.VersionWriter.Put(_transaction, key, value, lease, revision, subRevision);
+        PutCount++;
         return revision;
     }
 

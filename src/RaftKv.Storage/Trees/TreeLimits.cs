@@ -30,4 +30,7 @@ internal static class TreeLimits
     /// <summary>The most bytes of value that fit the cell of a key.</summary>
     public static int InlineValueBytesMax(int pageSizeBytes, int keyBytes)
         => CellBytesMax(pageSizeBytes) - NodePage.LeafCellHeaderBytes - StoredKeyBytes(pageSizeBytes, keyBytes);
+
+    /// <summary>Whether a page is so empty that puts should merge or fill it. The halves of a split are not, or they would be merged again.</summary>
+    public static bool IsSparse(NodePage page, int pageSizeBytes) => page.UsedBytes(pageSizeBytes) < pageSizeBytes / 3;
 }

@@ -269,7 +269,7 @@ public sealed class KeyValueStateMachine
         ClusterClockRecord previousClockRecord = _clockRecord;
         bool hasErasureStep;
         bool hasErasureProgress;
-        long commandBytes = 0;
+        (long commandBytes, long putCount) = (0, 0);
         using (MvccWriteTransaction transaction = Store.BeginWrite())
         {
             transaction.RaiseFormat(MachineFormat.StoreFileFormatFor(commands[^1].Format));
@@ -294,7 +294,7 @@ public sealed class KeyValueStateMachine
             }
             results.Begin(commands.Length);
             sessions.Save(transaction);
-            leasesWithDetachedKeys = transaction.LeasesWithDetachedKeys;
+            (leasesWithDetachedKeys, putCount) = (transaction.LeasesWithDetachedKeys, transaction.PutCount);
             LogPosition lastPosition = commands[^1].Position;
             transaction.Commit(new StorePosition(lastPosition.Term.Value, lastPosition.Index.Value));
             if (runner.MayHaveChangedRecords)
@@ -313,8 +313,7 @@ public sealed class KeyValueStateMachine
             LeasesChanged?.Invoke(leaseChanges);
         if (leasesWithDetachedKeys is not null)
             KeysDetachedFromLeases?.Invoke(leasesWithDetachedKeys);
-        // Cleanup keeps pace with the writes that make it necessary.
-        RunCleanupSteps(Math.Max(CleanupStepsPerRound / 4, commands.Length - startIndex));
+        CleanUpAfterBatch(commands.Length - startIndex, putCount);
         RevisionSignal.Publish(Store.Revision);
         if (hasErasureStep)
             ErasureChanged?.Invoke();
@@ -463,6 +462,16 @@ public sealed class KeyValueStateMachine
             store.Dispose();
             throw;
         }
+    }
+
+    // Cleanup keeps pace with the writes that make it necessary, because a busy member is never idle. A put beyond one for each command counts twice,
+    // for itself and for its deletion. Counting the deletions instead would double the time that a large one blocks the writer.
+    private void CleanUpAfterBatch(int commandCount, long putCount)
+    {
+        const int stepsPerCallMax = 4096;
+        long stepsLeft = Math.Max(CleanupStepsPerRound / 4, commandCount + (2 * Math.Max(0, putCount - commandCount)));
+        while (RunCleanupSteps((int)Math.Min(stepsLeft, stepsPerCallMax)) && stepsLeft > stepsPerCallMax)
+            stepsLeft -= stepsPerCallMax;
     }
 
     // A full disk postpones the cleanup. It must not fail the preceding batch, which is already committed.

@@ -32,8 +32,18 @@ internal sealed unsafe class TreeNodeSplitter(int pageSizeBytes, NodePageBuilder
         var entries = new ReadOnlySpan<TreeNodeEntry>(_entries, 0, count + newEntries.Length);
         if (NodePageBuilder.MeasurePageBytes(entries, page.IsLeaf) <= pageSizeBytes)
             builder.Build(page, entries, page.PageNumber, page.Level, path.Transaction.Id);
-        else if (index == count || !page.IsLeaf || depth == 0 || !TryRedistributeToSiblings(depth, entries.Length))
+        else if (!page.IsLeaf || depth == 0
+            || !(index == count ? TryShareWithSparseNextLeaf(depth, entries.Length) : TryRedistributeToSiblings(depth, entries.Length)))
             Split(depth, entries, index, newEntries.Length, sharesPrefix);
+    }
+
+    // A key after the end of a full leaf usually starts a new leaf, which ascending keys then fill. Descending keys would each get their own.
+    private bool TryShareWithSparseNextLeaf(int depth, int leafEntryCount)
+    {
+        NodePage parent = path.PageAt(depth - 1);
+        int index = path.ChildIndexAt(depth - 1);
+        return index + 1 < parent.CellCount && TreeLimits.IsSparse(path.Transaction.Reader.GetPage(parent.Child(index + 1)), pageSizeBytes)
+            && TryRedistributeToSiblings(depth, leafEntryCount, index, 2, 2);
     }
 
     private static bool TryInsert(NodePage page, int index, ReadOnlySpan<TreeNodeEntry> newEntries)

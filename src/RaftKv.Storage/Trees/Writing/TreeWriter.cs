@@ -105,8 +105,13 @@ internal sealed unsafe class TreeWriter : IDisposable
         int lengthAndFlag = value.Length | (isOverflow ? NodePage.ValueOverflowFlag : 0);
         if (isOverflow)
             Path.MarkHasOverflow(Path.LeafDepth);
+        int fragmentedBytesBefore = leaf.FragmentedBytes;
         if (_isKeyFound && TryOverwrite(leaf, _cellIndex, value, lengthAndFlag))
+        {
+            if (leaf.FragmentedBytes > fragmentedBytesBefore && TreeLimits.IsSparse(leaf, _pageSizeBytes))
+                _merger.RebalanceFromLeaf();
             return;
+        }
         Span<byte> keyOverflow = stackalloc byte[OverflowReference.SizeBytes];
         int inlineLength = PrepareInlineKey(Path.Transaction, leaf, _cellIndex, _isKeyFound, key, keyOverflow);
         if (_isKeyFound)
