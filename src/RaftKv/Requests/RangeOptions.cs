@@ -22,7 +22,10 @@ public sealed class RangeOptions : ReadOptions
     public SortBy SortBy { get; init; }
 
     /// <summary>Whether to sort in descending order.</summary>
-    /// <value>Default false. Descending order reads the whole range, regardless of the limit.</value>
+    /// <value>
+    /// Default false. Descending key order stops reading at the limit. A transaction that also writes may still scan the range's keys to bound the
+    /// size of its response: if the range has values of about 1 KiB or more, if it has a filter or a revision, or if the response is below 1 KiB.
+    /// </value>
     public bool Descending { get; init; }
 
     /// <summary>Returns only keys that were last modified at or after this revision.</summary>

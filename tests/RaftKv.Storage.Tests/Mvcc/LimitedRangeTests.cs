@@ -75,6 +75,63 @@ public class LimitedRangeTests
         }
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_descending_read_with_a_limit_does_not_scan_the_rest_of_the_range(bool isAtPastRevision)
+    {
+        var disk = new SimulatedDisk(new SplittableRandom(1));
+        using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions { CacheBytes = 1 << 20 });
+        Put(store, Enumerable.Range(0, 10_000));
+        long revision = isAtPastRevision ? store.Revision : 0;
+        store.Checkpoint();
+        Put(store, [5, 9_999]);
+
+        using MvccReadTransaction view = store.BeginRead();
+        long before = disk.Reads;
+        RangeResult page = view.Range(new RangeQuery { Key = Zero, RangeEnd = Zero, Revision = revision, Limit = 20, Order = RangeOrder.Descending });
+        Assert.Equal((20, 10_000, true), (page.Items.Count, page.Count, page.More));
+        Assert.Equal("009999"u8, page.Items[0].Key.Span);
+        Assert.InRange(disk.Reads - before, 0, 20);
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(30)]
+    [InlineData(int.MaxValue)]
+    public void A_descending_read_returns_the_end_of_the_ascending_read(int raisesFormatAt)
+    {
+        var random = new SplittableRandom((ulong)raisesFormatAt);
+        using MvccStore store = MvccStore.Open(
+            new SimulatedDisk(random.Fork("disk")).Root, new MvccOptions { PageSizeBytes = 1024, SettledBytesMax = 0 });
+        store.BufferedVersionWriter.RecentKeysMax = 5;
+        var scenario = new MvccScenario(random.Fork("scenario"), 150, 300) { RaisesFormatAt = raisesFormatAt };
+        for (int step = 0; step < 40 + Seeds.QuickRounds(100); step++)
+        {
+            scenario.Batch(store);
+            store.Tidy(3);
+            if (step % 3 == 0)
+                store.Checkpoint();
+            using MvccReadTransaction view = store.BeginRead();
+            for (long revision = Math.Max(Math.Max(1, view.CompactedRevision), view.Revision - 8); revision <= view.Revision; revision++)
+            {
+                RangeQuery range = step % 4 == 0 ? new RangeQuery { Key = Zero, RangeEnd = Zero } : scenario.Range(revision);
+                (int limit, long modRevisionMin) = (random.Range(1, 30), random.Chance(0.3) ? random.Next(revision) : 0);
+                RangeResult Read(RangeOrder order, int itemsMax) => view.Range(new RangeQuery
+                {
+                    Key = range.Key, RangeEnd = range.RangeEnd, Revision = revision, ModRevisionMin = modRevisionMin, Order = order, Limit = itemsMax,
+                });
+
+                (RangeResult whole, RangeResult last) = (Read(RangeOrder.None, 0), Read(RangeOrder.Descending, limit));
+                Assert.Equal(whole.Items.Reverse().Take(limit).Select(Describe), last.Items.Select(Describe));
+                Assert.Equal((whole.Count, whole.Items.Count > limit), (last.Count, last.More));
+            }
+        }
+    }
+
+    private static string Describe(KeyValue pair) =>
+        $"{Convert.ToHexString(pair.Key.Span)} {pair.ModRevision} {pair.Version} {Convert.ToHexString(pair.Value.Span)}";
+
     private static void Put(MvccStore store, IEnumerable<int> keys)
     {
         using MvccWriteTransaction batch = store.BeginWrite();

@@ -115,6 +115,32 @@ public sealed class ResponseSizeCalculatorTests : IDisposable
         Assert.Equal(RequestError.RequestTooLarge, refusal.Error);
     }
 
+    [Fact]
+    public void An_estimate_is_on_the_same_side_of_both_limits_as_the_exact_size() => Rounds.Run(30, random =>
+    {
+        using KeyValueStateMachine machine = new(new SimulatedDisk(random.Fork("disk")).Root, Options);
+        using MvccWriteTransaction transaction = machine.Store.BeginWrite();
+        transaction.RaiseFormat(MvccStore.NewestFormat);
+        WriteBatchStoreView batch = new(transaction, new StoredLeaseTable(transaction));
+        for (int key = 0; key < 300; key++)
+            transaction.Put(KeyRange.ToUtf8($"{key:D3}"), new byte[random.Chance(0.005) ? ValueBytes : random.Chance(0.1) ? 900 : 10]);
+        for (int i = 0; i < 10; i++)
+        {
+            int start = random.Next(300);
+            Operation range = Operation.Range(
+                KeyRange.Between($"{start:D3}", $"{start + random.Range(1, 300):D3}"),
+                new RangeOptions { Descending = true, Limit = random.Range(1, 20), KeysOnly = random.Chance(0.2) });
+            Operation operation = Operation.Nested(Transaction.Always(
+                [Operation.Put($"{random.Next(300):D3}", "1"), .. Enumerable.Repeat(range, random.Chance(0.5) ? 1 : 33)]));
+            TransactionBranchPath path = TransactionBranchPath.Of(operation, batch);
+
+            long exact = ResponseSizeCalculator.Compute(operation, path.Rewind(), batch);
+            long estimate = ResponseSizeCalculator.Estimate(operation, path.Rewind(), batch, thresholdBytes: 1024);
+
+            Assert.Equal((exact > 1024, exact > ResponseSizeCalculator.BytesMax), (estimate > 1024, estimate > ResponseSizeCalculator.BytesMax));
+        }
+    });
+
     public void Dispose() => _machine.Dispose();
 
     private static long SizeOf(OperationResult result) => result switch

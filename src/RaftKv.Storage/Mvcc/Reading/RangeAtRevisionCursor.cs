@@ -3,7 +3,7 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>The versions a range had at one revision, in key order.</summary>
+/// <summary>The versions a range had at one revision, in ascending or descending key order.</summary>
 /// <remarks>
 /// At the newest revision, this scans the keys tree. At a past revision, it merges the keys tree and the history tree, and looks up the past version
 /// of each key that was changed or deleted since.
@@ -13,6 +13,8 @@ internal sealed class RangeAtRevisionCursor
     private readonly PageReader _reader;
     private readonly KeyInterval _interval;
     private readonly long _revision;
+    private readonly bool _isDescending;
+    private readonly TreeRoot[] _trees;
     private readonly TreeCursor _keysCursor;
     private readonly BufferedKeyCursor? _bufferedKeyCursor;
     private readonly TreeCursor? _historyCursor;
@@ -27,13 +29,15 @@ internal sealed class RangeAtRevisionCursor
     private bool _mustAdvanceKeysCursor;
     private int _keyLength;
 
-    public RangeAtRevisionCursor(VersionReader versionReader, KeyInterval interval, long revision)
+    public RangeAtRevisionCursor(VersionReader versionReader, KeyInterval interval, long revision, bool isDescending = false)
     {
         _reader = versionReader.PageReader;
         _interval = interval;
         _revision = revision;
+        _isDescending = isDescending && !interval.IsSingleKey;
+        _trees = versionReader.Trees;
         _keysCursor = new TreeCursor(_reader, versionReader.Trees[MvccTreeId.Keys].Root);
-        if (BufferedVersionLookup.EstimateBufferedKeyCount(versionReader.Trees) > 0)
+        if (!_isDescending && BufferedVersionLookup.EstimateBufferedKeyCount(_trees) > 0)
             _bufferedKeyCursor = new BufferedKeyCursor(versionReader);
         if (revision >= versionReader.Revision)
             return;
@@ -71,6 +75,8 @@ internal sealed class RangeAtRevisionCursor
         isOverflow = false;
         if (_bufferedKeyCursor is not null && _bufferedKeyCursor.TryAdvanceToKey(Key))
             return _bufferedKeyCursor.NewestVersionBytes;
+        if (_isDescending && BufferedVersionLookup.TryGet(_reader, _trees, Key, out ReadOnlySpan<byte> versionBytes))
+            return versionBytes;
         NodePage leaf = _keysCursor.GetCurrentLeaf(out int index);
         isOverflow = (leaf.ValueLengthAndFlag(index) & NodePage.ValueOverflowFlag) != 0;
         return leaf.Value(index);
@@ -78,14 +84,25 @@ internal sealed class RangeAtRevisionCursor
 
     private bool MoveNextAtLatestRevision()
     {
-        bool hasKey = _hasStarted ? _keysCursor.MoveNext() : _keysCursor.SeekAtLeast(_interval.Start.Span);
+        // A descending scan looks up each key's buffered version separately, and one access cannot hold the pages of a whole leaf's lookups.
+        if (_isDescending)
+            _reader.Pin();
+        bool hasKey = _hasStarted ? AdvanceKeysCursor() : SeekToFirstKey();
         _hasStarted = true;
         if (!hasKey)
             return false;
         _isFromKeysTree = true;
         _keyLength = CopyKey(_keysCursor, ref _keyBuffer);
-        return _interval.EndsAfter(Key);
+        return IsKeyInRange;
     }
+
+    // The scan starts inside the range, so only the bound ahead of it matters.
+    private bool IsKeyInRange => _isDescending ? Key.SequenceCompareTo(_interval.Start.Span) >= 0 : _interval.EndsAfter(Key);
+
+    private bool SeekToFirstKey() => !_isDescending ? _keysCursor.SeekAtLeast(_interval.Start.Span)
+        : _interval.IsUnbounded ? _keysCursor.SeekLast() : _keysCursor.SeekBelow(_interval.End);
+
+    private bool AdvanceKeysCursor() => _isDescending ? _keysCursor.MovePrevious() : _keysCursor.MoveNext();
 
     private bool MoveNextAtPastRevision(TreeCursor historyCursor)
     {
@@ -103,19 +120,23 @@ internal sealed class RangeAtRevisionCursor
 
     private void SeekToRangeStart(TreeCursor historyCursor)
     {
-        _keysCursor.SeekAtLeast(_interval.Start.Span);
-        int length = EncodeHistoryKey(_interval.Start.Span);
-        historyCursor.SeekAtLeast(_historyKey.AsSpan(0, length));
+        SeekToFirstKey();
+        if (!_isDescending)
+            historyCursor.SeekAtLeast(HistoryKeyBefore(_interval.Start.Span));
+        else if (_interval.IsUnbounded)
+            historyCursor.SeekLast();
+        else
+            historyCursor.SeekBelow(HistoryKeyBefore(_interval.End));
     }
 
-    // Selects the smaller of the two cursors' keys. The history cursor skips that key's entries now, and the keys cursor advances on the next call.
+    // Selects the nearer of the two cursors' keys. The history cursor skips that key's entries now, and the keys cursor advances on the next call.
     private bool MoveToNextCandidateKey(TreeCursor historyCursor, out bool isInKeysTree)
     {
         isInKeysTree = _keysCursor.IsValid;
         if (_hasStarted && _mustAdvanceKeysCursor)
         {
             _mustAdvanceKeysCursor = false;
-            isInKeysTree = _keysCursor.MoveNext();
+            isInKeysTree = AdvanceKeysCursor();
         }
         if (isInKeysTree)
             _keyLength = CopyKey(_keysCursor, ref _keyBuffer);
@@ -124,7 +145,7 @@ internal sealed class RangeAtRevisionCursor
             int length = CopyKey(historyCursor, ref _historyKey);
             Span<byte> historyUserKey = stackalloc byte[length];
             historyUserKey = historyUserKey[..HistoryKeyCodec.ReadUserKey(_historyKey.AsSpan(0, length), historyUserKey)];
-            int comparison = isInKeysTree ? historyUserKey.SequenceCompareTo(Key) : -1;
+            int comparison = isInKeysTree ? historyUserKey.SequenceCompareTo(Key) * (_isDescending ? -1 : 1) : -1;
             if (comparison < 0)
             {
                 ScratchBuffer.EnsureCapacity(ref _keyBuffer, historyUserKey.Length);
@@ -132,7 +153,9 @@ internal sealed class RangeAtRevisionCursor
                 _keyLength = historyUserKey.Length;
                 isInKeysTree = false;
             }
-            if (comparison <= 0)
+            if (comparison <= 0 && _isDescending)
+                historyCursor.SeekBelow(HistoryKeyBefore(Key));
+            else if (comparison <= 0)
                 historyCursor.SeekAtLeast(HistoryKeyAfterCurrent());
         }
         else if (!isInKeysTree)
@@ -140,7 +163,14 @@ internal sealed class RangeAtRevisionCursor
             return false;
         }
         _mustAdvanceKeysCursor = isInKeysTree;
-        return _interval.EndsAfter(Key);
+        return IsKeyInRange;
+    }
+
+    // Returns a history key between the entries of all smaller keys and those of the given key.
+    private ReadOnlySpan<byte> HistoryKeyBefore(ReadOnlySpan<byte> key)
+    {
+        int length = EncodeHistoryKey(key);
+        return _historyKey.AsSpan(0, length);
     }
 
     private ReadOnlySpan<byte> HistoryKeyAfterCurrent()

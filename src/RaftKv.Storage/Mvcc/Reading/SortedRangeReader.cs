@@ -3,7 +3,7 @@ namespace RaftKv.Storage.Mvcc;
 /// <summary>Reads a range that is sorted by something other than ascending key. Ties stay in key order.</summary>
 /// <remarks>
 /// Memory use depends on the result, not on the range. Pairs beyond the limit are discarded during the scan. Only a bounded amount of values is kept,
-/// and the others are read again when needed.
+/// and the others are read again when needed. A range that is sorted by key is scanned in that order, and only up to the limit.
 /// </remarks>
 internal sealed class SortedRangeReader(VersionReader versionReader, RangeQuery query, long revision)
 {
@@ -16,7 +16,9 @@ internal sealed class SortedRangeReader(VersionReader versionReader, RangeQuery 
 
     public RangeResult Collect(KeyInterval interval)
     {
-        RangeAtRevisionCursor cursor = versionReader.CreateRangeCursor(interval, revision);
+        bool isSortedByKey = query.Target == RangeTarget.Key;
+        var cursor = new RangeAtRevisionCursor(versionReader, interval, revision, isSortedByKey && query.Order == RangeOrder.Descending);
+        bool stopsAtLimit = false;
         long valueBytesMax = query.KeysOnly && query.Target != RangeTarget.Value ? 0 : Math.Min(BufferedValueBytesMax, _bytesMax);
         var items = new List<KeyValue>();
         (long keysInRange, long keyBytes, long valueBytes) = (0, 0, 0);
@@ -26,6 +28,12 @@ internal sealed class SortedRangeReader(VersionReader versionReader, RangeQuery 
             VersionRecord record = cursor.Record;
             if (!query.PassesRevisionFilter(record.ModRevision, record.CreateRevision))
                 continue;
+            stopsAtLimit = isSortedByKey && items.Count == _limit;
+            if (stopsAtLimit)
+            {
+                keysInRange = RangeKeyCounter.CountAtRevision(versionReader, interval, revision);
+                break;
+            }
             items.Add(versionReader.ToKeyValue(cursor.Key, record, keysOnly: valueBytes + record.ValueLength > valueBytesMax));
             keyBytes += ItemBytesWithoutValue(items[^1]);
             valueBytes += items[^1].Value.Length;
@@ -41,8 +49,8 @@ internal sealed class SortedRangeReader(VersionReader versionReader, RangeQuery 
         List<KeyValue> topItems = SortAndTake(items, _limit);
         if (topItems.Sum(item => ItemBytesWithoutValue(item) + (query.KeysOnly ? 0 : item.ValueLength)) > _bytesMax)
             return TruncatedResult(keysInRange);
-        return new RangeResult(
-            RevisionStatus.Ok, topItems.ConvertAll<KeyValue>(query.KeysOnly ? WithoutValue : WithValue), keysInRange, items.Count > _limit);
+        bool hasMore = stopsAtLimit || items.Count > _limit;
+        return new RangeResult(RevisionStatus.Ok, topItems.ConvertAll<KeyValue>(query.KeysOnly ? WithoutValue : WithValue), keysInRange, hasMore);
     }
 
     private static RangeResult TruncatedResult(long keysInRange) => new(RevisionStatus.Ok, [], keysInRange, more: true) { IsCut = true };

@@ -69,6 +69,10 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
         return isExactMatch || MovePrevious();
     }
 
+    /// <summary>Moves to the last entry whose key is below <paramref name="key"/>.</summary>
+    public bool SeekBelow(ReadOnlySpan<byte> key) =>
+        Descend(key, SeekMode.Key) && PositionAt(_leaf.LowerBound(key, reader.File, out _)) && MovePrevious();
+
     public bool SeekFirst() => Descend(default, SeekMode.First) && PositionAt(0);
 
     public bool SeekLast() => Descend(default, SeekMode.Last) && PositionAt(_leafEntryCount - 1);

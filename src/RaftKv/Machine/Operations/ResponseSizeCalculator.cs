@@ -18,16 +18,33 @@ internal sealed class ResponseSizeCalculator
     private readonly IStoreView _view;
     private readonly SortedDictionary<ReadOnlyMemory<byte>, long> _putValueLengths = new(KeyBytesComparer.Instance);
     private readonly List<KeyRange> _deletedRanges = [];
+    private readonly bool _mayEstimate;
     private long _totalBytes;
 
-    private ResponseSizeCalculator(IStoreView view) => _view = view;
+    // The most by which an estimate is below the exact size.
+    private long _missingBytesMax;
+
+    private ResponseSizeCalculator(IStoreView view, bool mayEstimate) => (_view, _mayEstimate) = (view, mayEstimate);
 
     /// <summary>Returns the size. Counting stops once it exceeds <see cref="BytesMax"/>. The path is left at its end.</summary>
     public static long Compute(Operation operation, TransactionBranchPath branchPath, IStoreView view)
     {
-        ResponseSizeCalculator calculator = new(view);
+        ResponseSizeCalculator calculator = new(view, mayEstimate: false);
         calculator.AddOperation(operation, branchPath);
         return calculator._totalBytes;
+    }
+
+    /// <summary>
+    /// Like <see cref="Compute"/>, but avoids scanning a descending range where it can. The result may be smaller and may differ between members, but
+    /// it is always on the same side of <see cref="BytesMax"/> and of <paramref name="thresholdBytes"/>.
+    /// </summary>
+    public static long Estimate(Operation operation, TransactionBranchPath branchPath, IStoreView view, long thresholdBytes)
+    {
+        ResponseSizeCalculator calculator = new(view, mayEstimate: true);
+        calculator.AddOperation(operation, branchPath);
+        return calculator.MayBeOnEitherSideOf(thresholdBytes) || calculator.MayBeOnEitherSideOf(BytesMax)
+            ? Compute(operation, branchPath.Rewind(), view)
+            : calculator._totalBytes;
     }
 
     /// <summary>The maximum number of pairs in the response, in any state of the store.</summary>
@@ -40,6 +57,8 @@ internal sealed class ResponseSizeCalculator
         TransactionOperation nested => Math.Max(nested.Transaction.Success.Sum(PairsMax), nested.Transaction.Failure.Sum(PairsMax)),
         _ => 0,
     };
+
+    private bool MayBeOnEitherSideOf(long bytes) => _totalBytes <= bytes && _totalBytes + _missingBytesMax > bytes;
 
     private void AddOperation(Operation operation, TransactionBranchPath branchPath)
     {
@@ -90,7 +109,7 @@ internal sealed class ResponseSizeCalculator
     // The selected pairs are known only after reading and sorting all of them, so the largest pairs serve as an upper bound.
     private void AddUpperBound(RangeOperation range)
     {
-        IEnumerable<long> storedPairSizes = MvccQueryAdapter.EnumeratePairsWithoutValues(_view, range.Keys, range.Revision)
+        IEnumerable<long> storedPairSizes = ListCandidatePairs(range)
             .Select(pair => PairOverheadBytes + pair.Key.Length + (range.KeysOnly ? 0 : pair.ValueLength));
         IEnumerable<long> put = _putValueLengths.Where(put => range.Revision == 0 && range.Keys.Contains(put.Key.Span))
             .Select(put => PairOverheadBytes + put.Key.Length + (range.KeysOnly ? 0 : put.Value));
@@ -100,6 +119,21 @@ internal sealed class ResponseSizeCalculator
             largestPairSizes.Enqueue(size, size);
             _totalBytes += size - (range.Limit > 0 && largestPairSizes.Count > range.Limit ? largestPairSizes.Dequeue() : 0);
         }
+    }
+
+    // Lists the whole range, or for an estimate only the pairs that a descending range selects.
+    private IEnumerable<Storage.Mvcc.KeyValue> ListCandidatePairs(RangeOperation range)
+    {
+        long? missingBytesMax = _mayEstimate
+            && range.Options is { SortBy: SortBy.Key, Descending: true, Limit: > 0, Revision: 0, HasRevisionFilter: false }
+            ? (long)range.Limit * (_view.TryBoundPairBytes(range.Keys) ?? (range.KeysOnly ? Storage.Mvcc.MvccStore.KeyBytesMax : null))
+            : null;
+        if (missingBytesMax is not <= BytesMax)
+            return MvccQueryAdapter.EnumeratePairsWithoutValues(_view, range.Keys, range.Revision);
+        Storage.Mvcc.RangeResult lastPairs = _view.Range(
+            MvccQueryAdapter.CreateRangeQuery(range.Keys, new RangeOptions { Descending = true, Limit = range.Limit, KeysOnly = true }));
+        _missingBytesMax += lastPairs.More ? missingBytesMax.Value : 0;
+        return lastPairs.Items;
     }
 
     // Merges the stored pairs with the command's earlier puts and deletions, in key order.
