@@ -76,6 +76,7 @@ internal sealed class StoreComponents
         node.OnOpened = () =>
         {
             _metrics = new StoreMetrics(machine, Watches, () => Leases.ExpiredCount, () => Backups?.Status, options, node.Status.NodeId);
+            StoreLogMessages.MemoryDivided(StoreLogMessages.CreateLogger(options), node.Status.NodeId, Memory);
             Leases.Start();
             SubscribeToErasures();
         };

@@ -10,6 +10,17 @@ internal static partial class StoreLogMessages
     public static ILogger CreateLogger(KeyValueStoreOptions options) =>
         (ILogger?)options.LoggerFactory?.CreateLogger("RaftKv.KeyValueStore") ?? NullLogger.Instance;
 
+    public static void MemoryDivided(ILogger logger, NodeId node, StoreMemory memory)
+    {
+        if (!logger.IsEnabled(LogLevel.Information))
+            return;
+        MemoryDivided(
+            logger, node, ToMebibytes(memory.BudgetBytes), ToMebibytes(memory.CacheBytes), ToMebibytes(memory.WatchCacheBytes),
+            ToMebibytes(memory.NodeBytes), ToMebibytes(memory.RequestBytes), ToMebibytes(memory.AnswerBytes));
+
+        static double ToMebibytes(long bytes) => Math.Round(bytes / (1024.0 * 1024), 1);
+    }
+
     [LoggerMessage(60, LogLevel.Error, "Node {Node} raised the alarm {Alarm}: the cluster rejects puts and new leases until it is cleared")]
     public static partial void AlarmRaised(ILogger logger, NodeId node, AlarmKind alarm);
 
@@ -24,6 +35,13 @@ internal static partial class StoreLogMessages
 
     [LoggerMessage(64, LogLevel.Warning, "Node {Node}: {Warning}")]
     public static partial void HistoryLarge(ILogger logger, NodeId node, string warning);
+
+    [LoggerMessage(68, LogLevel.Information, "Node {Node} divides its memory budget of {BudgetMebibytes} MiB: CacheBytes {CacheMebibytes} MiB, "
+        + "WatchCacheBytes {WatchCacheMebibytes} MiB, MemoryBytesMax {NodeMebibytes} MiB, large requests {RequestMebibytes} MiB, large responses "
+        + "{ResponseMebibytes} MiB. A size that equals its default is reduced to its share of the budget, even if it was set explicitly")]
+    private static partial void MemoryDivided(
+        ILogger logger, NodeId node, double budgetMebibytes, double cacheMebibytes, double watchCacheMebibytes, double nodeMebibytes,
+        double requestMebibytes, double responseMebibytes);
 
     [LoggerMessage(220, LogLevel.Information, "Node {Node}: an operator at {Remote} requested {Operation}")]
     public static partial void OperatorAsks(ILogger logger, NodeId node, string remote, string operation);

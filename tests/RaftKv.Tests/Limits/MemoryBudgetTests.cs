@@ -37,6 +37,25 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
+    public async Task A_member_logs_the_sizes_that_it_chose()
+    {
+        using LineLogger logger = new();
+        KeyValueStoreOptions options = new()
+        {
+            Storage = new SimulatedDisk(new SplittableRandom(1)).Root,
+            RequestTimeout = OneMember.RequestTime,
+            LoggerFactory = logger,
+            MemoryBudgetBytes = 192 * Megabyte,
+            CacheBytes = 64 * Megabyte,
+        };
+
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(options);
+
+        Assert.Single(logger.Lines, line => line.Contains(
+            "budget of 192 MiB: CacheBytes 48 MiB, WatchCacheBytes 6 MiB, MemoryBytesMax 72 MiB", StringComparison.Ordinal));
+    }
+
+    [Fact]
     public void Large_writes_beyond_the_request_budget_are_rejected_before_they_are_copied()
     {
         StoreWorld world = new(1, options: new KeyValueStoreOptions { MemoryBudgetBytes = 64 * Megabyte });
