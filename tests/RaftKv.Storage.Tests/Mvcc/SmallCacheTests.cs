@@ -35,7 +35,7 @@ public sealed class SmallCacheTests
     [Long]
     public void A_store_of_2000_times_its_cache_takes_writes_under_an_old_reader_and_levels_off()
     {
-        const int runCount = 18_000;
+        const int runCount = 19_500;
         DirectoryInfo folder = Directory.CreateTempSubdirectory("raftkv-");
         try
         {
@@ -86,6 +86,33 @@ public sealed class SmallCacheTests
         }
 
         Assert.Equal(0, workload.Trees[MvccTreeId.Leases].EntryCount);
+    }
+
+    [Theory]
+    [InlineData(RangeOrder.None)]
+    [InlineData(RangeOrder.Descending)]
+    public void A_leaf_whose_buffered_versions_all_lie_in_different_pages_can_be_scanned(RangeOrder order)
+    {
+        const int keys = 500;
+        const int fillersPerPage = 5;
+        using var workload = new WorkloadStore(_disk.Root, new MvccOptions { CacheBytes = 1 << 20, SettledBytesMax = 0 });
+        IEnumerable<(long, int)> Fillers(int key) => Enumerable.Range(keys + key * fillersPerPage, fillersPerPage).Select(i => ((long)i, 800));
+        workload.WriteBatch(Enumerable.Range(0, keys).SelectMany(key => Fillers(key).Append((key, 0))));
+        workload.Store.Checkpoint();
+        for (int key = 0; key < keys; key++)
+        {
+            using (MvccWriteTransaction batch = workload.Store.BeginWrite())
+            {
+                batch.TreeTransaction.MetaFields[MvccMetaFieldIndex.BufferGeneration]++;
+                batch.Commit(default);
+            }
+            workload.WriteBatch(Fillers(key).Append((key, 1)));
+        }
+
+        using MvccReadTransaction view = workload.Store.BeginRead();
+        RangeResult result = view.Range(new RangeQuery { Key = WorkloadStore.Key(0), RangeEnd = WorkloadStore.Key(keys), Order = order });
+
+        Assert.Equal(keys, result.Items.Count(pair => pair.Value.Length == 1));
     }
 
     [Fact]

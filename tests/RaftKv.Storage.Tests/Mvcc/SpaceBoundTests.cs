@@ -130,11 +130,9 @@ public sealed class SpaceBoundTests
         sizes["fragments"] = workload.Trees[Storage.Pages.MetaPage.FragmentTreeId].EntryCount;
         sizes["pages in use"] = workload.Store.UsedBytes / WorkloadStore.PageBytes;
         sizes["pages of the file"] = workload.Store.FileBytes / WorkloadStore.PageBytes;
-        sizes["pending checksums"] = PendingChecksumCount(workload);
+        sizes["pending checksums"] = workload.Store.TreeStore.Cache.PendingChecksums.Count;
         return sizes;
     }
-
-    private static long PendingChecksumCount(WorkloadStore workload) => workload.Store.TreeStore.Cache.PendingChecksums.Count;
 
     // An endless sequence of changes that keeps the number of keys constant. A negative length deletes the key.
     private static IEnumerable<(long Key, int Length)> Changes(Pattern pattern, int keys, int valueBytes, SplittableRandom random)

@@ -1,3 +1,5 @@
+using System.Runtime.InteropServices;
+
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
@@ -14,7 +16,12 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     private const int QueuedPerDirtyPageMax = 4;
     private const int QueuedPagesMin = 1024;
 
-    private readonly HashSet<uint> _distinctPages = [];
+    // One spill takes only a share of a small cache's dirty pages. Otherwise it would write the pages that every batch changes.
+    private const int SpillShareDivisor = 16;
+    private const int PagesPerSpillMin = 32;
+    private const int ExaminedPerSpillMax = 1024;
+
+    private readonly Dictionary<uint, int> _entryCountsByPage = [];
     private Queue<uint> _unwrittenPages = new();     // dirtied since the last freeze, oldest first; writer only
     private Queue<uint> _dirtyBeforeCheckpoint = new();      // dirtied before the last freeze
     private readonly Queue<uint> _requeuedPages = new();    // returned unwritten by the background thread; guarded by the cache's lock
@@ -131,6 +138,7 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
             while (_requeuedPages.TryDequeue(out uint page))
                 _unwrittenPages.Enqueue(page);
         }
+        pagesMax = (int)Math.Min(pagesMax, Math.Max(PagesPerSpillMin, frameAllocator.DirtyPagesMax / SpillShareDivisor));
         if (checkpointTransactionId == 0)
             TakePagesToSpill(_dirtyBeforeCheckpoint, pages, pagesMax, checkpointTransactionId);
         TakePagesToSpill(_unwrittenPages, pages, pagesMax, checkpointTransactionId);
@@ -148,7 +156,7 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
 
     private void TakePagesToSpill(Queue<uint> queue, List<uint> pages, int pagesMax, long checkpointTransactionId)
     {
-        for (int attemptsLeft = 4 * pagesMax; attemptsLeft > 0 && pages.Count < pagesMax && queue.TryDequeue(out uint page); attemptsLeft--)
+        for (int attemptsLeft = ExaminedPerSpillMax; attemptsLeft > 0 && pages.Count < pagesMax && queue.TryDequeue(out uint page); attemptsLeft--)
         {
             if (!IsDirty(page))
                 continue;
@@ -168,13 +176,19 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     // A spill examines a limited number of entries. If most were stale, a large transaction would dirty pages faster than they are written.
     private void RemoveStaleQueueEntries()
     {
+        // A page number that was reused is listed several times. Its last entry has the page's true age.
+        foreach (uint page in _unwrittenPages)
+        {
+            if (IsDirty(page))
+                CollectionsMarshal.GetValueRefOrAddDefault(_entryCountsByPage, page, out _)++;
+        }
         for (int i = _unwrittenPages.Count; i > 0; i--)
         {
             uint page = _unwrittenPages.Dequeue();
-            if (IsDirty(page) && _distinctPages.Add(page))
+            if (IsDirty(page) && --CollectionsMarshal.GetValueRefOrNullRef(_entryCountsByPage, page) == 0)
                 _unwrittenPages.Enqueue(page);
         }
-        _distinctPages.Clear();
+        _entryCountsByPage.Clear();
     }
 
     private bool IsDirty(uint page)
