@@ -12,9 +12,16 @@ public sealed class MvccReadTransaction : IDisposable
     // Enough to sort a million versions in one pass. Most stores compact continuously, so nearly all of their versions need sorting.
     private const long VersionSortMemoryBytesMax = 256L << 20;
 
+    // An external sort needs room for its file, for the store that its versions go to, and for that store's log.
+    private const int FreeBytesPerStoreByteMin = 3;
+
+    // A store that is smaller than the memory for sorting is still sorted in several runs, so that it takes only a part of its size in memory.
+    private const int SortRunsMin = 4;
+
     private readonly TreeStore _store;
     private readonly PageReader _reader;
     private readonly VersionReader _versionReader;
+    private ExternalVersionSorter? _externalSorter;
     private bool _isDisposed;
 
     internal MvccReadTransaction(TreeStore store)
@@ -264,10 +271,22 @@ public sealed class MvccReadTransaction : IDisposable
             return;
         _isDisposed = true;
         _store.EndRead(_reader);
+        _externalSorter?.Dispose();
     }
 
-    /// <summary>Begins a scan of the keys as of the compacted revision. Use it only while this transaction is open.</summary>
-    internal CompactedVersionCursor ScanCompactedVersions(long sortBytesMax) => new(VersionReader, CompactedRevision, sortBytesMax);
+    /// <summary>
+    /// Begins a scan of the keys as of the compacted revision. Use it only while this transaction is open, and only one at a time for a store. If the
+    /// disk has room, it sorts in a temporary file beside the store's. An unfinished scan leaves that file to the owner of the directory.
+    /// </summary>
+    internal CompactedVersionCursor ScanCompactedVersions(long sortBytesMax)
+    {
+        long storeBytes = _store.File.OffsetOf(_store.FreeList.PageCount);
+        _externalSorter?.Dispose();
+        _externalSorter = _store.Directory.MeasureFreeBytes() < FreeBytesPerStoreByteMin * storeBytes
+            ? null
+            : new ExternalVersionSorter(_store.Directory, (int)Math.Min(Math.Min(sortBytesMax, VersionSortMemoryBytesMax), storeBytes / SortRunsMin));
+        return new CompactedVersionCursor(VersionReader, CompactedRevision, sortBytesMax, _externalSorter);
+    }
 
     private void ReadVersions(VersionVisitor visit, Action<VersionReader, RevisionOrderVersionWalker.Visitor> walk)
     {

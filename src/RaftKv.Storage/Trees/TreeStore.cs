@@ -10,13 +10,17 @@ internal sealed class TreeStore : IDisposable
     private readonly TransactionPageLists _pageLists = new();
     private readonly Checkpointer _checkpointer;
 
-    private TreeStore(PageManager pageManager, MetaPage meta, List<uint> freeListPages)
+    private TreeStore(IStorageDirectory directory, PageManager pageManager, MetaPage meta, List<uint> freeListPages)
     {
+        Directory = directory;
         PageManager = pageManager;
         Writer = new TreeWriter(PageSizeBytes);
         Shrinker = new TreeFileShrinker(pageManager, Writer.Path);
         _checkpointer = new Checkpointer(pageManager, _writeLock, Shrinker, meta, freeListPages);
     }
+
+    /// <summary>The directory of the file. The caller that opened the store owns it.</summary>
+    public IStorageDirectory Directory { get; }
 
     public PageManager PageManager { get; }
 
@@ -62,7 +66,8 @@ internal sealed class TreeStore : IDisposable
             var pageFile = new PageFile(file, meta.PageSizeBytes);
             var freeListPages = new List<uint>();
             PageBitmap freePages = FreeListCodec.Read(pageFile, meta, freeListPages);
-            return new TreeStore(new PageManager(pageFile, meta, freePages, cacheBytes, reserveBytes, writesInBackground), meta, freeListPages);
+            return new TreeStore(
+                directory, new PageManager(pageFile, meta, freePages, cacheBytes, reserveBytes, writesInBackground), meta, freeListPages);
         }
         catch
         {

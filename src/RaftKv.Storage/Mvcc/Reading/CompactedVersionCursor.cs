@@ -2,23 +2,32 @@ namespace RaftKv.Storage.Mvcc;
 
 /// <summary>Iterates in revision order over the compacted versions that were still current at a given revision.</summary>
 /// <remarks>
-/// No tree has the compacted versions in revision order, so they are sorted in parts, with one pass over the keys for each part. Long values are not
-/// kept during the sort, and are looked up again afterwards.
+/// No tree has the compacted versions in revision order, so they must be sorted. An external sorter needs one pass over the keys. Without one, or
+/// if its file does not fit the disk, the versions are sorted in parts, with one pass for each part. Long values are then not kept during the sort,
+/// and are looked up again afterwards.
 /// </remarks>
-internal sealed class CompactedVersionCursor(VersionReader versionReader, long liveAtRevision, long sortBytesMax)
+internal sealed class CompactedVersionCursor(
+    VersionReader versionReader, long liveAtRevision, long sortBytesMax, ExternalVersionSorter? externalSorter = null)
 {
     private readonly PastVersionFinder _pastVersionFinder = new(versionReader);
     private readonly BoundedVersionSorter _sorter = new(sortBytesMax);
+    private ExternalVersionSorter? _externalSorter = externalSorter;
+    private bool _hasStarted;
     private BoundedVersionSorter.Entry _current;
     private int _nextIndex;
     private bool _hasMoreBatches = versionReader.CompactedRevision > 0;
     private byte[] _scratch = [];
 
-    public ReadOnlySpan<byte> Key => _sorter.KeyOf(_current);
+    public ReadOnlySpan<byte> Key => _externalSorter is null ? _sorter.KeyOf(_current) : _externalSorter.Key;
 
     /// <summary>Moves to the next version. The caller must have pinned the reader.</summary>
     public bool MoveNext()
     {
+        if (!_hasStarted && _externalSorter is not null)
+            SortExternally(_externalSorter);
+        _hasStarted = true;
+        if (_externalSorter is not null)
+            return MoveNextExternally(_externalSorter);
         if (_nextIndex == _sorter.Entries.Length && _hasMoreBatches)
             SortNextBatch();
         if (_nextIndex == _sorter.Entries.Length)
@@ -29,6 +38,8 @@ internal sealed class CompactedVersionCursor(VersionReader versionReader, long l
 
     public VersionRecord ReadRecord()
     {
+        if (_externalSorter is not null)
+            return _externalSorter.Version;
         if (_current.VersionLength > 0)
             return VersionRecord.Parse(_sorter.EncodedVersionOf(_current), _current.IsOverflow);
         versionReader.PageReader.Pin();
@@ -54,17 +65,44 @@ internal sealed class CompactedVersionCursor(VersionReader versionReader, long l
         }
     }
 
-    private void SortNextBatch()
+    private static bool MoveNextExternally(ExternalVersionSorter sorter)
+    {
+        if (sorter.MoveNext())
+            return true;
+        sorter.DeleteFile();
+        return false;
+    }
+
+    private void SortExternally(ExternalVersionSorter sorter)
+    {
+        try
+        {
+            VisitRemainingVersions(sorter.Add);
+            sorter.Complete();
+        }
+        catch (StorageFullException)
+        {
+            sorter.DeleteFile();
+            _externalSorter = null;
+        }
+    }
+
+    private void VisitRemainingVersions(RevisionOrderVersionWalker.Visitor visit)
     {
         long compactedRevision = versionReader.CompactedRevision;
-        _sorter.Clear();
         for (RangeAtRevisionCursor cursor = versionReader.CreateRangeCursor(
             new KeyInterval(default, new byte[1]), liveAtRevision); cursor.MoveNext();)
         {
             VersionRecord record = cursor.Record;
             if (record.Position.CompareTo(_current.Position) > 0 && record.ModRevision <= compactedRevision)
-                _sorter.Add(cursor.Key, record);
+                visit(cursor.Key, record);
         }
+    }
+
+    private void SortNextBatch()
+    {
+        _sorter.Clear();
+        VisitRemainingVersions(_sorter.Add);
         _sorter.SortByRevision();
         (_nextIndex, _hasMoreBatches) = (0, _sorter.HasDroppedVersions);
     }
