@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
@@ -21,7 +19,6 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     private const int PagesPerSpillMin = 32;
     private const int ExaminedPerSpillMax = 1024;
 
-    private readonly Dictionary<uint, int> _entryCountsByPage = [];
     private Queue<uint> _unwrittenPages = new();     // dirtied since the last freeze, oldest first; writer only
     private Queue<uint> _dirtyBeforeCheckpoint = new();      // dirtied before the last freeze
     private readonly Queue<uint> _requeuedPages = new();    // returned unwritten by the background thread; guarded by the cache's lock
@@ -179,16 +176,17 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
         // A page number that was reused is listed several times. Its last entry has the page's true age.
         foreach (uint page in _unwrittenPages)
         {
-            if (IsDirty(page))
-                CollectionsMarshal.GetValueRefOrAddDefault(_entryCountsByPage, page, out _)++;
+            PageTableEntry* entry = table.Find(page);
+            if (entry != null && entry->DirtyState == PageTableEntry.InMemoryOnly)
+                entry->QueuedCount++;
         }
         for (int i = _unwrittenPages.Count; i > 0; i--)
         {
             uint page = _unwrittenPages.Dequeue();
-            if (IsDirty(page) && --CollectionsMarshal.GetValueRefOrNullRef(_entryCountsByPage, page) == 0)
+            PageTableEntry* entry = table.Find(page);
+            if (entry != null && entry->QueuedCount > 0 && --entry->QueuedCount == 0)
                 _unwrittenPages.Enqueue(page);
         }
-        _entryCountsByPage.Clear();
     }
 
     private bool IsDirty(uint page)

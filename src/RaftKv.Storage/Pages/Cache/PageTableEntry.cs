@@ -20,4 +20,10 @@ internal struct PageTableEntry
 
     /// <summary>Set to 1 on each use. The clock algorithm clears it, and evicts pages where it is 0.</summary>
     public byte ReferencedBit;
+
+    /// <summary>True from the page's creation to its first write. Most pages are replaced before that, and have no checksum to forget.</summary>
+    public bool IsNeverWritten;
+
+    /// <summary>Counts the page's entries while <see cref="DirtyPageTracker"/> compacts its queue. Otherwise 0.</summary>
+    public int QueuedCount;
 }

@@ -105,6 +105,7 @@ internal sealed unsafe class PendingChecksumTracker(
                 Checksum = checksum,
                 LacksChildChecksums = !isSealed && !node.IsLeaf,
             };
+            entry->IsNeverWritten = false;
             Volatile.Write(ref entry->DirtyState, 0);
             dirtyPages.DecrementCount();
         }

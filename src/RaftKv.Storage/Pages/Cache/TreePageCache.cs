@@ -126,7 +126,7 @@ internal sealed unsafe class TreePageCache : IDisposable
     {
         PageTableEntry* entry = _frameAllocator.GetOrAddPageTableEntry(page, frame);
         Invariant.Check(entry->FrameAddress == 0);
-        *entry = new PageTableEntry { DirtyState = PageTableEntry.InMemoryOnly, ReferencedBit = 1 };
+        *entry = new PageTableEntry { DirtyState = PageTableEntry.InMemoryOnly, ReferencedBit = 1, IsNeverWritten = true };
         DirtyPages.Add(page, isWriterChange: true);
         Volatile.Write(ref entry->FrameAddress, frame);
         return (byte*)frame;
@@ -174,13 +174,15 @@ internal sealed unsafe class TreePageCache : IDisposable
 
     private void Discard(uint page)
     {
-        PendingChecksums.Remove(page);
         PageTableEntry* entry = Table.Find(page);
+        if (entry == null || !entry->IsNeverWritten)
+            PendingChecksums.Remove(page);
         if (entry == null || entry->FrameAddress == 0)
             return;
         if (entry->DirtyState != 0)
             DirtyPages.DecrementCount();
         entry->DirtyState = 0;
+        entry->IsNeverWritten = false;
         _frameAllocator.Unlink(page, isReachable: false);
     }
 
