@@ -109,7 +109,8 @@ public sealed class SpaceBoundTests
             // A structure that grows with the writes is half as large again after the last third.
             long earlier = samples[..(Samples * 2 / 3)].Max(sizes => sizes[structure]);
             long later = samples[(Samples * 2 / 3)..].Min(sizes => sizes[structure]);
-            Assert.True(later <= earlier + earlier / 20 + 16, $"{context}: {structure}: {string.Join(' ', samples.Select(sizes => sizes[structure]))}");
+            Assert.True(
+                later <= earlier + earlier / 20 + 16, $"{context}: {structure}: {string.Join(' ', samples.Select(sizes => sizes[structure]))}");
         }
         workload.AssertMatchesModel();
     }
@@ -165,6 +166,6 @@ public sealed class SpaceBoundTests
         }
     }
 
-    // Maps consecutive numbers to keys in different leaves. The factor is a prime larger than any number of keys, so no two numbers below that collide.
+    // Maps consecutive numbers to keys in different leaves. The factor is a prime above any number of keys, so the mapping is a permutation.
     private static long Scatter(long number, int keys) => number * 104_729 % keys;
 }
