@@ -56,11 +56,12 @@ public sealed class MvccStore : IDisposable
     public StorePosition Durable => AppliedPositionOf(_treeStore.LastCheckpoint.MetaFields);
 
     /// <summary>
-    /// Whether you should call <see cref="Checkpoint"/>. It becomes true when a replay would take too long, when dirty pages use too much memory, or
-    /// when <see cref="Tidy"/> has freed space that only a checkpoint can release.
+    /// Whether you should call <see cref="Checkpoint"/>. It becomes true when a replay would take too long, when changed pages use too much memory,
+    /// or when <see cref="Tidy"/> has freed space that only a checkpoint can release.
     /// </summary>
     public bool CheckpointDue => _treeStore.PendingReplayCost.ToEquivalentPutBytes(_treeStore.PageSizeBytes) >= _options.CheckpointBytes
-        || _treeStore.Cache.DirtyPages.DirtyBytes > _options.CheckpointDirtyBytesThreshold || _maintenance.AwaitsCheckpoint;
+        || _treeStore.Cache.DirtyPages.DirtyBytes > _options.CheckpointDirtyBytesThreshold
+        || _treeStore.Cache.PendingChecksums.CountSinceCheckpoint > _options.CheckpointWrittenPagesThreshold || _maintenance.AwaitsCheckpoint;
 
     /// <summary>Whether compacted versions wait to be removed by <see cref="Tidy"/>.</summary>
     public bool CompactionPending
@@ -189,8 +190,8 @@ public sealed class MvccStore : IDisposable
     public bool TidyDue => _maintenance.IsDue;
 
     /// <summary>
-    /// Does one step of deferred maintenance, in its own batches: merges buffered versions into their leaves, removes compacted versions, converts
-    /// values of an earlier format, and releases space. Call it between batches while <see cref="TidyDue"/> is true. It blocks the writer.
+    /// Does one step of deferred maintenance, in its own batches: merges buffered versions into their leaves, removes dead and compacted versions,
+    /// converts values of an earlier format, and releases space. Call it between batches while <see cref="TidyDue"/> is true. It blocks the writer.
     /// </summary>
     /// <param name="stepsMax">The maximum number of versions or pages to process. The default of 64 takes well under a millisecond.</param>
     /// <returns>Whether more work can be done now. If not, <see cref="CheckpointDue"/> reports whether a checkpoint would free more space.</returns>
@@ -202,6 +203,7 @@ public sealed class MvccStore : IDisposable
             CompactStep(stepsMax);
         else if (_maintenance.IsShrinkDue)
             ShrinkStep(stepsMax);
+        _maintenance.CleanBufferedVersions(stepsMax);
         // Do these last, because they fail on a full disk, and the other steps free space.
         MergeBufferedVersionsStep(stepsMax);
         UpgradeValueFormatStep(stepsMax);

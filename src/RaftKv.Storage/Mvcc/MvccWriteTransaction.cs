@@ -36,6 +36,9 @@ public sealed class MvccWriteTransaction : IDisposable
 
     internal TreeTransaction TreeTransaction => _transaction;
 
+    /// <summary>The number of puts in this batch.</summary>
+    internal long PutCount { get; private set; }
+
     /// <summary>The leases that have lost a key in this batch, or null. Read it before the commit.</summary>
     internal IReadOnlyCollection<long>? LeasesWithDetachedKeys
     {
@@ -87,6 +90,7 @@ public sealed class MvccWriteTransaction : IDisposable
             ApplyBufferedPuts();
         long revision = AllocateRevision(out int subRevision);
         _mvccStore.VersionWriter.Put(_transaction, key, value, lease, revision, subRevision);
+        PutCount++;
         return revision;
     }
 
@@ -185,6 +189,13 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         return VersionReader.ExecuteRangeQuery(query);
+    }
+
+    /// <summary>Returns an upper bound on the size of each current pair in a range, or null if only a scan could tell.</summary>
+    internal int? TryBoundPairBytes(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd)
+    {
+        ThrowIfEnded();
+        return OverflowCellDetector.MayHaveOverflow(VersionReader, new KeyInterval(key, rangeEnd)) ? null : _treeStore.PageSizeBytes;
     }
 
     /// <summary>The keys attached to a lease, in key order, this batch included.</summary>

@@ -22,6 +22,9 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
     // At most one in this many keys has a buffered version, because reading such a key costs an extra page.
     private const int KeysPerBufferedVersionMin = 4;
 
+    // The most generations whose start is remembered. Forgetting the oldest start only delays the drop of the generation before it.
+    private const int GenerationStartsMax = 4096;
+
     private readonly List<MovedEntryLocation> _entriesToMove = [];
     private byte[] _movedEntryBuffer = [];
     private int _usedBytes;
@@ -80,6 +83,8 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
     {
         if (_uncommittedProgress.Generation != _progress.Generation)
             _progressAtGenerationStarts.Enqueue(_uncommittedProgress);
+        if (_progressAtGenerationStarts.Count > GenerationStartsMax)
+            _progressAtGenerationStarts.Dequeue();
         _progress = _uncommittedProgress;
         while (_progressAtGenerationStarts.TryPeek(out MergeProgress generationStart) && _progress.IsFullRoundAfter(generationStart))
             _progress = _progress with
@@ -95,10 +100,7 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
         var keyCursor = new BufferedKeyCursor(versionReader);
         for (BeginCollecting(keyCursor, versionReader, _progress.ResumeKey); keyCursor.IsValid
             && _entriesToMove.Count < versionsMax; keyCursor.MoveNext())
-        {
-            versionReader.PageReader.Pin();
             CollectEntry(keyCursor.Key, keyCursor.NewestVersionBytes);
-        }
         if (_entriesToMove.Count == 0)
             return _progress with { RoundNumber = _progress.RoundNumber + 1, ResumeKey = [] };
         PutCollectedEntries(transaction, MvccTreeId.Keys);
@@ -113,10 +115,7 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersionWrit
     {
         var keyCursor = new BufferedKeyCursor(versionReader, recentOnly: true);
         for (BeginCollecting(keyCursor, versionReader, _moveResumeKey); keyCursor.IsValid && _entriesToMove.Count < keysMax; keyCursor.MoveNext())
-        {
-            versionReader.PageReader.Pin();
             CollectEntry(keyCursor.Key, keyCursor.Generation);
-        }
         _moveResumeKey = [];
         if (_entriesToMove.Count == 0)
             return;

@@ -10,6 +10,15 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     // checkpoint is about to write.
     private const int NearLimitMarginDivisor = 32;
 
+    // The queue of unwritten pages also lists pages that were freed since. It is compacted when it exceeds this length.
+    private const int QueuedPerDirtyPageMax = 4;
+    private const int QueuedPagesMin = 1024;
+
+    // One spill takes only a share of a small cache's dirty pages. Otherwise it would write the pages that every batch changes.
+    private const int SpillShareDivisor = 16;
+    private const int PagesPerSpillMin = 32;
+    private const int ExaminedPerSpillMax = 1024;
+
     private Queue<uint> _unwrittenPages = new();     // dirtied since the last freeze, oldest first; writer only
     private Queue<uint> _dirtyBeforeCheckpoint = new();      // dirtied before the last freeze
     private readonly Queue<uint> _requeuedPages = new();    // returned unwritten by the background thread; guarded by the cache's lock
@@ -40,7 +49,10 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     public bool IsBeingWritten(uint page)
     {
         lock (cacheLock)
-            return table.Find(page)->DirtyState == PageTableEntry.BeingWritten;
+        {
+            PageTableEntry* entry = table.Find(page);
+            return entry != null && entry->DirtyState == PageTableEntry.BeingWritten;
+        }
     }
 
     /// <summary>
@@ -59,10 +71,9 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
         {
             foreach (uint page in pages)
             {
-                PageTableEntry* entry = table.Find(page);
-                if (entry->DirtyState != PageTableEntry.BeingWritten)
+                if (!IsBeingWritten(page))
                     continue;
-                entry->DirtyState = PageTableEntry.InMemoryOnly;
+                table.Find(page)->DirtyState = PageTableEntry.InMemoryOnly;
                 _requeuedPages.Enqueue(page);
             }
         }
@@ -74,8 +85,11 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     public void Add(uint page, bool isWriterChange)
     {
         _dirtyPageCount++;
-        if (isWriterChange)
-            _unwrittenPages.Enqueue(page);
+        if (!isWriterChange)
+            return;
+        _unwrittenPages.Enqueue(page);
+        if (_unwrittenPages.Count > QueuedPerDirtyPageMax * _dirtyPageCount + QueuedPagesMin)
+            RemoveStaleQueueEntries();
     }
 
     /// <summary>Decrements the count of dirty pages. Under the cache's lock.</summary>
@@ -121,6 +135,7 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
             while (_requeuedPages.TryDequeue(out uint page))
                 _unwrittenPages.Enqueue(page);
         }
+        pagesMax = (int)Math.Min(pagesMax, Math.Max(PagesPerSpillMin, frameAllocator.DirtyPagesMax / SpillShareDivisor));
         if (checkpointTransactionId == 0)
             TakePagesToSpill(_dirtyBeforeCheckpoint, pages, pagesMax, checkpointTransactionId);
         TakePagesToSpill(_unwrittenPages, pages, pagesMax, checkpointTransactionId);
@@ -138,7 +153,7 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
 
     private void TakePagesToSpill(Queue<uint> queue, List<uint> pages, int pagesMax, long checkpointTransactionId)
     {
-        for (int attemptsLeft = 4 * pagesMax; attemptsLeft > 0 && pages.Count < pagesMax && queue.TryDequeue(out uint page); attemptsLeft--)
+        for (int attemptsLeft = ExaminedPerSpillMax; attemptsLeft > 0 && pages.Count < pagesMax && queue.TryDequeue(out uint page); attemptsLeft--)
         {
             if (!IsDirty(page))
                 continue;
@@ -152,6 +167,25 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
             }
             entry->ReferencedBit = 0;
             queue.Enqueue(page);
+        }
+    }
+
+    // A spill examines a limited number of entries. If most were stale, a large transaction would dirty pages faster than they are written.
+    private void RemoveStaleQueueEntries()
+    {
+        // A page number that was reused is listed several times. Its last entry has the page's true age.
+        foreach (uint page in _unwrittenPages)
+        {
+            PageTableEntry* entry = table.Find(page);
+            if (entry != null && entry->DirtyState == PageTableEntry.InMemoryOnly)
+                entry->QueuedCount++;
+        }
+        for (int i = _unwrittenPages.Count; i > 0; i--)
+        {
+            uint page = _unwrittenPages.Dequeue();
+            PageTableEntry* entry = table.Find(page);
+            if (entry != null && entry->QueuedCount > 0 && --entry->QueuedCount == 0)
+                _unwrittenPages.Enqueue(page);
         }
     }
 

@@ -126,7 +126,7 @@ internal sealed unsafe class TreePageCache : IDisposable
     {
         PageTableEntry* entry = _frameAllocator.GetOrAddPageTableEntry(page, frame);
         Invariant.Check(entry->FrameAddress == 0);
-        *entry = new PageTableEntry { DirtyState = PageTableEntry.InMemoryOnly, ReferencedBit = 1 };
+        *entry = new PageTableEntry { DirtyState = PageTableEntry.InMemoryOnly, ReferencedBit = 1, IsNeverWritten = true };
         DirtyPages.Add(page, isWriterChange: true);
         Volatile.Write(ref entry->FrameAddress, frame);
         return (byte*)frame;
@@ -175,13 +175,15 @@ internal sealed unsafe class TreePageCache : IDisposable
     private void Discard(uint page)
     {
         PageTableEntry* entry = Table.Find(page);
-        if (entry == null)
+        if (entry == null || !entry->IsNeverWritten)
+            PendingChecksums.Remove(page);
+        if (entry == null || entry->FrameAddress == 0)
             return;
         if (entry->DirtyState != 0)
             DirtyPages.DecrementCount();
-        if (entry->FrameAddress != 0)
-            _frameAllocator.Free(entry->FrameAddress);
-        *entry = default;
+        entry->DirtyState = 0;
+        entry->IsNeverWritten = false;
+        _frameAllocator.Unlink(page, isReachable: false);
     }
 
     /// <summary>
@@ -198,10 +200,8 @@ internal sealed unsafe class TreePageCache : IDisposable
             foreach (uint page in pages)
             {
                 PageTableEntry* entry = Table.Find(page);
-                if (entry == null || entry->FrameAddress == 0 || (entry->DirtyState | entry->LacksChildChecksums) != 0)
-                    continue;
-                _frameAllocator.Free(entry->FrameAddress);
-                entry->FrameAddress = 0;
+                if (entry != null && entry->FrameAddress != 0 && !PendingChecksums.NeedsCheckpointWrite(page))
+                    _frameAllocator.Unlink(page, isReachable: false);
             }
         }
     }
