@@ -29,7 +29,7 @@ public sealed class AwaitTests
 
     private static readonly MemberAccessExpressionSyntax[] Accesses =
     [
-        .. Repository.Files("src/RaftKv/", ".cs").SelectMany(file => Parse(Repository.Read(file), file)),
+        .. Repository.Files("src/RaftKv/", ".cs").SelectMany(file => AccessesIn(Repository.Parse(file))),
     ];
 
     [Fact]
@@ -53,7 +53,7 @@ public sealed class AwaitTests
     [InlineData("task.IsCompletedSuccessfully ? task.Result : 0", false)]
     [InlineData("await _jobRunner.Wait(task)", false)]
     public void The_check_recognizes_blocking_waits(string expression, bool isBlocking) =>
-        Assert.Equal(isBlocking, Parse($"_ = {expression};", "").Any(IsBlocking));
+        Assert.Equal(isBlocking, AccessesIn(CSharpSyntaxTree.ParseText($"_ = {expression};")).Any(IsBlocking));
 
     private static void RequireListed(Func<MemberAccessExpressionSyntax, bool> isRestricted, string[] allowed)
     {
@@ -87,6 +87,6 @@ public sealed class AwaitTests
 
     private static string Locate(SyntaxNode node) => $"{node.SyntaxTree.FilePath}:{node.GetLocation().GetLineSpan().EndLinePosition.Line + 1}";
 
-    private static IEnumerable<MemberAccessExpressionSyntax> Parse(string text, string file) =>
-        CSharpSyntaxTree.ParseText(text, path: file).GetRoot().DescendantNodes().OfType<MemberAccessExpressionSyntax>();
+    private static IEnumerable<MemberAccessExpressionSyntax> AccessesIn(SyntaxTree tree) =>
+        tree.GetRoot().DescendantNodes().OfType<MemberAccessExpressionSyntax>();
 }

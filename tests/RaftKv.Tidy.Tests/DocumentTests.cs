@@ -15,8 +15,12 @@ public sealed partial class DocumentTests
     [Fact]
     public void Every_type_or_member_that_a_document_names_exists_in_the_source()
     {
-        HashSet<string> words = [.. Repository.Files("", ".cs", ".csproj", ".props", ".txt")
-            .SelectMany(file => Word().Matches(Repository.Read(file)).Select(match => match.Value))];
+        HashSet<string> words = [];
+        foreach (string text in Repository.Files("", ".cs", ".csproj", ".props", ".txt").Select(Repository.Read))
+        {
+            foreach (ValueMatch word in Word().EnumerateMatches(text))
+                words.GetAlternateLookup<ReadOnlySpan<char>>().Add(text.AsSpan(word.Index, word.Length));
+        }
         List<string> unknown = [];
         foreach (string document in Documents())
         {

@@ -1,5 +1,4 @@
 using System.Reflection;
-using Microsoft.CodeAnalysis.CSharp;
 using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace RaftKv.Tidy;
@@ -33,8 +32,8 @@ public sealed class FolderTests
         foreach (string file in Repository.Files($"src/{project}/", ".cs"))
         {
             string location = file[$"src/{project}/".Length..^".cs".Length];
-            foreach (BaseNamespaceDeclarationSyntax space in
-                CSharpSyntaxTree.ParseText(Repository.Read(file)).GetRoot().DescendantNodes().OfType<BaseNamespaceDeclarationSyntax>())
+            foreach (BaseNamespaceDeclarationSyntax space in Repository.Parse(file).GetRoot()
+                .DescendantNodes(outer => outer is not BaseTypeDeclarationSyntax).OfType<BaseNamespaceDeclarationSyntax>())
             {
                 foreach (BaseTypeDeclarationSyntax type in space.Members.OfType<BaseTypeDeclarationSyntax>())
                     locations[$"{space.Name}.{type.Identifier.Text}"] = location;

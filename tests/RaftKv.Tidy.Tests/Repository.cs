@@ -1,3 +1,7 @@
+using System.Collections.Concurrent;
+using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.CSharp;
+
 namespace RaftKv.Tidy;
 
 /// <summary>The working tree the tests were built from, read as text: all files but those in folders that .gitignore names.</summary>
@@ -6,6 +10,7 @@ internal static class Repository
     public static string Root { get; } = FindRoot();
 
     private static readonly Lazy<string[]> AllFiles = new(ListFiles);
+    private static readonly ConcurrentDictionary<string, Lazy<SyntaxTree>> Trees = new();
 
     /// <summary>Paths relative to the root, with forward slashes, in ordinal order.</summary>
     public static IEnumerable<string> Files(string under = "", params string[] endings) =>
@@ -13,6 +18,10 @@ internal static class Repository
             && (endings.Length == 0 || endings.Any(ending => file.EndsWith(ending, StringComparison.Ordinal))));
 
     public static string Read(string file) => File.ReadAllText(Path.Combine(Root, file));
+
+    /// <summary>Parses a C# file, once for all tests.</summary>
+    public static SyntaxTree Parse(string file) =>
+        Trees.GetOrAdd(file, new Lazy<SyntaxTree>(() => CSharpSyntaxTree.ParseText(Read(file), path: file))).Value;
 
     private static string FindRoot()
     {

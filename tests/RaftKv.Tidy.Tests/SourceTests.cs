@@ -22,13 +22,13 @@ public sealed partial class SourceTests
         List<string> found = [];
         foreach (string file in Repository.Files("", ".cs"))
         {
-            SyntaxTree tree = CSharpSyntaxTree.ParseText(Repository.Read(file), path: file);
-            foreach (SyntaxNode node in tree.GetRoot().DescendantNodes())
+            SyntaxTree tree = Repository.Parse(file);
+            // Only a node that is too long itself can contain a function that is too long.
+            foreach (SyntaxNode node in tree.GetRoot().DescendantNodes(outer => LineCount(outer) > FunctionLinesMax))
             {
                 if (node is not (BaseMethodDeclarationSyntax or LocalFunctionStatementSyntax or AccessorDeclarationSyntax))
                     continue;
-                FileLinePositionSpan span = tree.GetLineSpan(node.Span);
-                int lines = span.EndLinePosition.Line - span.StartLinePosition.Line + 1;
+                int lines = LineCount(node);
                 if (lines > FunctionLinesMax)
                     found.Add($"{file}:{NameOf(node)} ({lines} lines)");
             }
@@ -87,7 +87,7 @@ public sealed partial class SourceTests
         {
             if (file.Split('/').Length > 5)
                 wrong.Add($"{file}: too deep");
-            CompilationUnitSyntax root = CSharpSyntaxTree.ParseText(Repository.Read(file)).GetCompilationUnitRoot();
+            CompilationUnitSyntax root = Repository.Parse(file).GetCompilationUnitRoot();
             string stem = Path.GetFileNameWithoutExtension(file);
             if (!root.DescendantNodes().Any(node => node is BaseTypeDeclarationSyntax type && type.Identifier.Text == stem
                 || node is DelegateDeclarationSyntax function && function.Identifier.Text == stem))
@@ -95,6 +95,12 @@ public sealed partial class SourceTests
         }
 
         Offenders.None(wrong);
+    }
+
+    private static int LineCount(SyntaxNode node)
+    {
+        FileLinePositionSpan span = node.SyntaxTree.GetLineSpan(node.Span);
+        return span.EndLinePosition.Line - span.StartLinePosition.Line + 1;
     }
 
     private static string NameOf(SyntaxNode node) => node switch
