@@ -12,8 +12,10 @@ namespace RaftKv.Node.Workers;
 /// </remarks>
 internal static class SoleMemberBootstrapGuard
 {
-    // A member dials an unreachable member at least once a second (Backoff.ForPeerReconnects).
-    private static readonly TimeSpan ListenDuration = TimeSpan.FromSeconds(1.25);
+    // A member dials an unreachable member at least once a second (Backoff.ForPeerReconnects). Tests that start hundreds of single
+    // members shorten the wait in their runtime configuration.
+    private static readonly TimeSpan ListenDuration =
+        TimeSpan.FromMilliseconds(AppContext.TryGetSwitch("RaftKv.ListenBriefly", out bool isBrief) && isBrief ? 1 : 1250);
 
     /// <summary>Returns the options for the host's only group. To decide whether it bootstraps or joins, this may start the host and block.</summary>
     /// <exception cref="RaftKvException">The directory holds a second cluster.</exception>
