@@ -1,5 +1,7 @@
 using System.Diagnostics.Metrics;
+using RaftKv.Backups;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Raft;
 using RaftKv.Transactions;
 
 namespace RaftKv.Tests.Backups;
@@ -125,6 +127,42 @@ public sealed class BootstrapRestoreTests
             await openings[other];
             Assert.Equal(await Site.ContentAsync(old), await Site.ContentAsync(stores[other]));
         }
+    }
+
+    [Fact]
+    public async Task A_restore_fails_if_a_member_without_the_setting_writes_while_the_backup_is_read()
+    {
+        await using Site site = new();
+        await FillAsync(site, 1);
+        Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> options = site.Cluster();
+        KeyValueStore[] others = await Task.WhenAll(site.OpenAsync(options(1, null, null)), site.OpenAsync(options(2, null, null)));
+        TaskCompletionSource reading = new(), written = new();
+        UnreliableTarget target = new(BackupReader.ResolveTarget(site.Folder, null))
+        {
+            BeforeRequest = (_, _) =>
+            {
+                reading.TrySetResult();
+                written.Task.Wait(Until.WaitLimit);
+            },
+        };
+        await using KeyValueStore restoring = KeyValueStore.Prepare(options(0, null, new RestoreOptions { Target = target }));
+        Task opening = restoring.StartAsync();
+        await Until.True(
+            async () =>
+            {
+                // A transfer can fail until the member has caught up.
+                if (others.FirstOrDefault(static store => store.Status.Role == Role.Leader) is { } leader)
+                    await Record.ExceptionAsync(async () => await leader.TransferLeadershipAsync(new NodeId(1)));
+                return reading.Task.IsCompleted;
+            },
+            "the member with the setting leads and reads the backup");
+
+        await others[0].PutAsync("early", "write");
+        written.SetResult();
+
+        RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => opening);
+        Assert.Contains("a member without the setting Restore wrote", refusal.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain(site.Log.Lines, static line => line.Contains("has restored the backup", StringComparison.Ordinal));
     }
 
     [Fact]

@@ -41,26 +41,34 @@ internal sealed class BootstrapRestoreRunner(
     {
         if (IsRestorePending(out _))
             return _jobRunner.Run(RunAsync);
-        // Do not warn in a cluster that was restored, where the setting may stay in place. Such a cluster's revision is at least RevisionBump.
-        if (options.Restore is not null && machine.RevisionSignal.Revision is < StoreRecovery.RevisionBump and var revision)
-            BackupLog.RestoreIgnored(StoreLogMessages.CreateLogger(options), node.Status.NodeId, revision);
+        WarnIfRestoreIsIgnored();
         return Task.CompletedTask;
     }
 
-    private bool IsRestorePending(out BackupLoadProgress? progress)
+    private static RaftKvException CreateEarlyWriteError() => BackupCatalog.CreateRestoreError(
+        "The restore failed, because a member without the setting Restore wrote to the store before it finished. Set Restore on all members, and "
+        + "restart them with empty directories.");
+
+    // Does not warn in a cluster that was restored, where the setting may stay in place. Such a cluster's revision is at least RevisionBump.
+    private void WarnIfRestoreIsIgnored()
+    {
+        if (options.Restore is not null && !IsRestorePending(out _, out long revision) && revision < StoreRecovery.RevisionBump)
+            BackupLog.RestoreIgnored(StoreLogMessages.CreateLogger(options), node.Status.NodeId, revision);
+    }
+
+    private bool IsRestorePending(out BackupLoadProgress? progress) => IsRestorePending(out progress, out _);
+
+    private bool IsRestorePending(out BackupLoadProgress? progress, out long revision)
     {
         machine.ReaderGate.Enter();
         try
         {
             using MvccReadTransaction view = machine.Store.BeginRead();
             progress = BackupLoadProgress.Decode(view.GetBlob(BlobNames.RestoreProgress.Span));
-            if (progress is not null && progress.Revision != view.Revision)
-            {
-                throw BackupCatalog.CreateRestoreError(
-                    "The restore failed, because a member without the setting Restore wrote to the store before it finished. Set Restore on all "
-                    + "members, and restart them with empty directories.");
-            }
-            return progress is not null || (options.Restore is not null && view.Revision == 1);
+            revision = view.Revision;
+            if (progress is not null && progress.Revision != revision)
+                throw CreateEarlyWriteError();
+            return progress is not null || (options.Restore is not null && revision == 1);
         }
         finally
         {
@@ -85,6 +93,7 @@ internal sealed class BootstrapRestoreRunner(
                     reporter.ReportProgress(() => DescribeWait(progress));
                 await _jobRunner.Pause(PollInterval, cancellationToken);
             }
+            WarnIfRestoreIsIgnored();
         }
         finally
         {
@@ -96,7 +105,8 @@ internal sealed class BootstrapRestoreRunner(
 
     private string DescribeWait(BackupLoadProgress? progress) => node.Leader is null
         ? "waits for a leader to restore the backup; an election needs a quorum of the members"
-        : $"has received {FindingFormatter.FormatSize(progress?.AppliedBytes ?? 0)} of the restored state from the leader";
+        : progress is null ? "waits for the leader to send the restored state; the leader does that only if it has the setting Restore too"
+        : $"has received {FindingFormatter.FormatSize(progress.AppliedBytes)} of the restored state from the leader";
 
     private async Task RestoreAsLeaderAsync()
     {
@@ -278,8 +288,13 @@ internal sealed class BootstrapRestoreRunner(
         }
     }
 
-    private bool IsApplied(EncodedLoadCommand piece, out BackupLoadProgress? progress) => !IsRestorePending(out progress)
-        || (progress?.AppliedBytes >= piece.Offset + piece.Length && progress.StreamId.Span.SequenceEqual(piece.StreamId.Span));
+    private bool IsApplied(EncodedLoadCommand piece, out BackupLoadProgress? progress)
+    {
+        if (IsRestorePending(out progress, out long revision))
+            return progress?.AppliedBytes >= piece.Offset + piece.Length && progress.StreamId.Span.SequenceEqual(piece.StreamId.Span);
+        // Only a completed restore raises the revision this far. Otherwise a write came before the first piece, and the store rejects all pieces.
+        return revision >= StoreRecovery.RevisionBump ? true : throw CreateEarlyWriteError();
+    }
 
     // Returns true if the piece was applied, and false if the store expects it next or no load has begun. Throws otherwise.
     private bool IsAppliedOrThrowIfTakenOver(EncodedLoadCommand piece)
