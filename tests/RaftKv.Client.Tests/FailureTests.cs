@@ -9,6 +9,7 @@ using RaftKv.Watch;
 namespace RaftKv.Client.Tests;
 
 /// <summary>What callers are told when servers and connections fail, and what they do not notice.</summary>
+[Collection(nameof(WaitingTests))]
 public sealed class FailureTests(Homes homes)
 {
     private static readonly TimeSpan Short = TimeSpan.FromSeconds(1);

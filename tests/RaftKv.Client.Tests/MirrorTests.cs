@@ -7,6 +7,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Client.Tests;
 
 /// <summary>What applications use: copies of a range in memory, and clients that the configuration sets up.</summary>
+[Collection(nameof(WaitingTests))]
 public sealed class MirrorTests(Homes homes)
 {
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]

@@ -9,6 +9,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Client.Tests;
 
 /// <summary>A write is called applied only if it is, and unknown only if it may have been sent to somebody who listened.</summary>
+[Collection(nameof(WaitingTests))]
 public sealed class OutcomeTests(Homes homes)
 {
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]

@@ -8,6 +8,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Client.Tests;
 
 /// <summary><see cref="PutOptions.TimeToLive"/>, wherever the store is.</summary>
+[Collection(nameof(WaitingTests))]
 public sealed class TimeToLiveTests(Homes homes)
 {
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);

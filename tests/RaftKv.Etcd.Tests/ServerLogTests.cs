@@ -13,7 +13,7 @@ public sealed class ServerLogTests : IDisposable
 
     public void Dispose() => _folder.Dispose();
 
-    [Fact]
+    [Fact, Long]
     public async Task A_server_that_stops_while_another_is_down_logs_that_the_quorum_ends()
     {
         Seat[] three = [new(_folder.Path, "a"), new(_folder.Path, "b"), new(_folder.Path, "c")];

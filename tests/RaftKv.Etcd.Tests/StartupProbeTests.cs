@@ -22,7 +22,7 @@ public sealed class StartupProbeTests : IDisposable
 
     private string Backups => Path.Combine(_folder.Path, "backups");
 
-    [Fact]
+    [Fact, Long]
     public async Task A_server_is_live_but_not_ready_until_its_restore_ends()
     {
         await SaveOneKeyAsync();
@@ -60,7 +60,7 @@ public sealed class StartupProbeTests : IDisposable
         await Assert.ThrowsAsync<HttpRequestException>(() => http.GetAsync($"{url}/livez"));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_server_is_live_but_not_ready_while_it_takes_over_a_directory_of_etcd()
     {
         using EtcdSample sample = new("snapshot-3.5.30");

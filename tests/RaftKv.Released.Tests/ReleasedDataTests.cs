@@ -20,59 +20,6 @@ public sealed class ReleasedDataTests
     public async Task A_killed_store_opens_with_all_its_data(string release) => await OpensWholeAsync(release, "killed");
 
     [Theory]
-    [MemberData(nameof(ReleasedFiles.Releases), MemberType = typeof(ReleasedFiles))]
-    public async Task A_cluster_with_past_membership_changes_opens_with_all_its_data(string release)
-    {
-        using IDisposable ports = await FixedPorts.ReserveAsync(Layout.Address(Layout.Members[0]).Port);
-        using ReleasedFiles files = new(release, "cluster");
-        KeyValueStore[] members = await Task.WhenAll(Layout.Members.Select(member =>
-            KeyValueStore.OpenAsync(Layout.Member(files.PathOf("cluster"), member))));
-        try
-        {
-            foreach (KeyValueStore member in members)
-            {
-                Assert.Equal(files.Seen("cluster"), await Contents.DescribeAsync(member));
-                Assert.Equal(
-                    Layout.Members.Select(id => (id, MemberKind.Voter, (object?)Layout.Address(id))),
-                    member.Members.List().Select(known => (known.NodeId, known.Kind, (object?)known.Address)));
-            }
-
-            foreach (KeyValueStore member in members)
-                await WritesAsync(member);
-        }
-        finally
-        {
-            await Task.WhenAll(members.Select(member => member.DisposeAsync().AsTask()));
-        }
-    }
-
-    [Theory]
-    [MemberData(nameof(ReleasedFiles.ReleasesWithObjects), MemberType = typeof(ReleasedFiles))]
-    public async Task A_Peers_cluster_opens_with_all_its_data_and_the_same_members(string release)
-    {
-        Requires.Tls();
-        using IDisposable ports = await FixedPorts.ReserveAsync(Layout.Address(Layout.Members[0]).Port);
-        using ReleasedFiles files = new(release, "peers");
-        KeyValueStore[] replicas = await Task.WhenAll(Layout.Members.Select(replica =>
-            KeyValueStore.OpenAsync(Layout.Replica(files.PathOf("peers"), replica))));
-        try
-        {
-            foreach (KeyValueStore replica in replicas)
-            {
-                Assert.Equal(files.Seen("peers"), await Contents.DescribeAsync(replica));
-                Assert.Equal(files.Seen("peers.members"), Contents.DescribeMembers(replica));
-            }
-
-            foreach (KeyValueStore replica in replicas)
-                await WritesAsync(replica);
-        }
-        finally
-        {
-            await Task.WhenAll(replicas.Select(replica => replica.DisposeAsync().AsTask()));
-        }
-    }
-
-    [Theory]
     [MemberData(nameof(ReleasedFiles.ReleasesWithObjects), MemberType = typeof(ReleasedFiles))]
     public async Task A_store_with_a_SQLite_log_opens_with_all_its_data(string release) => await OpensWholeAsync(release, "sqlite", Layout.OnSqlite);
 
@@ -195,7 +142,7 @@ public sealed class ReleasedDataTests
         Assert.Equal("today", (await again.GetAsync("later"))?.ValueText);
     }
 
-    private static async Task WritesAsync(KeyValueStore store)
+    internal static async Task WritesAsync(KeyValueStore store)
     {
         await store.CountAsync(KeyRange.All);
         long before = store.Status.Revision;

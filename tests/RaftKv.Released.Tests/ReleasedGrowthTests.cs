@@ -11,9 +11,16 @@ namespace RaftKv.Released.Tests;
 /// <summary>An application of an earlier release that ran alone with default options is given <c>Peers</c>, and nothing else.</summary>
 public sealed class ReleasedGrowthTests
 {
-    [Theory]
-    [MemberData(nameof(ReleasedFiles.ReleasesWithHosts), MemberType = typeof(ReleasedFiles))]
-    public async Task A_single_member_application_grows_to_three_members_that_keep_its_data_after_it_stops(string release)
+    // Growing mostly waits for promotions, so the releases run side by side. The rows of a theory would run one after another.
+    [Fact]
+    public Task A_single_member_application_grows_to_three_members_that_keep_its_data_after_it_stops()
+    {
+        Dictionary<string, Task> runs = ReleasedFiles.ReleasesWithHosts().Select<TheoryDataRow<string>, string>(static row => row.Data)
+            .ToDictionary(static release => release, GrowAsync);
+        return Assert.AllAsync(runs, static run => run.Value);
+    }
+
+    private static async Task GrowAsync(string release)
     {
         using ReleasedFiles files = new(release, "application");
         string peers = string.Join(',', FreePorts.Pick(3));

@@ -5,8 +5,8 @@ using RaftKv.Node.Tests.Support;
 using RaftKv.SqliteLog.Tests.Support;
 
 [assembly: AssemblyFixture(typeof(Homes))]
-// Compaction takes the history from everybody who shares a store.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
+// A compaction affects every test that shares the store, so those tests run one after another.
+[assembly: CollectionBehavior(CollectionBehavior.CollectionPerAssembly)]
 
 namespace RaftKv.Client.Tests.Support;
 
@@ -29,7 +29,11 @@ public enum Home
     Etcd,
 }
 
-/// <summary>One store of each kind, for all tests. Each test has keys of its own.</summary>
+/// <summary>The tests that mostly wait for timeouts. They have stores of their own, so that they can run beside the others.</summary>
+[CollectionDefinition(nameof(WaitingTests))]
+public sealed class WaitingTests : ICollectionFixture<Homes>;
+
+/// <summary>One store of each kind, for the tests of a collection. Each test has keys of its own.</summary>
 public sealed class Homes : IAsyncDisposable
 {
     /// <summary>For a lease that a test leaves behind. If it expired, its deletions would add a revision in the middle of another test.</summary>

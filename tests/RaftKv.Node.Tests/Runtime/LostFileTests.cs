@@ -13,7 +13,7 @@ public sealed class LostFileTests
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    [Theory]
+    [Theory, Long]
     [InlineData(false, false)]
     [InlineData(false, true)]
     [InlineData(true, false)]
@@ -83,7 +83,7 @@ public sealed class LostFileTests
             Assert.Equal(0, await CountAsync(crashed, isStore: false));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_member_with_peers_is_readmitted_after_it_lost_its_identity_or_its_log()
     {
         await using TestCluster cluster = new(3) { Travels = true, CommandsPerCheckpoint = 1 };

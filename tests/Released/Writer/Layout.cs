@@ -20,6 +20,9 @@ internal static class Layout
 
     public static readonly TimeSpan RequestTimeout = TimeSpan.FromMinutes(1);
 
+    // The clusters of all releases share their ports, so their tests wait for their elections one after another.
+    private static readonly TimeSpan ClusterTickInterval = TimeSpan.FromMilliseconds(50);
+
     /// <summary>Below the ephemeral ports, and above those of <c>FreePorts</c>.</summary>
     public static IPEndPoint Address(NodeId member) => new(IPAddress.Loopback, 23810 + (int)member.Value);
 
@@ -90,6 +93,7 @@ internal static class Layout
         Peers = string.Join(',', Members.Select(Address)),
         Listen = Address(replica),
         SharedSecret = "the secret of the released cluster",
+        TickInterval = ClusterTickInterval,
         RequestTimeout = RequestTimeout,
     };
 
@@ -102,6 +106,7 @@ internal static class Layout
         Listen = Address(member),
         Members = member == Members[2] ? new Dictionary<NodeId, EndPoint>() : Members[..2].ToDictionary(one => one, one => (EndPoint)Address(one)),
         JoinThrough = member == Members[2] ? Address(Members[0]) : null,
+        TickInterval = ClusterTickInterval,
         CheckpointBytes = 64 * 1024,
         RequestTimeout = RequestTimeout,
     };
