@@ -24,8 +24,9 @@ internal sealed class ExaminedServers : IExaminedCluster
         string delay = $"delay_enter={(long)setup.FlushDelay.TotalMilliseconds}ms:when={setup.QuickFlushes + 1}+";
         foreach (int member in members)
         {
+            // The put that fills a disk is committed but cannot be applied, so it times out.
             _runs[member] = strace is null
-                ? ServerRun.Here(FlagsOf(member, setup))
+                ? ServerRun.Here(FlagsOf(member, setup), expectsTimeout: setup.Disk is not null)
                 : ServerRun.Apart(
                     [strace, "--seccomp-bpf", .. Strace.Injecting("fdatasync", delay), "serve", .. FlagsOf(member, setup)], _folder.Path);
         }

@@ -23,13 +23,13 @@ internal sealed class ServerRun : IAsyncDisposable
     /// <summary>What starts <c>raftkv serve</c> as a process.</summary>
     public static string[] Own => ["dotnet", Path.Combine(AppContext.BaseDirectory, "RaftKv.Cli.dll"), "serve"];
 
-    /// <summary>Runs <c>raftkv serve</c> within this process.</summary>
-    public static ServerRun Here(IEnumerable<string> flags, Dictionary<string, string>? variables = null)
+    /// <summary>Runs <c>raftkv serve</c> within this process. A test that waits for a request to time out keeps the default timeout.</summary>
+    public static ServerRun Here(IEnumerable<string> flags, Dictionary<string, string>? variables = null, bool expectsTimeout = false)
     {
         ServerRun run = new();
         Surroundings around = new(run._log, run._log, variables ?? [], run._stop.Token)
         {
-            ServerRequestTimeout = TestServer.RequestTimeoutFor(flags),
+            ServerRequestTimeout = expectsTimeout ? null : TestServer.RequestTimeoutFor(flags),
         };
         run.Ended = Task.Run(() => CommandLine.RunAsync("raftkv", ["serve", .. flags], around));
         return run;
