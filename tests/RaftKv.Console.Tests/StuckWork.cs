@@ -51,6 +51,11 @@ internal sealed partial class StuckWork : IScheduledJob, IQueueHandler<string>, 
         await FailRepeatedlyAsync(store);
         await Until.True(
             async () => Volatile.Read(ref _hung) == 2 && (await store.Queues.GetStatusAsync("mails")).DeadLetters == DeadLetters, "work is stuck");
+
+        // Each job notices the new time on its own timer. Until then, this one is only overdue.
+        await Until.True(
+            async () => (await store.GetAsync("raftkv/jobs/exchange-rates/state"))!.ValueText.Contains("lastFailure", StringComparison.Ordinal),
+            "the job has failed");
         _clock.HoursBehind = 0;
     }
 

@@ -1,6 +1,7 @@
 using System.Collections;
 using System.Net;
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using RaftKv.Cli;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Work;
@@ -58,9 +59,11 @@ public sealed class WorkToolTests
     {
         await Until.True(async () => (await StuckAsync()).Length == 10, "the doctor finds all stuck work");
         Assert.Matches("The job 'invoices' may be hung.*\n  Next step: Run `raftkv jobs cancel invoices`", await RunAsync("doctor", 3));
-        Assert.Matches(
-            "cleanup +overdue.*\nexchange-rates +failing.*x1b.*\ninvoices +hung.*[34] hours.*\nold-report +unregistered.*\nreminders +paused",
-            await RunAsync("jobs list"));
+
+        // A short attempt that spans the jump of the clock looks hung until it ends.
+        const string Jobs =
+            "cleanup +overdue.*\nexchange-rates +failing.*x1b.*\ninvoices +hung.*[34] hours.*\nold-report +unregistered.*\nreminders +paused";
+        await Until.True(async () => Regex.IsMatch(await RunAsync("jobs list"), Jobs), "the list shows the state of each job");
         Assert.Matches("exports +unconsumed.*\nmails +active.* 22\npayments +paused", await RunAsync("queues list"));
         Assert.Equal(1, (int)(await JsonAsync("queues list mails"))["queues"]![0]!["hung"]!);
         Assert.True((bool)(await JsonAsync("jobs list"))["jobs"]![2]!["isHung"]!);
