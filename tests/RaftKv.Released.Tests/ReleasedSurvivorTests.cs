@@ -23,12 +23,15 @@ public sealed class ReleasedSurvivorTests : IAsyncDisposable
         await using RaftKvClient client = first[0].Connect();
         await Until.True(() => first.All(server => server.Log.Contains("ready to serve", StringComparison.Ordinal)), "all serve");
         await client.PutAsync("key", "value");
+        int logLength = first[0].Log.Length;
         foreach (int member in (int[])[1, 2])
         {
             await EndAsync(first[member]);
             Directory.Delete(Path.Combine(_folder.Path, $"m{member}"), recursive: true);
         }
 
+        // A leader that has not stepped down yet may give an empty member a part of its log. SecondBootstrapTests covers that in virtual time.
+        await Until.True(() => first[0].Log.IndexOf("has no leader", logLength, StringComparison.Ordinal) >= 0, "the survivor has no leader");
         ServerProcess[] empty = [Begin(1, ServerProcess.RaftKv), Begin(2, ServerProcess.RaftKv)];
 
         await Until.True(() => empty.All(server => server.Log.Contains("--force-new-cluster", StringComparison.Ordinal)), "both name the way");

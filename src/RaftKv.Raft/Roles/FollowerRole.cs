@@ -44,10 +44,10 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
         if (Protocol.Leader != NodeId.None)
             Protocol.LastUnreachableLeader = Protocol.Leader;
 
-        // A learner cannot campaign, but must stop reporting an unreachable leader as the current leader.
+        // A member that cannot campaign, such as a learner or a voter that lost its disk, must still stop reporting an unreachable leader.
         if (Protocol.MayCampaign)
             CampaignIfEligible();
-        else if (Protocol.Leader != NodeId.None && !Protocol.Configuration.IsVoter(Protocol.Self))
+        else if (Protocol.Leader != NodeId.None)
             Protocol.TransitionTo(Role.Follower, Protocol.Term, NodeId.None);
     }
 

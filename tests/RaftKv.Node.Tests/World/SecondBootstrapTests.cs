@@ -1,4 +1,5 @@
 using RaftKv.Node.Tests.Support;
+using RaftKv.Raft;
 using RaftKv.Testing.Network;
 using RaftKv.Testing.World;
 using static RaftKv.Node.Tests.Support.SimulatedList;
@@ -32,6 +33,25 @@ public sealed class SecondBootstrapTests
             // A member that got a few entries from the last leader no longer reports an empty log. The advice then takes a minute to appear.
             cluster.RunUntil(() => empty.Any(node => node.Driver!.NotReadyReason!.Contains("--force-new-cluster", StringComparison.Ordinal)));
         }
+    }
+
+    [Fact]
+    public void Members_that_come_back_empty_before_the_leader_steps_down_forget_it_and_all_advise_recovery()
+    {
+        SimulatedCluster cluster = Settled(1);
+        SimulatedNode survivor = cluster.Leader!;
+        foreach (SimulatedNode node in cluster.Nodes.Where(node => node != survivor))
+        {
+            node.Wipe();
+            node.Start();
+        }
+        cluster.RunUntil(() => cluster.Nodes.All(node => node.Driver?.Leader == survivor.Id));
+
+        cluster.Run(10_000_000);
+
+        Assert.All(cluster.Nodes, node => Assert.Equal(NodeId.None, node.Driver!.Leader));
+        Assert.Contains("--force-new-cluster", survivor.Driver!.NotReadyReason, StringComparison.Ordinal);
+        cluster.RunUntil(() => cluster.Nodes.All(node => node.Driver!.NotReadyReason!.Contains("--force-new-cluster", StringComparison.Ordinal)));
     }
 
     [Fact]
