@@ -42,7 +42,7 @@ public sealed class SharedSecretTests : IAsyncDisposable
     [Theory]
     [InlineData(Secret, "another secret of somebody", "it has another shared secret")]
     [InlineData(Secret, null, "it did not show that it knows the shared secret")]
-    [InlineData(null, Secret, "it speaks another version of this protocol")]
+    [InlineData(null, Secret, "it has a shared secret, but the dialed member has none")]
     public async Task A_peer_with_a_wrong_or_missing_secret_is_refused_with_the_reason(string? requested, string? shown, string reason)
     {
         TcpMember one = Member(1, requested, secure: false);
@@ -53,7 +53,7 @@ public sealed class SharedSecretTests : IAsyncDisposable
         Assert.Null(connection);
         Assert.Equal($"it refused us: {reason}", reported);
         await Until.True(() => one.Log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
-        Assert.EndsWith($": {reason}", Assert.Single(one.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
+        Assert.Contains($": {reason}. ", Assert.Single(one.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
     }
 
     // A peer that only echoes the handshake does not know the secret.

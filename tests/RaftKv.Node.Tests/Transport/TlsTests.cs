@@ -85,7 +85,7 @@ public sealed class TlsTests : IAsyncDisposable
         Assert.Null(connection);
         Assert.Equal("it refused us: it does not speak TLS", reported);
         await Until.True(() => two.Log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
-        Assert.EndsWith(": it does not speak TLS", Assert.Single(two.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
+        Assert.Contains(": it does not speak TLS. ", Assert.Single(two.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
     }
 
     // Some platforms have only TLS 1.2. With it, the handshake completes only after the peer has accepted the certificate.
@@ -121,7 +121,7 @@ public sealed class TlsTests : IAsyncDisposable
             // Refused, as it should be; the log says why.
         }
         await Until.True(() => two.Log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
-        Assert.EndsWith(": it presented no certificate", Assert.Single(two.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
+        Assert.Contains(": it presented no certificate. ", Assert.Single(two.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
     }
 
     [Fact]

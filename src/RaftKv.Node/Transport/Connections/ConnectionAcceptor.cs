@@ -184,7 +184,7 @@ internal sealed class ConnectionAcceptor(
             receiver.Knocked(hello.From, address);
         // With Peers, a joining replica is normally rejected at first, so that is not logged. If it stays rejected, it logs that itself.
         if (refusal is not null)
-            return options.DiscoveryHandler is not null && refusal.Code == HandshakeRefusalCode.NotAPeer ? "" : refusal.Text;
+            return options.DiscoveryHandler is not null && refusal.Code == HandshakeRefusalCode.NotAPeer ? "" : refusal.TextWithAdvice;
         NodeId peer = hello!.From;
         if (hello.Purpose == ConnectionPurpose.Presence)
         {

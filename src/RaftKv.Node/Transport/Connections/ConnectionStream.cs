@@ -20,6 +20,9 @@ internal abstract class ConnectionStream : Stream
     /// <summary>How long the reader has waited since bytes last arrived. Time in which this process was paused is not included.</summary>
     public TimeSpan TimeSinceLastReceive => Volatile.Read(ref _idlePollCount) * PollTimeout;
 
+    /// <summary>The first byte that has arrived, which tells the protocol of the other side.</summary>
+    public byte? FirstReceivedByte { get; private set; }
+
     /// <summary>Called by the reader after each wait, whether bytes came or not.</summary>
     public Action? OnPollCompleted { get; set; }
 
@@ -114,8 +117,10 @@ internal abstract class ConnectionStream : Stream
             if (count == 0)
                 return 0;
             OnPollCompleted?.Invoke();
-            if (count is { } receivedBytes)
-                return receivedBytes;
+            if (count is not { } receivedBytes)
+                continue;
+            FirstReceivedByte ??= buffer[0];
+            return receivedBytes;
         }
     }
 }

@@ -22,6 +22,15 @@ internal sealed record HandshakeRefusal(string Text, HandshakeRefusalCode Code =
     /// <summary>The text without <see cref="PeerRefusalTextPrefix"/>.</summary>
     public string TextWithoutPrefix => WasSentByPeer ? Text[PeerRefusalTextPrefix.Length..] : Text;
 
+    /// <summary>Whether the two sides are protected in different ways, where the code does not say so.</summary>
+    public bool IsProtectionMismatch { get; init; }
+
+    /// <summary>The text, followed by what to do if the two sides differ in their protection.</summary>
+    public string TextWithAdvice => IsProtectionMismatch || Code is HandshakeRefusalCode.TlsRequired or HandshakeRefusalCode.WrongSecret
+        or HandshakeRefusalCode.SecretMissing or HandshakeRefusalCode.CredentialsUnexpected or HandshakeRefusalCode.CertificateMissing
+        ? $"{Text}. If it is a member, the two are not protected in the same way. Give all members the same SharedSecret, or certificates"
+        : Text;
+
     /// <summary>Creates the refusal for a frame that could not be read.</summary>
     public static HandshakeRefusal Of(FrameReadStatus status) => new(FrameReader.DescribeFailure(status), status switch
     {

@@ -38,6 +38,12 @@ internal enum HandshakeRefusalCode : byte
     /// <summary>The member serves no operators, because its cluster has no credentials to check.</summary>
     Unsecured = 10,
 
+    /// <summary>The dialer began with TLS or with the proof of a secret, and the refusing node has no such credentials.</summary>
+    CredentialsUnexpected = 11,
+
+    /// <summary>The refusing node requires a certificate, and the other side has none of its own.</summary>
+    CertificateMissing = 12,
+
     /// <summary>The TLS handshake failed. This code and the following ones are determined locally by the dialer.</summary>
     TlsFailed = 128,
 

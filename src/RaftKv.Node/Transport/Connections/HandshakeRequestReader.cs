@@ -12,7 +12,7 @@ internal static class HandshakeRequestReader
     {
         FrameReadStatus status = FrameReader.Read(connection, handshakeFormat, HandshakeRequest.BodyBytesMax, out FrameKind kind, out byte[] body);
         if (status != FrameReadStatus.Done)
-            return (null, HandshakeRefusal.Of(status));
+            return (null, FindUnexpectedCredentials(connection.ReceiveBuffer.UnreadBytes.FirstSpan) ?? HandshakeRefusal.Of(status));
         if (kind != FrameKind.Hello)
             return (null, new HandshakeRefusal(kind == FrameKind.Refusal ? HandshakeRefusal.DecodeText(body) : "it did not send a handshake"));
         HandshakeRequest? hello = HandshakeRequest.Decode(new ReadOnlySequence<byte>(body));
@@ -80,4 +80,14 @@ internal static class HandshakeRequestReader
             return new($"it says it is member {hello.From}, which is no other member here", HandshakeRefusalCode.NotAPeer);
         return Enum.IsDefined(hello.Purpose) ? null : new($"it connects for purpose {(int)hello.Purpose}, which is unknown here");
     }
+
+    // A member that has the matching credentials has consumed these bytes before it reads the hello.
+    private static HandshakeRefusal? FindUnexpectedCredentials(ReadOnlySpan<byte> firstBytes) => firstBytes switch
+    {
+        [TlsHandshake.HandshakeRecordType, ..] => new(
+            "it begins with TLS, but the dialed member has neither a shared secret nor certificates", HandshakeRefusalCode.CredentialsUnexpected),
+        _ when firstBytes.StartsWith(SharedSecretHandshake.Magic) =>
+            new("it has a shared secret, but the dialed member has none", HandshakeRefusalCode.CredentialsUnexpected),
+        _ => null,
+    };
 }

@@ -92,6 +92,9 @@ internal sealed class PeerConnection(ConnectionStream rawStream, EndPoint? remot
     /// </summary>
     public void EnableTcpKeepalive(TimeSpan idleTimeout) => _rawStream.EnableTcpKeepalive(idleTimeout);
 
+    /// <inheritdoc cref="ConnectionStream.FirstReceivedByte"/>
+    public byte? FirstReceivedByte => _rawStream.FirstReceivedByte;
+
     /// <summary>Waits for the first byte without consuming it. Returns null if the peer closes first.</summary>
     public byte? PeekFirstByte()
     {

@@ -13,6 +13,8 @@ namespace RaftKv.Node.Transport;
 /// </remarks>
 internal static class SelfSignedTlsHandshake
 {
+    public const string CertificateName = "CN=raftkv";
+
     // The key never leaves the process.
     private static readonly Lazy<SslStreamCertificateContext> _certificateContext = new(CreateCertificate, LazyThreadSafetyMode.PublicationOnly);
 
@@ -54,7 +56,7 @@ internal static class SelfSignedTlsHandshake
     private static SslStreamCertificateContext CreateCertificate()
     {
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        X509Certificate2 certificate = new CertificateRequest("CN=raftkv", key, HashAlgorithmName.SHA256)
+        X509Certificate2 certificate = new CertificateRequest(CertificateName, key, HashAlgorithmName.SHA256)
             .CreateSelfSigned(DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch.AddYears(1000));
         return SslStreamCertificateContext.Create(TlsKeyImporter.EnsureUsable(certificate), null, offline: true);
     }

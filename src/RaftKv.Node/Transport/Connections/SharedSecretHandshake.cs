@@ -32,7 +32,7 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
 
     public bool HasPreviousSecret => _currentAndPreviousKeys.Length > 1;
 
-    private static ReadOnlySpan<byte> Magic => "RKS1"u8;
+    public static ReadOnlySpan<byte> Magic => "RKS1"u8;
 
     private static ReadOnlySpan<byte> Pbkdf2Marker => "pbkdf2v1"u8;
 
@@ -100,7 +100,7 @@ internal sealed class SharedSecretHandshake(TcpTransportOptions options)
         FrameReadStatus status = FrameReader.Read(connection, handshakeFormat, HandshakeRequest.BodyBytesMax, out FrameKind kind, out byte[] body);
         return status != FrameReadStatus.Done || kind != FrameKind.Refusal ? fallback
             : waitsForFrame ? HandshakeRefusal.Receive(connection, handshakeFormat, body, options.Self, NodeId.None)
-            : new HandshakeRefusal(HandshakeRefusal.DecodeText(body));
+            : new HandshakeRefusal(HandshakeRefusal.DecodeText(body), fallback.Code);
     }
 
     private static void SendNonceOrProof(PeerConnection connection, ReadOnlySpan<byte> nonceOrProof) => connection.Send([.. Magic, .. nonceOrProof]);

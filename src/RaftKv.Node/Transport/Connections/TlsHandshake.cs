@@ -15,7 +15,7 @@ namespace RaftKv.Node.Transport;
 [SuppressMessage("Security", "CA5359", Justification = "The callback keeps its verdict, and Authenticate refuses by it.")]
 internal sealed class TlsHandshake(TcpTransportOptions options)
 {
-    private const byte TlsHandshakeRecordType = 22;
+    public const byte HandshakeRecordType = 22;
 
     // On a platform without TLS 1.3, requesting it fails every connection. Members still negotiate TLS 1.3 if both support it.
     private static readonly SslProtocols _defaultProtocols =
@@ -35,7 +35,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         if (!HasCredentials)
             return null;
         byte? firstByte = connection.PeekFirstByte();
-        if (firstByte != TlsHandshakeRecordType)
+        if (firstByte != HandshakeRecordType)
         {
             bool isTlsRequired = options.Certificates?.RequiresTlsAt(listenAddress) ?? options.RequiresSelfSignedTls;
             return !isTlsRequired ? null
@@ -43,7 +43,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
                 : new HandshakeRefusal("it does not speak TLS", HandshakeRefusalCode.TlsRequired);
         }
         if (options.Certificates is not { } certificateSource)
-            return TryHandshake(() => SelfSignedTlsHandshake.AuthenticateAsServer(connection, _defaultProtocols));
+            return TryHandshake(connection, () => SelfSignedTlsHandshake.AuthenticateAsServer(connection, _defaultProtocols));
         if (TryLoadCertificates(
             certificateSource.Current, out string? certificateError) is not var (certificateContext, chainPolicy, acceptsMissingMemberUri))
             return HandshakeRefusal.Of(certificateError);
@@ -66,7 +66,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     public HandshakeRefusal? SecureOutbound(PeerConnection connection, NodeId peer, EndPoint address)
     {
         if (options.Certificates is not { } certificateSource)
-            return TryHandshake(() => SelfSignedTlsHandshake.AuthenticateAsClient(connection, _defaultProtocols));
+            return TryHandshake(connection, () => SelfSignedTlsHandshake.AuthenticateAsClient(connection, _defaultProtocols));
         if (TryLoadCertificates(
             certificateSource.CurrentForDialing, out string? certificateError) is not var (certificateContext, chainPolicy, acceptsMissingMemberUri))
             return HandshakeRefusal.Of(certificateError);
@@ -111,9 +111,15 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         PeerConnection connection, CertificateValidator validator, bool acceptsMissingMemberUri, Action<SslStream> authenticate)
     {
         SslStream stream = connection.BeginTls();
-        HandshakeRefusal? failure = TryHandshake(() => authenticate(stream));
-        if ((failure ?? HandshakeRefusal.Of(validator.RejectionReason)) is { } refusal)
-            return refusal;
+        HandshakeRefusal? failure = TryHandshake(connection, () => authenticate(stream));
+        if (failure is not null)
+            return failure;
+        if (validator.RejectionReason is { } reason)
+        {
+            // A member that has only a secret dials without a certificate, and accepts with a self-signed one.
+            bool hasOnlySecret = stream.RemoteCertificate is null or { Issuer: SelfSignedTlsHandshake.CertificateName };
+            return new HandshakeRefusal(reason, hasOnlySecret ? HandshakeRefusalCode.CertificateMissing : HandshakeRefusalCode.Other);
+        }
         List<string> certificateUris = ReadSubjectAltUris(stream.RemoteCertificate);
         connection.PeerCertificateUris = certificateUris.Count == 0 && acceptsMissingMemberUri ? null : certificateUris;
         connection.PeerCertificateSubject = stream.RemoteCertificate?.Subject;
@@ -123,12 +129,18 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         return null;
     }
 
-    private static HandshakeRefusal? TryHandshake(Action handshake)
+    private static HandshakeRefusal? TryHandshake(PeerConnection connection, Action handshake)
     {
         try
         {
             handshake();
             return null;
+        }
+        catch (Exception e) when (e is AuthenticationException or IOException && connection.FirstReceivedByte == SharedSecretHandshake.Magic[0])
+        {
+            // The reply is a refusal of this protocol, whose frames begin with the same byte as the proofs. TLS would only report a corrupt record.
+            const string Reason = "the TLS handshake failed: it responded without TLS, so it has neither a shared secret nor certificates";
+            return new HandshakeRefusal(Reason, HandshakeRefusalCode.TlsFailed) { IsProtectionMismatch = true };
         }
         catch (AuthenticationException e)
         {

@@ -16,9 +16,9 @@ internal sealed class DiscoveryProbeProtocol(TcpTransportOptions options, PeerCo
     {
         try
         {
-            (PeerConnection? connection, string reason) = connector.Connect(NodeId.None, address, ConnectionPurpose.Discovery, token);
+            (PeerConnection? connection, HandshakeRefusal? refusal) = connector.TryConnect(NodeId.None, address, ConnectionPurpose.Discovery, token);
             if (connection is null)
-                return (null, reason);
+                return (null, refusal!.TextWithAdvice);
             using PeerConnection ownedConnection = connection;
             using CancellationTokenRegistration cancelRegistration = token.UnsafeRegister(
                 static state => ((PeerConnection)state!).Close(TimeoutReason), connection);

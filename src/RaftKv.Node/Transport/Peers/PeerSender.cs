@@ -248,7 +248,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             (PeerConnection? connection, _lastHandshakeRefusal) = _connector.TryConnect(
                 _peer, PeerAddress, ConnectionPurpose.Messages, _stopCancellation.Token);
             if (connection is null)
-                return _lastHandshakeRefusal!.Text;
+                return _lastHandshakeRefusal!.TextWithAdvice;
             using PeerConnection ownedConnection = connection;
             using CancellationTokenRegistration registration =
                 _stopCancellation.Token.UnsafeRegister(static state => ((PeerConnection)state!).Close(NotNeededCloseReason), connection);
