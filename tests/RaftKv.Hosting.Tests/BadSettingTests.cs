@@ -42,6 +42,18 @@ public sealed class BadSettingTests
     }
 
     [Fact]
+    public async Task The_log_names_a_bad_setting_and_its_type_but_not_its_value()
+    {
+        using TemporaryFolder folder = new();
+        await using TestHost host = await StartAsync(folder);
+
+        await PutAsync(host, ("Shop/Max", "a mistyped password"));
+
+        Assert.Matches("settings/Shop/Max.*Int32", Assert.Single(Refusals(host)));
+        Assert.DoesNotMatch("mistyped", string.Join('\n', host.Log.Lines));
+    }
+
+    [Fact]
     public async Task After_a_restart_the_last_good_value_comes_from_the_history()
     {
         using TemporaryFolder folder = new();

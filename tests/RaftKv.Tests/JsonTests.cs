@@ -37,6 +37,22 @@ public sealed partial class JsonTests
         Assert.Contains("'order/1'", wrong.Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("the-marker", "is not valid JSON (line 1, byte 2)")]
+    [InlineData("""{"Name":"marker","Count":"marker"}""", "does not fit that type at the property 'Count' (line 1, byte 34)")]
+    [InlineData("""{"marker":[nil-marker]}""", "is not valid JSON")]
+    public async Task The_exception_for_an_unreadable_value_says_where_the_fault_is_and_holds_no_part_of_the_value(string value, string fault)
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        await member.Store.PutAsync("order/1", value);
+
+        KeyValue pair = (await member.Store.GetAsync("order/1"))!;
+        JsonException wrong = Assert.Throws<JsonException>(() => pair.ValueAs(OrderContext.Default.Order));
+
+        Assert.DoesNotContain("marker", $"{wrong}", StringComparison.Ordinal);
+        Assert.Contains(fault, wrong.Message, StringComparison.Ordinal);
+    }
+
     internal sealed record Order(string Name, int Count);
 
     [JsonSerializable(typeof(Order))]

@@ -15,6 +15,8 @@ internal sealed class LiveSettingsWatcher(
     // How many earlier versions of a key are searched for a valid value.
     private const int FallbackVersionsMax = 100;
 
+    private const int RedactedValueLengthMin = 4;
+
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan StartupWaitMax = TimeSpan.FromSeconds(5);
 
@@ -110,11 +112,21 @@ internal sealed class LiveSettingsWatcher(
             KeyValue? pair = settings.GetValueOrDefault(name);
             reportedSettings.Add((name, pair?.ModRevision ?? 0));
             if (!_reportedInvalidSettings.Contains((name, pair?.ModRevision ?? 0)))
-                HostingLog.SettingRefused(logger, pair?.KeyText ?? prefix + name.Replace(':', '/'), pair?.ModRevision ?? revision, reason.Message);
+            {
+                HostingLog.SettingRefused(
+                    logger, pair?.KeyText ?? prefix + name.Replace(':', '/'), pair?.ModRevision ?? revision, RedactValues(reason.Message, settings));
+            }
         }
         _reportedInvalidSettings = reportedSettings;
         catchUpTracker.RecordPublished(revision, pairs.Count);
     }
+
+    // The binder quotes a value that it cannot convert, and a validator may name any. Replacing a short value everywhere would garble the message.
+    private static string RedactValues(string message, Dictionary<string, KeyValue> settings) => settings.Values
+        .Select(static pair => pair.ValueText.Trim()).Where(static value => value.Length > 0).OrderByDescending(static value => value.Length)
+        .Aggregate(message, static (text, value) => value.Length < RedactedValueLengthMin
+            ? text.Replace($"'{value}'", "'***'", StringComparison.Ordinal)
+            : text.Replace(value, "***", StringComparison.Ordinal));
 
     private List<KeyValue> FindUnreportedInvalidPairs(Dictionary<string, KeyValue> settings, Dictionary<string, Exception> errorsByName) =>
     [

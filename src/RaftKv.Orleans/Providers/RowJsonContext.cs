@@ -19,7 +19,9 @@ internal sealed partial class RowJsonContext : JsonSerializerContext
         }
         catch (JsonException jsonError)
         {
-            throw new OrleansException($"The key {pair.KeyText} has a value that Orleans did not write. Correct or delete it. {jsonError.Message}");
+            throw new OrleansException(
+                $"The key {pair.KeyText} has a value that Orleans did not write. Correct or delete it. It cannot be read as {typeof(T).Name}: "
+                + JsonValueDeserializer.DescribeFault(jsonError, typeInfo));
         }
     }
 }
