@@ -17,6 +17,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Elections;
+using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Http;
 using RaftKv.Etcd.Listening;
 using RaftKv.Etcd.Members;
@@ -182,8 +183,10 @@ public static class EtcdApiExtensions
         IServiceProvider services = endpoints.ServiceProvider;
         RegisterMethods(services.GetRequiredService<RpcMethodRegistry>(), services);
         RouteGroupBuilder apiRoutes = endpoints.MapGroup("").WithMetadata(services.GetRequiredService<ApplicationUrlIsolationPolicy>());
-        apiRoutes.MapGrpcService<RpcMethodRegistry>().WithMetadata(services.GetRequiredService<UnprotectedApiWarningService>())
-            .Add(services.GetRequiredService<RequestMemoryLimiter>().AddToEndpoint);
+        IEndpointConventionBuilder grpcMethods =
+            apiRoutes.MapGrpcService<RpcMethodRegistry>().WithMetadata(services.GetRequiredService<UnprotectedApiWarningService>());
+        grpcMethods.Add(GrpcDeadline.UseEtcdDeadlineText);
+        grpcMethods.Add(services.GetRequiredService<RequestMemoryLimiter>().AddToEndpoint);
         services.GetRequiredService<HealthEndpoints>().Map(apiRoutes);
         services.GetRequiredService<EtcdMetrics>().Map(apiRoutes);
         if (services.GetRequiredService<IOptions<EtcdApiOptions>>().Value.ServesJson)

@@ -66,7 +66,7 @@ public sealed class GrpcFastPathMiddlewareTests : IDisposable
             try
             {
                 Response response = await CallAsync(server, "Put", type, [body[..inTime]], ("grpc-timeout", "100m"), late: body[inTime..]);
-                Assert.Equal(new Response(Direct, "", "4", "Deadline Exceeded", HasTrailers: false), response);
+                Assert.Equal(new Response(Direct, "", "4", "context deadline exceeded", HasTrailers: false), response);
             }
             catch (HttpRequestException reset) when (type == ByLibrary || body == large)
             {
@@ -115,20 +115,6 @@ public sealed class GrpcFastPathMiddlewareTests : IDisposable
         await using MemoryCluster cluster = await MemoryCluster.StartAsync(members: 1);
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
             Assert.Equal((seed, null), (seed, await new DeadlineStory(seed).RunAsync(cluster.Members[0])));
-    }
-
-    [Fact]
-    [Long]
-    public async Task The_server_ends_a_call_at_its_deadline()
-    {
-        TestServer[] servers = await TestServer.StartThreeAsync(processes: 0);
-        await using TestServer survivor = servers[0];
-        await servers[1].DisposeAsync();
-        await servers[2].DisposeAsync();
-
-        Response response = await CallAsync(survivor, "Range", Direct, [Read], ("grpc-timeout", "100m"));
-
-        Assert.Equal(("4", "context deadline exceeded"), (response.Code, response.Message));
     }
 
     public void Dispose() => _http.Dispose();

@@ -94,7 +94,7 @@ public sealed class MemoryLimitTests : IAsyncLifetime
                 while (seen.Count < Puts && await reading.ResponseStream.MoveNext())
                     seen.AddRange(reading.ResponseStream.Current.Events.Select(change => change.Kv.ModRevision));
             }
-            catch (RpcException aborted) when (aborted.StatusCode == StatusCode.Internal)
+            catch (RpcException aborted) when (aborted.StatusCode == StatusCode.Unavailable)
             {
                 AssertSound();
             }

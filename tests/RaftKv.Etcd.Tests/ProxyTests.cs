@@ -17,8 +17,9 @@ public sealed class ProxyTests
         using TemporaryFolder folder = new();
         await using TestServer server = await TestServer.StartAsync();
         string at = $"127.0.0.1:{TestServer.FreePort()}";
-        await using ServerRun proxy =
-            ServerRun.Apart([etcd, kind, "start", $"--endpoints=127.0.0.1:{server.Port}", $"--listen-addr={at}"], folder.Path);
+        // grpc-proxy dials its advertised address, whose default is a fixed port.
+        string[] flags = kind == "grpc-proxy" ? [$"--listen-addr={at}", $"--advertise-client-url={at}"] : [$"--listen-addr={at}"];
+        await using ServerRun proxy = ServerRun.Apart([etcd, kind, "start", $"--endpoints=127.0.0.1:{server.Port}", .. flags], folder.Path);
         string[] through = [$"--endpoints={at}", "--command-timeout=60s", "--dial-timeout=60s"];
         async Task<string> RunAsync(params string[] words) => (await Programs.RunAsync("etcdctl", "", [.. through, .. words])).Output;
 

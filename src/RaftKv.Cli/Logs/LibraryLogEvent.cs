@@ -27,8 +27,10 @@ internal sealed record LibraryLogEvent(
     /// <summary>Writes the message, followed by the equivalent etcd log lines that scripts and tests wait for.</summary>
     public void WriteTo(JsonLogger log)
     {
-        log.Write(Level, Category, Text, Fields, Time);
-        if (!Category.StartsWith("RaftKv", StringComparison.Ordinal) || this["node"] is not NodeId node)
+        // The IDs of other libraries overlap with ours, so an alert must not see them.
+        bool isOwn = Category.StartsWith("RaftKv", StringComparison.Ordinal);
+        log.Write(Level, Category, Text, isOwn && Id != 0 ? [.. Fields, ("event-id", Id)] : Fields, Time);
+        if (!isOwn || this["node"] is not NodeId node)
             return;
         void WriteEtcdLine(string message, params ReadOnlySpan<(string, object?)> fields) =>
             log.Write(Level < LogLevel.Information ? LogLevel.Information : Level, "raftkv", message, [("local-member-id", node), .. fields], Time);

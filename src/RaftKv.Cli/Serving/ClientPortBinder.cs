@@ -88,8 +88,10 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
                 connection.Features.Set(listenAddress);
                 return next(connection);
             }));
-            portBinder.Listen(listenAddress.Address, listenAddress.IsSecure ? tls ?? throw new UnreachableException(
-                "A TLS port was configured without certificates.") : null);
+            portBinder.Listen(
+                listenAddress.Address,
+                listenAddress.IsSecure ? tls ?? throw new UnreachableException("A TLS port was configured without certificates.") : null,
+                servesOnlyMetrics: listenAddress.TrafficKind == ClientListenAddress.MetricsTraffic);
         }
     }
 

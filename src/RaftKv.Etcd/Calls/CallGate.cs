@@ -95,8 +95,7 @@ internal sealed class CallGate(
                 effectiveRequest = new Wire.RangeRequest(rangeRequest) { Serializable = true };
             }
             await authorizer.AuthorizeAsync(context, request).ConfigureAwait(false);
-            AuthorizingStreamWriter<TResponse> writer = new(
-                new CountingStreamWriter<TResponse>(responses, metricsRecorder), authorizer, context, request);
+            AuthorizingStreamWriter<TResponse> writer = new(Wrap(responses, context, metricsRecorder), authorizer, context, request);
             await handler((TRequest)effectiveRequest, writer, context).ConfigureAwait(false);
         });
 
@@ -108,11 +107,13 @@ internal sealed class CallGate(
         RunStreamingCallAsync(
             context, request: null,
             metricsRecorder =>
-                handler(new CountingStreamReader<TRequest>(requests, metricsRecorder),
-                    new CountingStreamWriter<TResponse>(responses, metricsRecorder), context));
+                handler(new CountingStreamReader<TRequest>(requests, metricsRecorder), Wrap(responses, context, metricsRecorder), context));
 
     /// <summary>Whether the client requires the member to have a leader (etcd's <c>hasleader</c> header).</summary>
     public static bool ClientRequiresLeader(ServerCallContext context) => context.GetHeader("hasleader") == "true";
+
+    private static CountingStreamWriter<T> Wrap<T>(IServerStreamWriter<T> responses, ServerCallContext context, CallMetricsRecorder recorder) =>
+        new(context is JsonGatewayCallContext ? responses : new ResettingStreamWriter<T>(responses, context), recorder);
 
     private async Task RunStreamingCallAsync(ServerCallContext context, object? request, Func<CallMetricsRecorder, Task> handler)
     {

@@ -1,7 +1,9 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using Grpc.Core;
+using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
+using RaftKv.Etcd.Errors;
 
 namespace RaftKv.Etcd.Gateway;
 
@@ -67,13 +69,33 @@ internal readonly struct GrpcDeadline : IDisposable
         return true;
     }
 
+    /// <summary>Replaces the text that the gRPC library sends at a deadline with etcd's, which clients match on.</summary>
+    public static void UseEtcdDeadlineText(EndpointBuilder endpoint)
+    {
+        if (endpoint.RequestDelegate is not { } handler)
+            return;
+        endpoint.RequestDelegate = http =>
+        {
+            if (http.Request.Headers.ContainsKey(TimeoutHeaderName))
+                http.Response.OnStarting(ReplaceText, http.Response.Headers);
+            return handler(http);
+        };
+
+        static Task ReplaceText(object state)
+        {
+            if (state is IHeaderDictionary headers && headers.GrpcMessage == "Deadline Exceeded")
+                headers.GrpcMessage = EtcdErrorStatus.DeadlineExceeded.Detail;
+            return Task.CompletedTask;
+        }
+    }
+
     /// <summary>Ends a call whose request could not be read, because the deadline passed or the connection failed.</summary>
     public void FailUnreadRequest()
     {
         if (_cancellationSource is { IsCancellationRequested: true } && !_http.RequestAborted.IsCancellationRequested)
             SendDeadlineExceeded();
         else
-            _http.Abort();
+            _http.ResetAsCanceled();
     }
 
     public void Dispose()
@@ -82,12 +104,11 @@ internal readonly struct GrpcDeadline : IDisposable
         _cancellationSource?.Dispose();
     }
 
-    // Ends the call with the same response that the gRPC library sends when a deadline is exceeded.
     private void SendDeadlineExceeded()
     {
         HttpResponse response = _http.Response;
         response.ContentType = "application/grpc";
         response.Headers.GrpcStatus = StatusCode.DeadlineExceeded.ToString("D");
-        response.Headers.GrpcMessage = "Deadline Exceeded";
+        response.Headers.GrpcMessage = EtcdErrorStatus.DeadlineExceeded.Detail;
     }
 }

@@ -33,8 +33,10 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
         return new ApiPortBinder(kestrel, services);
     }
 
-    public void Listen(EndPoint address, EtcdTls? tls)
+    public void Listen(EndPoint address, EtcdTls? tls, bool servesOnlyMetrics = false)
     {
+        if (!servesOnlyMetrics)
+            services.GetService<UnprotectedApiWarningService>()?.AddPort(requiresClientCertificate: tls?.TrustedRootsFile is not null);
         if (tls is null)
             ListenWithoutTls(address);
         else
@@ -68,8 +70,6 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
     {
         ServerCertificateProvider certificateProvider =
             new(tls, services.GetService<TimeProvider>() ?? TimeProvider.System, services.GetRequiredService<ILogger<EtcdTls>>());
-        if (tls.TrustedRootsFile is not null)
-            services.GetService<UnprotectedApiWarningService>()?.AnyPortRequiresClientCertificate = true;
         kestrel.Listen(services.GetService<SharedPortListenerFactory>()?.AddEndPoint(address, ConnectionProtocol.Tls) ?? address, listenOptions =>
         {
             if (HasTlsFromEndpointDefaults(listenOptions))

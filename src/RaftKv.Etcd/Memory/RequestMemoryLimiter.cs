@@ -177,7 +177,7 @@ internal sealed class RequestMemoryLimiter
     private async ValueTask<MemoryReservation?> TryReserveAsync(HttpContext http, long bytes, TimeSpan timeout, CancellationToken cancellationToken)
     {
         MemoryReservation? reservation = await Pool.TryReserveAsync(bytes, timeout, cancellationToken).ConfigureAwait(false);
-        reservation?.BeginWaitingForClient(http.Abort);
+        reservation?.BeginWaitingForClient(http.ResetAsStalled);
         http.Features.Set(reservation);
         return reservation;
     }

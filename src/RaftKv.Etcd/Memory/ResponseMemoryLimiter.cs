@@ -100,7 +100,7 @@ internal sealed class ResponseMemoryLimiter(KeyValueStore store, TimeProvider ti
             reservation.Resize(result is null ? 0 : MemoryCostOf(context, EstimateBytes(result)));
             if (result is not null)
             {
-                reservation.BeginWaitingForClient(context.ResolveHttpContext().Abort);
+                reservation.BeginWaitingForClient(context.ResolveHttpContext().ResetAsStalled);
                 return result;
             }
             if (estimatedBytes >= responseBytesMax)
@@ -112,7 +112,7 @@ internal sealed class ResponseMemoryLimiter(KeyValueStore store, TimeProvider ti
     {
         HttpContext http = context.ResolveHttpContext();
         http.Response.RegisterForDispose(reservation);
-        reservation.BeginWaitingForClient(http.Abort);
+        reservation.BeginWaitingForClient(http.ResetAsStalled);
     }
 
     private static long EstimateBytes(OperationResult result) => result switch

@@ -3,6 +3,7 @@ using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Elections;
 using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Members;
+using RaftKv.Etcd.Users;
 using RaftKv.Etcd.Wire.Concurrency;
 using RaftKv.Transactions;
 using RaftKv.Watch;
@@ -11,12 +12,14 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>The Election service, which runs elections on behalf of clients. As in etcd, its errors have the status code Unknown.</summary>
 internal sealed class ElectionService(
-    KeyValueStore store, LockContenderQueue contenders, ResponseHeaderFactory headers, LongLivedStreamRunner streamRunner)
+    KeyValueStore store, LockContenderQueue contenders, ResponseHeaderFactory headers, LongLivedStreamRunner streamRunner,
+    RequestAuthorizer authorizer)
     : Election.ElectionBase
 {
     public override Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context) => GrpcUnknownStatusMapper.RunAsync(
         async () =>
     {
+        RequestAuthorizer caller = authorizer.BindToStreamUser(context);
         LockContender contender = await contenders.EnqueueAsync(request.Name.Memory, request.Lease, request.Value.Memory, context.CancellationToken)
             .ConfigureAwait(false);
         LeaderKey leaderKey = new()
@@ -31,10 +34,11 @@ internal sealed class ElectionService(
         try
         {
             await contenders.WaitUntilFirstAsync(contender, context.CancellationToken).ConfigureAwait(false);
+            await caller.AuthorizeAsync(context, request).ConfigureAwait(false);
         }
         catch (Exception)
         {
-            // Delete the key, so that a candidate that gave up is not elected later.
+            // Delete the key, so that a candidate that gave up or lost its permission is not elected later.
             await store.DeleteAsync(KeyRange.Single(contender.Key)).ConfigureAwait(false);
             throw;
         }

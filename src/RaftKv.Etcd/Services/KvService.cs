@@ -61,7 +61,7 @@ internal sealed class KvService(
             reservation.Resize(
                 ResponseMemoryLimiter.MemoryCostOf(
                     context, Math.Max(RangeChunkSender.ChunkBytes, chunk.Kvs.Sum(pair => pair.Key.Length + pair.Value.Length))));
-            reservation.BeginWaitingForClient(context.ResolveHttpContext().Abort);
+            reservation.BeginWaitingForClient(context.ResolveHttpContext().ResetAsStalled);
             await responseStream.WriteAsync(new RangeStreamResponse { RangeResponse = chunk }, context.CancellationToken).ConfigureAwait(false);
             reservation.EndWaitingForClient();
         }

@@ -54,10 +54,15 @@ internal sealed class LargeRangeResponseWriter(RangeReader reader, ResponseHeade
             WriteEnd(lastPart);
             return length;
         }
-        catch
+        catch (Exception error)
         {
             // An error status cannot follow a partial message, so reset the stream.
-            _http.Abort();
+            if (error is OperationCanceledException or IOException)
+                _http.ResetAsCanceled();
+            else if (error is RaftKvException or ObjectDisposedException)
+                _http.ResetAsUnavailable();
+            else
+                _http.Abort();
             context.CancellationToken.ThrowIfCancellationRequested();
             throw;
         }
@@ -136,12 +141,16 @@ internal sealed class LargeRangeResponseWriter(RangeReader reader, ResponseHeade
 
     private async Task FlushAsync(MemoryReservation reservation, TimeProvider time)
     {
-        reservation.BeginWaitingForClient(_http.Abort);
-        Task<FlushResult> flushTask = Body.FlushAsync(context.CancellationToken).AsTask();
-        await ((Task)flushTask).WaitAsync(StalledClientTimeout, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        reservation.BeginWaitingForClient(_http.ResetAsStalled);
+        // Kestrel would reset the stream with an internal error if the flush itself were canceled.
+        Task<FlushResult> flushTask = Body.FlushAsync(CancellationToken.None).AsTask();
+        await ((Task)flushTask).WaitAsync(StalledClientTimeout, time, context.CancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         reservation.EndWaitingForClient();
-        if (!flushTask.IsCompleted)
-            _http.Abort();
+        if (context.CancellationToken.IsCancellationRequested)
+            _http.ResetAsCanceled();
+        else if (!flushTask.IsCompleted)
+            _http.ResetAsStalled();
         if ((await flushTask.ConfigureAwait(false)).IsCompleted || _http.RequestAborted.IsCancellationRequested)
             throw new OperationCanceledException("The client has disconnected.");
     }

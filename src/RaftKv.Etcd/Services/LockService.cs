@@ -2,25 +2,28 @@ using Grpc.Core;
 using RaftKv.Etcd.Elections;
 using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Members;
+using RaftKv.Etcd.Users;
 using RaftKv.Etcd.Wire.Concurrency;
 
 namespace RaftKv.Etcd.Services;
 
 /// <summary>The Lock service, which acquires locks on behalf of clients. As in etcd, its errors have the status code Unknown.</summary>
-internal sealed class LockService(KeyValueStore store, LockContenderQueue contenderQueue, ResponseHeaderFactory headers)
+internal sealed class LockService(KeyValueStore store, LockContenderQueue contenderQueue, ResponseHeaderFactory headers, RequestAuthorizer authorizer)
     : Wire.Concurrency.Lock.LockBase
 {
     public override Task<LockResponse> Lock(LockRequest request, ServerCallContext context) => GrpcUnknownStatusMapper.RunAsync(async () =>
     {
+        RequestAuthorizer caller = authorizer.BindToStreamUser(context);
         LockContender contender = await contenderQueue.EnqueueAsync(request.Name.Memory, request.Lease, default, context.CancellationToken)
             .ConfigureAwait(false);
         try
         {
             await contenderQueue.WaitUntilFirstAsync(contender, context.CancellationToken).ConfigureAwait(false);
+            await caller.AuthorizeAsync(context, request).ConfigureAwait(false);
         }
         catch (Exception)
         {
-            // Delete the key, so that a waiter that gave up does not get the lock later.
+            // Delete the key, so that a waiter that gave up or lost its permission does not get the lock later.
             await store.DeleteAsync(KeyRange.Single(contender.Key)).ConfigureAwait(false);
             throw;
         }

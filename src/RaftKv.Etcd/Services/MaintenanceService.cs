@@ -141,7 +141,7 @@ internal sealed class MaintenanceService(
                 Blob = EtcdMessageConverter.ToByteString(chunk),
                 Version = options.Value.StorageVersion,
             };
-            reservation?.BeginWaitingForClient(context.ResolveHttpContext().Abort);
+            reservation?.BeginWaitingForClient(context.ResolveHttpContext().ResetAsStalled);
             await responseStream.WriteAsync(chunkResponse, context.CancellationToken).ConfigureAwait(false);
             reservation?.EndWaitingForClient();
         }

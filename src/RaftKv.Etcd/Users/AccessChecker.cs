@@ -18,6 +18,10 @@ internal sealed class AccessChecker(
     // The user who opened a stream, captured when the stream was admitted. Checks use it instead of the call's credentials.
     private User? _streamUser;
 
+    // The caller of the one request that this instance checks. It is resolved again only after users or roles have changed.
+    private bool _remembersCaller;
+    private (AuthData Data, User User)? _caller;
+
     /// <summary>An object that is replaced whenever users, roles or the state of authentication change.</summary>
     public object AuthStateMarker => authStore.Current;
 
@@ -70,6 +74,15 @@ internal sealed class AccessChecker(
     public AccessChecker BindToStreamUser(ServerCallContext context) =>
         new(authStore, tokenProvider, confidentialKeyGuard, options) { _streamUser = FindUser(context) };
 
+    /// <summary>Returns the checks for one request, which share the verification of its credentials. They are not thread-safe.</summary>
+    public AccessChecker ForOneRequest() =>
+        new(authStore, tokenProvider, confidentialKeyGuard, options) { _streamUser = _streamUser, _remembersCaller = true };
+
+    /// <summary>Whether the user has a permission for all keys from the first to the last.</summary>
+    public bool HasPermissionForSpan(ServerCallContext context, Kind permission, ReadOnlySpan<byte> firstKey, ReadOnlySpan<byte> lastKey) =>
+        authStore.Current is { Enabled: true } data && KeyPermissionChecker.IsAllowed(
+            data, Authenticate(data, context), permission, ByteString.CopyFrom(firstKey), ByteString.CopyFrom([.. lastKey, 0]));
+
     /// <summary>Returns the call's user, or null if it has none. A call that needs a user fails at its own check.</summary>
     public User? FindUser(ServerCallContext context)
     {
@@ -94,6 +107,16 @@ internal sealed class AccessChecker(
     };
 
     private User Authenticate(AuthData data, ServerCallContext context)
+    {
+        if (_caller is var (callerData, caller) && ReferenceEquals(callerData, data))
+            return caller;
+        User user = ResolveCaller(data, context);
+        if (_remembersCaller)
+            _caller = (data, user);
+        return user;
+    }
+
+    private User ResolveCaller(AuthData data, ServerCallContext context)
     {
         if (_streamUser is not null)
         {

@@ -12,6 +12,8 @@ namespace RaftKv.Etcd.Users;
 internal sealed class RequestAuthorizer(
     AccessChecker accessChecker, ConfidentialKeyGuard confidentialKeyGuard, KeyValueStore store, IOptions<EtcdApiOptions> options)
 {
+    private const int ChecksMax = 3;
+
     /// <summary>Whether authentication is on.</summary>
     public bool IsAuthEnabled => accessChecker.IsAuthEnabled;
 
@@ -20,14 +22,34 @@ internal sealed class RequestAuthorizer(
         new(accessChecker.BindToStreamUser(context), confidentialKeyGuard, store, options);
 
     /// <summary>Rejects a request if its user lacks a required permission.</summary>
-    public async ValueTask AuthorizeAsync(ServerCallContext context, object request)
+    public ValueTask AuthorizeAsync(ServerCallContext context, object request) =>
+        IsUnrestricted(context) ? ValueTask.CompletedTask : ForOneRequest().CheckUntilStableAsync(context, request);
+
+    /// <summary>Rejects a lease request unless the user has the permission for all keys attached to the lease.</summary>
+    public ValueTask AuthorizeLeaseKeysAsync(ServerCallContext context, long leaseId, Kind permission) =>
+        IsUnrestricted(context) ? ValueTask.CompletedTask : ForOneRequest().CheckLeaseKeysAsync(context, leaseId, permission);
+
+    private bool IsUnrestricted(ServerCallContext context) => !accessChecker.IsAuthEnabled && !confidentialKeyGuard.IsClientRestricted(context);
+
+    private RequestAuthorizer ForOneRequest() => new(accessChecker.ForOneRequest(), confidentialKeyGuard, store, options);
+
+    // Looking up a lease waits for the leader. If permissions changed meanwhile, the earlier checks are repeated.
+    private async ValueTask CheckUntilStableAsync(ServerCallContext context, object request)
     {
-        if (!accessChecker.IsAuthEnabled)
+        object? checkedState = null;
+        for (int checks = 0; checks < ChecksMax && !ReferenceEquals(checkedState, accessChecker.AuthStateMarker); checks++)
         {
-            if (!confidentialKeyGuard.IsClientRestricted(context))
-                return;
-            ConfidentialKeyGuard.RejectIfMayExposeAllKeys(request);
+            checkedState = accessChecker.AuthStateMarker;
+            await CheckAsync(context, request).ConfigureAwait(false);
         }
+    }
+
+    private async ValueTask CheckAsync(ServerCallContext context, object request)
+    {
+        if (IsUnrestricted(context))
+            return;
+        if (!accessChecker.IsAuthEnabled)
+            ConfidentialKeyGuard.RejectIfMayExposeAllKeys(request);
         switch (request)
         {
             case RangeRequest or PutRequest or DeleteRangeRequest or TxnRequest:
@@ -39,10 +61,10 @@ internal sealed class RequestAuthorizer(
                     EtcdMessageConverter.ToByteString(KeyRange.Prefix(cacheRequest.KeyPrefix.Memory).End ?? new byte[1]));
                 break;
             case LeaseRevokeRequest revoke:
-                await AuthorizeLeaseKeysAsync(context, revoke.ID, Kind.Write).ConfigureAwait(false);
+                await CheckLeaseKeysAsync(context, revoke.ID, Kind.Write).ConfigureAwait(false);
                 break;
             case LeaseTimeToLiveRequest { Keys: true } query:
-                await AuthorizeLeaseKeysAsync(context, query.ID, Kind.Read).ConfigureAwait(false);
+                await CheckLeaseKeysAsync(context, query.ID, Kind.Read).ConfigureAwait(false);
                 break;
             case LeaseGrantRequest or LeaseTimeToLiveRequest or LeaseLeasesRequest or MemberListRequest or StatusRequest or OpenSessionRequest
                 or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get }:
@@ -64,11 +86,10 @@ internal sealed class RequestAuthorizer(
                 break;
         }
         foreach (long leaseId in RequiredPermissions.LeaseIdsUsedByPuts(request))
-            await AuthorizeLeaseKeysAsync(context, leaseId, Kind.Write).ConfigureAwait(false);
+            await CheckLeaseKeysAsync(context, leaseId, Kind.Write).ConfigureAwait(false);
     }
 
-    /// <summary>Rejects a lease request unless the user has the permission for all keys attached to the lease.</summary>
-    public async ValueTask AuthorizeLeaseKeysAsync(ServerCallContext context, long leaseId, Kind permission)
+    private async ValueTask CheckLeaseKeysAsync(ServerCallContext context, long leaseId, Kind permission)
     {
         // Skip the lookup for root, because a lease may have many keys.
         if (leaseId == 0
@@ -77,6 +98,9 @@ internal sealed class RequestAuthorizer(
                 : !confidentialKeyGuard.IsClientRestricted(context)))
             return;
         if (await store.Leases.GetAsync(leaseId, withKeys: true, context.CancellationToken).ConfigureAwait(false) is not { } leaseStatus)
+            return;
+        // The keys are sorted, and usually all lie under one permitted prefix.
+        if (leaseStatus.Keys is [var first, .., var last] && accessChecker.HasPermissionForSpan(context, permission, first.Span, last.Span))
             return;
         foreach (ReadOnlyMemory<byte> key in leaseStatus.Keys)
             accessChecker.RequirePermission(context, permission, EtcdMessageConverter.ToByteString(key), ByteString.Empty);

@@ -13,8 +13,12 @@ internal sealed class UnprotectedApiWarningService(
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
-    /// <summary>Whether any port requires client certificates. If so, other ports are assumed to serve only metrics.</summary>
-    public bool AnyPortRequiresClientCertificate { get; set; }
+    // Null if the API has no port of its own.
+    private bool? _doAllPortsRequireCertificates;
+
+    /// <summary>Records a port on which clients can reach the store.</summary>
+    public void AddPort(bool requiresClientCertificate) =>
+        _doAllPortsRequireCertificates = requiresClientCertificate && _doAllPortsRequireCertificates != false;
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -22,7 +26,7 @@ internal sealed class UnprotectedApiWarningService(
         TaskCompletionSource applicationStarted = new(TaskCreationOptions.RunContinuationsAsynchronously);
         using (lifetime.ApplicationStarted.Register(applicationStarted.SetResult))
             await applicationStarted.Task.WaitAsync(stoppingToken).ConfigureAwait(false);
-        if (AnyPortRequiresClientCertificate || !EndpointAuthorizationInspector.HasUnprotectedEndpoint(services, this))
+        if (_doAllPortsRequireCertificates == true || !EndpointAuthorizationInspector.HasUnprotectedEndpoint(services, this))
             return;
         while (!store.Completion.IsCompleted)
         {

@@ -63,6 +63,7 @@ internal sealed class WatchMemoryLimiter(ResponseMemoryLimiter responseLimiter, 
     private void SetReservation(MemoryReservation reservation)
     {
         _reservation = reservation;
-        reservation.BeginWaitingForClient(context.ResolveHttpContext().Abort);
+        // etcd's Go client would end its watches after ResourceExhausted, and resumes them after Unavailable.
+        reservation.BeginWaitingForClient(context.ResolveHttpContext().ResetAsUnavailable);
     }
 }

@@ -12,6 +12,7 @@ internal sealed class HttpRequestDrainer
 {
     // REFUSED_STREAM tells an HTTP/2 client that the request was not processed and is safe to retry (RFC 9113, section 8.7).
     private const int RefusedStreamErrorCode = 7;
+    private const int CancelErrorCode = 8;
 
     private readonly TaskCompletionSource _drainedSignal = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -47,7 +48,7 @@ internal sealed class HttpRequestDrainer
         try
         {
             using CancellationTokenRegistration abortRegistration = _abortSource.Token.UnsafeRegister(
-                static context => ((HttpContext)context!).Abort(), context);
+                static context => Reset((HttpContext)context!, CancelErrorCode), context);
             if (Volatile.Read(ref _isDraining))
                 RefuseRequest(context, connection);
             else
@@ -62,11 +63,17 @@ internal sealed class HttpRequestDrainer
     // Aborts without a response, like a closed port. Proxies retry on another replica after a connection error, but usually forward a status code.
     private static void RefuseRequest(HttpContext context, IConnectionLifetimeNotificationFeature? connection)
     {
+        Reset(context, RefusedStreamErrorCode);
+        connection?.RequestClose();
+    }
+
+    // With HTTP/2, Abort would report an internal error.
+    private static void Reset(HttpContext context, int errorCode)
+    {
         if (HttpProtocol.IsHttp2(context.Request.Protocol) && context.Features.Get<IHttpResetFeature>() is { } resetFeature)
-            resetFeature.Reset(RefusedStreamErrorCode);
+            resetFeature.Reset(errorCode);
         else
             context.Abort();
-        connection?.RequestClose();
     }
 
     private void DecrementInFlight()
