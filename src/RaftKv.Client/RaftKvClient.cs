@@ -69,8 +69,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
             ?? ((address, onClosed) => new HttpGrpcChannel(address, resolvedOptions, onClosed)), time, log);
         _requestTimeout = resolvedOptions.RequestTimeout;
         _metrics = metrics ?? new ClientMetrics();
-        _authenticator = new ClientAuthenticator(
-            resolvedOptions.User, resolvedOptions.Password, resolvedOptions.CertificateFile is not null, Scheduler.FromTimeProvider(time));
+        _authenticator = new ClientAuthenticator(resolvedOptions.User, resolvedOptions.Password, resolvedOptions.CertificateFile is not null, time);
         _callRunner = new RetryingCallRunner(_balancer, _authenticator, resolvedOptions.RequestTimeout, time, _metrics, _clientClosedSource.Token);
         _readBatcher = new ReadBatcher(_callRunner, time);
         _cachePrefixDeclarer = new CachePrefixDeclarer(_callRunner, time, log);

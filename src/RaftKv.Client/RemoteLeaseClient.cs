@@ -106,15 +106,23 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner) : ILeases
         try
         {
             await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = id }).ConfigureAwait(false);
-            await call.RequestStream.CompleteAsync().ConfigureAwait(false);
         }
         catch (Exception e) when (e is not RpcException)
         {
             // Ignore the failed write, whose exception type varies. The read below reports the broken connection as an RpcException.
         }
-        return await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false)
-            ? call.ResponseStream.Current.TTL
-            : throw new RpcException(new Status(StatusCode.Unavailable, "The server ended the call without a response."));
+        if (!await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
+            throw new RpcException(new Status(StatusCode.Unavailable, "The server ended the call without a response."));
+        long ttlSeconds = call.ResponseStream.Current.TTL;
+        // etcd's proxy drops its response if the request stream ends first. The lease is renewed, however the call ends now.
+        await EndAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return ttlSeconds;
+
+        async Task EndAsync()
+        {
+            await call.RequestStream.CompleteAsync().ConfigureAwait(false);
+            await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false);
+        }
     }
 
     private static async Task<LeaseRevokeResponse> RevokeAsync(CallAttempt attempt, long id)

@@ -91,6 +91,8 @@ public sealed class BurstTests(Homes homes)
 
         public Task ProbeAsync(CancellationToken cancellationToken) => channel.ProbeAsync(cancellationToken);
 
+        public void Reconnect() => channel.Reconnect();
+
         public void Dispose() => channel.Dispose();
 
         public override AsyncDuplexStreamingCall<TRequest, TResponse> AsyncDuplexStreamingCall<TRequest, TResponse>(

@@ -175,8 +175,9 @@ public sealed class ClusterAdministration
         {
             Metadata headers = (await _authenticator.GetHeadersEnsuringLoginAsync(endpoint, cancellationToken).ConfigureAwait(false))
                 .LeaderOptionalMetadata;
-            using AsyncServerStreamingCall<SnapshotResponse> call =
-                endpoint.MaintenanceClient.Snapshot(new SnapshotRequest(), new CallOptions(headers, cancellationToken: cancellationToken));
+            using IGrpcChannel channel = endpoint.OpenSeparateChannel();
+            using AsyncServerStreamingCall<SnapshotResponse> call = new Etcd.Wire.Maintenance.MaintenanceClient(channel.Invoker)
+                .Snapshot(new SnapshotRequest(), new CallOptions(headers, cancellationToken: cancellationToken));
             return await CopyAndVerifySnapshotAsync(call.ResponseStream, destination, progress, cancellationToken).ConfigureAwait(false);
         }
         catch (RpcException error)

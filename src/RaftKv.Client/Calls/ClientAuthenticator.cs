@@ -8,9 +8,15 @@ namespace RaftKv.Client.Calls;
 /// <summary>
 /// Provides the request headers, including the user's token. The token is fetched when a server first requires one, and again when it expires.
 /// </summary>
-internal sealed class ClientAuthenticator(string? user, string? password, bool hasCertificate, Scheduler scheduler)
+internal sealed class ClientAuthenticator(string? user, string? password, bool hasCertificate, TimeProvider time)
 {
-    private readonly AsyncMutex _tokenRenewalLock = new(scheduler);
+    // A login costs the server much CPU time. After this many refusals in a row, the last one stands in for further logins during the pause.
+    private const int RefusalsBeforePause = 3;
+
+    private static readonly TimeSpan LoginPause = TimeSpan.FromSeconds(1);
+
+    private readonly AsyncMutex _tokenRenewalLock = new(Scheduler.FromTimeProvider(time));
+    private (int Count, long At, Status Status) _refusals;
     private AuthHeaders _headers = new(null);
     private volatile bool _isAuthDisabled;
 
@@ -48,10 +54,21 @@ internal sealed class ClientAuthenticator(string? user, string? password, bool h
         using IDisposable lockHandle = await _tokenRenewalLock.AcquireAsync(cancellationToken).ConfigureAwait(false);
         if (CurrentHeaders != rejectedHeaders)
             return;
+        if (_refusals.Count >= RefusalsBeforePause && time.GetElapsedTime(_refusals.At) < LoginPause)
+            throw new RpcException(_refusals.Status);
         AuthenticateRequest request = new() { Name = user, Password = password };
-        AuthenticateResponse response = await connection.AuthClient.AuthenticateAsync(
-            request, cancellationToken: cancellationToken).ConfigureAwait(false);
-        Volatile.Write(ref _headers, new AuthHeaders(response.Token));
+        try
+        {
+            AuthenticateResponse response = await connection.AuthClient.AuthenticateAsync(
+                request, cancellationToken: cancellationToken).ConfigureAwait(false);
+            _refusals = default;
+            Volatile.Write(ref _headers, new AuthHeaders(response.Token));
+        }
+        catch (RpcException refusal) when (refusal.Status.Detail == "etcdserver: authentication failed, invalid user ID or password")
+        {
+            _refusals = (Math.Min(_refusals.Count + 1, RefusalsBeforePause), time.GetTimestamp(), refusal.Status);
+            throw;
+        }
     }
 
     /// <summary>The headers for one token. They are shared, and must not be modified.</summary>

@@ -57,6 +57,7 @@ internal sealed class RetryingCallRunner(
         for (int attempts = 1; ; attempts++)
         {
             cancellationToken.ThrowIfCancellationRequested();
+            long attemptStartedAt = attempts == 1 ? startedAt : time.GetTimestamp();
             EndpointConnection connection = pinnedEndpoint ?? balancer.NextConnection();
             ClientAuthenticator.AuthHeaders headers = authenticator.CurrentHeaders;
             using TimeoutTokenSourcePool.PooledTimeout deadline = _timeoutPool.StartTimeout(AttemptTimeout(kind, startedAt), cancellationToken);
@@ -73,8 +74,7 @@ internal sealed class RetryingCallRunner(
                 Metadata metadata = kind == CallRetryKind.LocalRead ? headers.LeaderOptionalMetadata : headers.LeaderRequiredMetadata;
                 CallOptions options = new(metadata, cancellationToken: deadline.Token);
                 T response = await send(new CallAttempt(connection, options, mayHaveBeenApplied)).ConfigureAwait(false);
-                connection.ResetBackoff();
-                metrics.RecordRequest(time, startedAt);
+                RecordSuccess(connection, kind, startedAt, attemptStartedAt);
                 return response;
             }
             catch (RpcException e)
@@ -105,8 +105,8 @@ internal sealed class RetryingCallRunner(
                 throw CreateClientClosedError(mayHaveBeenApplied, error);
             metrics.RecordFailedAttempt(connection.Address, decision.Error);
             if (decision.Error is RaftKvError.Timeout or RaftKvError.Stopped or RaftKvError.NoLeader)
-                connection.StartBackoff(DescribeFailure(error));
-            if (decision.RetryMode == RetryMode.WithNewToken && authenticator.HasUser && tokenRenewals++ < TokenRenewalsMax
+                connection.StartBackoff(DescribeFailure(error), attemptStartedAt);
+            if (decision.RetryMode == RetryMode.WithNewToken && MayRenewToken(error, tokenRenewals++, startedAt)
                 && await TryRenewTokenAsync(headers, connection, mayHaveBeenApplied, deadline.Token).ConfigureAwait(false))
                 continue;
             TimeSpan retryDelay = balancer.RetryDelay(attempts);
@@ -122,6 +122,19 @@ internal sealed class RetryingCallRunner(
 
     /// <summary>Whether it is too late to retry a request that began at the given timestamp.</summary>
     public bool IsPastRetryWindow(long startedAt) => time.GetElapsedTime(startedAt) >= _retryWindow;
+
+    private void RecordSuccess(EndpointConnection connection, CallRetryKind kind, long startedAt, long attemptStartedAt)
+    {
+        connection.ResetBackoff();
+        // A member that is cut off still serves local reads.
+        if (kind != CallRetryKind.LocalRead)
+            connection.RecordProgress(attemptStartedAt);
+        metrics.RecordRequest(time, startedAt);
+    }
+
+    // Every change of any user or role outdates all JWTs. That says nothing about this user, so only the deadline limits those renewals.
+    private bool MayRenewToken(RpcException error, int renewals, long startedAt) =>
+        authenticator.HasUser && (renewals < TokenRenewalsMax || (RpcErrorClassifier.IsAuthRevisionOld(error) && !IsPastRetryWindow(startedAt)));
 
     private async Task DelayBeforeRetryAsync(TimeSpan retryDelay, CancellationToken cancellationToken)
     {

@@ -28,6 +28,9 @@ internal static class RpcErrorClassifier
     /// <summary>Whether the requested revision does not exist yet.</summary>
     public static bool IsFutureRevision(RpcException exception) => exception.Status.Detail == FutureRevisionMessage;
 
+    /// <summary>Whether a token was rejected because users or roles have changed since it was issued.</summary>
+    public static bool IsAuthRevisionOld(RpcException exception) => exception.Status.Detail == "etcdserver: revision of auth store is old";
+
     /// <summary>Returns an exception if the call failed because the request is invalid, otherwise null.</summary>
     public static InvalidRequestException? AsInvalidRequest(RpcException exception)
     {

@@ -15,6 +15,8 @@ internal sealed class EndpointBalancer(
 
     public int Count => _connections.Length;
 
+    public TimeSpan RequestTimeout { get; } = options.RequestTimeout;
+
     public IReadOnlyList<EndpointConnection> Connections => _connections;
 
     /// <summary>How long to wait for an endpoint's probe. With several endpoints, it is only a fraction of the request timeout.</summary>

@@ -19,6 +19,8 @@ internal sealed class EndpointConnection : IDisposable
     private readonly ILogger _log;
     private readonly IGrpcChannel _channel;
     private readonly IGrpcChannel _leaseRenewalChannel;
+    private readonly Func<IGrpcChannel> _openChannel;
+    private readonly ConnectionStallDetector _stallDetector;
     private readonly TimeProvider _time;
     private readonly TimeSpan _probeTimeout;
     private readonly Lock _lock = new();
@@ -35,6 +37,8 @@ internal sealed class EndpointConnection : IDisposable
         Address = address.GetLeftPart(UriPartial.Authority);
         _time = time;
         _probeTimeout = options.RequestTimeout;
+        _stallDetector = new ConnectionStallDetector(options.RequestTimeout / 3, time);
+        _openChannel = () => channelFactory(address, static () => { });
         _channel = channelFactory(address, InvalidateProbe);
         _leaseRenewalChannel = channelFactory(address, InvalidateProbe);
         LeaseRenewalClient = new Lease.LeaseClient(_leaseRenewalChannel.Invoker);
@@ -107,9 +111,19 @@ internal sealed class EndpointConnection : IDisposable
             ClientLog.Answers(_log, Address);
     }
 
-    /// <summary>Starts a backoff after a failure. Each consecutive backoff is twice as long.</summary>
-    public void StartBackoff(string reason)
+    /// <inheritdoc cref="ConnectionStallDetector.RecordProgress"/>
+    public void RecordProgress(long startedAt) => _stallDetector.RecordProgress(startedAt);
+
+    /// <summary>Opens a channel for one long call. It is never replaced, so its pings continue for as long as the call.</summary>
+    public IGrpcChannel OpenSeparateChannel() => _openChannel();
+
+    /// <summary>Starts a backoff after a failure, twice as long as the previous one. It also replaces connections that make no progress.</summary>
+    /// <param name="reason">The failure, for the log.</param>
+    /// <param name="startedAt">The timestamp at which the failed attempt began.</param>
+    public void StartBackoff(string reason, long startedAt)
     {
+        if (_stallDetector.RecordFailure(startedAt))
+            Reconnect();
         InvalidateProbe();
         // Concurrent requests see the same failure, which must extend the backoff only once.
         if (IsInBackoff)
@@ -128,6 +142,15 @@ internal sealed class EndpointConnection : IDisposable
     }
 
     private static HttpRequestException NoResponseError() => new(HttpRequestError.ConnectionError, "The server did not respond before the deadline.");
+
+    private void Reconnect()
+    {
+        _channel.Reconnect();
+        _leaseRenewalChannel.Reconnect();
+        // A probe that is in progress waits on the old connection.
+        lock (_lock)
+            _probeTask = null;
+    }
 
     private void InvalidateProbe()
     {
@@ -148,6 +171,7 @@ internal sealed class EndpointConnection : IDisposable
     {
         // Yield first, because the caller holds the lock.
         await new SchedulerYieldAwaitable(Scheduler.FromTimeProvider(_time));
+        long startedAt = _time.GetTimestamp();
         using CancellationTokenSource timeout = new(_probeTimeout, _time);
         try
         {
@@ -159,7 +183,7 @@ internal sealed class EndpointConnection : IDisposable
             Exception failure = e is OperationCanceledException ? NoResponseError()
                 : new HttpRequestException(HttpRequestError.ConnectionError, e.Message, e.InnerException ?? e);
             if (!_isDisposed)
-                StartBackoff(failure.GetBaseException().Message);
+                StartBackoff(failure.GetBaseException().Message, startedAt);
             return failure;
         }
     }

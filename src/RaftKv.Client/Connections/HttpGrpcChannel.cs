@@ -11,6 +11,7 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
 {
     private readonly GrpcChannel _channel;
     private readonly HttpClient _http;
+    private readonly ReconnectingHttpHandler _handler;
     private readonly ClientTlsHandshaker? _tlsHandshaker;
     private readonly Uri _probeAddress;
     private readonly TimeSpan _tcpKeepAliveTimeout;
@@ -22,7 +23,7 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
         _probeAddress = new Uri(address, "/grpc.health.v1.Health/Check");
         _tlsHandshaker = address.Scheme == Uri.UriSchemeHttps ? new ClientTlsHandshaker(options) : null;
         _tcpKeepAliveTimeout = options.KeepAliveInterval / 2;
-        SocketsHttpHandler handler = new()
+        _handler = new ReconnectingHttpHandler(() => new SocketsHttpHandler
         {
             ConnectCallback = ConnectAsync,
             ConnectTimeout = options.ConnectTimeout,
@@ -32,8 +33,8 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
             PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
             UseProxy = false,
-        };
-        _http = new HttpClient(new MessageSizeErrorRewriter(handler)) { Timeout = Timeout.InfiniteTimeSpan };
+        });
+        _http = new HttpClient(new MessageSizeErrorRewriter(_handler)) { Timeout = Timeout.InfiniteTimeSpan };
         if (options.OperatorOsAccount is { } account)
             _http.DefaultRequestHeaders.Add(Audit.AuditEntry.CliOsAccountHeaderName, Uri.EscapeDataString(account));
         if (options.CommandNameForAudit is { } command)
@@ -63,10 +64,13 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
         using HttpResponseMessage response = await _http.SendAsync(request, cancellationToken).ConfigureAwait(false);
     }
 
+    public void Reconnect() => _handler.Reconnect();
+
     public void Dispose()
     {
         _channel.Dispose();
         _http.Dispose();
+        _handler.Dispose();
     }
 
     private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellationToken)

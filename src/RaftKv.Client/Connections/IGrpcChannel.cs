@@ -15,4 +15,7 @@ internal interface IGrpcChannel : IDisposable
     /// <summary>Sends a request that changes nothing, and returns at any response.</summary>
     /// <exception cref="HttpRequestException">The server cannot be reached.</exception>
     Task ProbeAsync(CancellationToken cancellationToken);
+
+    /// <summary>Resolves the address again, and sends later calls over a new connection. Calls in progress keep theirs.</summary>
+    void Reconnect();
 }

@@ -9,6 +9,9 @@ namespace RaftKv.Client.Messages;
 /// <summary>Converts requests to etcd's messages. Bytes are copied, so callers may reuse their buffers immediately.</summary>
 internal static class EtcdRequestMapper
 {
+    /// <summary>The deepest nesting of transactions. Protobuf for .NET parses 100 levels of messages, and a transaction takes two.</summary>
+    public const int NestingDepthMax = 48;
+
     private static readonly RangeOptions DefaultOptions = new();
 
     public static RangeRequest ToRangeRequest(KeyRange range, RangeOptions? options)
@@ -53,17 +56,22 @@ internal static class EtcdRequestMapper
         return new DeleteRangeRequest { Key = wireRange.Key, RangeEnd = wireRange.End, PrevKv = returnPrevious };
     }
 
-    public static TxnRequest ToTxnRequest(Transaction transaction)
+    public static TxnRequest ToTxnRequest(Transaction transaction, int depth = 0)
     {
         ArgumentNullException.ThrowIfNull(transaction);
+        if (depth > NestingDepthMax)
+        {
+            throw new InvalidRequestException(
+                RequestError.TooManyOperations, $"The transaction exceeds the client's maximum nesting depth of {NestingDepthMax}.");
+        }
         TxnRequest request = new();
         request.Compare.AddRange(transaction.Compares.Select(ToWire));
-        request.Success.AddRange(transaction.Success.Select(ToWire));
-        request.Failure.AddRange(transaction.Failure.Select(ToWire));
+        request.Success.AddRange(transaction.Success.Select(operation => ToWire(operation, depth)));
+        request.Failure.AddRange(transaction.Failure.Select(operation => ToWire(operation, depth)));
         return request;
     }
 
-    private static RequestOp ToWire(Operation operation) => operation switch
+    private static RequestOp ToWire(Operation operation, int depth) => operation switch
     {
         PutOperation put => new RequestOp
         {
@@ -79,7 +87,7 @@ internal static class EtcdRequestMapper
         },
         DeleteOperation delete => new RequestOp { RequestDeleteRange = ToDeleteRequest(delete.Keys, delete.ReturnPrevious) },
         RangeOperation range => new RequestOp { RequestRange = ToRangeRequest(range.Keys, range.Options) },
-        TransactionOperation nested => new RequestOp { RequestTxn = ToTxnRequest(nested.Transaction) },
+        TransactionOperation nested => new RequestOp { RequestTxn = ToTxnRequest(nested.Transaction, depth + 1) },
         null => throw new ArgumentNullException(nameof(operation)),
         _ => throw new UnreachableException(),
     };

@@ -56,6 +56,15 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
         return request;
     }
 
+    /// <summary>Creates the request for a watch that needs the same permission as this one, and gets no events.</summary>
+    public WatchCreateRequest BuildPingRequest(long id) => new()
+    {
+        Key = _wireRange.Key,
+        RangeEnd = _wireRange.End,
+        WatchId = id,
+        Filters = { WatchCreateRequest.Types.FilterType.Noput, WatchCreateRequest.Types.FilterType.Nodelete },
+    };
+
     /// <summary>Handles a response. A response without events is a progress notification.</summary>
     public void HandleResponse(WatchResponse response)
     {

@@ -28,6 +28,7 @@ internal sealed class SharedStreamWatchGroup(
 {
     private readonly HashSet<RemoteWatch> _watches = [];
     private readonly CancellationTokenSource _stopSource = new();
+    private readonly WatchSilenceDetector _silenceDetector = new(balancer.RequestTimeout, balancer.TimeProvider);
     private TaskCompletionSource _watchAdded = NewSignal();
     private ClientWatchStream? _stream;
     private Task? _runTask;
@@ -90,6 +91,7 @@ internal sealed class SharedStreamWatchGroup(
                 return;
             EndpointConnection connection = balancer.NextConnection();
             ClientAuthenticator.AuthHeaders headers = authenticator.CurrentHeaders;
+            long startedAt = balancer.TimeProvider.GetTimestamp();
             try
             {
                 await connection.EnsureConnectedAsync(balancer.ProbeTimeout, stopToken).ConfigureAwait(false);
@@ -100,15 +102,16 @@ internal sealed class SharedStreamWatchGroup(
                     if (failureCount > 0)
                         ClientLog.WatchesGoOn(log, connection.Address, CountWatches());
                     failureCount = 0;
+                    connection.RecordProgress(startedAt = balancer.TimeProvider.GetTimestamp());
                 }, stopToken).ConfigureAwait(false);
             }
             catch (RpcException error) when (!stopToken.IsCancellationRequested)
             {
-                await RecoverFromStreamErrorAsync(connection, headers, error, failureCount, stopToken).ConfigureAwait(false);
+                await RecoverFromStreamErrorAsync(connection, headers, error, failureCount, startedAt, stopToken).ConfigureAwait(false);
             }
             catch (Exception e) when (!stopToken.IsCancellationRequested && e is IOException or HttpRequestException)
             {
-                connection.StartBackoff(e.Message);
+                connection.StartBackoff(e.Message, startedAt);
             }
             catch (Exception e) when (!stopToken.IsCancellationRequested)
             {
@@ -166,12 +169,14 @@ internal sealed class SharedStreamWatchGroup(
             _stream = stream;
         }
         Task sendTask = SendQueuedRequestsAsync(stream, call.RequestStream, cancellation);
+        Task silenceTask = CancelWhenSilentAsync(stream, cancellation);
         try
         {
             while (await call.ResponseStream.MoveNext(stopToken).ConfigureAwait(false))
             {
                 connection.ResetBackoff();
                 onResponse();
+                _silenceDetector.RecordResponse(call.ResponseStream.Current);
                 lock (hubLock)
                     HandleResponse(stream, call.ResponseStream.Current);
             }
@@ -187,6 +192,20 @@ internal sealed class SharedStreamWatchGroup(
             stream.Close();
             call.Dispose();
             await sendTask.ConfigureAwait(false);
+            await cancellation.CancelAsync().ConfigureAwait(false);
+            await silenceTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task CancelWhenSilentAsync(ClientWatchStream stream, CancellationTokenSource cancellation)
+    {
+        await _silenceDetector.WaitForSilenceAsync(TryPing, cancellation.Token).ConfigureAwait(false);
+        await cancellation.CancelAsync().ConfigureAwait(false);
+
+        bool TryPing()
+        {
+            lock (hubLock)
+                return stream.TryPing();
         }
     }
 
@@ -219,7 +238,7 @@ internal sealed class SharedStreamWatchGroup(
 
     // Transient errors are retried indefinitely. A permanent error ends the watches with that error.
     private async Task RecoverFromStreamErrorAsync(
-        EndpointConnection connection, ClientAuthenticator.AuthHeaders rejectedHeaders, RpcException error, int failureCount,
+        EndpointConnection connection, ClientAuthenticator.AuthHeaders rejectedHeaders, RpcException error, int failureCount, long startedAt,
         CancellationToken stopToken)
     {
         RetryDecision decision = RpcErrorClassifier.Classify(error);
@@ -235,7 +254,7 @@ internal sealed class SharedStreamWatchGroup(
                 (error, decision) = (loginError, RpcErrorClassifier.Classify(loginError));
             }
         }
-        connection.StartBackoff(RetryingCallRunner.DescribeFailure(error));
+        connection.StartBackoff(RetryingCallRunner.DescribeFailure(error), startedAt);
         bool isPermanentError = decision.Outcome != WriteOutcome.Unknown
             && (decision.RetryMode is RetryMode.Never or RetryMode.WithNewToken
                 || (decision.RetryMode == RetryMode.OnAnotherMember && failureCount + 1 >= balancer.Count));

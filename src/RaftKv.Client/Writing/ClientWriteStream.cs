@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Threading.Channels;
 using Grpc.Core;
 using RaftKv.Client.Connections;
@@ -8,6 +9,8 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Client.Writing;
 
 /// <summary>Streams the small writes of all callers to one endpoint. Concurrent writes are batched into one message.</summary>
+/// <remarks>A proxy may send each call to another member, so a stream can be stuck while its connection works.</remarks>
+[SuppressMessage("Design", "CA1001", Justification = "The source of tokens has a timer only until it is canceled.")]
 internal sealed class ClientWriteStream
 {
     /// <summary>The maximum size of a streamed write.</summary>
@@ -27,34 +30,53 @@ internal sealed class ClientWriteStream
     private readonly Dictionary<long, StreamedWriteAttempt> _inFlightWrites = [];
     private readonly Lock _lock = new();
     private readonly int _timeoutMs;
+    private readonly TimeProvider _time;
+    private readonly CancellationTokenSource _abortSource;
+    private readonly OptionalTimestamp _waitingSince = new();
     private volatile bool _isClosed;
 
     /// <summary>Begins a stream.</summary>
     /// <param name="connection">The endpoint.</param>
     /// <param name="headers">The request headers, including the user's token.</param>
     /// <param name="timeout">The timeout of a write.</param>
-    /// <param name="scheduler">Runs the stream.</param>
+    /// <param name="time">The client's clock, whose scheduler runs the stream.</param>
     /// <param name="clientClosedToken">Canceled when the client is closed.</param>
     public ClientWriteStream(
-        EndpointConnection connection, Metadata headers, TimeSpan timeout, Scheduler scheduler, CancellationToken clientClosedToken)
+        EndpointConnection connection, Metadata headers, TimeSpan timeout, TimeProvider time, CancellationToken clientClosedToken)
     {
         Headers = headers;
-        _scheduler = scheduler;
+        _time = time;
+        _scheduler = Scheduler.FromTimeProvider(time);
+        _abortSource = new CancellationTokenSource(Timeout.InfiniteTimeSpan, time);
         _timeoutMs = (int)Math.Clamp(timeout.TotalMilliseconds, 1, int.MaxValue);
         // The stream outlives the caller that starts it, so it must not become part of that caller's trace.
-        scheduler.Post(() => _ = RunAsync(connection, clientClosedToken));
+        _scheduler.Post(() => _ = RunAsync(connection, clientClosedToken));
     }
 
     public Metadata Headers { get; }
 
-    /// <summary>Whether the stream accepts no more writes.</summary>
-    public bool IsClosed => _isClosed;
+    /// <summary>Whether the stream should get more writes.</summary>
+    public bool IsUsable => !_isClosed && !IsStalled;
+
+    // A write's timeout also covers the time before it was queued, so the write that shows the stall gives up a little earlier.
+    private bool IsStalled => _waitingSince.Elapsed(_time) >= TimeSpan.FromMilliseconds(_timeoutMs * 0.9);
 
     /// <summary>Queues a write; false when the stream is closed.</summary>
-    public bool TryEnqueue(StreamedWriteAttempt write) => _sendQueue.Writer.TryWrite(write);
+    public bool TryEnqueue(StreamedWriteAttempt write)
+    {
+        if (!_waitingSince.IsSet)
+            _waitingSince.SetToNowIfUnset(_time);
+        return _sendQueue.Writer.TryWrite(write);
+    }
 
-    /// <summary>Stops accepting writes. The stream ends when the pending writes have their results.</summary>
-    public void Close()
+    /// <summary>Ends the stream after its pending writes. The writes of a stalled stream fail at once, so that they can still be retried.</summary>
+    public void Retire()
+    {
+        Close();
+        _abortSource.CancelAfter(IsStalled ? 0 : _timeoutMs);
+    }
+
+    private void Close()
     {
         _isClosed = true;
         _sendQueue.Writer.TryComplete();
@@ -65,10 +87,11 @@ internal sealed class ClientWriteStream
         TraceSuppressor.Suppress();
         Status endStatus = new(StatusCode.Unavailable, "The server closed the write stream.");
         Task sendTask = Task.CompletedTask;
+        using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(clientClosedToken, _abortSource.Token);
         try
         {
             using AsyncDuplexStreamingCall<WriteBatch, ResultBatch> call = connection.WritesClient.Stream(
-                Headers, cancellationToken: clientClosedToken);
+                Headers, cancellationToken: cancellation.Token);
             // Wait for the server's first message before sending, so that a rejected stream leaves no write with an unknown outcome.
             if (await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
             {
@@ -128,10 +151,14 @@ internal sealed class ClientWriteStream
 
     private void DeliverResults(ResultBatch batch)
     {
+        _waitingSince.Clear();
         lock (_lock)
         {
             foreach (SessionResult result in batch.Results)
             {
+                // The member may be cut off. A new stream can reach another one, and a member without a leader refuses it.
+                if ((StatusCode?)result.Failure?.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded)
+                    _isClosed = true;
                 if (_inFlightWrites.Remove(result.Id, out StreamedWriteAttempt? write))
                     write.Complete(result);
             }

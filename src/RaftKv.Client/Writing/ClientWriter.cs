@@ -4,6 +4,7 @@ using Grpc.Core;
 using RaftKv.Calls;
 using RaftKv.Client.Calls;
 using RaftKv.Client.Connections;
+using RaftKv.Client.Messages;
 using RaftKv.Commands;
 using RaftKv.Etcd.Wire;
 using RaftKv.Node.Threads;
@@ -75,6 +76,11 @@ internal sealed class ClientWriter(
         };
     }
 
+    // A stream wraps each result in one more message, so the deepest transaction needs a call of its own.
+    private static int NestingDepthOf(TxnRequest? transaction) => transaction is null
+        ? -1
+        : 1 + transaction.Success.Concat(transaction.Failure).Aggregate(-1, static (depth, next) => Math.Max(depth, NestingDepthOf(next.RequestTxn)));
+
     private async Task<ClientWriteSession> OpenSessionAsync(CallAttempt attempt)
     {
         IDisposable lockHandle;
@@ -126,14 +132,14 @@ internal sealed class ClientWriter(
     // A stream keeps the token that it started with, so new headers need a new stream.
     private ClientWriteStream GetOrOpenStream(EndpointConnection connection, Metadata headers)
     {
-        if (_streams.TryGetValue(connection, out ClientWriteStream? stream) && !stream.IsClosed && stream.Headers == headers)
+        if (_streams.TryGetValue(connection, out ClientWriteStream? stream) && stream.IsUsable && stream.Headers == headers)
             return stream;
         lock (_lock)
         {
-            if (_streams.TryGetValue(connection, out stream) && !stream.IsClosed && stream.Headers == headers)
+            if (_streams.TryGetValue(connection, out stream) && stream.IsUsable && stream.Headers == headers)
                 return stream;
-            stream?.Close();
-            return _streams[connection] = new ClientWriteStream(connection, headers, timeout, _scheduler, clientClosedToken);
+            stream?.Retire();
+            return _streams[connection] = new ClientWriteStream(connection, headers, timeout, time, clientClosedToken);
         }
     }
 
@@ -142,7 +148,7 @@ internal sealed class ClientWriter(
         // A traced write uses a separate call, which propagates its trace to the server.
         int writeSizeBytes = write.CalculateSize();
         if (writeSizeBytes > ClientWriteStream.StreamedWriteBytesMax || !SessionWriteLimits.ReturnsNoKeyValues(write)
-            || Activity.Current is { Recorded: true }
+            || Activity.Current is { Recorded: true } || NestingDepthOf(write.Txn) >= EtcdRequestMapper.NestingDepthMax
             || responseBytesMax < ClientWriteStream.RequiredResponseLimitBytes)
         {
             return await attempt.Endpoint.WritesClient.WriteAsync(write, attempt.Options).ConfigureAwait(false);

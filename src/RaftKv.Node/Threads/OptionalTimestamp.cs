@@ -17,6 +17,9 @@ internal sealed class OptionalTimestamp
     /// <summary>Records the current time, unless a time is already recorded.</summary>
     public void SetToNowIfUnset(TimeProvider clock) => Interlocked.CompareExchange(ref _timestamp, clock.GetTimestamp(), Unset);
 
+    /// <summary>Forgets the recorded time.</summary>
+    public void Clear() => Volatile.Write(ref _timestamp, Unset);
+
     /// <summary>Returns the time since the event, or null if none is recorded. Null is neither less nor greater than any duration.</summary>
     public TimeSpan? Elapsed(TimeProvider clock) =>
         Volatile.Read(ref _timestamp) is not Unset and var timestamp ? clock.GetElapsedTime(timestamp) : null;

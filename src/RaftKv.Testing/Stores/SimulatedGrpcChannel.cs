@@ -32,6 +32,8 @@ internal sealed class SimulatedGrpcChannel(
             throw ConnectionRefusedError();
     }
 
+    public void Reconnect() => onClosed();
+
     public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(
         Method<TRequest, TResponse> method, string? host, CallOptions options, TRequest request) => new(
         CallAsync<TResponse>((IMessage)((IDeepCloneable<TRequest>)request).Clone(), options),
