@@ -28,6 +28,10 @@ internal sealed class ClientAuthenticator(string? user, string? password, bool h
     /// <summary>Whether a server that gets these headers would use the client certificate's identity, and never ask for the user's token.</summary>
     public bool MustLogInBeforeUsing(AuthHeaders headers) => hasCertificate && HasUser && !headers.HasToken && !_isAuthDisabled;
 
+    /// <summary>Returns the headers to use instead of the given ones. It logs in if <see cref="MustLogInBeforeUsing"/> says so.</summary>
+    public async ValueTask<AuthHeaders> LogInIfNeededAsync(AuthHeaders headers, EndpointConnection connection, CancellationToken cancellationToken) =>
+        MustLogInBeforeUsing(headers) ? await GetHeadersEnsuringLoginAsync(connection, cancellationToken).ConfigureAwait(false) : headers;
+
     /// <summary>Returns the headers for a request that cannot be retried. It logs in first if there is a user but no token.</summary>
     public async Task<AuthHeaders> GetHeadersEnsuringLoginAsync(EndpointConnection connection, CancellationToken cancellationToken)
     {

@@ -69,8 +69,7 @@ internal sealed class RetryingCallRunner(
                 TimeSpan connectTimeout = pinnedEndpoint is null ? balancer.ProbeTimeout : requestTimeout;
                 if (!connection.IsConnected && kind != CallRetryKind.LeaseRenewal)
                     await connection.EnsureConnectedAsync(connectTimeout, deadline.Token).ConfigureAwait(false);
-                if (authenticator.MustLogInBeforeUsing(headers))
-                    headers = await authenticator.GetHeadersEnsuringLoginAsync(connection, deadline.Token).ConfigureAwait(false);
+                headers = await authenticator.LogInIfNeededAsync(headers, connection, deadline.Token).ConfigureAwait(false);
                 Metadata metadata = kind == CallRetryKind.LocalRead ? headers.LeaderOptionalMetadata : headers.LeaderRequiredMetadata;
                 CallOptions options = new(metadata, cancellationToken: deadline.Token);
                 T response = await send(new CallAttempt(connection, options, mayHaveBeenApplied)).ConfigureAwait(false);

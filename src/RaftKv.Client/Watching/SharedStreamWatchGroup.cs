@@ -95,8 +95,7 @@ internal sealed class SharedStreamWatchGroup(
             try
             {
                 await connection.EnsureConnectedAsync(balancer.ProbeTimeout, stopToken).ConfigureAwait(false);
-                if (authenticator.MustLogInBeforeUsing(headers))
-                    headers = await authenticator.GetHeadersEnsuringLoginAsync(connection, stopToken).ConfigureAwait(false);
+                headers = await authenticator.LogInIfNeededAsync(headers, connection, stopToken).ConfigureAwait(false);
                 await RunStreamAsync(connection, headers, () =>
                 {
                     if (failureCount > 0)

@@ -44,22 +44,21 @@ internal sealed class EtcdWalSegmentReader : IDisposable
     {
         while (TryReadFrame(out int paddedLength))
         {
-            long frameOffset = _offset;
             ReadOnlySpan<byte> record = _recordBuffer.AsSpan(0, paddedLength);
             if (!TryParseRecord(record, out uint storedChecksum))
-                return StopIfTornOrThrow(frameOffset, paddedLength, "cannot be read");
+                return StopIfTornOrThrow(paddedLength, "cannot be read");
             if (RecordKind == EtcdWalRecordKind.Checksum)
             {
                 // The first remaining file has no predecessor to compare with, so its checksum record seeds the running checksum.
                 if (RunningChecksum is { } runningChecksum && runningChecksum != storedChecksum)
-                    throw CreateDamagedRecordError(frameOffset, "does not continue where the file before it ended");
+                    throw CreateDamagedRecordError("does not continue where the file before it ended");
                 RunningChecksum = storedChecksum;
                 AdvancePastFrame(paddedLength);
                 continue;
             }
             uint computedChecksum = Crc32C.Compute(RunningChecksum ?? 0, RecordPayload.Span);
             if (storedChecksum != computedChecksum)
-                return StopIfTornOrThrow(frameOffset, paddedLength, "fails its checksum");
+                return StopIfTornOrThrow(paddedLength, "fails its checksum");
             RunningChecksum = computedChecksum;
             AdvancePastFrame(paddedLength);
             return true;
@@ -67,10 +66,8 @@ internal sealed class EtcdWalSegmentReader : IDisposable
         return false;
     }
 
-    public EtcdFileException CreateDamagedRecordError(long offset, string problem) =>
-        EtcdFileException.Damaged(_file.Name, offset, $"the record at that offset {problem}");
-
-    public EtcdFileException CreateDamagedRecordError(string problem) => CreateDamagedRecordError(_currentRecordOffset, problem);
+    public EtcdFileException CreateDamagedRecordError(string problem) =>
+        EtcdFileException.Damaged(_file.Name, _currentRecordOffset, $"the record at that offset {problem}");
 
     public void Dispose() => _file.Dispose();
 
@@ -126,15 +123,16 @@ internal sealed class EtcdWalSegmentReader : IDisposable
     }
 
     // A torn write leaves at least one sector of zeros. Without one, the record is corrupt.
-    private bool StopIfTornOrThrow(long frameOffset, int paddedLength, string problem)
+    private bool StopIfTornOrThrow(int paddedLength, string problem)
     {
         for (int offset = 0; _isLastSegment && offset < paddedLength;)
         {
-            int bytesInSector = (int)Math.Min(SectorBytes - ((frameOffset + FrameHeaderBytes + offset) % SectorBytes), paddedLength - offset);
+            long fileOffset = _currentRecordOffset + FrameHeaderBytes + offset;
+            int bytesInSector = (int)Math.Min(SectorBytes - (fileOffset % SectorBytes), paddedLength - offset);
             if (!_recordBuffer.AsSpan(offset, bytesInSector).ContainsAnyExcept((byte)0))
                 return false;
             offset += bytesInSector;
         }
-        throw CreateDamagedRecordError(frameOffset, problem);
+        throw CreateDamagedRecordError(problem);
     }
 }
