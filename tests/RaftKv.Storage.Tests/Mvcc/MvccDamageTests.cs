@@ -33,6 +33,26 @@ public class MvccDamageTests
     [Fact]
     public void A_stale_page_from_an_earlier_checkpoint_is_reported()
     {
+        List<byte[]> checkpoints = [];
+        (SimulatedDisk disk, VersionModel model) = Filled(11, checkpoints);
+        (byte[] earlier, byte[] whole) = (checkpoints[^1], disk.ReadFile("store.db"));
+        int found = 0;
+        for (int offset = 8 * PageBytes; offset < Math.Min(earlier.Length, whole.Length); offset += PageBytes)
+        {
+            Span<byte> stalePage = earlier.AsSpan(offset, PageBytes);
+            if (!stalePage.ContainsAnyExcept((byte)0) || stalePage.SequenceEqual(whole.AsSpan(offset, PageBytes)))
+                continue;
+            byte[] withLostWrite = (byte[])whole.Clone();
+            stalePage.CopyTo(withLostWrite.AsSpan(offset));
+            disk.WriteFile("store.db", withLostWrite);
+            found += IsSeen(disk, model, offset) ? 1 : 0;
+        }
+        Assert.True(found > 5, $"only {found} pages were used again");
+    }
+
+    [Fact]
+    public void A_page_that_was_written_to_the_wrong_place_is_reported()
+    {
         (SimulatedDisk disk, VersionModel model) = Filled(11);
         byte[] whole = disk.ReadFile("store.db");
         for (int page = 9; page < whole.Length / PageBytes; page++)
@@ -82,7 +102,7 @@ public class MvccDamageTests
         }
     }
 
-    private static (SimulatedDisk Disk, VersionModel Model) Filled(ulong seed)
+    private static (SimulatedDisk Disk, VersionModel Model) Filled(ulong seed, List<byte[]>? earlierCheckpoints = null)
     {
         var random = new SplittableRandom(seed);
         var disk = new SimulatedDisk(random.Fork("disk"));
@@ -91,8 +111,10 @@ public class MvccDamageTests
         for (int i = 0; i < 50; i++)
         {
             scenario.Batch(store);
-            if (i % 20 == 19)
-                store.Checkpoint();
+            if (i % 20 != 19)
+                continue;
+            store.Checkpoint();
+            earlierCheckpoints?.Add(disk.ReadFile("store.db"));
         }
         store.Checkpoint();
         return (disk, scenario.Model);
