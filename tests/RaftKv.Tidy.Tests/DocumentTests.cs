@@ -15,7 +15,7 @@ public sealed partial class DocumentTests
     [Fact]
     public void Every_type_or_member_that_a_document_names_exists_in_the_source()
     {
-        HashSet<string> words = [];
+        HashSet<string> words = [.. Repository.Files("src/").SelectMany(static file => file.Split('/'))];
         foreach (string text in Repository.Files("", ".cs", ".csproj", ".props", ".txt").Select(Repository.Read))
         {
             foreach (ValueMatch word in Word().EnumerateMatches(text))
@@ -24,7 +24,8 @@ public sealed partial class DocumentTests
         List<string> unknown = [];
         foreach (string document in Documents())
         {
-            foreach (Match mark in CodeMark().Matches(WithoutFences(Repository.Read(document))))
+            string page = Repository.Read(document);
+            foreach (Match mark in CodeMark().Matches(WithoutFences(page)).Concat(Diagrams(document, page)))
             {
                 foreach (Match name in PascalName().Matches(mark.Groups[1].Value))
                 {
@@ -63,6 +64,21 @@ public sealed partial class DocumentTests
     }
 
     [Fact]
+    public void Every_folder_in_a_table_of_folders_exists()
+    {
+        string[] files = [.. Repository.Files("src/")];
+        string[] folders =
+        [
+            .. Documents().SelectMany(static document => FolderTable().Matches(Repository.Read(document)))
+                .SelectMany(static table => table.Groups["cell"].Captures).SelectMany(static cell => CodeMark().Matches(cell.Value))
+                .Select(static mark => mark.Groups[1].Value),
+        ];
+
+        Assert.NotEmpty(folders);
+        Offenders.None(folders.Where(folder => !files.Any(file => file.Contains($"/{folder}/", StringComparison.Ordinal))));
+    }
+
+    [Fact]
     public void Every_heading_that_a_document_links_to_exists()
     {
         List<string> missing = [];
@@ -91,6 +107,11 @@ public sealed partial class DocumentTests
 
     private static IEnumerable<string> Documents() => Repository.Files("", ".md");
 
+    // The fences without a language in the pages for contributors.
+    private static IEnumerable<Match> Diagrams(string document, string page) => document.StartsWith("docs/internals/", StringComparison.Ordinal)
+        ? Fence().Matches(page).Where(static fence => fence.Value.StartsWith("```\n", StringComparison.Ordinal))
+        : [];
+
     private static string WithoutFences(string text) => Fence().Replace(text, "");
 
     // As GitHub derives them: punctuation is dropped, and spaces become hyphens.
@@ -100,8 +121,11 @@ public sealed partial class DocumentTests
     [GeneratedRegex("^#+ (.*)$", RegexOptions.Multiline)]
     private static partial Regex Heading();
 
-    [GeneratedRegex("```.*?```", RegexOptions.Singleline)]
+    [GeneratedRegex("```(.*?)```", RegexOptions.Singleline)]
     private static partial Regex Fence();
+
+    [GeneratedRegex(@"^\| Folder \|.*\n(?:\|(?<cell>[^|]*)\|.*\n)+", RegexOptions.Multiline)]
+    private static partial Regex FolderTable();
 
     [GeneratedRegex("`([^`\n]+)`")]
     private static partial Regex CodeMark();
