@@ -94,7 +94,7 @@ internal sealed class LoadOptions(ParseResult parsed)
             new Option<string>("--etcd") { Description = "The etcd program (that on the PATH)" },
             new Option<string>("--only") { Description = "Measure one of the two servers" }
                 .AcceptOnlyFromAmong(ServerProgram.RaftKvName, ServerProgram.EtcdName),
-            new Option<string>("--stores") { Description = "For ascending and random: some of tree,mvcc,lmdb,sqlite,rocksdb" },
+            new Option<string>("--stores") { Description = "For ascending, random and local: some of tree,mvcc,lmdb,sqlite,rocksdb" },
             new Option<string>("--rows") { Description = $"For postgres: some of {string.Join(',', Databases.PostgresComparison.RowNames)}" },
             new Option<string>("--disk") { Description = "For postgres: only the real disk, or only 5 ms flushes" }
                 .AcceptOnlyFromAmong("real", "slow"),

@@ -4,6 +4,7 @@ using RaftKv.Raft.Tests.Schedules;
 using RaftKv.Simulator;
 using RaftKv.Testing;
 using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.Stores;
 using RaftKv.Testing.World;
 using RaftKv.Tests.Objects.Upgrades;
 
@@ -66,6 +67,7 @@ public sealed class MutantTests
         : mutant.Name.StartsWith("Peers", StringComparison.Ordinal) ? RunPeers(seed)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? OutcomeStory.Run(seed)
+        : mutant.Name.StartsWith("LocalStore", StringComparison.Ordinal) ? LocalStoreStory.Run(seed)
         : ScenarioOf(mutant, seed) is { } scenario ? StoreSimulation.Runner.Run(scenario).Failure
         : null;
 

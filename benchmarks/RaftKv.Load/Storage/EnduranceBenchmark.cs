@@ -1,18 +1,15 @@
 using System.Diagnostics;
 using RaftKv.Load.Storage.Peers;
-using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Load.Storage;
 
 /// <summary>
-/// Puts over existing keys for minutes, with compaction, housekeeping and checkpoints as in a server. File, memory and waits of the last minute stand
+/// Puts over existing keys for minutes, in a local store that maintains itself. File, memory and waits of the last minute stand
 /// beside those of the second one: in the first the history grows to its length.
 /// </summary>
 internal sealed class EnduranceBenchmark(string root, int keys, int minutes, List<Figure> report)
 {
     private const int BatchPuts = 100;
-    private const int RevisionsKept = 100_000;
-    private const int BatchesPerCompaction = 200;
     private const int KeysPerLoad = 1000;
     private const long CacheBytes = 64L << 20;
 
@@ -22,13 +19,13 @@ internal sealed class EnduranceBenchmark(string root, int keys, int minutes, Lis
     private readonly List<Minute> _minutes = [];
     private double _longestBare;
 
-    // Milliseconds that the store keeps the next batch waiting: applying this one, and the housekeeping behind it.
+    // The times are milliseconds for a commit, including its flush and its share of the maintenance.
     private sealed record Minute(long Puts, double P99, double Longest, double FileBytes, double ProcessBytes);
 
     public void Run()
     {
         string directory = Path.Combine(root, "endurance");
-        using (var peer = new MvccPeer(directory, CacheBytes))
+        using (var peer = new LocalPeer(directory, CacheBytes))
         {
             int[] all = _workload.Order(1);
             for (int at = 0; at < keys; at += KeysPerLoad)
@@ -42,7 +39,7 @@ internal sealed class EnduranceBenchmark(string root, int keys, int minutes, Lis
         Report();
     }
 
-    private Minute RunMinute(MvccPeer peer)
+    private Minute RunMinute(LocalPeer peer)
     {
         List<double> waits = [];
         double fileBytes = 0;
@@ -51,8 +48,7 @@ internal sealed class EnduranceBenchmark(string root, int keys, int minutes, Lis
         {
             for (int i = 0; i < BatchPuts; i++)
                 _numbers[i] = _random.Next(keys);
-            peer.Load(_numbers, _workload);
-            waits.Add(Timing.Milliseconds(() => Follow(peer, compacts: waits.Count % BatchesPerCompaction == 0)));
+            waits.Add(Timing.Milliseconds(() => peer.Load(_numbers, _workload)));
             fileBytes = Math.Max(fileBytes, peer.FileBytes());
         }
         using Process process = Process.GetCurrentProcess();
@@ -61,25 +57,13 @@ internal sealed class EnduranceBenchmark(string root, int keys, int minutes, Lis
         return minute;
     }
 
-    private static void Follow(MvccPeer peer, bool compacts)
-    {
-        peer.Settle();
-        if (compacts)
-        {
-            using MvccWriteTransaction batch = peer.Store.BeginWrite();
-            batch.Compact(batch.Revision - RevisionsKept);
-            batch.Commit(peer.Store.Applied);
-        }
-        peer.Store.Tidy(BatchPuts);
-    }
-
     private void Report()
     {
         (Minute early, Minute last) = (_minutes[1], _minutes[^1]);
         string puts = $"{_minutes.Sum(minute => minute.Puts) / 1e6:F1} million puts over {keys:N0} keys in {minutes} minutes";
         ReportFlat($"file after {puts}", last.FileBytes / 1e6, early.FileBytes / 1e6, "MB");
         ReportFlat("memory of the process", last.ProcessBytes / 1e6, early.ProcessBytes / 1e6, "MB");
-        report.Add(new Figure("p99 of what the store keeps the next batch waiting, in the last minute", last.P99, "ms")
+        report.Add(new Figure("p99 of a commit, in the last minute", last.P99, "ms")
         {
             Peers = [("second minute", early.P99)],
         });

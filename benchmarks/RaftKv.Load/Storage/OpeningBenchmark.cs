@@ -5,17 +5,18 @@ using RaftKv.Load.Storage.Peers;
 namespace RaftKv.Load.Storage;
 
 /// <summary>
-/// How long opening takes: log, store, and applying what the log holds beyond the last checkpoint. The data is written by a process of its
-/// own, which is killed with SIGKILL when the next checkpoint falls due while puts go on, after three million puts at the latest: then there
-/// is the most to replay.
+/// How long opening a local store takes, including the replay of its log. The data is written by a process of its own, which is killed with SIGKILL
+/// at several points between its checkpoints. The slowest opening counts.
 /// </summary>
 internal sealed class OpeningBenchmark(string root, List<Figure> report)
 {
     private const int BatchKeys = 1000;
-    private const int BatchesMax = 3000;
     private const string FillCommand = "fill";
     private const string PutNewCommand = "put-new-until-killed";
     private const string PutOverCommand = "put-over-until-killed";
+
+    // A checkpoint is due after about 50 batches of random overwrites, or about 240 batches of new keys.
+    private static readonly int[] BatchesBeforeKill = [50, 100, 230, 260, 480];
 
     public void Run(int count)
     {
@@ -23,31 +24,13 @@ internal sealed class OpeningBenchmark(string root, List<Figure> report)
         string keys = count.ToString("N0", CultureInfo.InvariantCulture);
         using (Process fill = ChildProcess.Start(FillCommand, directory, $"{count}"))
             fill.WaitForExit();
-        Opened clean = Open(directory);
-        string parts = $"log {Figure.Text(clean.Log)}, store {Figure.Text(clean.Store)} ms";
-        report.Add(new Figure($"opening {keys} keys after a clean stop ({parts})", clean.Total, "ms")
-        {
-            Target = "< 50",
-            Passes = clean.Total < 50,
-        });
-        Kill(PutNewCommand, $"{keys} keys while new keys were put in order", directory, count);
-        Kill(PutOverCommand, $"{keys} keys while keys were put over at random", directory, count);
+        Report($"opening {keys} keys after a clean stop", Open(directory, acknowledged: 1), millisecondsMax: 50);
+        double afterNewKeys = BatchesBeforeKill.Select((batches, run) =>
+            Open(directory, PutAndKill(PutNewCommand, directory, count + (run * 1000 * BatchKeys), batches))).Max();
+        Report($"opening after kill -9, {keys} keys while new keys were put in order", afterNewKeys, millisecondsMax: 500);
+        double afterOverwrites = BatchesBeforeKill.Max(batches => Open(directory, PutAndKill(PutOverCommand, directory, count, batches)));
+        Report($"opening after kill -9, {keys} keys while keys were put over at random", afterOverwrites, millisecondsMax: 500);
         Directory.Delete(directory, recursive: true);
-    }
-
-    private void Kill(string command, string what, string directory, int count)
-    {
-        long acknowledged = PutAndKill(command, directory, count);
-        Opened killed = Open(directory);
-        if (killed.Index < acknowledged)
-            throw new InvalidOperationException($"Batch {acknowledged} was acknowledged, the log ends at {killed.Index}.");
-        string parts = $"log {Figure.Text(killed.Log)}, store {Figure.Text(killed.Store)}, replay of {killed.Replayed * BatchKeys:N0} puts "
-            + Figure.Text(killed.Replay);
-        report.Add(new Figure($"opening after kill -9, {what} ({parts} ms)", killed.Total, "ms")
-        {
-            Target = "< 500",
-            Passes = killed.Total < 500,
-        });
     }
 
     /// <summary>What the process of its own does; whether the arguments ask for that.</summary>
@@ -56,32 +39,21 @@ internal sealed class OpeningBenchmark(string root, List<Figure> report)
         if (args.Length != 3 || args[0] is not (FillCommand or PutNewCommand or PutOverCommand))
             return false;
         int count = int.Parse(args[2], CultureInfo.InvariantCulture);
-        using var peer = new MvccPeer(args[1]);
+        using var peer = new LocalPeer(args[1]);
         var workload = new Workload(count, scattered: false);
-        if (args[0] == FillCommand)
-            Fill(peer, workload, count);
-        else
-            PutUntilKilled(peer, workload, args[0] == PutNewCommand ? NewKeys(count) : OldKeys(workload));
-        return true;
-    }
-
-    private static void Fill(MvccPeer peer, Workload workload, int count)
-    {
-        int[] numbers = workload.Order(1, ascending: true);
-        for (int at = 0; at < count; at += BatchKeys)
-            peer.Load(numbers.AsSpan(at, BatchKeys), workload);
-        peer.Finish();
-    }
-
-    private static void PutUntilKilled(MvccPeer peer, Workload workload, IEnumerable<int[]> batches)
-    {
+        IEnumerable<int[]> batches = args[0] switch
+        {
+            FillCommand => NewKeys(0).Take(count / BatchKeys),
+            PutNewCommand => NewKeys(count),
+            _ => OldKeys(workload),
+        };
         foreach (int[] numbers in batches)
         {
-            bool due = peer.Store.CheckpointDue;
             peer.Load(numbers, workload);
-            peer.Settle();
-            Console.WriteLine($"{peer.Index} {(!due && peer.Store.CheckpointDue ? "due" : "")}");
+            if (args[0] != FillCommand)
+                Console.WriteLine(peer.Store.Revision);
         }
+        return true;
     }
 
     private static IEnumerable<int[]> NewKeys(int from)
@@ -97,40 +69,28 @@ internal sealed class OpeningBenchmark(string root, List<Figure> report)
             yield return numbers[at..(at + BatchKeys)];
     }
 
-    // The second time that a checkpoint falls due there is one before it, and everything since is in the log alone. On a machine so busy that
-    // one is due all the time, the writer is slowed down and some moment is as good as any other.
-    private static long PutAndKill(string command, string directory, int count)
+    // Returns the last acknowledged revision.
+    private static long PutAndKill(string command, string directory, int count, int batches)
     {
         using Process process = ChildProcess.Start(command, directory, $"{count}");
-        long acknowledged = 0;
-        long last = 0;
-        for (int due = 0; due < 2 && (last == 0 || acknowledged < last);)
-        {
-            string line = process.StandardOutput.ReadLine() ?? throw new InvalidOperationException("The writing process ended by itself.");
-            acknowledged = long.Parse(line.Split(' ')[0], CultureInfo.InvariantCulture);
-            last = last == 0 ? acknowledged + BatchesMax : last;
-            due += line.EndsWith("due", StringComparison.Ordinal) ? 1 : 0;
-        }
+        string line = "";
+        for (int batch = 0; batch < batches; batch++)
+            line = process.StandardOutput.ReadLine() ?? throw new InvalidOperationException("The writing process ended by itself.");
         process.Kill();
         process.WaitForExit();
-        return acknowledged;
+        return long.Parse(line, CultureInfo.InvariantCulture);
     }
 
-    private static Opened Open(string directory)
+    private static double Open(string directory, long acknowledged)
     {
-        MvccPeer? peer = null;
-        double log = Timing.Milliseconds(() => peer = new MvccPeer(directory));
-        long durable = 0;
-        double store = Timing.Milliseconds(() => durable = peer!.Store.Durable.Index);
-        long replayed = 0;
-        double replay = Timing.Milliseconds(() => replayed = peer!.Replay(durable));
-        long index = peer!.Index;
-        peer.Dispose();
-        return new Opened(log, store, replay, replayed, index);
+        long started = Stopwatch.GetTimestamp();
+        using var peer = new LocalPeer(directory);
+        double milliseconds = Stopwatch.GetElapsedTime(started).TotalMilliseconds;
+        return peer.Store.Revision >= acknowledged
+            ? milliseconds
+            : throw new InvalidOperationException($"Revision {acknowledged} was acknowledged, but the store ends at {peer.Store.Revision}.");
     }
 
-    private sealed record Opened(double Log, double Store, double Replay, long Replayed, long Index)
-    {
-        public double Total => Log + Store + Replay;
-    }
+    private void Report(string what, double milliseconds, int millisecondsMax) =>
+        report.Add(new Figure(what, milliseconds, "ms") { Target = $"< {millisecondsMax}", Passes = milliseconds < millisecondsMax });
 }

@@ -33,6 +33,12 @@ internal abstract class StorageMeasurement(string name, Action<StorageMeasuremen
 
     private sealed class RandomKeys() : StorageMeasurement("random", run => Compare(run, stores => stores.RunRandom()));
 
+    private sealed class Local() : StorageMeasurement("local", run =>
+    {
+        new LocalStoreBenchmark(run.Root, 50_000, PeerKind.Available(["mvcc"]), []).Run();
+        new LocalStoreBenchmark(run.Root, run.Options.Keys ?? 400_000, PeerKind.Available(run.Options.Stores), run.Figures).Run();
+    });
+
     private sealed class Overwriting() : StorageMeasurement("overwriting", run =>
     {
         new OverwritingBenchmark(run.Root, run.Keys / 10, run.Keys, run.Figures).Run(bytesMax: 1024);

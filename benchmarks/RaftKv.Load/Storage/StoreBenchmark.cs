@@ -58,7 +58,7 @@ internal sealed class StoreBenchmark(string root, int count, IReadOnlyList<PeerK
         string order = workload.Name;
         string directory = Path.Combine(root, $"{kind.Name}-{order}".Replace(' ', '-'));
         Directory.CreateDirectory(directory);
-        using (IPeer peer = kind.Open(directory))
+        using (IPeer peer = kind.Open(directory, null))
         {
             Put($"load, {order}", kind, Load(peer, workload.Order(1, ascending: true), workload));
             peer.Finish();
@@ -87,7 +87,7 @@ internal sealed class StoreBenchmark(string root, int count, IReadOnlyList<PeerK
         int[] starts = numbers[..(count / 10)];
         Put("ranges of 100", kind, Timing.BestRate(starts.Length, () => peer.Ranges(starts, workload)));
         Put("full scan", kind, Timing.BestRate(peer.Scan() / 1e9, () => peer.Scan()));
-        if (peer is LoggedPeer)
+        if (peer is LoggedPeer or LocalPeer)
             Put("puts over existing keys, random", kind, Load(peer, workload.Order(5), workload));
     }
 

@@ -171,6 +171,15 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         SubmitAndWait(CreateDurabilityMarkBatch());
     }
 
+    /// <summary>Prepares the next segment on the calling thread, unless it is ready. Returns false if the disk is full.</summary>
+    public bool TryPrepareNextSegment() => _writer.TryPrepareNextSegment();
+
+    /// <summary>
+    /// Durably erases what a rejected append has written, so that it cannot reappear after a crash. If that fails, the call returns false, and the
+    /// log rejects all later writes.
+    /// </summary>
+    public bool TryEraseFailedWrite() => _writer.TryEraseFailedWrite();
+
     public IReadOnlyList<string> CopyDamagedSegments() =>
         [.. RecoveryReport.Damage.Select(damage => damage.File).Distinct().Select(_fileManager.CopyDamagedFile).OfType<string>()];
 

@@ -10,10 +10,9 @@ namespace RaftKv.Load.Storage.Peers;
 internal abstract class LoggedPeer : IPeer
 {
     /// <summary>Page cache of the store: more than the hot data, like the kernel's cache behind LMDB.</summary>
-    protected const long CacheBytes = 2L << 30;
+    public const long CacheBytes = 2L << 30;
 
     private const long Group = 1;
-    private const long ReplayBytes = 16 << 20;
     private const int PayloadBytes = 1000 * Workload.EntryBytes;
 
     private readonly WalBatch _batch = new();
@@ -85,19 +84,6 @@ internal abstract class LoggedPeer : IPeer
             }
             Checkpoint();
         }
-    }
-
-    /// <summary>Applies what the log holds beyond the last checkpoint; returns how many entries that were.</summary>
-    public long Replay(long after)
-    {
-        List<WalEntry> entries = [];
-        for (long next = Math.Max(after + 1, Log.FirstIndex(Group)); next <= Index; next += entries.Count)
-        {
-            entries.Clear();
-            Log.Read(Group, next, Index, ReplayBytes, entries);
-            Apply([.. entries.Select(entry => entry.Payload)], entries[^1].Index);
-        }
-        return Index - after;
     }
 
     public abstract long FileBytes();

@@ -2,7 +2,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Load.Storage.Peers;
 
-/// <summary>The versioned store: one revision for each put, history kept.</summary>
+/// <summary>The bare engine, for measurements of its own calls: one revision for each put, history kept.</summary>
 internal sealed class MvccPeer(string directory, long cacheBytes = LoggedPeer.CacheBytes) : LoggedPeer(directory)
 {
     private MvccStore? _store;

@@ -1,21 +1,20 @@
 namespace RaftKv.Load.Storage.Peers;
 
-/// <summary>RocksDB with flushed writes, no compression, a Bloom filter of ten bits and a block cache of 1 GiB.</summary>
+/// <summary>RocksDB with flushed writes, no compression, a Bloom filter of ten bits and the given block cache.</summary>
 internal sealed unsafe class RocksPeer : IPeer
 {
-    private const nuint CacheBytes = 1 << 30;
-
     private readonly string _directory;
     private readonly nint _store;
     private readonly nint _options = Rocks.rocksdb_options_create();
     private readonly nint _table = Rocks.rocksdb_block_based_options_create();
-    private readonly nint _cache = Rocks.rocksdb_cache_create_lru(CacheBytes);
+    private readonly nint _cache;
     private readonly nint _writing = Rocks.rocksdb_writeoptions_create();
     private readonly nint _reading = Rocks.rocksdb_readoptions_create();
     private readonly nint _batch = Rocks.rocksdb_writebatch_create();
 
-    public RocksPeer(string directory)
+    public RocksPeer(string directory, long cacheBytes)
     {
+        _cache = Rocks.rocksdb_cache_create_lru((nuint)cacheBytes);
         _directory = directory;
         Rocks.rocksdb_block_based_options_set_block_cache(_table, _cache);
         Rocks.rocksdb_block_based_options_set_filter_policy(_table, Rocks.rocksdb_filterpolicy_create_bloom(10));

@@ -5,12 +5,12 @@ internal sealed class SqliteConnection : IDisposable
 {
     private readonly nint _connection;
 
-    public SqliteConnection(string path)
+    public SqliteConnection(string path, long cacheBytes)
     {
         Sqlite.Check(Sqlite.sqlite3_open_v2(path, out _connection, Sqlite.ReadWriteCreateWithoutMutex, 0));
         Execute("PRAGMA journal_mode=WAL");
         Execute("PRAGMA synchronous=FULL");
-        Execute("PRAGMA cache_size=-1048576");
+        Execute($"PRAGMA cache_size=-{cacheBytes / 1024}");
         Execute("CREATE TABLE IF NOT EXISTS entries (k BLOB PRIMARY KEY, v BLOB) WITHOUT ROWID");
         Put = Prepare("INSERT OR REPLACE INTO entries VALUES (?, ?)");
         Get = Prepare("SELECT v FROM entries WHERE k = ?");

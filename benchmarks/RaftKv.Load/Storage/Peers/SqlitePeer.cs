@@ -2,17 +2,19 @@ using System.Collections.Concurrent;
 
 namespace RaftKv.Load.Storage.Peers;
 
-/// <summary>SQLite with its log in WAL mode, every commit flushed, a table without row ids and 1 GiB of page cache per connection.</summary>
+/// <summary>SQLite with its log in WAL mode, every commit flushed, a table without row ids and the given cache per connection.</summary>
 internal sealed unsafe class SqlitePeer : IPeer
 {
     private readonly string _path;
+    private readonly long _cacheBytes;
     private readonly SqliteConnection _writer;
     private readonly ConcurrentBag<SqliteConnection> _readers = [];
 
-    public SqlitePeer(string directory)
+    public SqlitePeer(string directory, long cacheBytes)
     {
+        _cacheBytes = cacheBytes;
         _path = Path.Combine(directory, "entries.db");
-        _writer = new SqliteConnection(_path);
+        _writer = new SqliteConnection(_path, cacheBytes);
     }
 
     public void Load(ReadOnlySpan<int> numbers, Workload workload)
@@ -39,7 +41,7 @@ internal sealed unsafe class SqlitePeer : IPeer
 
     public long PointReads(ReadOnlySpan<int> numbers, Workload workload)
     {
-        SqliteConnection connection = Reader();
+        SqliteConnection connection = BeginRead();
         byte* key = stackalloc byte[Workload.KeyBytes];
         byte* copy = stackalloc byte[Workload.ValueBytes];
         long found = 0;
@@ -55,13 +57,13 @@ internal sealed unsafe class SqlitePeer : IPeer
             }
             Sqlite.Check(Sqlite.sqlite3_reset(connection.Get));
         }
-        _readers.Add(connection);
+        EndRead(connection);
         return found;
     }
 
     public long Ranges(ReadOnlySpan<int> numbers, Workload workload)
     {
-        SqliteConnection connection = Reader();
+        SqliteConnection connection = BeginRead();
         byte* key = stackalloc byte[Workload.KeyBytes];
         long bytes = 0;
         foreach (int number in numbers)
@@ -70,15 +72,15 @@ internal sealed unsafe class SqlitePeer : IPeer
             Bind(connection.From, 1, key, Workload.KeyBytes);
             bytes += Walk(connection.From);
         }
-        _readers.Add(connection);
+        EndRead(connection);
         return bytes;
     }
 
     public long Scan()
     {
-        SqliteConnection connection = Reader();
+        SqliteConnection connection = BeginRead();
         long bytes = Walk(connection.All);
-        _readers.Add(connection);
+        EndRead(connection);
         return bytes;
     }
 
@@ -89,7 +91,19 @@ internal sealed unsafe class SqlitePeer : IPeer
         _writer.Dispose();
     }
 
-    private SqliteConnection Reader() => _readers.TryTake(out SqliteConnection? reader) ? reader : new SqliteConnection(_path);
+    // One transaction serves all reads of a call, as one snapshot does for the other stores. Otherwise each read would take a file lock.
+    private SqliteConnection BeginRead()
+    {
+        SqliteConnection connection = _readers.TryTake(out SqliteConnection? reader) ? reader : new SqliteConnection(_path, _cacheBytes);
+        connection.Execute("BEGIN");
+        return connection;
+    }
+
+    private void EndRead(SqliteConnection connection)
+    {
+        connection.Execute("COMMIT");
+        _readers.Add(connection);
+    }
 
     private static long Walk(nint statement)
     {

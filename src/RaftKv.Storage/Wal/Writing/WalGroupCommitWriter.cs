@@ -84,6 +84,36 @@ internal sealed class WalGroupCommitWriter : IDisposable
     /// <summary>Makes the next write begin a segment in a newly created file. The request is dropped if that write fails. Thread-safe.</summary>
     public void RequestUnrecycledSegment() => _isUnrecycledSegmentRequested = true;
 
+    /// <inheritdoc cref="SegmentFileLogBackend.TryPrepareNextSegment"/>
+    public bool TryPrepareNextSegment()
+    {
+        using Lock.Scope writeScope = _writeLock.EnterScope();
+        ThrowIfFailed();
+        // Recovery expects at most one segment without start records. The current one is then empty, and serves as the reserve.
+        if (!_tail.HasSegmentStartRecords)
+            return true;
+        _preallocator.RequestRetry();
+        _preallocator.BeginPrepare(_tail.Segment.Header.Sequence + 1, isInline: true);
+        return _preallocator.HasDiskSpace;
+    }
+
+    /// <inheritdoc cref="SegmentFileLogBackend.TryEraseFailedWrite"/>
+    public bool TryEraseFailedWrite()
+    {
+        using Lock.Scope writeScope = _writeLock.EnterScope();
+        try
+        {
+            ThrowIfFailed();
+            _tail.ZeroTornWrite();
+            return true;
+        }
+        catch (StorageException error)
+        {
+            _failure ??= new StorageFailedException(error.Message, error);
+            return false;
+        }
+    }
+
     public void Dispose() => _preallocator.Dispose();
 
     private void ThrowIfFailed()
