@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using System.Text;
 using RaftKv.Storage.Mvcc;
 
@@ -6,15 +7,17 @@ namespace RaftKv.Storage.Local;
 /// <summary>A key and its value in a <see cref="LocalStore"/>. It is a copy, which stays valid after the snapshot or the store is disposed.</summary>
 public sealed class LocalEntry
 {
-    private readonly KeyValueEntry _entry;
+    private readonly byte[] _keyAndValue;
+    private readonly int _keyLength;
 
-    internal LocalEntry(in KeyValueEntry entry) => _entry = entry;
+    private LocalEntry(byte[] keyAndValue, int keyLength, long modRevision) =>
+        (_keyAndValue, _keyLength, ModRevision) = (keyAndValue, keyLength, modRevision);
 
     /// <summary>The key.</summary>
-    public ReadOnlyMemory<byte> Key => _entry.Key;
+    public ReadOnlyMemory<byte> Key => _keyAndValue.AsMemory(0, _keyLength);
 
     /// <summary>The value.</summary>
-    public ReadOnlyMemory<byte> Value => _entry.Value;
+    public ReadOnlyMemory<byte> Value => _keyAndValue.AsMemory(_keyLength);
 
     /// <summary>The key, decoded as UTF-8.</summary>
     public string KeyText => Encoding.UTF8.GetString(Key.Span);
@@ -23,5 +26,20 @@ public sealed class LocalEntry
     public string ValueText => Encoding.UTF8.GetString(Value.Span);
 
     /// <summary>The revision of the commit that wrote this value.</summary>
-    public long ModRevision => _entry.ModRevision;
+    public long ModRevision { get; }
+
+    internal static LocalEntry From(in KeyValueEntry entry)
+    {
+        // The engine copies a key and its value into one array.
+        Invariant.Check(MemoryMarshal.TryGetArray(entry.Key, out ArraySegment<byte> key) && key.Array!.Length == key.Count + entry.Value.Length);
+        return new LocalEntry(key.Array!, key.Count, entry.ModRevision);
+    }
+
+    internal static LocalEntry Copy(VersionReader reader, ReadOnlySpan<byte> key, in VersionRecord record)
+    {
+        byte[] keyAndValue = GC.AllocateUninitializedArray<byte>(key.Length + (int)record.ValueLength);
+        key.CopyTo(keyAndValue);
+        record.CopyValue(reader.PageReader, reader.Trees, keyAndValue.AsSpan(key.Length));
+        return new LocalEntry(keyAndValue, key.Length, record.ModRevision);
+    }
 }

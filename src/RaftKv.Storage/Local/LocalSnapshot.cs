@@ -69,11 +69,5 @@ public sealed class LocalSnapshot : IDisposable
         GC.SuppressFinalize(this);
     }
 
-    // The iterator refers to this object, so the finalizer cannot run during an enumeration.
-    internal IEnumerable<LocalEntry> Scan(KeyInterval interval, bool isDescending)
-    {
-        foreach (LocalEntry entry in _reader.Scan(interval, isDescending))
-            yield return entry;
-        GC.KeepAlive(this);
-    }
+    internal IEnumerable<LocalEntry> Scan(KeyInterval interval, bool isDescending) => _reader.Scan(interval, isDescending, owner: this);
 }

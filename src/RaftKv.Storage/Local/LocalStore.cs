@@ -63,7 +63,7 @@ public sealed class LocalStore : IDisposable
     public LocalEntry? Get(ReadOnlySpan<byte> key)
     {
         LocalKeys.Validate(key);
-        return OpenEngine.TryGet(key, out KeyValueEntry entry) ? new LocalEntry(entry) : null;
+        return OpenEngine.TryGet(key, out KeyValueEntry entry) ? LocalEntry.From(entry) : null;
     }
 
     /// <inheritdoc cref="Get(ReadOnlySpan{byte})"/>

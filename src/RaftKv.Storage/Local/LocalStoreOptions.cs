@@ -18,7 +18,8 @@ public sealed class LocalStoreOptions
     /// <summary>Whether the committing thread does all maintenance, so that the store starts no threads and a simulation is repeatable.</summary>
     internal bool RunsInline { get; init; }
 
-    internal int PageSizeBytes { get; init; } = 4096;
+    /// <summary>Twice the engine's default, which halves the system calls of a scan that misses the cache.</summary>
+    internal int PageSizeBytes { get; init; } = 8192;
 
     internal long CheckpointBytes { get; init; } = 64L << 20;
 
@@ -40,6 +41,8 @@ public sealed class LocalStoreOptions
         CheckpointBytes = CheckpointBytes,
         ReserveBytes = reserveBytes,
         WritesAhead = !RunsInline,
+        // Overwrites go directly to their leaves. Buffering them saves writes, but a scan then needs nearly twice as many pages.
+        SettledBytesMax = long.MaxValue,
     };
 
     // A commit prepares the next segment itself, because it must know at once whether the disk has space for that segment.

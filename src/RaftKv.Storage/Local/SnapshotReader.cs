@@ -24,7 +24,7 @@ internal sealed class SnapshotReader(MvccReadTransaction transaction, long revis
             VersionReader reader = Pin();
             try
             {
-                return TryFind(reader, key, out VersionRecord record) ? Copy(reader, key, record) : null;
+                return TryFind(reader, key, out VersionRecord record) ? LocalEntry.Copy(reader, key, record) : null;
             }
             finally
             {
@@ -55,7 +55,8 @@ internal sealed class SnapshotReader(MvccReadTransaction transaction, long revis
         }
     }
 
-    public IEnumerable<LocalEntry> Scan(KeyInterval interval, bool isDescending)
+    /// <summary>Enumerates a range, and keeps the owner alive meanwhile, because the owner's finalizer disposes this reader.</summary>
+    public IEnumerable<LocalEntry> Scan(KeyInterval interval, bool isDescending, object owner)
     {
         RangeAtRevisionCursor? cursor = null;
         List<LocalEntry> chunk = new(ChunkEntriesMax);
@@ -68,6 +69,7 @@ internal sealed class SnapshotReader(MvccReadTransaction transaction, long revis
                 yield return entry;
             }
         }
+        GC.KeepAlive(owner);
     }
 
     public void ThrowIfDisposed()
@@ -86,9 +88,6 @@ internal sealed class SnapshotReader(MvccReadTransaction transaction, long revis
         onDisposed(this);
     }
 
-    private static LocalEntry Copy(VersionReader reader, ReadOnlySpan<byte> key, in VersionRecord record) =>
-        new(KeyValueEntry.CopyFromRecord(reader.PageReader, reader.Trees, key, record));
-
     private bool ReadChunk(ref RangeAtRevisionCursor? cursor, KeyInterval interval, bool isDescending, List<LocalEntry> chunk)
     {
         lock (_lock)
@@ -101,7 +100,7 @@ internal sealed class SnapshotReader(MvccReadTransaction transaction, long revis
                 {
                     if (!cursor.MoveNext())
                         return false;
-                    chunk.Add(Copy(reader, cursor.Key, cursor.Record));
+                    chunk.Add(LocalEntry.Copy(reader, cursor.Key, cursor.Record));
                 }
                 return true;
             }

@@ -35,7 +35,8 @@ public sealed partial class GuideTests
         }
         """;
 
-    private static readonly string[] Pages = ["docs/concepts.md", "docs/using/coordination.md", "docs/using/recipes.md", "docs/using/storage.md"];
+    private static readonly string[] Pages =
+        ["docs/concepts.md", "docs/using/coordination.md", "docs/using/recipes.md", "docs/using/storage.md", "docs/using/mvcc-store.md"];
 
     private static readonly PortableExecutableReference[] Platform =
     [
