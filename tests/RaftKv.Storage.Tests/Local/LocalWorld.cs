@@ -16,7 +16,6 @@ internal static class LocalWorld
     {
         RunsInline = runsInline,
         CacheBytes = 1 << 20,
-        PageSizeBytes = 4096,
         SegmentBytes = 64 << 10,
         CheckpointBytes = checkpointBytes,
         HistoryBytesMax = historyBytesMax,
