@@ -46,9 +46,7 @@ internal static class LocalDirectory
             throw Damaged(directory, MvccStore.FileName, "the file is missing");
         if (!WalInspector.HasLog(directory))
             throw Damaged(directory, "*.wal", "the log is missing");
-        // A killed process may have left a checkpoint that is readable but not flushed. The log is about to be released up to that checkpoint.
-        using IStorageFile storeFile = directory.Open(MvccStore.FileName);
-        storeFile.Flush();
+        MvccStore.FlushIfExists(directory);
     }
 
     /// <summary>Verifies that the log belongs to the store, and continues it without a gap.</summary>

@@ -117,6 +117,7 @@ public sealed class MvccStore : IDisposable
         ArgumentNullException.ThrowIfNull(options);
         options.Validate();
         DumpFileConverter.ConvertToStoreInPlace(directory, FileName);
+        FlushIfExists(directory);
         TreeStore store = TreeStore.Open(
             directory, FileName, options.PageSizeBytes, options.CacheBytes, options.ReserveBytes, options.WritesAhead);
         return new MvccStore(store, options);
@@ -229,6 +230,17 @@ public sealed class MvccStore : IDisposable
     /// <summary>Opens a store's file under another name than <see cref="FileName"/>.</summary>
     internal static MvccStore OpenExisting(IStorageDirectory directory, string name, MvccOptions options) =>
         new(TreeStore.OpenExisting(directory, name, options.CacheBytes, options.ReserveBytes, options.WritesAhead), options);
+
+    /// <summary>
+    /// A killed process may have left a checkpoint that is readable but not flushed. The caller will release its log up to that checkpoint.
+    /// </summary>
+    internal static void FlushIfExists(IStorageDirectory directory)
+    {
+        if (!directory.Exists(FileName))
+            return;
+        using IStorageFile file = directory.Open(FileName);
+        file.Flush();
+    }
 
     /// <summary>Sets <see cref="ErasedRevision"/> in a batch of its own.</summary>
     internal void CommitErasedRevision(long revision)
