@@ -188,7 +188,7 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>How long to keep the history. The leader compacts older revisions automatically.</summary>
     /// <value>
-    /// Default 0, for no limit; otherwise at least one second. A revision may be kept one sixteenth longer, or more after members restart.
+    /// Default 0, for no limit; otherwise at least one second. A revision may be kept one sixteenth longer, or more after downtime.
     /// </value>
     [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     [Setting(Min = StoreOptionLimits.HistoryRetentionTicksMin, AllowsZero = true, RangeText = "at least a second")]

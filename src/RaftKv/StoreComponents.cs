@@ -47,7 +47,7 @@ internal sealed class StoreComponents
         if (options.Backup is { } backupOptions)
             Backups = new BackupScheduler(node, machine, Reader, Records, new BackupSettings(options, backupOptions));
         FormerMemberCleaner = new FormerMemberRecordCleaner(node, Records);
-        _maintenanceScheduler = new MaintenanceScheduler(node, machine, spaceMonitor, Proposer, HistoryMonitor, options)
+        _maintenanceScheduler = new MaintenanceScheduler(node, machine, spaceMonitor, Proposer, HistoryMonitor, Reader, options)
         {
             LimitCompactionRevision = Backups is null ? null : Backups.LimitCompactionRevision,
             OnLeaderTick = FormerMemberCleaner.MergeOldestRecordsIfNeeded,
@@ -196,7 +196,7 @@ internal sealed class StoreComponents
         HasCloseTimedOut = HasCloseTimedOut,
         // A response is in memory twice: as pairs, and encoded.
         ResponseBytesMax = Memory.AnswerBytes / 2,
-        Journal = _options.Backup is null ? null : new MetadataChangeJournal(BackupState.RecordName),
+        Journal = _options.Backup is null ? null : new MetadataChangeJournal(),
     };
 
     private ObjectHostServices CreateObjectHostServices() => new()

@@ -28,6 +28,7 @@ internal sealed class MaintenanceScheduler : IDisposable
     private readonly TimeSpan _compactionInterval;
     private readonly bool _requiresManualAlarmClear;
     private readonly RevisionAgeTracker? _revisionAges;
+    private readonly RevisionAgeRecord? _revisionAgeRecord;
     private readonly HistorySizeMonitor _historySizeMonitor;
     private readonly ILogger _logger;
     private readonly TimeProvider _timeProvider;
@@ -35,6 +36,7 @@ internal sealed class MaintenanceScheduler : IDisposable
     private readonly ITimer _timer;
     private readonly Lock _lock = new();
     private bool _isProposing;
+    private bool _isLoadingAges;
     private TimeSpan _compactedAt;
     private (long Revision, long SeenAt) _lastWrite;
 
@@ -44,7 +46,7 @@ internal sealed class MaintenanceScheduler : IDisposable
 
     public MaintenanceScheduler(
         IRaftNode node, KeyValueStateMachine machine, StoreSpaceMonitor spaceMonitor, StoreProposer proposer, HistorySizeMonitor historySizeMonitor,
-        KeyValueStoreOptions options)
+        StoreReader reader, KeyValueStoreOptions options)
     {
         (_node, _machine, _spaceMonitor, _proposer, _historySizeMonitor) = (node, machine, spaceMonitor, proposer, historySizeMonitor);
         (_consistencyCheckInterval, _compactionInterval) = (options.AttestationInterval, options.CompactionInterval);
@@ -53,6 +55,9 @@ internal sealed class MaintenanceScheduler : IDisposable
         _logger = StoreLogMessages.CreateLogger(options);
         _timeProvider = options.TimeProvider == options.NodeTimeProvider ? node.Time : options.TimeProvider;
         _startedAt = _timeProvider.GetTimestamp();
+        _revisionAgeRecord = _revisionAges is null ? null : new RevisionAgeRecord(_revisionAges, reader, _timeProvider);
+        // Revisions that expired before the start do not wait for a whole interval, because the process may not last that long.
+        _compactedAt = _revisionAges is null ? TimeSpan.Zero : -_compactionInterval;
         _timer = node.Time.CreateTimer(static self => ((MaintenanceScheduler)self!).Tick(), this, _interval, _interval);
     }
 
@@ -74,7 +79,11 @@ internal sealed class MaintenanceScheduler : IDisposable
         if (_node.Status.IsWitness)
             OnWitnessTick?.Invoke();
         if (_machine.IsOpen && _node.Status.StopReason is null)
+        {
             _historySizeMonitor.MeasureIfStoreIsLarge(_machine.Store.UsedBytes);
+            if (_revisionAgeRecord is { IsStale: true } ageRecord && !_node.Status.IsWitness && !Interlocked.Exchange(ref _isLoadingAges, true))
+                _node.ContinueRead(() => LoadRevisionAges(ageRecord));
+        }
         bool isLeader = _node.Status.TermIfLeader is not null;
         if (isLeader)
             OnLeaderTick(_node.Status);
@@ -85,21 +94,37 @@ internal sealed class MaintenanceScheduler : IDisposable
         lock (_lock)
         {
             TimeSpan now = _timeProvider.GetElapsedTime(_startedAt);
-            _revisionAges?.Record(now, _machine.RevisionSignal.Revision);
             RaftNodeStatus status = _node.Status;
+            // The stored samples come first, so that each restart does not add a sample.
+            if (_revisionAgeRecord is { IsLoaded: true })
+                _revisionAges!.Record(now, _machine.RevisionSignal.Revision);
             if (status.TermIfLeader is not { } term)
                 return;
             if (status.IsStateDisputed || term != _term)
                 (_term, _consistentSince) = (term, now);
             command = _isProposing ? null
                 : NextAlarmCommand(status, now, isFull, shouldDropHistory)
-                    ?? (StoreCommand?)NextCompactionCommand(now, shouldDropHistory) ?? NextHistoryLimitRecordCommand(status);
+                    ?? (StoreCommand?)NextCompactionCommand(now, shouldDropHistory) ?? NextRecordCommand(status, now);
             _isProposing |= command is not null;
             if (shouldDropHistory || (_spaceMonitor.HasQuota && _historySizeMonitor.BytesMax > 0))
                 ShortenIntervalAfterWrites();
         }
         if (command is not null)
             _ = ProposeAsync(command);
+    }
+
+    private void LoadRevisionAges(RevisionAgeRecord ageRecord)
+    {
+        if (ageRecord.TryRead() is { } storedAges)
+        {
+            lock (_lock)
+            {
+                TimeSpan now = _timeProvider.GetElapsedTime(_startedAt);
+                ageRecord.Load(storedAges, now, _node.Status.NodeId);
+                _revisionAges!.Record(now, _machine.RevisionSignal.Revision);
+            }
+        }
+        Volatile.Write(ref _isLoadingAges, false);
     }
 
     private void ShortenIntervalAfterWrites()
@@ -126,8 +151,10 @@ internal sealed class MaintenanceScheduler : IDisposable
         return resolvedAlarm is null ? null : new ChangeAlarmCommand(resolvedAlarm, clearsAlarm: true);
     }
 
-    private UpdateRecordsCommand? NextHistoryLimitRecordCommand(RaftNodeStatus status) =>
-        status.ActiveFormat.Machine >= MachineFormat.Second && _machine.Alarms.Count == 0 ? _historySizeMonitor.Policy.PendingRecordCommand : null;
+    private UpdateRecordsCommand? NextRecordCommand(RaftNodeStatus status, TimeSpan now) =>
+        status.ActiveFormat.Machine >= MachineFormat.Second && _machine.Alarms.Count == 0
+            ? _historySizeMonitor.Policy.PendingRecordCommand ?? _revisionAgeRecord?.TakeDueCommand(now, status.NodeId)
+            : null;
 
     private ChangeAlarmCommand CreateRaiseAlarmCommand(AlarmKind kind) =>
         new(new StoreAlarm { Kind = kind, Member = _node.Status.NodeId, EndsByItself = !_requiresManualAlarmClear }, clearsAlarm: false);
@@ -191,7 +218,7 @@ internal sealed class MaintenanceScheduler : IDisposable
     private void OnCommandApplied(StoreCommand command)
     {
         NodeId nodeId = _node.Status.NodeId;
-        if (command is UpdateRecordsCommand)
+        if (command is UpdateRecordsCommand { Changes: [{ Name: not BlobNames.RevisionAgesRecordName }] })
             _historySizeMonitor.Policy.IsDecisionRecorded = true;
         else if (command is CompactCommand compaction)
             StoreLogMessages.Compacted(_logger, nodeId, compaction.Revision);

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Numerics;
 using System.Security.Cryptography;
+using System.Text;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Storage.Mvcc;
@@ -49,11 +50,11 @@ internal static class LeaseAndRecordBackupCodec
         return entryWriter.WrittenMemory;
     }
 
-    /// <summary>Encodes all records except <see cref="BackupState"/>, which changes with every backup.</summary>
+    /// <summary>Encodes all records that belong in a backup (<see cref="BlobNames.IsBackedUpRecord"/>).</summary>
     public static IEnumerable<ReadOnlyMemory<byte>> EncodeRecords(BlobLister listBlobs) =>
         EncodeTable(BackupEntryKind.RecordTableStart, ListPages(listBlobs, BlobNames.ForRecord([]), RecordsPerPage), static (entryWriter, record) =>
         {
-            if (!record.Name.Span.SequenceEqual(BackupState.BlobName.Span))
+            if (BlobNames.IsBackedUpRecord(Encoding.UTF8.GetString(BlobNames.ParseRecordName(record.Name.Span))))
                 entryWriter.WriteRecord(BlobNames.ParseRecordName(record.Name.Span).ToArray(), StoredRecordTable.Decode("", record.Value).Value);
         });
 

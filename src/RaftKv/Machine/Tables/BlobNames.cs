@@ -22,6 +22,9 @@ internal static class BlobNames
     /// <summary>The name of the record in which the leader tracks its backups.</summary>
     public const string BackupRecordName = "raftkv/backup";
 
+    /// <summary>The name of the record in which the leader keeps the ages of revisions.</summary>
+    public const string RevisionAgesRecordName = "raftkv/revision-ages";
+
     /// <summary>The name prefix of all leases.</summary>
     public static ReadOnlyMemory<byte> LeasePrefix { get; } = new byte[] { LeaseKind };
 
@@ -65,6 +68,9 @@ internal static class BlobNames
 
     /// <summary>The name of a record's blob.</summary>
     public static byte[] ForRecord(ReadOnlySpan<byte> recordName) => [RecordKind, .. recordName];
+
+    /// <summary>Whether change files hold a record. The records that the leader rewrites periodically would cause a file each time.</summary>
+    public static bool IsBackedUpRecord(string recordName) => recordName is not (BackupRecordName or RevisionAgesRecordName);
 
     /// <summary>Extracts a record's name from the name of its blob.</summary>
     public static ReadOnlySpan<byte> ParseRecordName(ReadOnlySpan<byte> blobName) => blobName[1..];

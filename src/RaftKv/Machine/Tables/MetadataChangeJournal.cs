@@ -7,8 +7,7 @@ namespace RaftKv.Machine;
 /// Remembers at which revisions leases and records have recently changed, so that a backup can restore them for every revision. It is kept in
 /// memory by each member that saves backups, and is not replicated. The oldest changes are forgotten when it is full.
 /// </summary>
-/// <param name="ignoredRecordName">A record whose changes do not matter.</param>
-internal sealed class MetadataChangeJournal(string ignoredRecordName)
+internal sealed class MetadataChangeJournal
 {
     private const long BytesMax = 2 << 20;
     private const int OverheadBytesPerChange = 96;
@@ -54,7 +53,7 @@ internal sealed class MetadataChangeJournal(string ignoredRecordName)
 
     public void AddRecordChanges(IReadOnlyList<RecordChange> changes, long revision)
     {
-        foreach (RecordChange change in changes.Where(change => change.Name != ignoredRecordName))
+        foreach (RecordChange change in changes.Where(static change => BlobNames.IsBackedUpRecord(change.Name)))
         {
             Add(new MetadataChange(change.IsDeletion ? MetadataChangeKind.MetadataRecordDeleted : MetadataChangeKind.MetadataRecordWritten, revision)
             {
