@@ -224,7 +224,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
             return rangeResult.Items.Count == 0 ? null : rangeResult.Items[0];
         }
         _validator.CheckKey(key);
-        ValueTask readBarrierTask = PrepareReadAsync(readOptions, cancellationToken);
+        ValueTask readBarrierTask = PrepareReadAsync(readOptions, key, static key => [KeyRange.Single(key)], cancellationToken);
         bool isBarrierPending = !readBarrierTask.IsCompleted;
         // The caller may reuse the key's buffer after the call returns, so copy it. A short key is copied inline, which avoids an allocation.
         InlineKeyBuffer keyCopy = default;
@@ -250,7 +250,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         RangeOptions readOptions = options ?? RangeOptions.Default;
         _validator.CheckRange(range);
         StoreRequestValidator.CheckRangeOptions(readOptions);
-        ValueTask readBarrierTask = PrepareReadAsync(readOptions, cancellationToken);
+        ValueTask readBarrierTask = PrepareReadAsync(readOptions, range, cancellationToken);
         bool canReadInline = range.IsSingle && readOptions.Revision == 0 && _machine is { IsOpen: true, FitsInCache: true };
         await (canReadInline ? readBarrierTask : ReadThreadAwaitable.SwitchAfterBarrierAsync(readBarrierTask, _node, cancellationToken)).InPlace();
         return _reader.Range(range, readOptions);
@@ -271,7 +271,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
             throw new InvalidRequestException(RequestError.Contradiction,
                 "OpenRangeAsync reads only in ascending key order. Use RangeAsync for other orders.");
         }
-        await PrepareReadAsync(readOptions, cancellationToken).InPlace();
+        await PrepareReadAsync(readOptions, range, cancellationToken).InPlace();
         return _reader.WithPinnedStore(store => new RangeReader(_reader, store, range, readOptions));
     }
 
@@ -284,7 +284,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _validator.CheckRange(range);
         StoreRequestValidator.CheckPagingOptions(readOptions);
         // Do not use InPlace here: the caller's code runs after an await in an iterator, and must not run on the library's threads.
-        await PrepareReadAsync(readOptions, cancellationToken).ConfigureAwait(false);
+        await PrepareReadAsync(readOptions, range, cancellationToken).ConfigureAwait(false);
         long remainingCount = readOptions.Limit == 0 ? long.MaxValue : readOptions.Limit;
         long revision = readOptions.Revision;
         for (KeyRange? unreadRange = range; unreadRange is not null && remainingCount > 0;)
@@ -310,7 +310,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         ReadOptions readOptions = options ?? ReadOptions.Default;
         _validator.CheckRange(range);
-        await ReadThreadAwaitable.SwitchAfterBarrierAsync(PrepareReadAsync(readOptions, cancellationToken), _node, cancellationToken).InPlace();
+        await ReadThreadAwaitable.SwitchAfterBarrierAsync(
+            PrepareReadAsync(readOptions, range, cancellationToken), _node, cancellationToken).InPlace();
         return _reader.Count(range, readOptions.Revision);
     }
 
@@ -400,10 +401,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         if (!transaction.IsReadOnly)
             throw new InvalidRequestException(RequestError.Contradiction, "The transaction contains a write. Run it with TransactAsync.");
         if (serializable)
-            await PrepareReadAsync(new ReadOptions { Serializable = true }, cancellationToken).InPlace();
+            await PrepareReadAsync(new ReadOptions { Serializable = true }, transaction, ListObservedKeys, cancellationToken).InPlace();
         else
             await ReadThreadAwaitable.SwitchAfterBarrierAsync(
-                PrepareReadAsync(ReadOptions.Default, cancellationToken), _node, cancellationToken).InPlace();
+                PrepareReadAsync(ReadOptions.Default, transaction, ListObservedKeys, cancellationToken), _node, cancellationToken).InPlace();
         StoreResult result = _reader.Read(snapshot => OperationRunner.RunReadOnly(snapshot, transaction, answerBytesMax, _reader.CreationOrderIndex));
         return result.Status == StoreCommandStatus.AnswerTooLarge ? null : (TransactionResult)StoreProposer.EnsureApplied(result).Operation!;
     }
@@ -633,13 +634,30 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <inheritdoc cref="StoreComponents.SnapshotObjectsAsync"/>
     internal Task SnapshotObjectsAsync() => _components.SnapshotObjectsAsync();
 
-    private ValueTask PrepareReadAsync(ReadOptions readOptions, CancellationToken cancellationToken)
+    /// <summary>Like <see cref="ReadBarrierAsync(CancellationToken)"/>, but after an outage it waits only for the expiry of the given keys.</summary>
+    /// <param name="request">What will be read.</param>
+    /// <param name="listKeys">Returns the request's keys. It is seldom called.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    internal ValueTask ReadBarrierForKeysAsync<T>(T request, Func<T, IReadOnlyList<KeyRange>> listKeys, CancellationToken cancellationToken) =>
+        PrepareReadAsync(ReadOptions.Default, request, listKeys, cancellationToken);
+
+    private static List<KeyRange> ListObservedKeys(Transaction transaction) => ObservedKeyRanges.Of(Operation.Nested(transaction));
+
+    private ValueTask PrepareReadAsync(ReadOptions readOptions, CancellationToken cancellationToken) =>
+        PrepareReadAsync(readOptions, 0, static _ => null, cancellationToken);
+
+    private ValueTask PrepareReadAsync(ReadOptions readOptions, KeyRange range, CancellationToken cancellationToken) =>
+        PrepareReadAsync(readOptions, range, static range => [range], cancellationToken);
+
+    // The keys are listed only while the gate is closed, so that other reads allocate nothing. Null means all keys.
+    private ValueTask PrepareReadAsync<T>(
+        ReadOptions readOptions, T request, Func<T, IReadOnlyList<KeyRange>?> listKeys, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         ExpiredKeySweepGate sweepGate = _components.Leases.SweepGate;
         if (!readOptions.Serializable)
-            return sweepGate.IsOpen ? _node.ReadBarrierAsync(cancellationToken) : sweepGate.ReadBarrierAsync(cancellationToken);
-        return sweepGate.MustDelayLocalRead() ? sweepGate.WaitIfSoleVoterAsync(cancellationToken) : ValueTask.CompletedTask;
+            return sweepGate.IsOpen ? _node.ReadBarrierAsync(cancellationToken) : sweepGate.ReadBarrierAsync(listKeys(request), cancellationToken);
+        return sweepGate.MustDelayLocalRead() ? sweepGate.WaitIfSoleVoterAsync(listKeys(request), cancellationToken) : ValueTask.CompletedTask;
     }
 
     // Does not use InPlace: the caller's code runs after an await in an iterator, and must not run on the library's threads.

@@ -54,7 +54,7 @@ internal sealed class CallGate(
             long startedAt = time.GetTimestamp();
             bool needsReadBarrier = ReadBarrierPolicy.IsNeeded(request, authorizer.IsAuthEnabled);
             if (needsReadBarrier)
-                await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
+                await store.ReadBarrierForKeysAsync(request, ReadBarrierPolicy.ListKeys, context.CancellationToken).ConfigureAwait(false);
             auditEntry = auditRecorder.CreateEntryUnlessExempt(context, request);
             await authorizer.AuthorizeAsync(context, request).ConfigureAwait(false);
             // This modifies the request, so it follows the check. A denial is then audited as the client sent it.
@@ -91,7 +91,7 @@ internal sealed class CallGate(
             object effectiveRequest = request;
             if (request is Wire.RangeRequest { Serializable: false } rangeRequest)
             {
-                await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
+                await store.ReadBarrierForKeysAsync(request, ReadBarrierPolicy.ListKeys, context.CancellationToken).ConfigureAwait(false);
                 effectiveRequest = new Wire.RangeRequest(rangeRequest) { Serializable = true };
             }
             await authorizer.AuthorizeAsync(context, request).ConfigureAwait(false);

@@ -1,4 +1,6 @@
+using Google.Protobuf;
 using Grpc.Core;
+using RaftKv.Etcd;
 using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Calls;
@@ -28,6 +30,18 @@ internal static class ReadBarrierPolicy
         _ => isAuthEnabled,
     };
 
+    /// <summary>Lists the keys that a request may read from local state once it has passed the barrier. It accepts invalid requests.</summary>
+    public static List<KeyRange> ListKeys(object? request) => request switch
+    {
+        RangeRequest range => ListKeys(range.Key, range.RangeEnd),
+        TxnRequest transaction =>
+        [
+            .. transaction.Compare.SelectMany(static compare => ListKeys(compare.Key, compare.RangeEnd)),
+            .. transaction.Success.Concat(transaction.Failure).SelectMany(static step => ListKeys((object?)step.RequestRange ?? step.RequestTxn)),
+        ],
+        _ => [],
+    };
+
     /// <summary>Records that the request has passed a read barrier, so that its reads do not contact the leader again.</summary>
     public static void MarkBarrierPassed(ServerCallContext context, object request)
     {
@@ -40,6 +54,9 @@ internal static class ReadBarrierPolicy
     /// <summary>Whether a read-only transaction may use local state without a read barrier.</summary>
     public static bool CanReadLocally(ServerCallContext context, TxnRequest request) =>
         IsSerializable(request) || context.UserState.ContainsKey(BarrierPassedKey);
+
+    private static List<KeyRange> ListKeys(ByteString key, ByteString rangeEnd) =>
+        key.IsEmpty || key.Length > Storage.Mvcc.MvccStore.KeyBytesMax ? [] : [EtcdMessageConverter.Range(key, rangeEnd)];
 
     // True if all operations are serializable ranges. Unlike in etcd, a transaction with only comparisons is linearizable.
     private static bool IsSerializable(TxnRequest request) => request.Success.Count + request.Failure.Count > 0

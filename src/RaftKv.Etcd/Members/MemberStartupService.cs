@@ -58,7 +58,8 @@ internal sealed class MemberStartupService(
     private async Task CatchUpAsync(CancellationToken cancellationToken)
     {
         await store.WaitForLeaderAsync(cancellationToken).ConfigureAwait(false);
-        await store.ReadBarrierAsync(cancellationToken).ConfigureAwait(false);
+        // Each call waits for the expiry of its own keys, so a mass expiry does not delay the start.
+        await store.ReadBarrierForKeysAsync(0, static _ => [], cancellationToken).ConfigureAwait(false);
     }
 
     private async Task PublishNameAndUrlsAsync(CancellationToken cancellationToken)

@@ -145,6 +145,9 @@ public sealed class MvccReadTransaction : IDisposable
     /// <summary>Whether any key is attached to a lease.</summary>
     internal bool HasKeysOfLease(long leaseId) => LeaseIndex.KeysOf(VersionReader, leaseId, bytesMax: 1).Count > 0;
 
+    /// <summary>Counts the keys attached to a lease, up to a limit.</summary>
+    internal int CountKeysOfLease(long leaseId, int keysMax) => LeaseIndex.KeysOf(VersionReader, leaseId, keysMax: keysMax).Count;
+
     /// <summary>A named blob stored with the batches, or null.</summary>
     public byte[]? GetBlob(ReadOnlySpan<byte> name) => NamedBlobReader.Get(VersionReader, name);
 

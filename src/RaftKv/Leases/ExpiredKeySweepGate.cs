@@ -3,25 +3,30 @@ using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node.Telemetry;
 using RaftKv.Raft;
+using RaftKv.Storage.Mvcc;
 using RaftKv.Transactions;
 
 namespace RaftKv.Leases;
 
 /// <summary>
-/// Makes requests wait until the leader has deleted the keys that expired during an outage. The gate closes whenever an outage may have happened: at
-/// the start, while no leader is known, in each new term, and after a pause of this process. See OutageTests.
+/// Makes a request wait until the leader has deleted those of its keys that expired during an outage. The gate closes whenever an outage may have
+/// happened: at the start, while no leader is known, in each new term, and after a pause of this process. It opens when the leader has deleted all
+/// overdue keys. Until then, each request asks the leader about the leases of its own keys. See OutageTests and MassExpiryTests.
 /// </summary>
 internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader, LeaseRequestRouter router)
 {
     // A longer gap between two passes means that the process was paused. Its view of the leader is then outdated.
     private static readonly TimeSpan ProcessPauseThreshold = TimeSpan.FromSeconds(1);
 
+    // A request whose keys have more leases waits for the whole sweep.
+    private const int LeasesPerRequestMax = 4096;
+
     private readonly Lock _lock = new();
     private Task? _confirmationAttempt;
     private long _lastTickAt = node.Time.GetTimestamp();
     private long _processPauseCount;
     private volatile TermAndPauseCount? _sweepConfirmedPeriod;
-    private volatile bool _hasLocalReadWaited;
+    private volatile bool _skipsLocalReadWait;
 
     /// <summary>Whether a request that begins now need not wait.</summary>
     public bool IsOpen => !WasProcessPaused && _sweepConfirmedPeriod is { } confirmedPeriod
@@ -40,28 +45,93 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
 
     /// <summary>Makes a command wait if its result or effect can depend on an expired key.</summary>
     public ValueTask WaitIfReadsKeysAsync(StoreCommand command, CancellationToken cancellationToken) =>
-        ReadsKeys(command) && !IsOpen ? WaitForSweepAsync(node.CallTimeout.StartDeadline(), cancellationToken) : ValueTask.CompletedTask;
+        FindKeyReadingOperation(command) is { } operation && !IsOpen
+            ? ReadBarrierAsync(ObservedKeyRanges.Of(operation), cancellationToken)
+            : ValueTask.CompletedTask;
 
     /// <summary>Prepares a linearizable read while the gate is closed.</summary>
-    public async ValueTask ReadBarrierAsync(CancellationToken cancellationToken)
+    /// <param name="keyRanges">The keys that will be read, or null for all.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    public async ValueTask ReadBarrierAsync(IReadOnlyList<KeyRange>? keyRanges, CancellationToken cancellationToken)
     {
         StoreCallDeadline deadline = node.CallTimeout.StartDeadline();
+        Task attempt = StartOrJoinConfirmation(out _);
         // The read needs a barrier of its own, because the shared attempt may have begun before the call.
-        await node.ReadBarrierAsync(cancellationToken).InPlace();
-        await WaitForSweepAsync(deadline, cancellationToken).InPlace();
+        await reader.ReadBarrierAsync(cancellationToken).InPlace();
+        if (keyRanges is null || !await TryClearKeysAsync(keyRanges, attempt, deadline, cancellationToken).InPlace())
+            await WaitForSweepAsync(deadline, cancellationToken).InPlace();
     }
 
-    /// <summary>Prepares a serializable read. It must work without a quorum, so it waits only on a sole voter, and only for one attempt.</summary>
-    public async ValueTask WaitIfSoleVoterAsync(CancellationToken cancellationToken)
+    /// <summary>Prepares a serializable read. It must work without a quorum, so it waits only on a sole voter, until one wait has failed.</summary>
+    /// <inheritdoc cref="ReadBarrierAsync" path="/param"/>
+    public async ValueTask WaitIfSoleVoterAsync(IReadOnlyList<KeyRange>? keyRanges, CancellationToken cancellationToken)
     {
         await node.WaitUntilOpenAsync(cancellationToken).InPlace();
         if (IsSoleVoter() && HasExpiringKeys())
-            await Task.WhenAny(StartOrJoinConfirmation(out _)).WaitAsync(cancellationToken).InPlace();
-        _hasLocalReadWaited = true;
+        {
+            try
+            {
+                await ReadBarrierAsync(keyRanges, cancellationToken).InPlace();
+                return;
+            }
+            catch (RaftKvException)
+            {
+                // The member cannot delete the keys. A serializable read may be stale, so it continues.
+            }
+        }
+        _skipsLocalReadWait = true;
     }
 
     /// <summary>Whether a serializable read must call <see cref="WaitIfSoleVoterAsync"/>.</summary>
-    public bool MustDelayLocalRead() => !node.IsOpen || (_sweepConfirmedPeriod is null && !_hasLocalReadWaited && IsSoleVoter());
+    public bool MustDelayLocalRead() => !node.IsOpen || (_sweepConfirmedPeriod is null && !_skipsLocalReadWait && IsSoleVoter());
+
+    // Returns true once no key of the ranges is overdue. Returns false if only the end of the sweep can tell.
+    private async ValueTask<bool> TryClearKeysAsync(
+        IReadOnlyList<KeyRange> keyRanges, Task sweepConfirmation, StoreCallDeadline deadline, CancellationToken cancellationToken)
+    {
+        if (IsOpen || !HasExpiringKeys())
+            return true;
+        if (reader.Read(view => FindExpiringLeases(view, keyRanges, deadline, cancellationToken)) is not { } leaseIds)
+            return false;
+        if (leaseIds.Count == 0)
+            return true;
+        // During a sweep, the leader expires an overdue lease before it responds about it. Earlier releases may respond that no time is left.
+        Task<LeaderLeaseResponse[]> requests =
+            Task.WhenAll(leaseIds.Select(leaseId => router.RequestAsync(leaseId, isKeepAlive: false, cancellationToken).AsTask()));
+        _ = requests.ContinueWith(static task => task.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        try
+        {
+            // A leader that cannot write ends the sweep, but does not respond about the leases that it has failed to expire.
+            await deadline.WithDeadline(new ValueTask(Task.WhenAny(requests, sweepConfirmation))).InPlace();
+            if (IsOpen)
+                return true;
+            LeaderLeaseResponse[] responses =
+                await deadline.WithDeadline(new ValueTask<LeaderLeaseResponse[]>(requests), WriteOutcome.NotApplied).InPlace();
+            await deadline.WithDeadline(reader.ReadBarrierAsync(cancellationToken)).InPlace();
+            return !Array.Exists(responses, static response => response is { Outcome: LeaseRequestOutcome.Alive, RemainingMillis: 0 });
+        }
+        catch (RaftKvException failure) when (failure.Outcome != WriteOutcome.NotApplied)
+        {
+            throw UnconfirmedError(failure);
+        }
+    }
+
+    // Returns null if there are too many leases. A long scan also ends with the sweep, which usually has nothing to delete.
+    private SortedSet<long>? FindExpiringLeases(
+        MvccReadTransaction view, IReadOnlyList<KeyRange> keyRanges, StoreCallDeadline deadline, CancellationToken cancellationToken)
+    {
+        SortedSet<long> leaseIds = [];
+        SnapshotView snapshot = new(view);
+        foreach (Storage.Mvcc.KeyValue pair in keyRanges.SelectMany(range => MvccQueryAdapter.EnumeratePairsWithoutValues(snapshot, range, 0)))
+        {
+            if (TtlLeaseIdRange.Contains(pair.Lease))
+                leaseIds.Add(pair.Lease);
+            cancellationToken.ThrowIfCancellationRequested();
+            if (leaseIds.Count > LeasesPerRequestMax || IsOpen || deadline.RemainingTime <= TimeSpan.Zero)
+                return null;
+        }
+        return leaseIds;
+    }
 
     private async ValueTask WaitForSweepAsync(StoreCallDeadline deadline, CancellationToken cancellationToken)
     {
@@ -79,14 +149,18 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
         await deadline.WithDeadline(new ValueTask(attempt.WaitAsync(cancellationToken))).InPlace();
     }
 
-    private static bool ReadsKeys(StoreCommand command) => command switch
+    private static Operation? FindKeyReadingOperation(StoreCommand command) => command switch
     {
-        PutCommand put => ReadsKeys(put.Operation),
-        OperationCommand operationCommand => operationCommand.Operation is not PutOperation singlePut || ReadsKeys(singlePut),
-        _ => false,
+        PutCommand put when ObservedKeyRanges.ReadsKey(put.Operation) => put.Operation,
+        OperationCommand { Operation: var operation } when operation is not PutOperation put || ObservedKeyRanges.ReadsKey(put) => operation,
+        _ => null,
     };
 
-    private static bool ReadsKeys(PutOperation put) => put.ReturnPrevious || put.KeepsValue || put.KeepsLease;
+    private static RaftKvException UnconfirmedError(RaftKvException failure)
+    {
+        string message = $"The leader did not confirm that expired keys are deleted ({failure.Error}); nothing was changed. Try again.";
+        return new RaftKvException(message, WriteOutcome.NotApplied, failure.LeaderHint, failure) { Error = failure.Error };
+    }
 
     private bool IsSoleVoter() => node.Status is var status && status.Raft.Configuration.Voters is [var voter] && voter == status.NodeId;
 
@@ -133,8 +207,7 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
         }
         catch (RaftKvException failure) when (failure.Outcome != WriteOutcome.NotApplied)
         {
-            string message = $"The leader did not confirm that expired keys are deleted ({failure.Error}); nothing was changed. Try again.";
-            throw new RaftKvException(message, WriteOutcome.NotApplied, failure.LeaderHint, failure) { Error = failure.Error };
+            throw UnconfirmedError(failure);
         }
         _sweepConfirmedPeriod = period;
     }

@@ -96,6 +96,15 @@ internal sealed class LeaderLeaseTable
         return entry;
     }
 
+    /// <summary>Takes a lease ahead of the others in its queue. Returns null if it is not due.</summary>
+    public LeaderLeaseEntry? TakeLeaseIfDue(long id, ClusterTime now)
+    {
+        if (Find(id) is not { QueuedDueTime: { } dueAt } entry || dueAt > now.MillisOnClockOfLease(id))
+            return null;
+        entry.QueuedDueTime = null;
+        return entry;
+    }
+
     private static bool HasDueLease(PriorityQueue<LeaderLeaseEntry, long> queue, long now)
     {
         while (queue.TryPeek(out LeaderLeaseEntry? entry, out long dueAt) && dueAt <= now)

@@ -13,7 +13,7 @@ internal sealed class LeaderLeaseTracker
     // How often the clock is logged while a deadline depends on it. A crash of all members loses at most this much running time.
     private const long ClockLogIntervalMillis = 5000;
 
-    // The most leases that one log entry expires. Their keys are deleted in one batch, which delays later commands.
+    // The most leases that one log entry expires. LeaseLogBatch.LimitDeletedKeys also limits their keys.
     private const int ExpiriesPerEntryMax = 1000;
 
     // How many passes a new leader waits for the wall clocks of voters that do not respond.
@@ -153,10 +153,17 @@ internal sealed class LeaderLeaseTracker
     }
 
     /// <summary>Whether a request must wait, because its lease may be about to expire. A renewal must not revive keys after downtime.</summary>
-    public bool MustDeferRequest(long leaseId) => leaseId == TtlLeaseIdRange.FirstId
-        ? !IsExpiredKeySweepComplete
-        : _table.Find(leaseId) is { } entry
-            && (entry.IsExpiryProposed || (!IsExpiredKeySweepComplete && entry is { ExpiresDuringDowntime: true, HasInheritedDeadline: true }));
+    public bool MustDeferRequest(LeaseCall call)
+    {
+        if (call.LeaseId == TtlLeaseIdRange.FirstId)
+            return !IsExpiredKeySweepComplete;
+        if (_table.Find(call.LeaseId) is not { } entry)
+            return false;
+        bool mayBeOverdue = entry.DeadlineLocalMillis <= _localClock.Now().MillisIncludingDowntime
+            || (entry.HasInheritedDeadline && _wallClockWaitTicksLeft > 0);
+        return entry.IsExpiryProposed
+            || (!IsExpiredKeySweepComplete && entry.ExpiresDuringDowntime && mayBeOverdue && (entry.HasInheritedDeadline || !call.IsKeepAlive));
+    }
 
     /// <summary>Renews a lease. Returns false if the renewal needs a log entry; the call is then part of a later batch.</summary>
     public bool TryRenewWithoutLogEntry(LeaseCall call)
@@ -211,7 +218,9 @@ internal sealed class LeaderLeaseTracker
     }
 
     /// <summary>Collects the next log entry. <see cref="CompleteLogBatch"/> must follow before the next call.</summary>
-    public LeaseLogBatch CollectLogBatch(int leasesMax)
+    /// <param name="leasesMax">The most leases in the entry.</param>
+    /// <param name="awaitedLeaseIds">The leases that requests are waiting for. They come before the others that are due.</param>
+    public LeaseLogBatch CollectLogBatch(int leasesMax, IEnumerable<long> awaitedLeaseIds)
     {
         ClusterTime now = _localClock.Now();
         LeaseLogBatch batch = new();
@@ -226,7 +235,10 @@ internal sealed class LeaderLeaseTracker
             }
         }
         _unloggedRenewals.RemoveRange(0, batch.WaitingRenewals.Count);
-        while (batch.RemainingTimes.Count < leasesMax && batch.ExpiringLeases.Count < ExpiriesPerEntryMax && _table.TakeDueLease(now) is { } dueLease)
+        using IEnumerator<LeaderLeaseEntry> awaitedLeases =
+            awaitedLeaseIds.Select(leaseId => _table.TakeLeaseIfDue(leaseId, now)).OfType<LeaderLeaseEntry>().GetEnumerator();
+        while (batch.RemainingTimes.Count < leasesMax && batch.ExpiringLeases.Count < ExpiriesPerEntryMax
+            && (awaitedLeases.MoveNext() ? awaitedLeases.Current : _table.TakeDueLease(now)) is { } dueLease)
         {
             if (!batch.LoggedDeadlines.ContainsKey(dueLease))
                 AddDueLeaseToBatch(batch, dueLease, now.MillisOnClockOfLease(dueLease.Id));
@@ -257,6 +269,8 @@ internal sealed class LeaderLeaseTracker
             batch.UnusedLeaseRemovals.ForEach(removal => _unusedLeases.AddCandidate(removal.LeaseId));
         foreach (LeaderLeaseEntry entry in batch.ExpiringLeases.Where(entry => _table.Find(entry.Id) == entry))
             _table.Schedule(entry, notBefore: now.MillisOnClockOfLease(entry.Id) + LocalLeaseClock.TickMillis);
+        foreach (LeaderLeaseEntry entry in batch.PostponedLeases.Where(entry => _table.Find(entry.Id) == entry))
+            _table.Schedule(entry, notBefore: isApplied ? long.MinValue : now.MillisOnClockOfLease(entry.Id) + LocalLeaseClock.TickMillis);
         foreach ((LeaderLeaseEntry entry, long loggedDeadline) in batch.LoggedDeadlines)
         {
             if (_table.Find(entry.Id) != entry)

@@ -75,7 +75,7 @@ internal sealed class LeaseManager
         {
             if (GetTermIfLeader() is not { } term)
                 return false;
-            if (call.LeaseId == TtlLeaseIdRange.FirstId)
+            if (!call.IsKeepAlive && TtlLeaseIdRange.Contains(call.LeaseId))
                 _tracker?.BeginExpiredKeySweep();
             if (_tracker is null || _leadingTerm != term)
                 _deferredCalls.Add(call);
@@ -314,7 +314,7 @@ internal sealed class LeaseManager
     // A renewal restarts the time to live now, although it is acknowledged only after a quorum has confirmed the leadership.
     private void HandleCall(LeaseCall call, LeaderLeaseTracker tracker)
     {
-        if (tracker.MustDeferRequest(call.LeaseId))
+        if (tracker.MustDeferRequest(call))
             _deferredCalls.Add(call);
         else if (!call.IsKeepAlive || tracker.TryRenewWithoutLogEntry(call))
             _callsAwaitingQuorum.Add(call);
@@ -382,7 +382,8 @@ internal sealed class LeaseManager
         lock (_lock)
         {
             _isProposalInFlight = _tracker is { HasChangesToLog: true };
-            return _isProposalInFlight ? (_leadingTerm!.Value, _tracker!, _tracker!.CollectLogBatch(_leasesPerBatchMax)) : null;
+            IEnumerable<long> awaitedLeaseIds = _deferredCalls.Select(static call => call.LeaseId);
+            return _isProposalInFlight ? (_leadingTerm!.Value, _tracker!, _tracker!.CollectLogBatch(_leasesPerBatchMax, awaitedLeaseIds)) : null;
         }
     }
 
@@ -393,6 +394,8 @@ internal sealed class LeaseManager
             return batch.WaitingRenewals.Count == 0 || await ConfirmLeaderAsync().InPlace();
         try
         {
+            if (batch.ExpiringLeases.Count > 1)
+                _reader.Read(batch.LimitDeletedKeys);
             if (batch.UnusedLeaseRemovals.Count > 0)
                 _reader.Read(view => batch.UnusedLeaseRemovals.RemoveAll(removal => view.HasKeysOfLease(removal.LeaseId)));
             RecordLeaseTimesCommand command = new(term.Value, [.. batch.RemainingTimes, .. batch.UnusedLeaseRemovals], batch.ClockReading);

@@ -16,7 +16,7 @@ internal static class LeaseIndex
     }
 
     public static IReadOnlyList<ReadOnlyMemory<byte>> KeysOf(
-        VersionReader versionReader, long leaseId, ReadOnlySpan<byte> fromKey = default, long bytesMax = long.MaxValue)
+        VersionReader versionReader, long leaseId, ReadOnlySpan<byte> fromKey = default, long bytesMax = long.MaxValue, int keysMax = int.MaxValue)
     {
         var keys = new List<ReadOnlyMemory<byte>>();
         var startKey = new byte[LeaseIdBytes + fromKey.Length];
@@ -25,7 +25,7 @@ internal static class LeaseIndex
         try
         {
             var cursor = new TreeCursor(versionReader.PageReader, versionReader.Trees[MvccTreeId.Leases].Root);
-            for (bool hasEntry = cursor.SeekAtLeast(startKey); hasEntry && bytesMax > 0; hasEntry = cursor.MoveNext())
+            for (bool hasEntry = cursor.SeekAtLeast(startKey); hasEntry && bytesMax > 0 && keys.Count < keysMax; hasEntry = cursor.MoveNext())
             {
                 byte[] indexKey = cursor.CopyKey();
                 if (!indexKey.AsSpan(0, LeaseIdBytes).SequenceEqual(startKey.AsSpan(0, LeaseIdBytes)))

@@ -1,0 +1,92 @@
+using RaftKv.Commands;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.World;
+using RaftKv.Tests.Support;
+using RaftKv.Transactions;
+
+namespace RaftKv.Tests.Leases;
+
+/// <summary>Many keys expire during an outage. The tests count the keys that are deleted before a call returns.</summary>
+public sealed class MassExpiryTests
+{
+    private const long Second = 1_000_000;
+    private const int Leases = 24;
+    private const int KeysPerLease = 520;
+    private const int Keys = Leases * KeysPerLease;
+
+    [Theory, Long]
+    [InlineData(1, false)]
+    [InlineData(3, false)]
+    [InlineData(3, true)]
+    public void A_mass_expiry_delays_only_the_calls_that_need_its_keys(int members, bool isPause)
+    {
+        StoreWorld world = new(
+            seed: 1, members: members, format: MachineFormat.Newest, options: new KeyValueStoreOptions { TransactionOperationsMax = KeysPerLease });
+        Fill(world);
+        SimulatedNode node = CauseOutage(world, isPause);
+        KeyValueStore store = world.Store(node);
+        (long keysBefore, long deletedAtOnceMax) = (Keys, 0);
+        SimulatedNode? leader = null;
+        world.Cluster.OnBatchApplied = applying =>
+        {
+            if (applying == (leader ??= world.Cluster.Leader))
+                (deletedAtOnceMax, keysBefore) = (Math.Max(deletedAtOnceMax, keysBefore - OverdueKeys(applying)), OverdueKeys(applying));
+        };
+        string lastOverdueKey = KeyOf(Leases - 1, 0);
+
+        Task<KeyValue?> plain = store.GetAsync("plain").AsTask();
+        Task<KeyValue?> local = store.GetAsync("plain", new ReadOptions { Serializable = true }).AsTask();
+        Task<KeyValue?> alive = store.GetAsync("alive").AsTask();
+        Task<KeyValue?> overdue = store.GetAsync(lastOverdueKey).AsTask();
+        Task<PutResult> expiringPut = store.PutAsync("new", "", new PutOptions { TimeToLive = TimeSpan.FromHours(1) }).AsTask();
+        Task<TransactionResult> redeem = store.TransactAsync(
+            Transaction.When(Compare.Version(KeyOf(Leases - 2, 0)).Greater(0)).Then(Operation.Put("redeemed", ""))).AsTask();
+        Task<long> count = store.CountAsync(KeyRange.Prefix("cache/")).AsTask();
+        Task all = Task.WhenAll(plain, local, alive, overdue, expiringPut, redeem);
+        world.Cluster.RunUntil(() => all.IsCompleted);
+
+        Assert.True(all.IsCompletedSuccessfully, all.Exception?.ToString());
+        Assert.InRange(OverdueKeys(node), Keys / 4, Keys);
+        Assert.All([plain, local, alive], read => Assert.NotNull(world.Run(new ValueTask<KeyValue?>(read))));
+        Assert.Null(world.Run(new ValueTask<KeyValue?>(overdue)));
+        Assert.False(world.Run(new ValueTask<TransactionResult>(redeem)).Succeeded);
+        Assert.Equal(0, world.Run(new ValueTask<long>(count)));
+        Assert.InRange(deletedAtOnceMax, KeysPerLease, 1024);
+    }
+
+    private static string KeyOf(int lease, int number) => $"cache/{number:D3}/{lease:D2}";
+
+    private static long OverdueKeys(SimulatedNode node)
+    {
+        using MvccReadTransaction view = ((KeyValueStateMachine)node.Machine!).Store.BeginRead();
+        return view.Range(new RangeQuery { Key = "cache/"u8.ToArray(), RangeEnd = "cache0"u8.ToArray(), CountOnly = true }).Count;
+    }
+
+    private static void Fill(StoreWorld world)
+    {
+        KeyValueStore store = world.Store(world.Cluster.Leader!);
+        world.Run(store.PutAsync("plain", ""));
+        world.Run(store.PutAsync("alive", "", new PutOptions { TimeToLive = TimeSpan.FromHours(1) }));
+        for (int lease = 0; lease < Leases; lease++)
+        {
+            PutOptions options = new() { Lease = world.Run(store.Leases.GrantAsync(TimeSpan.FromSeconds(10), TtlLeaseIdRange.FirstId + 1 + lease)).Id };
+            world.Run(store.TransactAsync(
+                Transaction.Always([.. Enumerable.Range(0, KeysPerLease).Select(number => Operation.Put(KeyOf(lease, number), "", options))])));
+        }
+        world.Cluster.Run(Second);
+    }
+
+    // Returns a follower, if there is one.
+    private static SimulatedNode CauseOutage(StoreWorld world, bool isPause)
+    {
+        List<SimulatedNode> all = [.. world.Cluster.Nodes];
+        all.ForEach(isPause ? static node => node.Pause() : static node => node.Crash());
+        world.Cluster.Run(20 * Second);
+        // Each log entry takes longer than the timers of elections and retries, as the deletions do on a real disk.
+        all.ForEach(static node => node.Conditions.FlushDelayMicros = 50_000);
+        all.ForEach(isPause ? static node => node.Resume() : static node => node.Start());
+        all.ForEach(node => world.Store(node));
+        world.Cluster.RunUntil(() => world.Cluster.Leader is not null);
+        return all.Find(node => node != world.Cluster.Leader) ?? all[0];
+    }
+}
