@@ -32,8 +32,11 @@ internal static class MachineFormat
     /// <summary>Commands that may use the space reserve while the store is full.</summary>
     public const int Eighth = 8;
 
+    /// <summary>The format of release 0.5. docs/operating/upgrading.md lists what it enables.</summary>
+    public const int Ninth = 9;
+
     /// <summary>The newest format that this build supports.</summary>
-    public const int Newest = Eighth;
+    public const int Newest = Ninth;
 
     /// <summary>Whether backups and state transfers are compressed while a format is active. Builds without format 7 cannot read them.</summary>
     public static bool CompressesSnapshots(int format) => format >= Seventh;
