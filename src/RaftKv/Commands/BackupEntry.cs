@@ -35,6 +35,11 @@ internal readonly struct BackupEntry
     /// <summary>A lease's remaining time, in milliseconds.</summary>
     public long LeaseRemainingMillis { get; private init; }
 
+    /// <summary>A stored lease's deadline on the cluster's clock, or null if it has none.</summary>
+    public long? LeaseDeadlineMillis { get; private init; }
+
+    public ClusterTime ClusterTime { get; private init; }
+
     private long CreateRevision { get; init; }
 
     private long Version { get; init; }
@@ -68,9 +73,10 @@ internal readonly struct BackupEntry
     private bool IsValid => Kind switch
     {
         BackupEntryKind.KeyVersion => Key.Length is > 0 and <= MvccStore.KeyBytesMax && CreateRevision <= Revision,
-        BackupEntryKind.Lease => LeaseId != 0 && LeaseRemainingMillis > 0,
+        BackupEntryKind.Lease or BackupEntryKind.StoredLease => LeaseId != 0 && LeaseRemainingMillis > 0,
+        BackupEntryKind.RemovedLease => LeaseId != 0,
         BackupEntryKind.Record => Key.Length is > 0 and <= RecordNameBytesMax,
-        _ => Kind is BackupEntryKind.LeaseTableStart or BackupEntryKind.RecordTableStart or BackupEntryKind.End,
+        _ => Kind is BackupEntryKind.LeaseTableStart or BackupEntryKind.RecordTableStart or BackupEntryKind.End or BackupEntryKind.ClusterClock,
     };
 
     private static BackupEntry Read(ref FieldReader reader) => (BackupEntryKind)reader.ReadByte() switch
@@ -89,6 +95,16 @@ internal readonly struct BackupEntry
         BackupEntryKind.Lease => ReadLease(ref reader),
         BackupEntryKind.Record => new() { Kind = BackupEntryKind.Record, Key = reader.ReadBytes(), Value = reader.ReadBytes() },
         BackupEntryKind.End => new() { Kind = BackupEntryKind.End, Revision = reader.ReadVarint(long.MaxValue - 1) },
+        BackupEntryKind.ClusterClock => new() { Kind = BackupEntryKind.ClusterClock, ClusterTime = ClusterTime.Read(ref reader) },
+        BackupEntryKind.StoredLease => new()
+        {
+            Kind = BackupEntryKind.StoredLease,
+            LeaseId = reader.ReadInt64(),
+            TimeToLiveMillis = reader.ReadVarint(long.MaxValue),
+            LeaseRemainingMillis = reader.ReadVarint(long.MaxValue),
+            LeaseDeadlineMillis = reader.RemainingBytes > 0 ? reader.ReadVarint(long.MaxValue) : null,
+        },
+        BackupEntryKind.RemovedLease => new() { Kind = BackupEntryKind.RemovedLease, LeaseId = reader.ReadInt64() },
         var otherKind => new() { Kind = otherKind },
     };
 

@@ -20,4 +20,13 @@ internal enum BackupEntryKind : byte
 
     /// <summary>The last entry. It has the store's final revision.</summary>
     End = 6,
+
+    /// <summary>The cluster's clock, which the deadlines of all leases refer to. This kind and the later ones need machine format 9.</summary>
+    ClusterClock = 7,
+
+    /// <summary>A lease as it is stored. It stays valid until a later file replaces or removes it.</summary>
+    StoredLease = 8,
+
+    /// <summary>A lease that no longer exists.</summary>
+    RemovedLease = 9,
 }

@@ -35,6 +35,20 @@ internal sealed class BackupEntryWriter
             fieldWriter.WriteVarint(remainingMillis.Value);
     });
 
+    public void WriteClusterClock(ClusterTime time) => AppendEntry(BackupEntryKind.ClusterClock, time.Write);
+
+    public void WriteStoredLease(long id, long timeToLiveMillis, long remainingMillis, long? deadlineMillis) =>
+        AppendEntry(BackupEntryKind.StoredLease, fieldWriter =>
+        {
+            fieldWriter.WriteInt64(id);
+            fieldWriter.WriteVarint(timeToLiveMillis);
+            fieldWriter.WriteVarint(remainingMillis);
+            if (deadlineMillis is { } deadline)
+                fieldWriter.WriteVarint(deadline);
+        });
+
+    public void WriteRemovedLease(long id) => AppendEntry(BackupEntryKind.RemovedLease, fieldWriter => fieldWriter.WriteInt64(id));
+
     public void WriteRecord(ReadOnlyMemory<byte> name, ReadOnlyMemory<byte> value) => AppendEntry(BackupEntryKind.Record, fieldWriter =>
     {
         fieldWriter.WriteBytes(name.Span);

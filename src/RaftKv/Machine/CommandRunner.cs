@@ -38,7 +38,7 @@ internal sealed class CommandRunner
     {
         Alarms = new StoredAlarmTable(transaction, alarms);
         (_transaction, _sessions, _journal) = (transaction, sessions, journal);
-        Leases = new StoredLeaseTable(transaction, throwIfAborted);
+        Leases = new StoredLeaseTable(transaction, throwIfAborted) { ChangedLeases = journal?.ChangedLeases };
         _records = new StoredRecordTable(transaction);
         WriteBatchStoreView batchView = new(transaction, Leases, throwIfAborted) { Journal = journal };
         _operationRunner = new OperationRunner(batchView, batchView) { ResponseBytesLeft = responseBytesMax };

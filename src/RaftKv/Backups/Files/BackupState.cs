@@ -31,6 +31,9 @@ internal sealed record BackupState
     /// <summary>The digests of the lease table and the record table as of <see cref="LastChangeFile"/>.</summary>
     public (long Leases, long Records) LeaseAndRecordDigests { get; init; }
 
+    /// <summary>The cluster's clock in <see cref="LastChangeFile"/>. Null if that file was saved before machine format 9.</summary>
+    public ClusterTime? LeaseClock { get; init; }
+
     public DateTimeOffset? LastSuccessTime { get; init; }
 
     public long LastSuccessRevision { get; init; }
@@ -111,6 +114,8 @@ internal sealed record BackupState
                 LastGenerationBeforeErasure = reader.ReadVarint(BackupFileName.IdMask),
             };
         }
+        if (!reader.IsFullyRead)
+            state = state with { LeaseClock = ClusterTime.Read(ref reader) };
         return isKnownFormat && !reader.HasFailed ? state : new BackupState { RecordVersion = record.Version };
     }
 
@@ -132,14 +137,15 @@ internal sealed record BackupState
         writer.WriteInt64((long)ReplacedHistoryId);
         writer.WriteVarint(LastRevisionBeforeFork);
         // Without encryption and erasure the bytes stay those of earlier builds, which may have to resume a restore that sends this record.
-        if (EncryptionKeyId == 0 && !HasKeyChangedSinceFullBackup && ErasedRevision == 0)
+        if (EncryptionKeyId == 0 && !HasKeyChangedSinceFullBackup && ErasedRevision == 0 && LeaseClock is null)
             return;
         writer.WriteInt64(EncryptionKeyId);
         writer.WriteByte(HasKeyChangedSinceFullBackup ? (byte)1 : (byte)0);
-        if (ErasedRevision == 0)
+        if (ErasedRevision == 0 && LeaseClock is null)
             return;
         writer.WriteVarint(ErasedRevision);
         writer.WriteVarint(LastGenerationBeforeErasure);
+        LeaseClock?.Write(writer);
     });
 
     private static string ReadText(ref FieldReader reader) => Encoding.UTF8.GetString(reader.ReadBytes().Span);

@@ -8,7 +8,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Backups;
 
-/// <summary>Reads and writes the lease and record tables for backups. The tables have no history, so a backup contains each one in full.</summary>
+/// <summary>Reads and writes the lease and record tables for backups. The tables have no history.</summary>
 internal static class LeaseAndRecordBackupCodec
 {
     /// <summary>The page is small, because each record can be as large as a request.</summary>
@@ -38,7 +38,31 @@ internal static class LeaseAndRecordBackupCodec
                 leaseId, lease.TimeToLiveMillis, clusterTime is { } now ? RoundedRemainingMillis(lease, now.MillisOnClockOfLease(leaseId)) : null);
         });
 
-    /// <summary>Encodes the leases that ended after a log entry. The lease table must follow, because it replaces them in a whole file.</summary>
+    /// <summary>Encodes all leases with their deadlines, so that they stay valid while the clock advances. It needs machine format 9.</summary>
+    public static IEnumerable<ReadOnlyMemory<byte>> EncodeStoredLeases(BlobLister listBlobs) =>
+        EncodeTable(BackupEntryKind.LeaseTableStart, ListPages(listBlobs, BlobNames.LeasePrefix, LeasesPerPage), static (entryWriter, blob) =>
+            WriteStoredLease(entryWriter, BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value)));
+
+    /// <summary>Encodes the current state of some leases, which may have been removed. It needs machine format 9.</summary>
+    public static ReadOnlyMemory<byte> EncodeChangedLeases(MvccReadTransaction view, IEnumerable<long> leaseIds)
+    {
+        BackupEntryWriter entryWriter = new();
+        foreach (long leaseId in leaseIds)
+        {
+            if (view.GetBlob(BlobNames.ForLease(leaseId)) is { } blob)
+                WriteStoredLease(entryWriter, leaseId, LeaseRecord.Decode(blob));
+            else
+                entryWriter.WriteRemovedLease(leaseId);
+        }
+        return entryWriter.WrittenMemory;
+    }
+
+    /// <summary>Whether a restore would give any lease another remaining time at one reading of the clock than at another.</summary>
+    public static bool HasRemainingTimeChanged(BlobLister listBlobs, ClusterTime before, ClusterTime now) => before != now
+        && ListLeases(listBlobs).Any(lease => RoundedRemainingMillis(lease.Record, before.MillisOnClockOfLease(lease.Id))
+            != RoundedRemainingMillis(lease.Record, now.MillisOnClockOfLease(lease.Id)));
+
+    /// <summary>Encodes the leases that ended after a log entry. Only a restore of a revision inside the file uses them.</summary>
     public static ReadOnlyMemory<byte> EncodeLeasesEndedAfter(BlobLister listBlobs, long logIndex)
     {
         BackupEntryWriter entryWriter = new();
@@ -58,16 +82,34 @@ internal static class LeaseAndRecordBackupCodec
                 entryWriter.WriteRecord(BlobNames.ParseRecordName(record.Name.Span).ToArray(), StoredRecordTable.Decode("", record.Value).Value);
         });
 
-    public static void PutLease(MvccWriteTransaction batch, long leaseId, long timeToLiveMillis, long? remainingMillis = null) =>
-        batch.PutBlob(
-            BlobNames.ForLease(leaseId),
-            new LeaseRecord(timeToLiveMillis, RestoreChunkApplier.RestoredRecordVersion, remainingMillis ?? timeToLiveMillis).Encode().Span);
+    public static void PutLease(
+        MvccWriteTransaction batch, long leaseId, long timeToLiveMillis, long? remainingMillis = null, long? deadlineMillis = null) => batch.PutBlob(
+        BlobNames.ForLease(leaseId),
+        new LeaseRecord(timeToLiveMillis, RestoreChunkApplier.RestoredRecordVersion, remainingMillis ?? timeToLiveMillis, deadlineMillis)
+            .Encode().Span);
 
     /// <summary>Gives every lease its full time to live.</summary>
     public static void RenewLeases(MvccWriteTransaction batch)
     {
-        foreach (NamedBlob blob in ListPages(ListerFor(batch), BlobNames.LeasePrefix, LeasesPerPage).SelectMany(static page => page))
-            PutLease(batch, BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value).TimeToLiveMillis);
+        foreach ((long leaseId, LeaseRecord lease) in ListLeases(ListerFor(batch)))
+            PutLease(batch, leaseId, lease.TimeToLiveMillis);
+    }
+
+    /// <summary>Gives a lease its full time to live, if it exists.</summary>
+    public static void RenewLease(MvccWriteTransaction batch, long leaseId)
+    {
+        if (batch.GetBlob(BlobNames.ForLease(leaseId)) is { } blob)
+            PutLease(batch, leaseId, LeaseRecord.Decode(blob).TimeToLiveMillis);
+    }
+
+    /// <summary>Replaces each deadline with the time that remains at a reading of the old cluster's clock.</summary>
+    public static void ResolveDeadlines(MvccWriteTransaction batch, ClusterTime now)
+    {
+        foreach ((long leaseId, LeaseRecord lease) in ListLeases(ListerFor(batch)))
+        {
+            if (lease.DeadlineClusterMillis is not null)
+                PutLease(batch, leaseId, lease.TimeToLiveMillis, RoundedRemainingMillis(lease, now.MillisOnClockOfLease(leaseId)));
+        }
     }
 
     public static void PutRecord(MvccWriteTransaction batch, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
@@ -97,8 +139,15 @@ internal static class LeaseAndRecordBackupCodec
             yield return page;
     }
 
-    // Rounds the clock to steps of at most 1% of the time to live, because every change makes the next backup save the lease table again. The steps
-    // are powers of two, so that many leases change at the same moment.
+    private static IEnumerable<(long Id, LeaseRecord Record)> ListLeases(BlobLister listBlobs) =>
+        ListPages(listBlobs, BlobNames.LeasePrefix, LeasesPerPage).SelectMany(static page => page)
+            .Select(static blob => (BlobNames.ParseLeaseId(blob.Name.Span), LeaseRecord.Decode(blob.Value)));
+
+    private static void WriteStoredLease(BackupEntryWriter entryWriter, long leaseId, in LeaseRecord lease) =>
+        entryWriter.WriteStoredLease(leaseId, lease.TimeToLiveMillis, Math.Max(1, lease.RemainingMillis), lease.DeadlineClusterMillis);
+
+    // Rounds the clock to steps of at most 1% of the time to live, because every change causes another change file. The steps are powers of two, so
+    // that many leases change at the same moment.
     private static long RoundedRemainingMillis(in LeaseRecord lease, long nowMillis)
     {
         long roundingStepMillis = 1L << BitOperations.Log2(

@@ -4,8 +4,8 @@ using RaftKv.Machine;
 namespace RaftKv.Backups;
 
 /// <summary>
-/// Stores a <see cref="MetadataChangeJournal"/> in a change file, as records with a reserved name followed by the whole record table. Builds that
-/// predate the journal can still restore the file, because the table replaces all records before it.
+/// Stores a <see cref="MetadataChangeJournal"/> in a change file, as records with a reserved name. Before machine format 9 the whole record
+/// table follows, so that builds that predate the journal can restore the file: the table replaces all records before it.
 /// </summary>
 internal static class MetadataChangeCodec
 {

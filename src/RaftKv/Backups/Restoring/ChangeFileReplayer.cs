@@ -18,6 +18,10 @@ internal sealed class ChangeFileReplayer(MvccStore store, long targetRevision, b
     private long _batchBytes;
     private int _batchVersionCount;
 
+    // The table whose start was the last one in the current file, and the clock that the restored deadlines refer to.
+    private BackupEntryKind? _currentTable;
+    private ClusterTime? _clusterTime;
+
     /// <summary>Describes facts that the files lack for the restored revision, or is null.</summary>
     public string? MissingDataWarning { get; private set; }
 
@@ -28,6 +32,7 @@ internal sealed class ChangeFileReplayer(MvccStore store, long targetRevision, b
             ? null
             : new PartialChangeFileReplayer(file, targetRevision, Math.Max(file.FromRevision, _fullBackupRevision));
         bool hasEndEntry = false;
+        _currentTable = null;
         foreach (BackupEntry entry in ChangeFileParser.ParseEntries(content))
         {
             hasEndEntry = entry.Kind == BackupEntryKind.End && entry.Revision == file.Revision;
@@ -52,6 +57,8 @@ internal sealed class ChangeFileReplayer(MvccStore store, long targetRevision, b
     {
         if (targetRevision > _batch.Revision)
             _batch.SkipRevisions(targetRevision - _batch.Revision);
+        if (_clusterTime is { } clusterTime)
+            LeaseAndRecordBackupCodec.ResolveDeadlines(_batch, clusterTime);
         RestoredStateCleaner.RecordOriginBackupHistory(_batch, previousState);
         CommitBatch();
         _batch.Dispose();
@@ -68,17 +75,33 @@ internal sealed class ChangeFileReplayer(MvccStore store, long targetRevision, b
         _batchVersionCount++;
     }
 
-    // Journal entries are loaded as ordinary records here. The record table that follows them clears them.
+    // Ended leases and the journal look like leases and records, but precede the tables. They matter only inside the file.
     private void ApplyLeaseOrRecordEntry(in BackupEntry entry)
     {
-        if (entry.Kind == BackupEntryKind.LeaseTableStart)
-            LeaseAndRecordBackupCodec.ClearTable(_batch, BlobNames.LeasePrefix);
-        else if (entry.Kind == BackupEntryKind.RecordTableStart)
-            LeaseAndRecordBackupCodec.ClearTable(_batch, BlobNames.ForRecord([]));
-        else if (entry.Kind == BackupEntryKind.Lease)
-            LeaseAndRecordBackupCodec.PutLease(_batch, entry.LeaseId, entry.TimeToLiveMillis, entry.LeaseRemainingMillis);
-        else if (entry.Kind == BackupEntryKind.Record)
-            LeaseAndRecordBackupCodec.PutRecord(_batch, entry.Key.Span, entry.Value.Span);
+        switch (entry.Kind)
+        {
+            case BackupEntryKind.LeaseTableStart or BackupEntryKind.RecordTableStart:
+                _currentTable = entry.Kind;
+                LeaseAndRecordBackupCodec.ClearTable(
+                    _batch, entry.Kind == BackupEntryKind.LeaseTableStart ? BlobNames.LeasePrefix : BlobNames.ForRecord([]));
+                break;
+            case BackupEntryKind.Lease when _currentTable == BackupEntryKind.LeaseTableStart:
+            case BackupEntryKind.StoredLease:
+                LeaseAndRecordBackupCodec.PutLease(
+                    _batch, entry.LeaseId, entry.TimeToLiveMillis, entry.LeaseRemainingMillis, entry.LeaseDeadlineMillis);
+                break;
+            case BackupEntryKind.RemovedLease:
+                _batch.DeleteBlob(BlobNames.ForLease(entry.LeaseId));
+                break;
+            case BackupEntryKind.ClusterClock:
+                _clusterTime = entry.ClusterTime;
+                break;
+            case BackupEntryKind.Record when _currentTable == BackupEntryKind.RecordTableStart:
+                LeaseAndRecordBackupCodec.PutRecord(_batch, entry.Key.Span, entry.Value.Span);
+                break;
+            default:
+                break;
+        }
     }
 
     private void CommitBatch()

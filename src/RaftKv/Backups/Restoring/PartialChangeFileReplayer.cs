@@ -44,6 +44,12 @@ internal sealed class PartialChangeFileReplayer(BackupFileName file, long target
             case BackupEntryKind.Lease when !_hasJournal && targetRevision > lastExactRevision:
                 _leaseRestorer.RestoreLeaseWithLongestTtl(batch, entry.LeaseId, entry.TimeToLiveMillis);
                 break;
+            case BackupEntryKind.StoredLease or BackupEntryKind.RemovedLease when !_hasJournal && targetRevision > lastExactRevision:
+                // The lease may have been renewed before the target revision. The leases that the file omits were not.
+                LeaseAndRecordBackupCodec.RenewLease(batch, entry.LeaseId);
+                if (entry.Kind == BackupEntryKind.StoredLease)
+                    _leaseRestorer.RestoreLeaseWithLongestTtl(batch, entry.LeaseId, entry.TimeToLiveMillis);
+                break;
             case BackupEntryKind.RecordTableStart:
                 _isInRecordTable = true;
                 break;

@@ -1,4 +1,5 @@
 using RaftKv.Calls;
+using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Backups;
 
@@ -45,16 +46,16 @@ internal sealed class BackupTargetAuditor(BackupJob job, StoreReader reader, IRe
         if (newestChangeFile.Revision == storeRevision && IsChainComplete && newestChangeFile.ParentId != state.LastChangeFile!.Id
             && (newestChangeFile.ParentId == 0 || newestChangeFile.ParentId != state.LastChangeFile.ParentId))
             return true;
-        ChangeFileEncoder localChangeEncoder = new(job);
+        MvccReadTransaction view = job.OpenView(static store => store.BeginRead());
         foreach (BackupFileName unrecordedFile in History.ChangeFiles
-            .Where(file => file.Revision > Math.Max(Math.Max(LastSavedRevision, localChangeEncoder.CompactedRevision), file.FromRevision))
+            .Where(file => file.Revision > Math.Max(Math.Max(LastSavedRevision, view.CompactedRevision), file.FromRevision))
             .Take(ComparedFilesMax))
         {
-            long afterRevision = Math.Max(unrecordedFile.FromRevision, localChangeEncoder.CompactedRevision);
+            long afterRevision = Math.Max(unrecordedFile.FromRevision, view.CompactedRevision);
             using Stream? file = await OpenUnlessArchivedAsync(unrecordedFile).InPlace();
             if (file is not null
                 && ChangeFileParser.HaveDifferentWrites(
-                    job.ReadFile(unrecordedFile, file), localChangeEncoder.EncodeKeyVersionsAfter(afterRevision), afterRevision,
+                    job.ReadFile(unrecordedFile, file), ChangeFileEncoder.EncodeKeyVersionsAfter(job, view, afterRevision), afterRevision,
                     unrecordedFile.Revision))
                 return true;
         }

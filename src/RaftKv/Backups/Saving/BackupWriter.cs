@@ -274,11 +274,11 @@ internal sealed class BackupWriter
     private async Task<BackupState> SaveChangesAsync(
         BackupJob job, BackupState state, BackupTargetAuditor? auditor, DateTimeOffset startedAt, bool isFinalRound)
     {
-        ChangeFileEncoder encoder = new(job);
+        ChangeFileEncoder encoder = CreateEncoder(job, state);
         BackupFileName? lastChangeFile = state.LastChangeFile is { } recordedFile && recordedFile.Revision >= encoder.CompactedRevision
             ? recordedFile
             : null;
-        bool hasChanges = lastChangeFile?.Revision != encoder.Revision || state.LeaseAndRecordDigests != encoder.LeaseAndRecordDigests
+        bool hasChanges = lastChangeFile?.Revision != encoder.Revision || encoder.HaveTablesChanged()
             || auditor is { IsRecordedLastFileSuperseded: true };
         bool isFullBackupDue = state.FullBackupGeneration == 0 || state.LeaderTimeSinceFullBackup >= _settings.FullBackupInterval;
         bool mayBeginFullBackup = _fullBackupUpload is null
@@ -294,7 +294,7 @@ internal sealed class BackupWriter
             job.CloseView();
             _fullBackupUpload = fullBackup = PrepareFullBackup(
                 state, isFullBackupDue ? BackupFileName.NextGeneration(state.FullBackupGeneration) : 0);
-            encoder = new ChangeFileEncoder(job);
+            encoder = CreateEncoder(job, previous: null);
         }
         long fromRevision = lastChangeFile?.Revision ?? fullBackup?.Name.Revision ?? 0;
         _hasSavedInLastRound = fromRevision != 0 && (hasChanges || fullBackup is not null);
@@ -310,14 +310,14 @@ internal sealed class BackupWriter
                 state.HistoryId, NextCaptureTime(state.LastChangeFile), fromRevision, encoder.Revision, fullBackup?.Name.Id
                     ?? NewFileId(), lastChangeFile?.Id ?? 0);
             long afterLogIndex = lastChangeFile is null ? fullBackup!.LastLogIndex : state.LastBackedUpLogIndex;
-            IEnumerable<ReadOnlyMemory<byte>> content =
-                encoder.Encode(fromRevision, fullBackup is null ? state.LeaseAndRecordDigests : null, _machine.ApplyOptions.Journal!, afterLogIndex);
+            IEnumerable<ReadOnlyMemory<byte>> content = encoder.Encode(fromRevision, afterLogIndex);
             await job.WriteAndVerifyFileAsync(name, IsCompressionEnabled ? ChangeFileCompressor.Compress(content) : content).InPlace();
             state = state with
             {
                 LastChangeFile = name,
                 LastFullBackup = lastChangeFile is null ? null : state.LastFullBackup,
                 LeaseAndRecordDigests = encoder.LeaseAndRecordDigests,
+                LeaseClock = encoder.LeaseClock,
                 LastBackedUpLogIndex = encoder.AppliedIndex,
             };
             // A restore would still prefer a side branch to the new file. Audit again, so that the next round writes a file that wins.
@@ -329,6 +329,9 @@ internal sealed class BackupWriter
         }
         return state.LastFullBackup is null ? state : state with { LastSuccessTime = startedAt, LastSuccessRevision = encoder.Revision };
     }
+
+    private ChangeFileEncoder CreateEncoder(BackupJob job, BackupState? previous) =>
+        new(job, previous, _machine.ApplyOptions.Journal!, _node.Status.ActiveFormat.Machine);
 
     private FullBackupUpload PrepareFullBackup(BackupState state, long generation)
     {

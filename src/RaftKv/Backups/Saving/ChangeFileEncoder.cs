@@ -11,18 +11,25 @@ internal sealed class ChangeFileEncoder
 
     private readonly BackupJob _job;
     private readonly MvccReadTransaction _view;
-    private readonly ClusterTime? _clusterTime;
+    private readonly MetadataChangeJournal _journal;
+    private readonly LeaseSectionEncoder _leases;
+    private readonly long _recordsDigest;
+    private readonly bool _haveRecordsChanged;
     private MvccStore? _store;
 
-    public ChangeFileEncoder(BackupJob job)
+    /// <param name="job">The job that holds the view.</param>
+    /// <param name="previous">The state as of the preceding file, so that what is unchanged is skipped. Null writes both tables.</param>
+    /// <param name="journal">Provides the changes of the tables.</param>
+    /// <param name="format">The active machine format.</param>
+    public ChangeFileEncoder(BackupJob job, BackupState? previous, MetadataChangeJournal journal, int format)
     {
-        (_job, _view) = (job, job.OpenView(store => (_store = store).BeginRead()));
-        _clusterTime = job.ReadFromOpenView(() => ClusterClockRecord.Read(_view)) is var clockRecord && clockRecord != ClusterClockRecord.None
-            ? clockRecord.Reading.Time
-            : null;
-        LeaseAndRecordDigests = (LeaseAndRecordBackupCodec.ComputeDigest(LeaseAndRecordBackupCodec.EncodeLeases(ListBlobs, _clusterTime)),
-            LeaseAndRecordBackupCodec.ComputeDigest(
-            LeaseAndRecordBackupCodec.EncodeRecords(ListBlobs)));
+        (_job, _journal, _view) = (job, journal, job.OpenView(store => (_store = store).BeginRead()));
+        long[]? changedLeaseIds = previous is null
+            ? null
+            : journal.ChangedLeases.TryListChangedLeases(_store!, previous.LastBackedUpLogIndex, AppliedIndex);
+        _leases = new LeaseSectionEncoder(job, _view, ListBlobs, previous, changedLeaseIds, format);
+        _recordsDigest = LeaseAndRecordBackupCodec.ComputeDigest(LeaseAndRecordBackupCodec.EncodeRecords(ListBlobs));
+        _haveRecordsChanged = previous?.LeaseAndRecordDigests.Records != _recordsDigest;
     }
 
     public long Revision => _view.Revision;
@@ -33,48 +40,51 @@ internal sealed class ChangeFileEncoder
     public long CompactedRevision => _view.CompactedRevision;
 
     /// <inheritdoc cref="BackupState.LeaseAndRecordDigests"/>
-    public (long Leases, long Records) LeaseAndRecordDigests { get; }
+    public (long Leases, long Records) LeaseAndRecordDigests => (_leases.Digest, _recordsDigest);
+
+    /// <inheritdoc cref="BackupState.LeaseClock"/>
+    public ClusterTime? LeaseClock => _leases.Clock;
+
+    /// <summary>Whether the leases or the records are a reason for a file.</summary>
+    public bool HaveTablesChanged() => _haveRecordsChanged || _leases.NeedsFile();
 
     /// <param name="fromRevision">The revision after which the changes begin.</param>
-    /// <param name="savedDigests">The digests of the tables as last saved, so that unchanged tables are skipped. Null writes both tables.</param>
-    /// <param name="journal">Provides the revisions at which the tables changed.</param>
     /// <param name="afterLogIndex">The index of the last log entry in the preceding backup file.</param>
-    public IEnumerable<ReadOnlyMemory<byte>> Encode(
-        long fromRevision, (long Leases, long Records)? savedDigests, MetadataChangeJournal journal, long afterLogIndex)
+    public IEnumerable<ReadOnlyMemory<byte>> Encode(long fromRevision, long afterLogIndex)
     {
         BackupEntryWriter endEntryWriter = new();
         endEntryWriter.WriteEnd(Revision);
-        bool areLeasesUnchanged = savedDigests?.Leases == LeaseAndRecordDigests.Leases;
-        bool writesRecords = savedDigests?.Records != LeaseAndRecordDigests.Records;
         TransientValues[] rules = _job.ReadFromOpenView(() => TransientValueRuleRecords.ReadAll(_view));
-        MetadataChange[]? metadataChanges = journal.TryGetChanges(_store!, afterLogIndex, Revision)?.Where(
+        MetadataChange[]? metadataChanges = _journal.TryGetChanges(_store!, afterLogIndex, Revision)?.Where(
             change => change.Kind != MetadataChangeKind.EmptyValueWritten
             || Array.Exists(rules, rule => change.RecordNameOrKey.AsSpan().StartsWith(rule.KeyPrefix.Span))).ToArray();
         bool writesJournal = metadataChanges is not null && fromRevision < Revision
-            && (metadataChanges.Length > 0 || writesRecords || !areLeasesUnchanged);
+            && (metadataChanges.Length > 0 || _haveRecordsChanged || !_leases.IsEmpty);
+        // Before machine format 9, a reader may take the journal for records, unless the table follows.
+        bool writesRecords = _haveRecordsChanged || (writesJournal && LeaseClock is null);
         ReadOnlyMemory<byte> encodedEndedLeases = metadataChanges is null && fromRevision < Revision
             ? LeaseAndRecordBackupCodec.EncodeLeasesEndedAfter(ListBlobs, afterLogIndex)
             : default;
-        return EncodeKeyVersionsAfter(fromRevision)
+        return EncodeKeyVersionsAfter(_job, _view, fromRevision)
             .Concat(writesJournal ? MetadataChangeCodec.Encode(metadataChanges!) : [])
             .Concat(encodedEndedLeases.IsEmpty ? [] : [encodedEndedLeases])
-            .Concat(areLeasesUnchanged && encodedEndedLeases.IsEmpty ? [] : LeaseAndRecordBackupCodec.EncodeLeases(ListBlobs, _clusterTime))
-            .Concat(writesRecords || writesJournal ? LeaseAndRecordBackupCodec.EncodeRecords(ListBlobs) : [])
+            .Concat(_leases.Encode(followsEndedLeases: !encodedEndedLeases.IsEmpty))
+            .Concat(writesRecords ? LeaseAndRecordBackupCodec.EncodeRecords(ListBlobs) : [])
             .Append(endEntryWriter.WrittenMemory);
     }
 
     /// <summary>Encodes the key versions after a revision.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> EncodeKeyVersionsAfter(long fromRevision)
+    public static IEnumerable<ReadOnlyMemory<byte>> EncodeKeyVersionsAfter(BackupJob job, MvccReadTransaction view, long fromRevision)
     {
         BackupEntryWriter entryWriter = new();
         (long Revision, int SubRevision) nextPosition = (fromRevision + 1, 0);
-        while (_job.ReadFromOpenView(TryEncodeNextPiece))
+        while (job.ReadFromOpenView(TryEncodeNextPiece))
             yield return entryWriter.WrittenMemory;
 
         bool TryEncodeNextPiece()
         {
             entryWriter.Clear();
-            _view.ReadVersionsFrom(nextPosition.Revision, nextPosition.SubRevision, PieceBytes, (in version) =>
+            view.ReadVersionsFrom(nextPosition.Revision, nextPosition.SubRevision, PieceBytes, (in version) =>
             {
                 entryWriter.WriteKeyVersion(version);
                 nextPosition = (version.Revision, version.Order + 1);

@@ -21,6 +21,8 @@ internal sealed class MetadataChangeJournal
     private long _gaplessAfterLogIndex;
     private long _currentLogIndex;
 
+    public ChangedLeaseLog ChangedLeases { get; } = new();
+
     /// <summary>
     /// Begins a batch. It resets the journal if the store was replaced, and discards the changes of a previous batch that was dropped.
     /// </summary>
@@ -32,6 +34,7 @@ internal sealed class MetadataChangeJournal
             if (_store != store)
             {
                 _changes.Clear();
+                ChangedLeases.Restart(store, appliedIndex);
                 (_store, _totalBytes, _gaplessAfterLogIndex, _currentLogIndex) = (store, 0, appliedIndex, appliedIndex);
             }
             else if (_currentLogIndex > appliedIndex)
@@ -49,6 +52,7 @@ internal sealed class MetadataChangeJournal
     {
         lock (_lock)
             _gaplessAfterLogIndex = _currentLogIndex;
+        ChangedLeases.Restart(_store!, _currentLogIndex);
     }
 
     public void AddRecordChanges(IReadOnlyList<RecordChange> changes, long revision)

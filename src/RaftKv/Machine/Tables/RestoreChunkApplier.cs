@@ -58,6 +58,9 @@ internal static class RestoreChunkApplier
             while (BackupEntry.TryRead(ref unparsedBytes, out BackupEntry entry))
             {
                 entries.Add(entry);
+                // Only change files have the later kinds. Earlier releases reject them here, so all members must.
+                if (entry.Kind > BackupEntryKind.End)
+                    return null;
                 if (entry.Kind == BackupEntryKind.End && (entry.Revision <= nextPosition.Revision || !unparsedBytes.IsEmpty))
                     return null;
                 if (entry.Kind != BackupEntryKind.KeyVersion)

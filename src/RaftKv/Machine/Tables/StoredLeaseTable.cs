@@ -23,6 +23,9 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
     /// <summary>The log index and the machine format of the command that is running.</summary>
     public (long Index, int Format) CurrentLogIndexAndFormat { get; set; }
 
+    /// <summary>Notes each lease that is written or removed. Null if backups are off.</summary>
+    public ChangedLeaseLog? ChangedLeases { get; init; }
+
     public bool Exists(long id) => transaction.GetBlob(BlobNames.ForLease(id)) is not null;
 
     /// <summary>Grants a lease. Returns false if the ID is taken.</summary>
@@ -49,6 +52,7 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
             throwIfAborted?.Invoke();
         }
         transaction.DeleteBlob(blobName);
+        ChangedLeases?.Add(CurrentLogIndexAndFormat.Index, id);
         if (CurrentLogIndexAndFormat.Format >= MachineFormat.Eighth)
             EndedLeaseRingBuffer.Add(transaction, id, LeaseRecord.Decode(blob).TimeToLiveMillis, CurrentLogIndexAndFormat.Index);
         _changes.Add(new LeaseChange(id, null));
@@ -99,5 +103,9 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
         }
     }
 
-    private void Write(long id, in LeaseRecord record) => transaction.PutBlob(BlobNames.ForLease(id), record.Encode().Span);
+    private void Write(long id, in LeaseRecord record)
+    {
+        transaction.PutBlob(BlobNames.ForLease(id), record.Encode().Span);
+        ChangedLeases?.Add(CurrentLogIndexAndFormat.Index, id);
+    }
 }
