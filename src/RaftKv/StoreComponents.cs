@@ -64,6 +64,8 @@ internal sealed class StoreComponents
         _maintenanceScheduler.OnWitnessTick = Watches.WakeAll;
         MemberFactsCollector factsCollector = new(node, machine, Reader, options, () => Status, AddDiagnosticFacts, () => Backups?.Status);
         Diagnostics = new StoreDiagnostics(node, options.ClusterId, factsCollector);
+        machine.OnSnapshotDiskFull =
+            new SnapshotSpaceMonitor(node, machine, Diagnostics.QueryOtherStoreBytesAsync, StoreLogMessages.CreateLogger(options)).OnDiskFull;
         ObjectScheduler = new ObjectReplicaScheduler(CreateObjectHostServices());
         ObjectOperations = new ObjectOperations(ObjectScheduler);
         Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms) { Zone = options.Zone };

@@ -85,6 +85,9 @@ public sealed class NodeDriverOptions
     /// <value>Default 0; see <see cref="Persistence.StateReplacement.Rebuilds"/>.</value>
     public int Rebuilds { get; init; }
 
+    /// <inheritdoc cref="IStoreStateMachine.IsWaitingForSnapshotSpace"/>
+    internal Func<bool>? IsWaitingForSnapshotSpace { get; init; }
+
     /// <summary>Ticks between the comparisons of two slices of the state.</summary>
     /// <value>Ticks; default 0, which disables comparison.</value>
     public int AttestationTicks { get; init; }

@@ -12,6 +12,9 @@ internal interface IStoreStateMachine : IStateMachine
     /// </summary>
     StorageCorruptException? DetectedCorruption { get; }
 
+    /// <summary>Whether no snapshot should be fetched, because it would not fit on the disk. It must not block.</summary>
+    bool IsWaitingForSnapshotSpace { get; }
+
     /// <summary>Receives the eraser of the log that holds this state machine's commands. The node calls it before it starts.</summary>
     void AttachLogEraser(ILogEraser logEraser);
 

@@ -69,7 +69,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         _driverFactory = new NodeDriverFactory(id, options, host, entryStore, _machineRunner, _logSink, StatusPublisher)
         {
             GetErasedThroughIndex = () => _logEraser.ReleaseThroughIndex,
-            CreateMemberRemovalCommand = storeMachine is null ? null : storeMachine.CreateMemberRemovalCommand,
+            Store = storeMachine,
         };
         _driverRunner = new GroupDriverRunner(
             _driverFactory.CreateDriver, _machineRunner.ScheduleOrReturnApplyWork, StatusPublisher, ProposalLimiter, leaseClock,

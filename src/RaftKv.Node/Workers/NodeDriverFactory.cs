@@ -23,8 +23,8 @@ internal sealed class NodeDriverFactory(
     /// <inheritdoc cref="NodeDriverOptions.GetErasureReleaseIndex"/>
     public required Func<LogIndex> GetErasedThroughIndex { get; init; }
 
-    /// <inheritdoc cref="NodeDriverOptions.CreateMemberRemovalCommand"/>
-    public Func<NodeId, string?, int, byte[]?>? CreateMemberRemovalCommand { get; init; }
+    /// <summary>The state machine, if it is the key-value store's.</summary>
+    public IStoreStateMachine? Store { get; init; }
 
     /// <exception cref="RaftKvException">The log cannot be repaired.</exception>
     public NodeDriver CreateDriver()
@@ -80,7 +80,8 @@ internal sealed class NodeDriverFactory(
             GetStateDamage = () => machineRunner.StateCorruptionError,
             IsApplyHalted = () => machineRunner.IsHaltedForRepair,
             GetErasureReleaseIndex = GetErasedThroughIndex,
-            CreateMemberRemovalCommand = CreateMemberRemovalCommand,
+            CreateMemberRemovalCommand = Store is null ? null : Store.CreateMemberRemovalCommand,
+            IsWaitingForSnapshotSpace = Store is null ? null : () => Store.IsWaitingForSnapshotSpace,
             IsNearSpaceShortage = () => host.Log.IsLowOnSpace || host.LogCompactor?.IsBlockedBy(id) == true,
             LogBytesKeptWhenLowOnSpace = options.LogSegmentBytes / 2,
             IsShortOfSpace = () => !host.Log.HasRoom || machineRunner.DiskSpaceGuard is { IsLowOnSpace: true },

@@ -61,6 +61,8 @@ internal sealed class MemberFacts
     /// <summary>Why the member accepts no requests, or null if it is running.</summary>
     public string? Fault { get; set; }
 
+    public bool IsWitness { get; set; }
+
     public bool IsRebuilding { get; set; }
 
     public bool IsRepairing { get; set; }

@@ -56,6 +56,7 @@ internal sealed class MemberFactsCollector(
             VotersWanted = options is { Peers: null, PeerSource: null } ? 0 : options.Voters,
             MemoryBytes = Environment.WorkingSet,
             Fault = status.StopReason?.Message,
+            IsWitness = status.IsWitness,
             IsRebuilding = status.IsRebuilding,
             IsRepairing = status.IsRepairing,
             Health = status.Health is { } health

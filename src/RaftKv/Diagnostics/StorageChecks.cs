@@ -16,10 +16,14 @@ internal static class StorageChecks
     private const string RaiseQuotaAdvice = "raise `StoreBytesMax` (server: `--quota-backend-bytes`) and restart the members one by one";
 
     public static IEnumerable<Finding> Run(ClusterFacts facts) =>
-        facts.Answers.SelectMany(report => CheckDisk(report, facts.NameOf(report.Id)))
+        facts.Answers.SelectMany(report => CheckDisk(report, facts.NameOf(report.Id), SnapshotBytesFor(report, facts)))
             .Concat(CheckAlarms(facts)).Concat(CheckQuotaAndHistorySize(facts)).Concat(CheckHashes(facts));
 
-    private static IEnumerable<Finding> CheckDisk(MemberFacts report, string memberName)
+    // A member that lags has a smaller store than the one that it will receive.
+    private static long SnapshotBytesFor(MemberFacts report, ClusterFacts facts) =>
+        report.IsWitness ? 0 : facts.Answers.Max(static other => other.StoreBytesUsed);
+
+    private static IEnumerable<Finding> CheckDisk(MemberFacts report, string memberName, long snapshotBytes)
     {
         if (report is { Flushes: >= FlushSamplesMin, FlushMilliseconds: >= FlushMillisecondsMax })
         {
@@ -30,13 +34,14 @@ internal static class StorageChecks
                 + $"{FormatNumber(report.FlushMilliseconds)} ms or more.",
                 $"Move the log to a separate, fast disk with `LogDirectory` (server: `--wal-dir`).{leaderAdvice}");
         }
-        if (report.IsShortOfSpace || report.FreeBytes < FreeBytesMin + report.StoreBytesUsed)
+        if (report.IsShortOfSpace || report.FreeBytes < FreeBytesMin + snapshotBytes)
         {
             yield return new Finding(
                 CheckNames.Space, report.IsShortOfSpace, [memberName],
                 report.IsShortOfSpace
                     ? $"The disk of member {memberName} is full, so the member rejects puts."
-                    : $"The disk of member {memberName} has only {FormatSize(report.FreeBytes!.Value)} free.",
+                    : $"The disk of member {memberName} has only {FormatSize(report.FreeBytes!.Value)} free. Its log needs "
+                        + $"{FormatSize(FreeBytesMin)}, and catching up from a snapshot needs about {FormatSize(snapshotBytes)}.",
                 $"Free space on the disk or enlarge it; or {FreeSpaceAdvice}.");
         }
     }

@@ -79,6 +79,17 @@ public sealed class StoreDiagnostics
         _factsCollector.CertificateSourcesByPurpose[purpose] = current;
     }
 
+    /// <summary>Returns the space that the leader's store uses, or without a leader that of the largest other store. 0 means no response.</summary>
+    internal async Task<long> QueryOtherStoreBytesAsync()
+    {
+        NodeId self = _node.Status.NodeId;
+        NodeId[] members = _node.Leader is { } leader && leader != self
+            ? [leader]
+            : [.. _node.Members.List().Select(static member => member.NodeId).Where(member => member != self)];
+        List<MemberFacts> reports = await DiagnosticsExchange.QueryAsync(members, members, 0, QueryTimeout, CancellationToken.None).InPlace();
+        return reports.Select(static report => report.StoreBytesUsed).DefaultIfEmpty().Max();
+    }
+
     /// <summary>Returns the member's name, if it has one, and its ID, as <c>raftkv status</c> lists them.</summary>
     internal string LabelOf(NodeId member) => ServerNameOf(member) is { Length: > 0 } name ? $"{name} ({NameOf(member)})" : NameOf(member);
 

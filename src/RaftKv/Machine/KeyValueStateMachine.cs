@@ -32,6 +32,7 @@ public sealed class KeyValueStateMachine
     private volatile MvccStore? _store;
     private bool _isClosed;
     private volatile bool _isCheckpointing;
+    private volatile bool _isWaitingForSnapshotSpace;
 
     // These cache the state of the store in _storeOfCachedState. They are used only while commands are applied.
     private SessionTable _sessions = new();
@@ -170,6 +171,14 @@ public sealed class KeyValueStateMachine
     /// application's wrapper of a node could not forward it.
     /// </summary>
     internal ILogEraser? LogEraser { get; private set; }
+
+    /// <summary>Called on the transfer's thread after a snapshot has not fit on the disk.</summary>
+    internal Action? OnSnapshotDiskFull { get; set; }
+
+    /// <inheritdoc cref="IStoreStateMachine.IsWaitingForSnapshotSpace"/>
+    internal bool IsWaitingForSnapshotSpace { get => _isWaitingForSnapshotSpace; set => _isWaitingForSnapshotSpace = value; }
+
+    bool IStoreStateMachine.IsWaitingForSnapshotSpace => _isWaitingForSnapshotSpace;
 
     /// <summary>The active alarms.</summary>
     internal IReadOnlyList<StoreAlarm> Alarms => _alarms;

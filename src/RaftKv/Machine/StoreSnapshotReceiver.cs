@@ -1,4 +1,5 @@
 using RaftKv.Node;
+using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 
@@ -16,11 +17,43 @@ internal sealed class StoreSnapshotReceiver(KeyValueStateMachine machine, IStora
         (_importer, _verifiedRestore) = (new StoreImporter(directory, length ?? 0), null);
     }
 
-    public void Write(long offset, ReadOnlySpan<byte> bytes) => _importer!.Write(bytes);
+    public void Write(long offset, ReadOnlySpan<byte> bytes)
+    {
+        try
+        {
+            _importer!.Write(bytes);
+        }
+        catch (StorageFullException)
+        {
+            DiscardAndReportFullDisk();
+            throw;
+        }
+    }
 
-    public void Verify() => _verifiedRestore = _importer!.FlushAndVerify();
+    public void Verify()
+    {
+        try
+        {
+            _verifiedRestore = _importer!.FlushAndVerify();
+        }
+        catch (StorageFullException)
+        {
+            DiscardAndReportFullDisk();
+            throw;
+        }
+    }
 
     public void Install() => machine.ReplaceStore(_verifiedRestore ?? _importer!.FlushAndVerify());
 
     public void Dispose() => _importer?.Dispose();
+
+    // The partial copy would keep the disk full for the log and the current store.
+    private void DiscardAndReportFullDisk()
+    {
+        _importer!.Dispose();
+        _importer = null;
+        if (directory.Exists(StoreRestore.TemporaryName))
+            directory.Delete(StoreRestore.TemporaryName);
+        machine.OnSnapshotDiskFull?.Invoke();
+    }
 }

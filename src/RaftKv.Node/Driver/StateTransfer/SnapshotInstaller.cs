@@ -45,6 +45,12 @@ internal sealed class SnapshotInstaller(DriverContext context)
             BeginInstall(request.AtLeast, request.Configuration, hasState: false);
             return;
         }
+        if (!_isFetching && context.Options.IsWaitingForSnapshotSpace?.Invoke() == true)
+        {
+            // The state machine has reported the cause. The leader repeats its offer with each heartbeat.
+            _core.SnapshotFailed();
+            return;
+        }
         if (_isFetching && _currentFetch.Leader == request.From)
         {
             // The leader makes a new offer at each log release. Under load, a fetch that restarted each time would neither finish nor time out.
