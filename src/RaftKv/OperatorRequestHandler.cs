@@ -18,6 +18,8 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
 {
     private const int PageBytes = 256 * 1024;
 
+    private static readonly TimeSpan KeepAliveInterval = TimeSpan.FromSeconds(30);
+
     private readonly ILogger _logger = StoreLogMessages.CreateLogger(storeOptions);
     private readonly AuditTrail _auditTrail = store.CreateAuditTrail(storeOptions.LoggerFactory);
 
@@ -109,7 +111,7 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
             case OperatorRequest.DisarmAlarms:
                 return new OperatorResponse { Alarms = store.Operations.DisarmAsync(stoppingToken).GetAwaiter().GetResult() };
             case OperatorRequest.Diagnose:
-                return new OperatorResponse { Facts = store.Diagnostics.CollectAsync(request.WithHashes, stoppingToken).GetAwaiter().GetResult() };
+                return ServeDiagnosis(request, connection, stoppingToken);
             case OperatorRequest.Put:
                 return new OperatorResponse { Revision = WaitForResult(store.PutAsync(request.Key, request.Value, null, stoppingToken)).Revision };
             case OperatorRequest.Delete:
@@ -137,6 +139,16 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
                 string message = $"Member {store.Status.NodeId} runs an older release, which does not know the operation {request.Operation}.";
                 throw new RaftKvException(message, WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotSpoken };
         }
+    }
+
+    // Hashes take as long as the stores are large. Empty pages show the tool that this member is alive.
+    private OperatorResponse ServeDiagnosis(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
+    {
+        Task<string> collectTask = store.Diagnostics.CollectAsync(request.WithHashes, stoppingToken);
+        while (Task.WhenAny(collectTask, Task.Delay(KeepAliveInterval, store.TimeProvider, CancellationToken.None))
+            .GetAwaiter().GetResult() != collectTask)
+            Send(connection, new OperatorResponse { More = true });
+        return new OperatorResponse { Facts = collectTask.GetAwaiter().GetResult() };
     }
 
     private OperatorResponse ServeRead(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)

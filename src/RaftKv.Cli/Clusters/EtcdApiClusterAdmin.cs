@@ -16,6 +16,9 @@ internal sealed class EtcdApiClusterAdmin(string[] endpoints, EtcdCredentials cr
     private static readonly TimeSpan StatusTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan DiagnosticsTimeout = TimeSpan.FromMinutes(1);
 
+    // The longest that a client allows. The server gives up hashes that stall, and the client's pings detect a server that has failed.
+    private static readonly TimeSpan HashesTimeout = TimeSpan.FromDays(1);
+
     // The server first waits for the snapshots of objects, and for the backup of the latest changes.
     private static readonly TimeSpan EraseTimeout = TimeSpan.FromMinutes(2);
 
@@ -57,7 +60,7 @@ internal sealed class EtcdApiClusterAdmin(string[] endpoints, EtcdCredentials cr
 
     public async Task<string> GetDiagnosticsJsonAsync(MemberStatusRow member, bool withHashes, CancellationToken cancellationToken)
     {
-        await using RaftKvClient client = Connect(member.Address, DiagnosticsTimeout);
+        await using RaftKvClient client = Connect(member.Address, withHashes ? HashesTimeout : DiagnosticsTimeout);
         return await client.Administration.CollectFactsAsync(withHashes, cancellationToken).ConfigureAwait(false);
     }
 

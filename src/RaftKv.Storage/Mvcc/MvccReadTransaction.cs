@@ -225,17 +225,23 @@ public sealed class MvccReadTransaction : IDisposable
     /// <param name="revision">The revision; 0 or less: the newest.</param>
     /// <param name="transient">The values to exclude.</param>
     /// <param name="memoryBytesMax">
-    /// The memory limit for sorting; at most 384 MiB is used. Each version takes 48 bytes. If they do not all fit, more passes are needed.
+    /// The memory limit for sorting; at most 384 MiB is used. Each version takes 48 bytes. If they do not all fit, they are sorted in a
+    /// temporary file beside the store's, or in more passes if the disk has no room for it.
     /// </param>
     /// <param name="hash">The hash.</param>
-    public RevisionStatus TryHash(long revision, IReadOnlyList<TransientValues> transient, long memoryBytesMax, out uint hash)
+    public RevisionStatus TryHash(long revision, IReadOnlyList<TransientValues> transient, long memoryBytesMax, out uint hash) =>
+        TryHash(revision, transient, memoryBytesMax, onProgress: null, out hash);
+
+    /// <summary>Computes the hash of the history, and reports each step. The callback may throw to abandon the hash.</summary>
+    internal RevisionStatus TryHash(long revision, IReadOnlyList<TransientValues> transient, long memoryBytesMax, Action? onProgress, out uint hash)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(memoryBytesMax);
         VersionReader versionReader = VersionReader;
         _reader.Pin();
         try
         {
-            EtcdHashKvCalculator hasher = new(versionReader, memoryBytesMax) { TransientMatcher = new() { Rules = transient } };
+            EtcdHashKvCalculator hasher =
+                new(_store, versionReader, memoryBytesMax) { TransientMatcher = new() { Rules = transient }, OnProgress = onProgress };
             return hasher.TryCompute(revision, out hash);
         }
         finally

@@ -22,6 +22,9 @@ internal sealed class TreeStore : IDisposable
     /// <summary>The directory of the file. The caller that opened the store owns it.</summary>
     public IStorageDirectory Directory { get; }
 
+    /// <summary>Held by the hash that uses its temporary file in <see cref="Directory"/>.</summary>
+    public Lock HashFileLock { get; } = new();
+
     public PageManager PageManager { get; }
 
     public PageFile File => PageManager.File;

@@ -29,27 +29,22 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
     /// <param name="hashRevision">See <see cref="DiagnosticsDatagram.HashRevision"/>.</param>
     /// <param name="timeout">The timeout.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
+    /// <param name="shouldKeepWaiting">Receives the members without a response after each timeout. True starts the timeout again.</param>
     public async Task<List<MemberFacts>> QueryAsync(
         IReadOnlyList<NodeId> members, IReadOnlyList<NodeId> expectedMembers, long hashRevision, TimeSpan timeout,
-        CancellationToken cancellationToken)
+        CancellationToken cancellationToken, Func<NodeId[], Task<bool>>? shouldKeepWaiting = null)
     {
         DiagnosticsDatagram request = new(node.DrawNumber(), hashRevision, null);
         PendingQuery pendingQuery = _pendingQueries[request.RequestId] = new PendingQuery(expectedMembers);
-        // The timeout counts retries instead of elapsed time, so that a pause of this process does not use it up.
-        long retriesLeft = (long)(timeout / RetryInterval);
         try
         {
-            using ITimer retryTimer = node.Time.CreateTimer(
-                _ =>
-                {
-                    if (Interlocked.Decrement(ref retriesLeft) > 0)
-                        SendRequests(members, pendingQuery, request);
-                    else
-                        pendingQuery.Completion.TrySetResult();
-                },
-                null, RetryInterval, RetryInterval);
-            SendRequests(members, pendingQuery, request);
-            await pendingQuery.Completion.Task.WaitAsync(cancellationToken).InPlace();
+            NodeId[] missingMembers;
+            do
+            {
+                await RepeatRequestAsync(members, pendingQuery, request, timeout, cancellationToken).InPlace();
+                missingMembers = [.. expectedMembers.Where(member => !pendingQuery.Responses.ContainsKey(member))];
+            }
+            while (missingMembers.Length > 0 && shouldKeepWaiting is not null && await shouldKeepWaiting(missingMembers).InPlace());
             return [.. pendingQuery.Responses.Values.OrderBy(static facts => facts.Id)];
         }
         finally
@@ -67,6 +62,25 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
             ScheduleResponse(from, message);
         else
             HandleResponse(from, message);
+    }
+
+    private async Task RepeatRequestAsync(
+        IReadOnlyList<NodeId> members, PendingQuery pendingQuery, DiagnosticsDatagram request, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        // The timeout counts retries instead of elapsed time, so that a pause of this process does not use it up.
+        long retriesLeft = (long)(timeout / RetryInterval);
+        TaskCompletionSource timedOut = new();
+        using ITimer retryTimer = node.Time.CreateTimer(
+            _ =>
+            {
+                if (Interlocked.Decrement(ref retriesLeft) > 0)
+                    SendRequests(members, pendingQuery, request);
+                else
+                    timedOut.TrySetResult();
+            },
+            null, RetryInterval, RetryInterval);
+        SendRequests(members, pendingQuery, request);
+        await Task.WhenAny(pendingQuery.Completion.Task, timedOut.Task).WaitAsync(cancellationToken).InPlace();
     }
 
     private void SendRequests(IReadOnlyList<NodeId> members, PendingQuery pendingQuery, DiagnosticsDatagram request)

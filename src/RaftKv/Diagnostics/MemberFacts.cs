@@ -101,6 +101,9 @@ internal sealed class MemberFacts
 
     public HashFacts? Hash { get; set; }
 
+    /// <summary>A counter that grows while the member computes a hash.</summary>
+    public long HashProgress { get; set; }
+
     /// <summary>The storage error that occurred while hashing, if any.</summary>
     public string? Damage { get; set; }
 }

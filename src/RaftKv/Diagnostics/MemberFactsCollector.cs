@@ -23,7 +23,12 @@ internal sealed class MemberFactsCollector(
     /// <summary>The maximum length of each list, so that the facts fit in a datagram.</summary>
     public const int ListedItemsMax = 256;
 
+    private const int HashStepsPerStopCheck = 4096;
+
     private readonly DiskUsageMeter _diskUsageMeter = options.Storage is null ? new(options.DataDirectory, options.LogDirectory) : new();
+
+    // Only one hash runs at a time.
+    private long _hashProgress;
 
     /// <summary>Additional certificates to monitor, by purpose. The certificates for connections between members are always monitored.</summary>
     public ConcurrentDictionary<string, Func<X509Certificate2Collection>> CertificateSourcesByPurpose { get; } = new();
@@ -56,6 +61,7 @@ internal sealed class MemberFactsCollector(
             VotersWanted = options is { Peers: null, PeerSource: null } ? 0 : options.Voters,
             MemoryBytes = Environment.WorkingSet,
             Fault = status.StopReason?.Message,
+            HashProgress = Volatile.Read(ref _hashProgress),
             IsWitness = status.IsWitness,
             IsRebuilding = status.IsRebuilding,
             IsRepairing = status.IsRepairing,
@@ -94,7 +100,7 @@ internal sealed class MemberFactsCollector(
             long hashMemoryBytesMax = options.DivideMemoryBudget().AnswerBytes;
             facts.Hash = reader.Read(readView =>
                 readView.TryHash(
-                    revision, Machine.TransientValueRuleRecords.ReadAll(readView), hashMemoryBytesMax,
+                    revision, Machine.TransientValueRuleRecords.ReadAll(readView), hashMemoryBytesMax, CountHashStep,
                     out uint hash) == Storage.Mvcc.RevisionStatus.Ok
                     ? new HashFacts(readView.CompactedRevision, revision, hash)
                     : null);
@@ -104,6 +110,13 @@ internal sealed class MemberFactsCollector(
             // Any other failure means that the member is stopping or its store is being replaced. The other facts already show that.
             facts.Damage = (e.InnerException as StorageException)?.Message;
         }
+    }
+
+    // The hash of a large store takes minutes, and closing the store waits for its readers.
+    private void CountHashStep()
+    {
+        if (Interlocked.Increment(ref _hashProgress) % HashStepsPerStopCheck == 0 && node.Status.StopReason is { } reason)
+            throw new RaftKvException(reason.Message, WriteOutcome.NotApplied) { Error = reason.Error };
     }
 
     [SuppressMessage("Design", "CA1031", Justification = "The sources are the application's code, and what they throw is a fact.")]

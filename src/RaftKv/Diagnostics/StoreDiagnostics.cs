@@ -10,7 +10,9 @@ namespace RaftKv.Diagnostics;
 public sealed class StoreDiagnostics
 {
     private static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan HashTimeout = TimeSpan.FromSeconds(30);
+
+    // How long a hash may go without progress. Earlier releases report no progress.
+    private static readonly TimeSpan HashStallTimeout = TimeSpan.FromSeconds(30);
 
     private readonly IRaftNode _node;
     private readonly MemberFactsCollector _factsCollector;
@@ -38,7 +40,7 @@ public sealed class StoreDiagnostics
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>
     /// JSON that contains no keys, values or secrets. Later releases may add fields. A member is omitted if it does not respond within two seconds,
-    /// and a hash is omitted if it takes more than 30 seconds.
+    /// and a hash is omitted if it makes no progress for 30 seconds.
     /// </returns>
     public async Task<string> CollectAsync(bool withHashes, CancellationToken cancellationToken = default)
     {
@@ -102,11 +104,20 @@ public sealed class StoreDiagnostics
             return;
         NodeId[] membersToQuery = [.. eligibleReports.Select(static report => new NodeId(report.Id))];
         long revision = eligibleReports.Min(static report => report.Revision);
+        Dictionary<long, long> progressById = eligibleReports.ToDictionary(static report => report.Id, static report => report.HashProgress);
         foreach (MemberFacts hashReport in await DiagnosticsExchange.QueryAsync(
-            membersToQuery, membersToQuery, revision, HashTimeout, cancellationToken).InPlace())
+            membersToQuery, membersToQuery, revision, HashStallTimeout, cancellationToken, IsAnyHashingAsync).InPlace())
         {
             if (reports.Find(report => report.Id == hashReport.Id) is { } originalReport)
                 (originalReport.Hash, originalReport.Damage) = (hashReport.Hash, hashReport.Damage);
+        }
+
+        async Task<bool> IsAnyHashingAsync(NodeId[] members)
+        {
+            List<MemberFacts> latestReports = await DiagnosticsExchange.QueryAsync(members, members, 0, QueryTimeout, cancellationToken).InPlace();
+            bool isAnyHashing = latestReports.Exists(report => report.HashProgress > progressById[report.Id]);
+            latestReports.ForEach(report => progressById[report.Id] = report.HashProgress);
+            return isAnyHashing;
         }
     }
 }

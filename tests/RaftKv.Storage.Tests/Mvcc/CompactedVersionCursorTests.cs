@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>Tests the scan in revision order that restores a backup, with much less memory than the store has keys.</summary>
+/// <summary>Tests the scans in revision order of a restore and of a hash, with much less memory than the store has keys.</summary>
 public sealed class CompactedVersionCursorTests : IDisposable
 {
     private const int Keys = 6000;
@@ -72,6 +72,23 @@ public sealed class CompactedVersionCursorTests : IDisposable
             file.Write(0, content);
 
         Assert.Throws<StorageCorruptException>(() => Enumerable.Range(0, Keys).All(_ => cursor.TryCopyNext(out StoredVersion _)));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_hash_reads_the_store_at_most_twice_if_the_disk_has_room_and_leaves_no_file(bool isDiskFull)
+    {
+        using MvccReadTransaction view = _workload.Store.BeginRead();
+        view.TryHash(0, out uint expectedHash);
+        _disk.CapacityBytes = isDiskFull ? _disk.UsedBytes : long.MaxValue;
+        long readsBefore = _disk.Reads;
+
+        view.TryHash(0, [], memoryBytesMax: 32 << 10, out uint hash);
+
+        Assert.Equal(expectedHash, hash);
+        Assert.InRange(_disk.Reads - readsBefore, 0, isDiskFull ? long.MaxValue : _workload.Store.UsedBytes / WorkloadStore.PageBytes * 5 / 2);
+        Assert.Equal([MvccStore.FileName], _disk.Files());
     }
 
     private static string Describe(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long revision) =>

@@ -5,8 +5,12 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>etcd's HashKV: CRC-32C over "key" and the records of the history in order, as etcd would store them.</summary>
-/// <remarks>Records are checksummed in storage order, because looking them up in revision order would read a page for each.</remarks>
-internal sealed class EtcdHashKvCalculator(VersionReader versionReader, long memoryBytesMax)
+/// <remarks>
+/// Records are checksummed in storage order, because looking them up in revision order would read a page for each.
+/// If their checksums do not fit in memory, one more pass sorts the rest in a temporary file. Without room for that file, each further pass takes as
+/// many as fit.
+/// </remarks>
+internal sealed class EtcdHashKvCalculator(TreeStore store, VersionReader versionReader, long memoryBytesMax)
 {
     private const int EtcdKeyBytesMax = 18;
     private const int RecordsPerPassMin = 16;
@@ -19,9 +23,13 @@ internal sealed class EtcdHashKvCalculator(VersionReader versionReader, long mem
         1L << BitOperations.Log2((ulong)Math.Clamp(memoryBytesMax / MemoryBytesPerRecord, RecordsPerPassMin, RecordsPerPassMax)));
     private readonly byte[] _etcdKey = new byte[EtcdKeyBytesMax];
     private byte[] _etcdValue = new byte[4096];
+    private ExternalChecksumCombiner? _externalCombiner;
 
     /// <summary>The values to exclude from the hash.</summary>
     public TransientValueMatcher? TransientMatcher { get; init; }
+
+    /// <summary>Called for each record that a pass handles.</summary>
+    public Action? OnProgress { get; init; }
 
     public RevisionStatus TryCompute(long revision, out uint hash)
     {
@@ -34,15 +42,52 @@ internal sealed class EtcdHashKvCalculator(VersionReader versionReader, long mem
         // compaction left. Do the same, whether or not the sweep has run here.
         bool hasAnyKey = versionReader.CreateRangeCursor(new KeyInterval(default, new byte[1]), lastRevision).MoveNext();
         hash = Crc32C.Compute("key"u8);
-        do
-            new StorageOrderVersionWalker(versionReader).Walk(
-                hasAnyKey ? lastRevision : versionReader.CompactedRevision, lastRevision, AddVersionChecksum);
-        while (_combiner.AppendPassToChecksum(ref hash));
+        Walk();
+        for (bool mayUseFile = true; _combiner.AppendPassToChecksum(ref hash); mayUseFile = false)
+        {
+            if (mayUseFile && TryAppendRestWithFile(Walk, ref hash))
+                break;
+            Walk();
+        }
         return RevisionStatus.Ok;
+
+        void Walk() => new StorageOrderVersionWalker(versionReader).Walk(
+            hasAnyKey ? lastRevision : versionReader.CompactedRevision, lastRevision, AddVersionChecksum);
+    }
+
+    private bool TryAppendRestWithFile(Action walk, ref uint hash)
+    {
+        // A long pin would make the writer wait for memory.
+        versionReader.PageReader.Unpin();
+        using Lock.Scope fileScope = store.HashFileLock.EnterScope();
+        versionReader.PageReader.Pin();
+        // The file is smaller than the store, and must not take the room that writes need.
+        if (store.Directory.MeasureFreeBytes() < store.File.OffsetOf(store.FreeList.PageCount))
+            return false;
+        _externalCombiner = new ExternalChecksumCombiner(store.Directory, memoryBytesMax);
+        try
+        {
+            walk();
+            versionReader.PageReader.Unpin();
+            hash = _externalCombiner.AppendToChecksum(hash, OnProgress);
+            return true;
+        }
+        catch (StorageException failure) when (failure is StorageFullException or StorageIoException)
+        {
+            // The directory may be read-only. If the error came from the store's own file, the next pass reports it.
+            return false;
+        }
+        finally
+        {
+            versionReader.PageReader.Pin();
+            _externalCombiner.DeleteFile();
+            _externalCombiner = null;
+        }
     }
 
     private void AddVersionChecksum(ReadOnlySpan<byte> key, in VersionRecord version)
     {
+        OnProgress?.Invoke();
         // Skip records outside this pass, so that each value is read about once instead of in every pass.
         if (!_combiner.IsInCurrentPass(version.Position))
             return;
@@ -56,7 +101,11 @@ internal sealed class EtcdHashKvCalculator(VersionReader versionReader, long mem
             WriteBytesField(ref length, 1, key);
         else
             WriteVersion(ref length, key, version);
-        _combiner.Add(version.Position, etcdKey.Length + length, Crc32C.Compute(Crc32C.Compute(etcdKey), _etcdValue.AsSpan(0, length)));
+        uint checksum = Crc32C.Compute(Crc32C.Compute(etcdKey), _etcdValue.AsSpan(0, length));
+        if (_externalCombiner is null)
+            _combiner.Add(version.Position, etcdKey.Length + length, checksum);
+        else
+            _externalCombiner.Add(version.Position, etcdKey.Length + length, checksum);
     }
 
     private void WriteVersion(ref int length, ReadOnlySpan<byte> key, in VersionRecord record)

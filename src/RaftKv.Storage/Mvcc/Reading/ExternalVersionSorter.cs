@@ -11,7 +11,9 @@ namespace RaftKv.Storage.Mvcc;
 /// </remarks>
 /// <param name="directory">The directory for the file.</param>
 /// <param name="runBytesMax">The memory for one run, which is sorted at once.</param>
-internal sealed class ExternalVersionSorter(IStorageDirectory directory, int runBytesMax) : IDisposable
+/// <param name="fileName">The file's name. Only one sorter may use it at a time.</param>
+internal sealed class ExternalVersionSorter(IStorageDirectory directory, int runBytesMax, string fileName = ExternalVersionSorter.FileName)
+    : IDisposable
 {
     public const string FileName = "store.sort";
 
@@ -77,8 +79,8 @@ internal sealed class ExternalVersionSorter(IStorageDirectory directory, int run
     public void DeleteFile()
     {
         Dispose();
-        if (directory.Exists(FileName))
-            directory.Delete(FileName);
+        if (directory.Exists(fileName))
+            directory.Delete(fileName);
     }
 
     /// <summary>Closes the file. It stays in the directory, because deleting could fail and hide the error that ended the sort.</summary>
@@ -134,7 +136,7 @@ internal sealed class ExternalVersionSorter(IStorageDirectory directory, int run
     private IStorageFile CreateFile()
     {
         DeleteFile();     // of an attempt that failed
-        return directory.Create(FileName);
+        return directory.Create(fileName);
     }
 
     private sealed class RunCursor(IStorageFile file, long startOffset, long endOffset)

@@ -54,7 +54,7 @@ internal sealed class OrderedChecksumCombiner(long recordsMax)
         {
             if (entry.Position == _lastAppendedPosition)
                 continue;
-            checksum = ExtendWithZeros(checksum, entry.Length) ^ entry.Checksum;
+            checksum = Append(checksum, entry.Length, entry.Checksum);
             _lastAppendedPosition = entry.Position;
         }
         _checksums.Clear();
@@ -62,6 +62,9 @@ internal sealed class OrderedChecksumCombiner(long recordsMax)
         _cutoffPosition = (long.MaxValue, 0);
         return needsAnotherPass;
     }
+
+    /// <summary>Extends the checksum of all earlier data with that of the next record.</summary>
+    public static uint Append(uint checksum, int recordLength, uint recordChecksum) => ExtendWithZeros(checksum, recordLength) ^ recordChecksum;
 
     private static uint ExtendWithZeros(uint checksum, int bytes)
     {
