@@ -92,6 +92,9 @@ public sealed class NodeDriverOptions
     /// <value>Ticks; default 0, which disables comparison.</value>
     public int AttestationTicks { get; init; }
 
+    /// <inheritdoc cref="IStoreStateMachine.NextSliceStart"/>
+    internal ReadOnlyMemory<byte> FirstSliceStart { get; init; }
+
     /// <summary>Ticks without a message from a leader before a member starts an election. Must match the core's.</summary>
     /// <value>Ticks; default 10.</value>
     public int ElectionTicks { get; init; } = 10;

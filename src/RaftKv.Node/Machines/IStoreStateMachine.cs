@@ -15,6 +15,9 @@ internal interface IStoreStateMachine : IStateMachine
     /// <summary>Whether no snapshot should be fetched, because it would not fit on the disk. It must not block.</summary>
     bool IsWaitingForSnapshotSpace { get; }
 
+    /// <summary>Where the comparison of the members' states stopped, possibly in an earlier process. Empty for the beginning.</summary>
+    ReadOnlyMemory<byte> NextSliceStart { get; }
+
     /// <summary>Receives the eraser of the log that holds this state machine's commands. The node calls it before it starts.</summary>
     void AttachLogEraser(ILogEraser logEraser);
 

@@ -54,6 +54,7 @@ internal sealed class NodeDriverFactory(
             IsDistrusted = entryStore.Replacement.IsDistrusted,
             Rebuilds = entryStore.Replacement.Rebuilds,
             AttestationTicks = machineRunner.SupportsConsistencyChecks ? (int)Math.Ceiling(options.AttestationInterval / options.TickInterval) : 0,
+            FirstSliceStart = Store?.NextSliceStart ?? default,
             ElectionTicks = options.ElectionTicks,
             HeartbeatTicks = options.HeartbeatTicks,
             ReplaceVoterTicks = ToUnreachableTimeoutTicks(options.ReplaceVoterAfter),

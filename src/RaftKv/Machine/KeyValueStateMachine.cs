@@ -180,6 +180,10 @@ public sealed class KeyValueStateMachine
 
     bool IStoreStateMachine.IsWaitingForSnapshotSpace => _isWaitingForSnapshotSpace;
 
+    internal AttestationCursor AttestationCursor { get; } = new();
+
+    ReadOnlyMemory<byte> IStoreStateMachine.NextSliceStart => AttestationCursor.NextSliceStart;
+
     /// <summary>The active alarms.</summary>
     internal IReadOnlyList<StoreAlarm> Alarms => _alarms;
 
@@ -210,6 +214,7 @@ public sealed class KeyValueStateMachine
     {
         ArgumentNullException.ThrowIfNull(directory);
         (_directory, _isClosed) = (directory, false);
+        AttestationCursor.LoadAndDelete(directory);
         _store = OpenStore();
         Rewriter = new StoreFileRewriter(this, _options);
         RevisionSignal.Publish(_store.Revision);
@@ -325,7 +330,11 @@ public sealed class KeyValueStateMachine
         CleanUpAfterBatch(commands.Length - startIndex, putCount);
         RevisionSignal.Publish(Store.Revision);
         if (hasErasureStep)
+        {
+            // The position may contain an erased key.
+            AttestationCursor.NextSliceStart = [];
             ErasureChanged?.Invoke();
+        }
         if (hasErasureProgress)
             ErasureProgressSignal.Notify();
     }
@@ -409,6 +418,8 @@ public sealed class KeyValueStateMachine
         {
             if (writesCheckpoint && !_isClosed && IsOpen && Store.Applied != Store.Durable)
                 Checkpoint();
+            if (writesCheckpoint && !_isClosed && IsOpen)
+                AttestationCursor.Save(_directory!, Store.UsedBytes);
         }
         catch (StorageException)
         {

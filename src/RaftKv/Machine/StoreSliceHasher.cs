@@ -21,14 +21,14 @@ internal sealed class StoreSliceHasher : IMachineSlice
     private const byte BlobCursorMarker = 3;
     private const int BlobsPerPage = 256;
 
-    private readonly ReaderGate _readerGate;
+    private readonly KeyValueStateMachine _machine;
     private readonly MvccReadTransaction _view;
     private readonly ReadOnlyMemory<byte> _startCursor;
 
     private readonly bool _includesBlobs;
 
-    private StoreSliceHasher(ReaderGate readerGate, MvccReadTransaction view, ReadOnlyMemory<byte> startCursor, bool includesBlobs) =>
-        (_readerGate, _view, _startCursor, _includesBlobs) = (readerGate, view, startCursor, includesBlobs);
+    private StoreSliceHasher(KeyValueStateMachine machine, MvccReadTransaction view, ReadOnlyMemory<byte> startCursor, bool includesBlobs) =>
+        (_machine, _view, _startCursor, _includesBlobs) = (machine, view, startCursor, includesBlobs);
 
     /// <param name="machine">The store.</param>
     /// <param name="startCursor">Where the slice begins.</param>
@@ -38,7 +38,7 @@ internal sealed class StoreSliceHasher : IMachineSlice
         machine.ReaderGate.Enter();
         try
         {
-            return new StoreSliceHasher(machine.ReaderGate, machine.Store.BeginRead(), startCursor, format >= MachineFormat.Second);
+            return new StoreSliceHasher(machine, machine.Store.BeginRead(), startCursor, format >= MachineFormat.Second);
         }
         catch
         {
@@ -48,6 +48,13 @@ internal sealed class StoreSliceHasher : IMachineSlice
     }
 
     public SliceDigest Compute()
+    {
+        SliceDigest digest = HashSlice();
+        _machine.AttestationCursor.NextSliceStart = digest.Next.ToArray();
+        return digest;
+    }
+
+    private SliceDigest HashSlice()
     {
         try
         {
@@ -95,6 +102,6 @@ internal sealed class StoreSliceHasher : IMachineSlice
     public void Dispose()
     {
         _view.Dispose();
-        _readerGate.Leave();
+        _machine.ReaderGate.Leave();
     }
 }

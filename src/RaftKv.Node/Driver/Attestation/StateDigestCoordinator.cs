@@ -32,6 +32,9 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
 
     private bool _passLacksMajorityDigest;
 
+    // Where the last slice of any leader ended. A new term continues there, because no term may last for a whole pass.
+    private ReadOnlyMemory<byte> _resumeSliceStart = options.FirstSliceStart;
+
     /// <summary>Whether the members' states differ with no majority. Stays true until a whole pass finds no such slice.</summary>
     public bool StatesDifferWithoutMajority { get; private set; }
 
@@ -52,6 +55,8 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
         if (nowTick < _nextRoundTick || _awaitsLocalDigest || !hasWork
             || StateDigestRound.CountNonWitnesses(_configuration, _configuration.Members()) < 2)
             return;
+        if (_rounds.Count == 0)
+            _nextSliceStart = _resumeSliceStart;
         // Repeat a slice whose digests differ until the missing members have responded.
         if (_rounds.Count > 0 && _rounds[^1].NeedsMoreDigestsToDecide(_configuration))
             _nextSliceStart = _rounds[^1].SliceStart;
@@ -71,6 +76,7 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
     /// <returns>The majority's digest, or empty if there is no majority yet.</returns>
     public ReadOnlyMemory<byte> RecordLocalDigest(AttestedInput localDigest)
     {
+        _resumeSliceStart = localDigest.Next;
         if (_term == Term.Zero || FindRound(localDigest.Position) is not { } round)
             return default;
         if (round == _rounds[^1])
