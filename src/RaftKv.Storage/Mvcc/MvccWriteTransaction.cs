@@ -191,13 +191,6 @@ public sealed class MvccWriteTransaction : IDisposable
         return VersionReader.ExecuteRangeQuery(query);
     }
 
-    /// <summary>Returns an upper bound on the size of each current pair in a range, or null if only a scan could tell.</summary>
-    internal int? TryBoundPairBytes(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd)
-    {
-        ThrowIfEnded();
-        return OverflowCellDetector.MayHaveOverflow(VersionReader, new KeyInterval(key, rangeEnd)) ? null : _treeStore.PageSizeBytes;
-    }
-
     /// <summary>The keys attached to a lease, in key order, this batch included.</summary>
     public IReadOnlyList<ReadOnlyMemory<byte>> KeysOfLease(long lease)
     {

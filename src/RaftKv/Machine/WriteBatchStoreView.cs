@@ -20,9 +20,6 @@ internal sealed class WriteBatchStoreView(MvccWriteTransaction transaction, Stor
 
     public Storage.Mvcc.RangeResult Range(RangeQuery query) => transaction.Range(query);
 
-    public int? TryBoundPairBytes(KeyRange keyRange) =>
-        transaction.TryBoundPairBytes(MvccQueryAdapter.EncodeStart(keyRange), MvccQueryAdapter.EncodeEnd(keyRange));
-
     public KeyMetadata GetMetadata(ReadOnlySpan<byte> key) => transaction.GetMetadata(key);
 
     public bool HasLease(long id) => leases.Exists(id);

@@ -23,8 +23,7 @@ public sealed class RangeOptions : ReadOptions
 
     /// <summary>Whether to sort in descending order.</summary>
     /// <value>
-    /// Default false. Descending key order stops reading at the limit. A transaction that also writes may still scan the range's keys to bound the
-    /// size of its response: if the range has values of about 1 KiB or more, if it has a filter or a revision, or if the response is below 1 KiB.
+    /// Default false. Descending key order stops reading at the limit. In a transaction that also writes, that needs machine format 9.
     /// </value>
     public bool Descending { get; init; }
 

@@ -40,7 +40,7 @@ public sealed class ResponseSizeCalculatorTests : IDisposable
             transaction.BeginCommand();
             generator.Revision = transaction.Revision;
             Operation operation = Operation.Nested(generator.AnyTransaction(2));
-            long worked = ResponseSizeCalculator.Compute(operation, TransactionBranchPath.Of(operation, batch).Rewind(), batch);
+            long worked = ResponseSizeCalculator.Compute(operation, TransactionBranchPath.Of(operation, batch).Rewind(), batch, MachineFormat.Newest);
             StoreResult result = runner.Run(operation, MachineFormat.Newest, isAwaited: true);
             if (result.Status == StoreCommandStatus.Applied)
                 Assert.Equal(SizeOf(result.Operation!), worked);
@@ -116,29 +116,32 @@ public sealed class ResponseSizeCalculatorTests : IDisposable
     }
 
     [Fact]
-    public void An_estimate_is_on_the_same_side_of_both_limits_as_the_exact_size() => Rounds.Run(30, random =>
+    public void The_size_of_a_limited_range_in_key_order_is_an_upper_bound_that_ignores_later_pairs() => Rounds.Run(20, random =>
     {
         using KeyValueStateMachine machine = new(new SimulatedDisk(random.Fork("disk")).Root, Options);
         using MvccWriteTransaction transaction = machine.Store.BeginWrite();
-        transaction.RaiseFormat(MvccStore.NewestFormat);
         WriteBatchStoreView batch = new(transaction, new StoredLeaseTable(transaction));
-        for (int key = 0; key < 300; key++)
-            transaction.Put(KeyRange.ToUtf8($"{key:D3}"), new byte[random.Chance(0.005) ? ValueBytes : random.Chance(0.1) ? 900 : 10]);
-        for (int i = 0; i < 10; i++)
+        for (int key = 100; key < 300; key++)
         {
-            int start = random.Next(300);
-            Operation range = Operation.Range(
-                KeyRange.Between($"{start:D3}", $"{start + random.Range(1, 300):D3}"),
-                new RangeOptions { Descending = true, Limit = random.Range(1, 20), KeysOnly = random.Chance(0.2) });
-            Operation operation = Operation.Nested(Transaction.Always(
-                [Operation.Put($"{random.Next(300):D3}", "1"), .. Enumerable.Repeat(range, random.Chance(0.5) ? 1 : 33)]));
-            TransactionBranchPath path = TransactionBranchPath.Of(operation, batch);
-
-            long exact = ResponseSizeCalculator.Compute(operation, path.Rewind(), batch);
-            long estimate = ResponseSizeCalculator.Estimate(operation, path.Rewind(), batch, thresholdBytes: 1024);
-
-            Assert.Equal((exact > 1024, exact > ResponseSizeCalculator.BytesMax), (estimate > 1024, estimate > ResponseSizeCalculator.BytesMax));
+            transaction.BeginCommand();
+            transaction.Put(KeyRange.ToUtf8($"{key}"), new byte[key == 200 ? 100_000 : random.Next(100)]);
         }
+        bool isDescending = random.Chance(0.7);
+        RangeOptions options = new()
+        {
+            Descending = isDescending, Limit = random.Range(1, 30), ModRevisionMin = 3, Revision = random.Chance(0.3) ? 190 : 0,
+        };
+        Operation operation = Operation.Nested(Transaction.Always(
+            Operation.Delete(isDescending ? KeyRange.From($"{random.Range(250, 299)}") : KeyRange.Between("1", $"{random.Range(101, 150)}")),
+            Operation.Put($"{random.Range(150, 199)}", "1"),
+            Operation.Range(KeyRange.All, options)));
+        transaction.BeginCommand();
+        TransactionBranchPath path = TransactionBranchPath.Of(operation, batch);
+
+        long bound = ResponseSizeCalculator.Compute(operation, path.Rewind(), batch, MachineFormat.Ninth);
+
+        Assert.InRange(ResponseSizeCalculator.Compute(operation, path.Rewind(), batch, MachineFormat.Eighth), 100_000, long.MaxValue);
+        Assert.InRange(bound - SizeOf(new OperationRunner(batch, batch).Run(operation, MachineFormat.Ninth, isAwaited: true).Operation!), 0, 100);
     });
 
     public void Dispose() => _machine.Dispose();

@@ -13,11 +13,6 @@ internal interface IStoreView
 
     Storage.Mvcc.RangeResult Range(RangeQuery query);
 
-    /// <summary>
-    /// Returns an upper bound on the size of each current pair in a range, or null if only a scan could tell. The result may differ between members.
-    /// </summary>
-    int? TryBoundPairBytes(KeyRange keyRange) => null;
-
     KeyMetadata GetMetadata(ReadOnlySpan<byte> key);
 
     /// <summary>Whether a lease exists.</summary>

@@ -75,6 +75,32 @@ internal static class MvccQueryAdapter
         }
     }
 
+    /// <summary>Enumerates the pairs that pass the options' filters, without their values, in ascending or descending key order.</summary>
+    /// <remarks>The options' limit only sizes the pages.</remarks>
+    public static IEnumerable<Storage.Mvcc.KeyValue> EnumerateMatchingKeys(IStoreView view, KeyRange keyRange, RangeOptions options)
+    {
+        RangeOptions pageOptions = new()
+        {
+            Revision = options.Revision,
+            Limit = Math.Clamp(options.Limit, KeysPerPage / 16, KeysPerPage),
+            KeysOnly = true,
+            Descending = options.Descending,
+            ModRevisionMin = options.ModRevisionMin,
+            ModRevisionMax = options.ModRevisionMax,
+            CreateRevisionMin = options.CreateRevisionMin,
+            CreateRevisionMax = options.CreateRevisionMax,
+        };
+        for (KeyRange? remainingRange = keyRange; remainingRange is not null;)
+        {
+            Storage.Mvcc.RangeResult page = view.Range(CreateRangeQuery(remainingRange, pageOptions));
+            foreach (Storage.Mvcc.KeyValue pair in page.Items)
+                yield return pair;
+            remainingRange = !page.More ? null
+                : options.Descending ? KeyRange.Between(remainingRange.Start, page.Items[^1].Key)
+                : remainingRange.RemainderAfter(page.Items[^1].Key);
+        }
+    }
+
     /// <summary>Whether a key exists.</summary>
     public static bool KeyExists(IStoreView view, ReadOnlyMemory<byte> key) => view.GetMetadata(key.Span).Version > 0;
 

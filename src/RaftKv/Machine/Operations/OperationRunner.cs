@@ -48,9 +48,7 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         // A single pair cannot exceed ResponseSizeCalculator.BytesMax, which is twice the largest request. Measure it only if a response is built.
         bool needsResponseSize = ResponseSizeCalculator.PairsMax(operation) > (hasSession || isAwaited ? 0 : 1)
             && (enforcesResponseLimit || isAwaited);
-        long responseBytes = needsResponseSize
-            ? ResponseSizeCalculator.Estimate(operation, branchPath.Rewind(), view, hasSession ? SessionSlot.CachedResponseBytesMax : long.MaxValue)
-            : 0;
+        long responseBytes = needsResponseSize ? ResponseSizeCalculator.Compute(operation, branchPath.Rewind(), view, format) : 0;
         bool isResponseTooLarge = responseBytes > ResponseSizeCalculator.BytesMax;
         bool isTooLargeForSession = responseBytes > SessionSlot.CachedResponseBytesMax;
         if (isResponseTooLarge && enforcesResponseLimit)

@@ -1,3 +1,4 @@
+using RaftKv.Commands;
 using RaftKv.Transactions;
 
 namespace RaftKv.Machine;
@@ -18,33 +19,17 @@ internal sealed class ResponseSizeCalculator
     private readonly IStoreView _view;
     private readonly SortedDictionary<ReadOnlyMemory<byte>, long> _putValueLengths = new(KeyBytesComparer.Instance);
     private readonly List<KeyRange> _deletedRanges = [];
-    private readonly bool _mayEstimate;
+    private readonly int _format;
     private long _totalBytes;
 
-    // The most by which an estimate is below the exact size.
-    private long _missingBytesMax;
-
-    private ResponseSizeCalculator(IStoreView view, bool mayEstimate) => (_view, _mayEstimate) = (view, mayEstimate);
+    private ResponseSizeCalculator(IStoreView view, int format) => (_view, _format) = (view, format);
 
     /// <summary>Returns the size. Counting stops once it exceeds <see cref="BytesMax"/>. The path is left at its end.</summary>
-    public static long Compute(Operation operation, TransactionBranchPath branchPath, IStoreView view)
+    public static long Compute(Operation operation, TransactionBranchPath branchPath, IStoreView view, int format)
     {
-        ResponseSizeCalculator calculator = new(view, mayEstimate: false);
+        ResponseSizeCalculator calculator = new(view, format);
         calculator.AddOperation(operation, branchPath);
         return calculator._totalBytes;
-    }
-
-    /// <summary>
-    /// Like <see cref="Compute"/>, but avoids scanning a descending range where it can. The result may be smaller and may differ between members, but
-    /// it is always on the same side of <see cref="BytesMax"/> and of <paramref name="thresholdBytes"/>.
-    /// </summary>
-    public static long Estimate(Operation operation, TransactionBranchPath branchPath, IStoreView view, long thresholdBytes)
-    {
-        ResponseSizeCalculator calculator = new(view, mayEstimate: true);
-        calculator.AddOperation(operation, branchPath);
-        return calculator.MayBeOnEitherSideOf(thresholdBytes) || calculator.MayBeOnEitherSideOf(BytesMax)
-            ? Compute(operation, branchPath.Rewind(), view)
-            : calculator._totalBytes;
     }
 
     /// <summary>The maximum number of pairs in the response, in any state of the store.</summary>
@@ -57,8 +42,6 @@ internal sealed class ResponseSizeCalculator
         TransactionOperation nested => Math.Max(nested.Transaction.Success.Sum(PairsMax), nested.Transaction.Failure.Sum(PairsMax)),
         _ => 0,
     };
-
-    private bool MayBeOnEitherSideOf(long bytes) => _totalBytes <= bytes && _totalBytes + _missingBytesMax > bytes;
 
     private void AddOperation(Operation operation, TransactionBranchPath branchPath)
     {
@@ -106,7 +89,7 @@ internal sealed class ResponseSizeCalculator
         }
     }
 
-    // The selected pairs are known only after reading and sorting all of them, so the largest pairs serve as an upper bound.
+    // The largest of the pairs that the range may select serve as an upper bound.
     private void AddUpperBound(RangeOperation range)
     {
         IEnumerable<long> storedPairSizes = ListCandidatePairs(range)
@@ -121,20 +104,15 @@ internal sealed class ResponseSizeCalculator
         }
     }
 
-    // Lists the whole range, or for an estimate only the pairs that a descending range selects.
-    private IEnumerable<Storage.Mvcc.KeyValue> ListCandidatePairs(RangeOperation range)
-    {
-        long? missingBytesMax = _mayEstimate
-            && range.Options is { SortBy: SortBy.Key, Descending: true, Limit: > 0, Revision: 0, HasRevisionFilter: false }
-            ? (long)range.Limit * (_view.TryBoundPairBytes(range.Keys) ?? (range.KeysOnly ? Storage.Mvcc.MvccStore.KeyBytesMax : null))
-            : null;
-        if (missingBytesMax is not <= BytesMax)
-            return MvccQueryAdapter.EnumeratePairsWithoutValues(_view, range.Keys, range.Revision);
-        Storage.Mvcc.RangeResult lastPairs = _view.Range(
-            MvccQueryAdapter.CreateRangeQuery(range.Keys, new RangeOptions { Descending = true, Limit = range.Limit, KeysOnly = true }));
-        _missingBytesMax += lastPairs.More ? missingBytesMax.Value : 0;
-        return lastPairs.Items;
-    }
+    // In key order, the selection ends at the limit. For any other order, it is known only after reading and sorting all pairs.
+    private IEnumerable<Storage.Mvcc.KeyValue> ListCandidatePairs(RangeOperation range) =>
+        _format >= MachineFormat.Ninth && range.Options is { SortBy: SortBy.Key, Limit: > 0 }
+            ? MvccQueryAdapter.EnumerateMatchingKeys(_view, range.Keys, range.Options)
+                .Where(pair => range.Revision != 0 || !IsOverwrittenOrDeleted(pair.Key)).Take(range.Limit)
+            : MvccQueryAdapter.EnumeratePairsWithoutValues(_view, range.Keys, range.Revision);
+
+    private bool IsOverwrittenOrDeleted(ReadOnlyMemory<byte> key) =>
+        _putValueLengths.ContainsKey(key) || _deletedRanges.Exists(range => range.Contains(key.Span));
 
     // Merges the stored pairs with the command's earlier puts and deletions, in key order.
     private void AddCurrentPairs(KeyRange keyRange, int limit, bool keysOnly)
@@ -150,8 +128,7 @@ internal sealed class ResponseSizeCalculator
                 if (!TryAddPair(puts.Current.Key, puts.Current.Value, keysOnly, ref remainingPairCount))
                     return;
             }
-            bool isOverwrittenOrDeleted = _putValueLengths.ContainsKey(pair.Key) || _deletedRanges.Exists(range => range.Contains(pair.Key.Span));
-            if (!isOverwrittenOrDeleted && !TryAddPair(pair.Key, pair.ValueLength, keysOnly, ref remainingPairCount))
+            if (!IsOverwrittenOrDeleted(pair.Key) && !TryAddPair(pair.Key, pair.ValueLength, keysOnly, ref remainingPairCount))
                 return;
         }
         for (; hasMorePuts; hasMorePuts = puts.MoveNext())
