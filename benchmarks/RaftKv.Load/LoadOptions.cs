@@ -35,6 +35,8 @@ internal sealed class LoadOptions(ParseResult parsed)
 
     public int? Megabytes => Number("--megabytes");
 
+    public int[]? StoreSizes => parsed.GetValue<int[]?>("--store-sizes") is [_, ..] sizes ? sizes : null;
+
     public int GroupCount => Number("--groups") ?? 1000;
 
     public int ReplicaCount => Math.Max(5, Number("--replicas") ?? 20);
@@ -88,6 +90,7 @@ internal sealed class LoadOptions(ParseResult parsed)
             Count("--keys", "How many keys are stored"),
             Count("--minutes", "Length of endurance (10, at least 2) and of limits (20)"),
             Count("--megabytes", "Of values in limits (2048), backup-encryption (256), and the other backups (1024)"),
+            Counts("--store-sizes", "MiB of keys and values in scale (1024,10240)"),
             Count("--groups", "Groups of three members (1000)"),
             Count("--replicas", "Processes that find each other (20, at least 5)"),
             new Option<string>("--raftkv") { Description = "The raftkv program, native or not (that of this build)" },

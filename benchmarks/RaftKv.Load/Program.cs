@@ -8,7 +8,8 @@ using RaftKv.Load.Storage;
 // What measurements start this program as.
 if (await MemberProcess.RunAsChildAsync(args) || await ReplicaProcess.RunAsChildAsync(args) || await ObjectMemory.RunAsChildAsync(args)
     || await StoreProcess.RunAsChildAsync(args) || OpeningBenchmark.RunAsChild(args) || MemoryBenchmark.RunAsChild(args)
-    || await WritingMember.RunAsChildAsync(args) || await Application.RunAsChildAsync(args) || await ClusterStarts.RunAsChildAsync(args))
+    || await WritingMember.RunAsChildAsync(args) || await Application.RunAsChildAsync(args) || await ClusterStarts.RunAsChildAsync(args)
+    || await ScaleMember.RunAsChildAsync(args))
     return 0;
 
 RootCommand command = LoadOptions.Command();
