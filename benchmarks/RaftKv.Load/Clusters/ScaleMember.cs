@@ -62,7 +62,8 @@ internal sealed class ScaleMember : IDisposable
     {
         public static Usage Measure(Usage before, long result)
         {
-            long[] counters = [.. File.ReadLines("/proc/self/io").Take(2).Select(line => long.Parse(line.Split(' ')[1], CultureInfo.InvariantCulture))];
+            long[] counters =
+                [.. File.ReadLines("/proc/self/io").Take(2).Select(line => long.Parse(line.Split(' ')[1], CultureInfo.InvariantCulture))];
             using Process self = Process.GetCurrentProcess();
             return new(counters[0] - before.ReadBytes, counters[1] - before.WrittenBytes, self.PeakWorkingSet64, result);
         }
@@ -125,7 +126,7 @@ internal sealed class ScaleMember : IDisposable
             Listen = AddressOf(setup.Id),
             Members = setup.Id == 1 ? new Dictionary<NodeId, EndPoint> { [new NodeId(1)] = AddressOf(1) } : [],
             JoinThrough = setup.Id == 1 ? null : AddressOf(1),
-            HistoryBytesMax = setup.Keys * setup.ValueBytes / 20,
+            HistoryBytesMax = Math.Max(1 << 20, setup.Keys * setup.ValueBytes / 20),
             Backup = backup,
             Restore = restore,
         };
@@ -187,7 +188,8 @@ internal sealed class ScaleMember : IDisposable
         {
             for (int attempt = 0; attempt < 3; attempt++)
             {
-                JsonNode facts = JsonNode.Parse(await _store.Diagnostics.CollectAsync(withHashes: true), new() { PropertyNameCaseInsensitive = true })!;
+                string json = await _store.Diagnostics.CollectAsync(withHashes: true);
+                JsonNode facts = JsonNode.Parse(json, new() { PropertyNameCaseInsensitive = true })!;
                 if (facts["Answers"]!.AsArray().Select(member => member!["Hash"]).ToArray() is not [{ } first, { } second])
                     throw new IOException($"A member has sent no hash: {facts}");
                 if (JsonNode.DeepEquals(first, second))

@@ -22,7 +22,8 @@ internal sealed class Scale : IMeasurement
     public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
         int[] sizes = options.StoreSizes ?? [1024, 10_240];
-        (long neededBytes, long freeBytes) = ((DiskBytesPerDataByte * ((long)sizes.Max() << 20)) + LogBytes, new DriveInfo(directory).AvailableFreeSpace);
+        long neededBytes = (DiskBytesPerDataByte * ((long)sizes.Max() << 20)) + LogBytes;
+        long freeBytes = new DriveInfo(directory).AvailableFreeSpace;
         if (!OperatingSystem.IsLinux())
             return [Figure.Failure(Name, "it needs Linux, which counts the bytes that a process reads and writes")];
         if (freeBytes < neededBytes)
@@ -64,7 +65,8 @@ internal sealed class Scale : IMeasurement
             Directory.Delete(Path.Combine(folder, "first"), recursive: true);
             await RestoreAsync("offline restore", "restore", "open");
             await RestoreAsync("restore by the setting", "open-restoring");
-            Figures.Add(Figure.Below($"{megabytes:N0} MiB: peak memory of a member", _peakResidentBytes >> 20, ScaleMember.ContainerBytes >> 20, "MiB"));
+            Figures.Add(
+                Figure.Below($"{megabytes:N0} MiB: peak memory of a member", _peakResidentBytes >> 20, ScaleMember.ContainerBytes >> 20, "MiB"));
         }
 
         private async Task WriteUntilKilledAsync()

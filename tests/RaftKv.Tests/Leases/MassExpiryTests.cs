@@ -69,7 +69,8 @@ public sealed class MassExpiryTests
         world.Run(store.PutAsync("alive", "", new PutOptions { TimeToLive = TimeSpan.FromHours(1) }));
         for (int lease = 0; lease < Leases; lease++)
         {
-            PutOptions options = new() { Lease = world.Run(store.Leases.GrantAsync(TimeSpan.FromSeconds(10), TtlLeaseIdRange.FirstId + 1 + lease)).Id };
+            PutOptions options = new() { Lease = TtlLeaseIdRange.FirstId + 1 + lease };
+            world.Run(store.Leases.GrantAsync(TimeSpan.FromSeconds(10), options.Lease));
             world.Run(store.TransactAsync(
                 Transaction.Always([.. Enumerable.Range(0, KeysPerLease).Select(number => Operation.Put(KeyOf(lease, number), "", options))])));
         }

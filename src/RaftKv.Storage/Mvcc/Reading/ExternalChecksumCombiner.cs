@@ -3,7 +3,7 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Like <see cref="OrderedChecksumCombiner"/>, but sorts in a temporary file, so that one pass is enough for any number of records.</summary>
+/// <summary>Like <see cref="OrderedChecksumCombiner"/>, but sorts in a temporary file, so that one pass is always enough.</summary>
 /// <param name="directory">The directory for the file. Only one instance may use it at a time.</param>
 /// <param name="memoryBytesMax">The memory for sorting.</param>
 internal sealed class ExternalChecksumCombiner(IStorageDirectory directory, long memoryBytesMax)
