@@ -64,12 +64,13 @@ internal sealed class EtcdHashKvCalculator(TreeStore store, VersionReader versio
         // The file is smaller than the store, and must not take the room that writes need.
         if (store.Directory.MeasureFreeBytes() < store.File.OffsetOf(store.FreeList.PageCount))
             return false;
-        _externalCombiner = new ExternalChecksumCombiner(store.Directory, memoryBytesMax);
+        using ExternalChecksumCombiner externalCombiner = new(store.Directory, memoryBytesMax);
+        _externalCombiner = externalCombiner;
         try
         {
             walk();
             versionReader.PageReader.Unpin();
-            hash = _externalCombiner.AppendToChecksum(hash, OnProgress);
+            hash = externalCombiner.AppendToChecksum(hash, OnProgress);
             return true;
         }
         catch (StorageException failure) when (failure is StorageFullException or StorageIoException)
@@ -80,7 +81,6 @@ internal sealed class EtcdHashKvCalculator(TreeStore store, VersionReader versio
         finally
         {
             versionReader.PageReader.Pin();
-            _externalCombiner.DeleteFile();
             _externalCombiner = null;
         }
     }

@@ -6,7 +6,7 @@ namespace RaftKv.Storage.Mvcc;
 /// <summary>Like <see cref="OrderedChecksumCombiner"/>, but sorts in a temporary file, so that one pass is always enough.</summary>
 /// <param name="directory">The directory for the file. Only one instance may use it at a time.</param>
 /// <param name="memoryBytesMax">The memory for sorting.</param>
-internal sealed class ExternalChecksumCombiner(IStorageDirectory directory, long memoryBytesMax)
+internal sealed class ExternalChecksumCombiner(IStorageDirectory directory, long memoryBytesMax) : IDisposable
 {
     public const string FileName = "store.hash";
 
@@ -42,5 +42,5 @@ internal sealed class ExternalChecksumCombiner(IStorageDirectory directory, long
     }
 
     /// <inheritdoc cref="ExternalVersionSorter.DeleteFile"/>
-    public void DeleteFile() => _sorter.DeleteFile();
+    public void Dispose() => _sorter.DeleteFile();
 }
