@@ -133,6 +133,10 @@ public sealed class SharedLogTests : IDisposable
 
         public StorageCorruptException? DetectedCorruption => null;
 
+        public bool IsWaitingForSnapshotSpace => false;
+
+        public ReadOnlyMemory<byte> NextSliceStart => default;
+
         public LogPosition Applied { get; private set; }
 
         public LogPosition Durable { get; private set; }
