@@ -85,9 +85,15 @@ public sealed class NodeDriverOptions
     /// <value>Default 0; see <see cref="Persistence.StateReplacement.Rebuilds"/>.</value>
     public int Rebuilds { get; init; }
 
+    /// <inheritdoc cref="IStoreStateMachine.IsWaitingForSnapshotSpace"/>
+    internal Func<bool>? IsWaitingForSnapshotSpace { get; init; }
+
     /// <summary>Ticks between the comparisons of two slices of the state.</summary>
     /// <value>Ticks; default 0, which disables comparison.</value>
     public int AttestationTicks { get; init; }
+
+    /// <inheritdoc cref="IStoreStateMachine.NextSliceStart"/>
+    internal ReadOnlyMemory<byte> FirstSliceStart { get; init; }
 
     /// <summary>Ticks without a message from a leader before a member starts an election. Must match the core's.</summary>
     /// <value>Ticks; default 10.</value>

@@ -61,6 +61,8 @@ internal sealed class MemberFacts
     /// <summary>Why the member accepts no requests, or null if it is running.</summary>
     public string? Fault { get; set; }
 
+    public bool IsWitness { get; set; }
+
     public bool IsRebuilding { get; set; }
 
     public bool IsRepairing { get; set; }
@@ -98,6 +100,9 @@ internal sealed class MemberFacts
     public int ObjectCount { get; set; }
 
     public HashFacts? Hash { get; set; }
+
+    /// <summary>A counter that grows while the member computes a hash.</summary>
+    public long HashProgress { get; set; }
 
     /// <summary>The storage error that occurred while hashing, if any.</summary>
     public string? Damage { get; set; }

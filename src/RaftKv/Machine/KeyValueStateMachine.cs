@@ -32,6 +32,7 @@ public sealed class KeyValueStateMachine
     private volatile MvccStore? _store;
     private bool _isClosed;
     private volatile bool _isCheckpointing;
+    private volatile bool _isWaitingForSnapshotSpace;
 
     // These cache the state of the store in _storeOfCachedState. They are used only while commands are applied.
     private SessionTable _sessions = new();
@@ -171,6 +172,18 @@ public sealed class KeyValueStateMachine
     /// </summary>
     internal ILogEraser? LogEraser { get; private set; }
 
+    /// <summary>Called on the transfer's thread after a snapshot has not fit on the disk.</summary>
+    internal Action? OnSnapshotDiskFull { get; set; }
+
+    /// <inheritdoc cref="IStoreStateMachine.IsWaitingForSnapshotSpace"/>
+    internal bool IsWaitingForSnapshotSpace { get => _isWaitingForSnapshotSpace; set => _isWaitingForSnapshotSpace = value; }
+
+    bool IStoreStateMachine.IsWaitingForSnapshotSpace => _isWaitingForSnapshotSpace;
+
+    internal AttestationCursor AttestationCursor { get; } = new();
+
+    ReadOnlyMemory<byte> IStoreStateMachine.NextSliceStart => AttestationCursor.NextSliceStart;
+
     /// <summary>The active alarms.</summary>
     internal IReadOnlyList<StoreAlarm> Alarms => _alarms;
 
@@ -201,6 +214,7 @@ public sealed class KeyValueStateMachine
     {
         ArgumentNullException.ThrowIfNull(directory);
         (_directory, _isClosed) = (directory, false);
+        AttestationCursor.LoadAndDelete(directory);
         _store = OpenStore();
         Rewriter = new StoreFileRewriter(this, _options);
         RevisionSignal.Publish(_store.Revision);
@@ -316,7 +330,11 @@ public sealed class KeyValueStateMachine
         CleanUpAfterBatch(commands.Length - startIndex, putCount);
         RevisionSignal.Publish(Store.Revision);
         if (hasErasureStep)
+        {
+            // The position may contain an erased key.
+            AttestationCursor.NextSliceStart = [];
             ErasureChanged?.Invoke();
+        }
         if (hasErasureProgress)
             ErasureProgressSignal.Notify();
     }
@@ -400,6 +418,8 @@ public sealed class KeyValueStateMachine
         {
             if (writesCheckpoint && !_isClosed && IsOpen && Store.Applied != Store.Durable)
                 Checkpoint();
+            if (writesCheckpoint && !_isClosed && IsOpen)
+                AttestationCursor.Save(_directory!, Store.UsedBytes);
         }
         catch (StorageException)
         {

@@ -7,8 +7,7 @@ namespace RaftKv.Machine;
 /// Remembers at which revisions leases and records have recently changed, so that a backup can restore them for every revision. It is kept in
 /// memory by each member that saves backups, and is not replicated. The oldest changes are forgotten when it is full.
 /// </summary>
-/// <param name="ignoredRecordName">A record whose changes do not matter.</param>
-internal sealed class MetadataChangeJournal(string ignoredRecordName)
+internal sealed class MetadataChangeJournal
 {
     private const long BytesMax = 2 << 20;
     private const int OverheadBytesPerChange = 96;
@@ -22,6 +21,8 @@ internal sealed class MetadataChangeJournal(string ignoredRecordName)
     private long _gaplessAfterLogIndex;
     private long _currentLogIndex;
 
+    public ChangedLeaseLog ChangedLeases { get; } = new();
+
     /// <summary>
     /// Begins a batch. It resets the journal if the store was replaced, and discards the changes of a previous batch that was dropped.
     /// </summary>
@@ -33,6 +34,7 @@ internal sealed class MetadataChangeJournal(string ignoredRecordName)
             if (_store != store)
             {
                 _changes.Clear();
+                ChangedLeases.Restart(store, appliedIndex);
                 (_store, _totalBytes, _gaplessAfterLogIndex, _currentLogIndex) = (store, 0, appliedIndex, appliedIndex);
             }
             else if (_currentLogIndex > appliedIndex)
@@ -50,11 +52,12 @@ internal sealed class MetadataChangeJournal(string ignoredRecordName)
     {
         lock (_lock)
             _gaplessAfterLogIndex = _currentLogIndex;
+        ChangedLeases.Restart(_store!, _currentLogIndex);
     }
 
     public void AddRecordChanges(IReadOnlyList<RecordChange> changes, long revision)
     {
-        foreach (RecordChange change in changes.Where(change => change.Name != ignoredRecordName))
+        foreach (RecordChange change in changes.Where(static change => BlobNames.IsBackedUpRecord(change.Name)))
         {
             Add(new MetadataChange(change.IsDeletion ? MetadataChangeKind.MetadataRecordDeleted : MetadataChangeKind.MetadataRecordWritten, revision)
             {
