@@ -30,7 +30,7 @@ internal static class MemberIdentityResolver
         if (MemberIdentityFile.Read(settings.DataDirectory) is { } existingIdentity)
         {
             return settings.ForcesNewCluster || existingIdentity.NextStoreName is not null
-                ? ForceNewCluster(settings.DataDirectory, settings.WalDirectory, existingIdentity)
+                ? ForceNewCluster(settings.DataDirectory, settings.WalDirectory, existingIdentity, keepsRevisions: settings.ForcesNewCluster)
                 : existingIdentity;
         }
         MemberIdentity identity = settings.JoinsExistingCluster
@@ -42,7 +42,7 @@ internal static class MemberIdentityResolver
 
     // Turns this member into a one-member cluster. The cluster gets a new name, so that the old members cannot disturb it. If this is interrupted,
     // the next start completes it.
-    public static MemberIdentity ForceNewCluster(string dataDirectory, string? logDirectory, MemberIdentity existingIdentity)
+    public static MemberIdentity ForceNewCluster(string dataDirectory, string? logDirectory, MemberIdentity existingIdentity, bool keepsRevisions)
     {
         string nextClusterName = existingIdentity.NextStoreName
             ?? CandidateClusterNames.ElementAtOrDefault(Array.IndexOf(CandidateClusterNames, existingIdentity.StoreName) + 1)
@@ -59,7 +59,10 @@ internal static class MemberIdentityResolver
         MemberIdentityFile.Write(dataDirectory, existingIdentity with { NextStoreName = nextClusterName });
         try
         {
-            StoreRecovery.ForceNewCluster(options, nextClusterName);
+            if (keepsRevisions)
+                StoreRecovery.ForceNewClusterKeepingRevisions(storePath, options.LogDirectory, nextClusterName);
+            else
+                StoreRecovery.ForceNewCluster(options, nextClusterName);
         }
         catch (RaftKvException e) when (existingIdentity.NextStoreName is not null && e.Error == RaftKvError.InvalidOptions)
         {

@@ -102,6 +102,11 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
 
     bool IRemoteStore.IsPlainEtcd => _writer.AreSessionsUnsupported;
 
+    RestoreRecord IRemoteStore.LastKnownRestore => _writer.LastKnownRestore;
+
+    ValueTask<RestoreRecord> IRemoteStore.ReadRestoreAsync(CancellationToken cancellationToken) =>
+        _writer.AreSessionsUnsupported ? default : RestoreRecordReader.ReadAsync(_callRunner, cancellationToken);
+
     /// <inheritdoc/>
     public async ValueTask<PutResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default)

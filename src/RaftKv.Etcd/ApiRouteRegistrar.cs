@@ -30,6 +30,7 @@ internal static class ApiRouteRegistrar
         registry.AddUnaryWithoutCallGate<SessionWrite, SessionResult>("/raftkvpb.Writes/Write", writeService.Write);
         registry.AddDuplexStreaming<WriteBatch, ResultBatch>("/raftkvpb.Writes/Stream", writeService.Stream);
         registry.AddUnary<DeclareCacheRequest, DeclareCacheResponse>("/raftkvpb.Writes/DeclareCache", writeService.DeclareCache);
+        registry.AddUnary<GetRestoreRequest, GetRestoreResponse>("/raftkvpb.Writes/GetRestore", writeService.GetRestore);
     }
 
     public static void AddClusterAndMaintenanceRoutes(RpcMethodRegistry registry, ClusterService cluster, MaintenanceService maintenance)

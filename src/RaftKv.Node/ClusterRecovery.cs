@@ -42,9 +42,7 @@ public static class ClusterRecovery
         string dataDirectory, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied = null)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(dataDirectory);
-        return StorageExceptionTranslator.Run(() => ForceNewCluster(
-            OsDirectory.OpenExisting(dataDirectory)
-                ?? throw NotMemberDirectoryError(dataDirectory), ownsRoot: true, null, newClusterId, machineApplied));
+        return ForceNewCluster(new RaftNodeOptions { DataDirectory = dataDirectory }, usesRecordedLog: true, newClusterId, machineApplied);
     }
 
     /// <summary>Forces a new cluster in a directory object. The caller still owns the object.</summary>
@@ -53,7 +51,7 @@ public static class ClusterRecovery
         IStorageDirectory storage, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied = null)
     {
         ArgumentNullException.ThrowIfNull(storage);
-        return StorageExceptionTranslator.Run(() => ForceNewCluster(storage, ownsRoot: false, null, newClusterId, machineApplied));
+        return ForceNewCluster(new RaftNodeOptions { Storage = storage }, usesRecordedLog: true, newClusterId, machineApplied);
     }
 
     /// <summary>Forces a new cluster in the data directory and log that the options specify.</summary>
@@ -67,9 +65,7 @@ public static class ClusterRecovery
         ArgumentNullException.ThrowIfNull(options);
         if (NodeOptionsValidator.DirectoryOptionErrors(options).FirstOrDefault() is { } error)
             throw InvalidOptionsError(error);
-        return StorageExceptionTranslator.Run(() => ForceNewCluster(
-            options.Storage ?? OsDirectory.OpenExisting(options.DataDirectory!) ?? throw NotMemberDirectoryError(options.DataDirectory!),
-            ownsRoot: options.Storage is null, options, newClusterId, machineApplied));
+        return ForceNewCluster(options, usesRecordedLog: false, newClusterId, machineApplied);
     }
 
     /// <summary>Finds the files of a member's log, for tools that read them. It does not lock the data directory or change the log.</summary>
@@ -155,25 +151,32 @@ public static class ClusterRecovery
         });
     }
 
+    /// <summary>Forces a new cluster. With <paramref name="usesRecordedLog"/>, the log is where the member last had it.</summary>
+    internal static ForcedCluster ForceNewCluster(
+        RaftNodeOptions options, bool usesRecordedLog, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied) =>
+        StorageExceptionTranslator.Run(() => ForceNewCluster(
+            options.Storage ?? OsDirectory.OpenExisting(options.DataDirectory!) ?? throw NotMemberDirectoryError(options.DataDirectory!),
+            options, usesRecordedLog, newClusterId, machineApplied));
+
     private static ForcedCluster ForceNewCluster(
         IStorageDirectory root,
-        bool ownsRoot,
-        RaftNodeOptions? options,
+        RaftNodeOptions options,
+        bool usesRecordedLog,
         string newClusterId,
         Func<GroupId, IStorageDirectory, LogPosition>? machineApplied)
     {
-        using DataDirectory directory = DataDirectory.LockWithoutVerifying(root, ownsRoot);
+        using DataDirectory directory = DataDirectory.LockWithoutVerifying(root, ownsRoot: options.Storage is null);
         if (!NodeOptionsValidator.IsValidClusterId(newClusterId))
             throw InvalidOptionsError("The new cluster's name must be 1 to 64 printable ASCII characters without spaces.");
         NodeIdentity latestIdentity = IdentityFile.ReadPending(root) ?? IdentityFile.Read(root) ?? throw NotMemberDirectoryError(root.Path);
-        directory.OpenLogLocation(options ?? new RaftNodeOptions { LogDirectory = LogDirectory.RecordedPath(root, latestIdentity) });
+        directory.OpenLogLocation(usesRecordedLog ? new RaftNodeOptions { LogDirectory = LogDirectory.RecordedPath(root, latestIdentity) } : options);
         if (IdentityFile.ReadPending(root) is not null && latestIdentity.ClusterId == newClusterId)
         {
             string oldClusterId = IdentityFile.Read(root)?.ClusterId ?? newClusterId;
-            ForceNewClusterOperation.ResumeIfInterrupted(directory);
+            ForceNewClusterOperation.ResumeIfInterrupted(directory, options);
             return CreateResult(oldClusterId, latestIdentity, []);
         }
-        ForceNewClusterOperation.ResumeIfInterrupted(directory);
+        ForceNewClusterOperation.ResumeIfInterrupted(directory, options);
         NodeIdentity currentIdentity = IdentityFile.Read(root)!;
         if (currentIdentity.ClusterId == newClusterId)
             throw InvalidOptionsError($"The directory {root.Path} already belongs to cluster {newClusterId}. The new cluster needs another name.");
@@ -188,7 +191,7 @@ public static class ClusterRecovery
             { Error = RaftKvError.WrongDirectory };
         }
         NodeIdentity newIdentity = currentIdentity with { ClusterId = newClusterId };
-        ForceNewClusterOperation.MoveToNewCluster(root, log, newIdentity, inspections);
+        ForceNewClusterOperation.MoveToNewCluster(directory, log, newIdentity, inspections, options);
         return CreateResult(currentIdentity.ClusterId, newIdentity, inspections);
     }
 

@@ -112,6 +112,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <inheritdoc cref="StoreComponents.CustomLeaseClock"/>
     internal TimeProvider? CustomLeaseClock => _components.CustomLeaseClock;
 
+    /// <summary>The record of a restore in this member's copy of the store.</summary>
+    internal RestoreRecord LocalRestoreRecord => _reader.Read(StoredRecordTable.ReadRestoreRecord);
+
     internal StoreReader Reader => _reader;
 
     /// <inheritdoc cref="StoreComponents.GetHeldLeaseIds"/>

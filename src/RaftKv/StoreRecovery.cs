@@ -30,14 +30,28 @@ public static class StoreRecovery
     /// <param name="dataDirectory">The member's directory.</param>
     /// <param name="newClusterId">The name of the new cluster. It must differ from the old name.</param>
     /// <returns>A description of the old and the new cluster.</returns>
-    /// <exception cref="RaftKvException">The directory is unchanged. The message gives the reason.</exception>
-    public static ForcedCluster ForceNewCluster(string dataDirectory, string newClusterId) =>
-        ClusterRecovery.ForceNewCluster(dataDirectory, newClusterId, ReadAppliedPosition);
+    /// <remarks>
+    /// The revision is raised by <see cref="RevisionBump"/>, so that no revision or fencing token of a lost write is issued again. Earlier revisions
+    /// count as compacted. If the call is interrupted, repeat it with the same name.
+    /// </remarks>
+    /// <exception cref="RaftKvException">
+    /// The message gives the reason. The directory is unchanged, unless its disk has failed or is full, or its store is damaged.
+    /// </exception>
+    public static ForcedCluster ForceNewCluster(string dataDirectory, string newClusterId)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(dataDirectory);
+        return ClusterRecovery.ForceNewCluster(
+            new KeyValueStoreOptions { DataDirectory = dataDirectory }.ToNodeOptions(), usesRecordedLog: true, newClusterId, ReadAppliedPosition);
+    }
 
     /// <summary>Turns the surviving member in a storage directory into a new single-member cluster. The caller disposes the directory.</summary>
     /// <inheritdoc cref="ForceNewCluster(string, string)"/>
-    public static ForcedCluster ForceNewCluster(IStorageDirectory storage, string newClusterId) =>
-        ClusterRecovery.ForceNewCluster(storage, newClusterId, ReadAppliedPosition);
+    public static ForcedCluster ForceNewCluster(IStorageDirectory storage, string newClusterId)
+    {
+        ArgumentNullException.ThrowIfNull(storage);
+        return ClusterRecovery.ForceNewCluster(
+            new KeyValueStoreOptions { Storage = storage }.ToNodeOptions(), usesRecordedLog: true, newClusterId, ReadAppliedPosition);
+    }
 
     /// <summary>Turns a surviving member into a new single-member cluster. Use this overload if the member has a separate log directory.</summary>
     /// <param name="options">The member's options. Only the locations of the data and the log are used.</param>
@@ -147,6 +161,11 @@ public static class StoreRecovery
         };
         ClusterRecovery.Found(options.ToNodeOptions(machineFormat), [group]);
     }
+
+    /// <summary>Forces a new cluster that continues from the survivor's revision and keeps its history, as etcd does.</summary>
+    internal static ForcedCluster ForceNewClusterKeepingRevisions(string dataDirectory, string? logDirectory, string newClusterId) =>
+        ClusterRecovery.ForceNewCluster(
+            new RaftNodeOptions { DataDirectory = dataDirectory, LogDirectory = logDirectory }, newClusterId, ReadAppliedPosition);
 
     // The copy is verified as a whole before it becomes the store.
     private static void ImportBackup(Stream backup, IStorageDirectory directory)

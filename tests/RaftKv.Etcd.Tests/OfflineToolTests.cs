@@ -200,7 +200,7 @@ public sealed class OfflineToolTests : IDisposable
             Listen = new IPEndPoint(IPAddress.Loopback, 0),
             RequestTimeout = TimeSpan.FromMinutes(1),
         });
-        Assert.Equal(Bumped + 1, (await store.PutAsync("c", "")).Revision);
+        Assert.Equal(Bumped + StoreRecovery.RevisionBump + 1, (await store.PutAsync("c", "")).Revision);
     }
 
     [Fact]

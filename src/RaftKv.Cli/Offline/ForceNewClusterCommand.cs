@@ -44,7 +44,7 @@ internal static class ForceNewClusterCommand
                     StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { DataDirectory = storePath, LogDirectory = logPath }, clusterName!))
                 : new JsonObject
                 {
-                    ["member"] = $"{MemberIdentityResolver.ForceNewCluster(dataDirectory, logPath, serverIdentity).NodeId:x}",
+                    ["member"] = $"{MemberIdentityResolver.ForceNewCluster(dataDirectory, logPath, serverIdentity, keepsRevisions: false).NodeId:x}",
                     ["next"] = "start it with its flags as before",
                 };
             output.Write(parsed.GetValue(formatOption)!, result);

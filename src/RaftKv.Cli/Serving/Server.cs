@@ -40,6 +40,8 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
             await new EtcdDirectoryImporter(settings, certificates, log).ImportUnlessStoreIsNewerAsync(probeServer.OpenClientPortsAsync)
                 .ConfigureAwait(false);
             MemberIdentity identity = await MemberIdentityResolver.ResolveAsync(settings, certificates).ConfigureAwait(false);
+            if (settings.ForcesNewCluster)
+                WarnRevisionsMayRepeat();
             IReadOnlyList<EtcdMember> initialMembers = settings.InitialMembers(identity);
             foreach (EtcdMember initialMember in initialMembers.Where(
                 initialMember => identity.FounderUrls is not null || initialMember.Id > long.MaxValue))
@@ -85,6 +87,10 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
             roots.ImportFromPemFile(tls.TrustedRootsFile);
         return [.. serverCertificates, .. roots.OrderBy(root => root.NotAfter).TakeLast(1)];
     }
+
+    private void WarnRevisionsMayRepeat() => log.Warn(
+        "--force-new-cluster continues from this member's revision, as in etcd, so the revisions and fencing tokens of lost writes can be issued "
+        + "again; to prevent that, stop the server, run raftkv force-new-cluster on its data directory, and start it without the flag");
 
     private void WarnWalDirUnused()
     {

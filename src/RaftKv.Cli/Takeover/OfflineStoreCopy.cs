@@ -34,7 +34,7 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
             if (WalDirectoryLocator.FindForStoppedMember(originalPath, logDirectory) is { } logPath
                 && logPath != Path.GetFullPath(Path.Combine(originalPath, "wal")))
                 CopyFolder(logPath, Path.Combine(folder, "wal"));
-            ForcedCluster forcedCluster = StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { DataDirectory = folder }, ClusterName);
+            ForcedCluster forcedCluster = StoreRecovery.ForceNewClusterKeepingRevisions(folder, logDirectory: null, ClusterName);
             store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
             {
                 DataDirectory = folder,

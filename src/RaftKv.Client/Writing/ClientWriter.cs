@@ -25,12 +25,16 @@ internal sealed class ClientWriter(
     private readonly AsyncMutex _sessionOpenLock = new(Scheduler.FromTimeProvider(time));
     private readonly Lock _lock = new();
     private ClientWriteSession? _session;
+    private long _restoreRevision;
 
     // The timestamp at which a server last refused sessions.
     private readonly OptionalTimestamp _sessionRefusedAt = new();
 
     /// <summary>Whether the servers have refused every request for a session, as etcd does.</summary>
     public bool AreSessionsUnsupported => _sessionRefusedAt.IsSet && Volatile.Read(ref _session) is null;
+
+    /// <summary>The record of a restore that came with the last session.</summary>
+    public RestoreRecord LastKnownRestore => new(Volatile.Read(ref _restoreRevision));
 
     private ClientWriteSession? ActiveSession => Volatile.Read(ref _session) is { IsEvicted: false } openSession ? openSession : null;
 
@@ -94,6 +98,7 @@ internal sealed class ClientWriter(
                 throw new NoSessionException();
             OpenSessionResponse response =
                 await attempt.Endpoint.WritesClient.OpenSessionAsync(new OpenSessionRequest(), attempt.Options).ConfigureAwait(false);
+            Volatile.Write(ref _restoreRevision, response.RestoreRevision);
             return _session = new ClientWriteSession(response.Session, SessionWriteLimits.InFlightWritesPerSessionMax);
         }
         catch (RpcException error) when (error.Status.DebugException is null

@@ -19,8 +19,14 @@ internal sealed class SessionWriteService(
     private readonly Func<DeleteRangeRequest, ServerCallContext, Task<DeleteRangeResponse>> _deleteHandler = kvService.DeleteRange;
     private readonly Func<TxnRequest, ServerCallContext, Task<TxnResponse>> _txnHandler = kvService.Txn;
 
-    public override async Task<OpenSessionResponse> OpenSession(OpenSessionRequest request, ServerCallContext context) =>
-        new() { Session = await store.OpenWriteSessionAsync(context.CancellationToken).ConfigureAwait(false) };
+    public override async Task<OpenSessionResponse> OpenSession(OpenSessionRequest request, ServerCallContext context) => new()
+    {
+        Session = await store.OpenWriteSessionAsync(context.CancellationToken).ConfigureAwait(false),
+        RestoreRevision = store.LocalRestoreRecord.Revision,
+    };
+
+    public override async Task<GetRestoreResponse> GetRestore(GetRestoreRequest request, ServerCallContext context) =>
+        new() { Revision = await store.GetRestoreRevisionAsync(context.CancellationToken).ConfigureAwait(false) ?? 0 };
 
     public override Task<SessionResult> Write(SessionWrite request, ServerCallContext context) =>
         RunWriteAsync(request, context, context.Deadline, context.CancellationToken);

@@ -55,6 +55,7 @@ public static class EtcdTakeover
             storeLoad.BeginUndecided(committedPosition);
             foreach (EtcdLogEntry entry in source.Entries.SkipWhile(entry => entry.Index <= source.Known))
                 replayer.Apply(entry);
+            RecordRestoreIfAny(source, storeLoad);
             summary = new EtcdSummary(
                 storeLoad.Revision, storeLoad.GetRecord(AuthStore.RecordName), storeLoad.GetRecord(EtcdMemberRegistry.RecordName))
             {
@@ -85,12 +86,21 @@ public static class EtcdTakeover
         {
             new EtcdDatabaseImporter(snapshot.Database, storeLoad).Import(null, revisionBump);
             RestoredStateCleaner.RemoveOldClusterState(storeLoad.Batch);
+            RestoredStateCleaner.BeginNewHistory(storeLoad.Batch, revisionBump: 0);
             LogPosition firstPosition = ToLogPosition(1, 1);
             storeLoad.BeginUndecided(firstPosition);
             revision = storeLoad.Revision;
             return (firstPosition, firstPosition.Term);
         });
         return revision;
+    }
+
+    // etcd's first leader has term 2, so keys in a directory whose log ends in term 1 come from a restore. The record is a log entry of that term,
+    // which no leader can have used. Raft thus commits it on all members or on none, even if some have run etcd or an earlier release.
+    private static void RecordRestoreIfAny(EtcdDirectory source, StoreLoad storeLoad)
+    {
+        if (source.KnownTerm == 1 && storeLoad.Revision > 1 && !source.Entries.Any(entry => entry.Index > source.Known))
+            storeLoad.SetRecord(ToLogPosition(1, source.Known + 1), RestoreRecord.Name, new RestoreRecord(storeLoad.Revision).Encode());
     }
 
     internal static LogPosition ToLogPosition(ulong term, ulong index) => new(new Term((long)term), new LogIndex((long)index));

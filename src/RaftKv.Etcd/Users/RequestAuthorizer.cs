@@ -45,7 +45,7 @@ internal sealed class RequestAuthorizer(
                 await AuthorizeLeaseKeysAsync(context, query.ID, Kind.Read).ConfigureAwait(false);
                 break;
             case LeaseGrantRequest or LeaseTimeToLiveRequest or LeaseLeasesRequest or MemberListRequest or StatusRequest or OpenSessionRequest
-                or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get }:
+                or GetRestoreRequest or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get }:
                 accessChecker.RequireAuthenticatedUser(context);
                 break;
             case LockRequest or UnlockRequest or CampaignRequest or ProclaimRequest or LeaderRequest or ResignRequest:

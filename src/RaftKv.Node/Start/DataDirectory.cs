@@ -45,7 +45,7 @@ internal sealed class DataDirectory : IDisposable
             if (!hasPendingNewCluster)
                 directory.VerifyIdentity(options);
             directory.OpenLogLocation(options);
-            ForceNewClusterOperation.ResumeIfInterrupted(directory);
+            ForceNewClusterOperation.ResumeIfInterrupted(directory, options);
             if (hasPendingNewCluster)
                 directory.VerifyIdentity(options);
             return directory;

@@ -1,7 +1,7 @@
+using RaftKv.Node.Driver;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
-using RaftKv.Storage.Disk;
 using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Start;
@@ -17,20 +17,21 @@ internal static class ForceNewClusterOperation
 
     /// <summary>Completes a move that a crash interrupted after the commit point. Does nothing otherwise.</summary>
     /// <param name="directory">The directory, whose log has been located.</param>
-    public static void ResumeIfInterrupted(DataDirectory directory)
+    /// <param name="options">The member's options, for <see cref="RaftNodeOptions.OpenForcedClusterState"/>.</param>
+    public static void ResumeIfInterrupted(DataDirectory directory, RaftNodeOptions? options = null)
     {
         if (IdentityFile.ReadPending(directory.Root) is not { } nextIdentity)
             return;
         using WriteAheadLog log = directory.OpenLogAtCurrentLocation();
-        CompleteMove(directory.Root, log, nextIdentity.NodeId, [.. InspectGroups(log, nextIdentity.NodeId, getAppliedPosition: null)]);
+        CompleteMove(directory, log, nextIdentity.NodeId, [.. InspectGroups(log, nextIdentity.NodeId, getAppliedPosition: null)], options);
     }
 
     /// <summary>Writes the next identity and completes the move.</summary>
     public static void MoveToNewCluster(
-        IStorageDirectory root, WriteAheadLog log, NodeIdentity nextIdentity, IReadOnlyList<GroupInspection> inspections)
+        DataDirectory directory, WriteAheadLog log, NodeIdentity nextIdentity, IReadOnlyList<GroupInspection> inspections, RaftNodeOptions options)
     {
-        IdentityFile.WritePending(root, nextIdentity);
-        CompleteMove(root, log, nextIdentity.NodeId, inspections);
+        IdentityFile.WritePending(directory.Root, nextIdentity);
+        CompleteMove(directory, log, nextIdentity.NodeId, inspections, options);
     }
 
     /// <summary>Inspects every group in a log.</summary>
@@ -69,7 +70,8 @@ internal static class ForceNewClusterOperation
         }
     }
 
-    private static void CompleteMove(IStorageDirectory root, WriteAheadLog log, NodeId self, IReadOnlyList<GroupInspection> inspections)
+    private static void CompleteMove(
+        DataDirectory directory, WriteAheadLog log, NodeId self, IReadOnlyList<GroupInspection> inspections, RaftNodeOptions? options)
     {
         WalBatch batch = new();
         foreach (GroupInspection inspection in inspections)
@@ -78,8 +80,34 @@ internal static class ForceNewClusterOperation
                 inspection.Store.NewClusterWriter.StageSingleMemberConfiguration(self, inspection.RestoredState, batch);
         }
         log.Append(batch);
-        SecondClusterMarker.Delete(root);
-        IdentityFile.CommitPending(root);
+        if (options?.OpenForcedClusterState is { } openState)
+        {
+            foreach (GroupInspection inspection in inspections.Where(static inspection => inspection.SkipReason is null))
+            {
+                using IForcedClusterState state = openState(directory.OpenStateMachineDirectory(inspection.Group));
+                BeginNewHistory(inspection.Store, state, self, options.SupportedLogFormats);
+            }
+        }
+        SecondClusterMarker.Delete(directory.Root);
+        IdentityFile.CommitPending(directory.Root);
+    }
+
+    // The state changes last. A command that is applied after the change could have another result than the one that was acknowledged. A member that
+    // joins would miss the change if it could replay the log instead of fetching the state. See ForcedRevisionTests for a crash at each step.
+    private static void BeginNewHistory(EntryStore store, IForcedClusterState state, NodeId self, LogFormatRange supportedFormats)
+    {
+        RaftRestore restoredState = store.Restore(self, state.Machine.Applied);
+        CommandApplier applier = new(state.Machine, NodeId.None, session: 0, restoredState.Applied, supportedFormats);
+        applier.Begin(run: 0, restoredState);
+        for (LogIndex appliedIndex = restoredState.Applied; appliedIndex < restoredState.Last;)
+        {
+            appliedIndex = applier.Apply([store.Read(new LogRange(appliedIndex.Next, restoredState.Last))]).Through.Index;
+            if (state.Machine.CheckpointDue)
+                state.Machine.Checkpoint();
+        }
+        state.Checkpoint(new LogPosition(restoredState.HardState.Term, restoredState.Last));
+        store.Release(restoredState.Last);
+        state.BeginNewHistory();
     }
 
     // A witness is not inspected further, because it has no state machine to query.

@@ -33,9 +33,10 @@ internal sealed class GatewayListProvider(OrleansStoreAdapter store, GatewayOpti
         if (!table.HasSiloWrittenAfter(_heartbeatRequestRevision))
             return [];
         _heartbeatRequestRevision = 0;
+        RestoreRecord restore = await store.GetRestoreAsync().ConfigureAwait(false);
         return
         [
-            .. table.Rows.Where(row => !row.PredatesRestore(storeRevision)).Select(static row => row.Entry)
+            .. table.Rows.Where(row => !row.PredatesRestore(restore, storeRevision)).Select(static row => row.Entry)
                 .Where(static silo => silo is { Status: SiloStatus.Active, ProxyPort: > 0 })
                 .Select(static silo => SiloAddress.New(silo.SiloAddress.Endpoint.Address, silo.ProxyPort, silo.SiloAddress.Generation))
                 .Select(static gateway => gateway.ToGatewayUri()),

@@ -80,6 +80,9 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
     public async Task<long> GetStoreRevisionAsync(string key) =>
         (await CallAndTranslateErrorsAsync(() => Store.RangeAsync(KeyRange.Single(key)), $"read {key}").ConfigureAwait(false)).Revision;
 
+    public async Task<RestoreRecord> GetRestoreAsync() =>
+        new(await CallAndTranslateErrorsAsync(() => Store.GetRestoreRevisionAsync(), $"read {RestoreRecord.Name}").ConfigureAwait(false) ?? 0);
+
     /// <summary>Reads a range at one revision, page by page.</summary>
     public Task<List<KeyValue>> ListAsync(KeyRange range) =>
         CallAndTranslateErrorsAsync(() => Store.EnumerateAsync(range).ToListAsync(), $"read {range}");

@@ -31,9 +31,11 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
     public async Task EvictAbsentSilosAsync(SiloAddress self, CancellationToken cancellationToken)
     {
         long storeRevision = await ReadRevisionAsync(cancellationToken).ConfigureAwait(false);
+        RestoreRecord restore = await ReadRestoreAsync(cancellationToken).ConfigureAwait(false);
         // First evict the rows from before a restore or this silo's restart. Silos that restart together then do not wait for each other's old rows.
         await DeclareSilosDeadAsync(
-            self, table => table.LiveRows.FirstOrDefault(row => row.PredatesRestore(storeRevision) || self.IsSuccessorOf(row.Entry.SiloAddress)),
+            self,
+            table => table.LiveRows.FirstOrDefault(row => row.PredatesRestore(restore, storeRevision) || self.IsSuccessorOf(row.Entry.SiloAddress)),
             "the store was restored or the silo has restarted", cancellationToken).ConfigureAwait(false);
         long heartbeatRequestRevision = await RequestAndAwaitHeartbeatAsync(storeRevision, cancellationToken).ConfigureAwait(false);
         await DeclareSilosDeadAsync(
@@ -99,6 +101,7 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
     // Returns 0 once a silo has answered. Returns the revision of the call if no silo is left to answer, or if the time is up.
     private async Task<long> RequestAndAwaitHeartbeatAsync(long storeRevision, CancellationToken cancellationToken)
     {
+        RestoreRecord restore = await ReadRestoreAsync(cancellationToken).ConfigureAwait(false);
         if (!HasLiveSilo(await ReadTableAsync(cancellationToken).ConfigureAwait(false)))
             return storeRevision;
         long heartbeatRequestRevision = (await _store.PutAsync(
@@ -119,7 +122,7 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
         }
         return heartbeatRequestRevision;
 
-        bool HasLiveSilo(StoredMembershipTable table) => table.LiveRows.Any(row => !row.PredatesRestore(storeRevision));
+        bool HasLiveSilo(StoredMembershipTable table) => table.LiveRows.Any(row => !row.PredatesRestore(restore, storeRevision));
     }
 
     // Reads the table again after each write, because other silos may be joining too.
@@ -136,6 +139,9 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
                 LogEvicted(storeAdapter.Logger, entry.SiloAddress, reason);
         }
     }
+
+    private async Task<RestoreRecord> ReadRestoreAsync(CancellationToken cancellationToken) =>
+        new(await _store.GetRestoreRevisionAsync(cancellationToken).ConfigureAwait(false) ?? 0);
 
     private async Task<long> ReadRevisionAsync(CancellationToken cancellationToken) =>
         (await _store.RangeAsync(KeyRange.Single(schema.VersionKey), cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;

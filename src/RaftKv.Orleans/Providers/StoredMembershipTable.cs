@@ -41,9 +41,7 @@ internal sealed class StoredMembershipTable
     /// <param name="LastWriteRevision">The revision of the last change to the row or to its heartbeat.</param>
     public sealed record VersionedMembershipRow(MembershipEntry Entry, string ETag, long LastWriteRevision)
     {
-        /// <summary>
-        /// Whether the store was restored after the silo last wrote. A restore raises the revision by far more than it grows between heartbeats.
-        /// </summary>
-        public bool PredatesRestore(long storeRevision) => storeRevision - LastWriteRevision >= StoreRecovery.RevisionBump;
+        /// <summary>Whether the store was restored after the silo last wrote. Heartbeats keep the row of a running silo recent.</summary>
+        public bool PredatesRestore(RestoreRecord restore, long storeRevision) => restore.MayPredateRestore(LastWriteRevision, storeRevision);
     }
 }

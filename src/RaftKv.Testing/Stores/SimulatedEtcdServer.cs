@@ -21,7 +21,7 @@ internal sealed class SimulatedEtcdServer(KeyValueWorkload workload, bool suppor
     public async Task<(IMessage? Response, Status? Error)> ServeAsync(SimulatedNode node, IMessage request, Metadata? headers)
     {
         KeyValueStore store = workload.StoreOf(node);
-        if (!supportsSessions && request is OpenSessionRequest)
+        if (!supportsSessions && request is OpenSessionRequest or GetRestoreRequest)
             return (null, new Status(StatusCode.Unimplemented, "unknown service raftkvpb.Writes"));
         if (headers?.GetValue("hasleader") == "true" && store.Leader is null)
             return (null, EtcdErrorStatus.NoLeader);
@@ -42,6 +42,8 @@ internal sealed class SimulatedEtcdServer(KeyValueWorkload workload, bool suppor
         {
             case OpenSessionRequest:
                 return new OpenSessionResponse { Session = await store.OpenWriteSessionAsync().ConfigureAwait(false) };
+            case GetRestoreRequest:
+                return new GetRestoreResponse { Revision = await store.GetRestoreRevisionAsync().ConfigureAwait(false) ?? 0 };
             case SessionWrite write:
                 return await WriteInSessionAsync(store, write).ConfigureAwait(false);
             case RangeRequest rangeRequest:

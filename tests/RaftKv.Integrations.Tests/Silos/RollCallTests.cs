@@ -38,6 +38,7 @@ public abstract class RollCallTests(bool isRemote) : ProviderTests(isRemote)
 
     [Theory]
     [InlineData(StoreRecovery.RevisionBump)]
+    [InlineData(100_000_000)]
     [InlineData(0)]
     public async Task A_copied_store_lists_no_original_gateways_and_declares_the_original_silos_dead(long revisionBump)
     {

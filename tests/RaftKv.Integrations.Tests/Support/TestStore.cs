@@ -60,12 +60,15 @@ internal sealed class TestStore : IAsyncDisposable
         Member = member;
     }
 
-    /// <summary>Opens a restored backup of the store. Without a revision bump, it resembles a clone of the data directory.</summary>
+    /// <summary>Opens a restored backup of the store. Without a revision bump, it loses its record too, like a clone of the data directory.</summary>
     public async Task<KeyValueStore> CopyAsync(long revisionBump = StoreRecovery.RevisionBump)
     {
         MemoryDirectory disk = new();
         await RestoreAsync(new KeyValueStoreOptions { Storage = disk }, revisionBump);
-        return await OpenAsync(disk);
+        KeyValueStore copy = await OpenAsync(disk);
+        if (revisionBump == 0)
+            await copy.Records.ChangeAsync([new() { Name = "raftkv/restored-at", IsDeletion = true }]);
+        return copy;
     }
 
     public async Task RestoreAsync(KeyValueStoreOptions member, long revisionBump = StoreRecovery.RevisionBump)

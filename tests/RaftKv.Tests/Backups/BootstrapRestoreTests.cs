@@ -22,6 +22,8 @@ public sealed class BootstrapRestoreTests
             Enumerable.Range(0, 3).Select(location => site.OpenAsync(options(location, null, site.Newest with { Revision = 2 + location }))));
 
         Assert.All(stores, store => Assert.Equal(4 + StoreRecovery.RevisionBump, store.Status.Revision));
+        foreach (KeyValueStore store in stores)
+            Assert.Equal(4 + StoreRecovery.RevisionBump, await store.GetRestoreRevisionAsync());
         string[] content = await Site.ContentAsync(stores[0]);
         Assert.Equal(await Site.ContentAsync(old, 1 + (content.Length / 10)), content);
         Assert.Single(stores.Select(store => store.Hash()).Distinct());

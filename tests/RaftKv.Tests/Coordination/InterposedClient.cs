@@ -8,4 +8,8 @@ internal sealed class InterposedClient(KeyValueStore member) : Interposed(member
     public TimeProvider TimeProvider { get; } = member.TimeProvider;
 
     public bool IsPlainEtcd => false;
+
+    public RestoreRecord LastKnownRestore => default;
+
+    public ValueTask<RestoreRecord> ReadRestoreAsync(CancellationToken cancellationToken) => default;
 }

@@ -36,8 +36,10 @@ public sealed class QueueDelayTests
         });
     }
 
-    [Fact]
-    public async Task An_item_that_is_overdue_when_its_backup_is_restored_is_ready()
+    [Theory]
+    [InlineData(StoreRecovery.RevisionBump)]
+    [InlineData(0)]
+    public async Task An_item_that_is_overdue_when_its_backup_is_restored_is_ready(long revisionBump)
     {
         using TemporaryFolder folder = new();
         using MemoryStream backup = new();
@@ -56,7 +58,7 @@ public sealed class QueueDelayTests
             LeaseTimeProvider = new ManualTime { Epoch = Start.AddDays(2) },
         };
 
-        StoreRecovery.Restore(options, backup);
+        StoreRecovery.Restore(options, backup, revisionBump);
 
         await using KeyValueStore restored = await KeyValueStore.OpenAsync(options);
         Assert.Equal("overdue", (await restored.Queues.TakeAsync("jobs", NoWait))?.ValueText);

@@ -49,11 +49,25 @@ internal sealed class BootstrapRestoreRunner(
         "The restore failed, because a member without the setting Restore wrote to the store before it finished. Set Restore on all members, and "
         + "restart them with empty directories.");
 
-    // Does not warn in a cluster that was restored, where the setting may stay in place. Such a cluster's revision is at least RevisionBump.
+    // Does not warn in a cluster that was restored, where the setting may stay in place.
     private void WarnIfRestoreIsIgnored()
     {
-        if (options.Restore is not null && !IsRestorePending(out _, out long revision) && revision < StoreRecovery.RevisionBump)
+        if (options.Restore is not null && !IsRestorePending(out _, out long revision) && !WasRestored())
             BackupLog.RestoreIgnored(StoreLogMessages.CreateLogger(options), node.Status.NodeId, revision);
+    }
+
+    private bool WasRestored()
+    {
+        machine.ReaderGate.Enter();
+        try
+        {
+            using MvccReadTransaction view = machine.Store.BeginRead();
+            return StoredRecordTable.ReadRestoreRecord(view).MayPredateRestore(writeRevision: 1, view.Revision);
+        }
+        finally
+        {
+            machine.ReaderGate.Leave();
+        }
     }
 
     private bool IsRestorePending(out BackupLoadProgress? progress) => IsRestorePending(out progress, out _);
@@ -215,6 +229,8 @@ internal sealed class BootstrapRestoreRunner(
             LeaseAndRecordBackupCodec.EncodeRecords(LeaseAndRecordBackupCodec.ListerFor(view))))
             yield return tableChunk;
         entryWriter.Clear();
+        // The record is in the last piece, so that a leader of a release without it can resume the stream at any other offset.
+        entryWriter.WriteRecord(KeyRange.ToUtf8(RestoreRecord.Name), new RestoreRecord(initialRevision).Encode());
         entryWriter.WriteEnd(initialRevision);
         yield return entryWriter.WrittenMemory;
     }
@@ -290,10 +306,10 @@ internal sealed class BootstrapRestoreRunner(
 
     private bool IsApplied(EncodedLoadCommand piece, out BackupLoadProgress? progress)
     {
-        if (IsRestorePending(out progress, out long revision))
+        if (IsRestorePending(out progress))
             return progress?.AppliedBytes >= piece.Offset + piece.Length && progress.StreamId.Span.SequenceEqual(piece.StreamId.Span);
-        // Only a completed restore raises the revision this far. Otherwise a write came before the first piece, and the store rejects all pieces.
-        return revision >= StoreRecovery.RevisionBump ? true : throw CreateEarlyWriteError();
+        // If a write came before the first piece, the store rejects all pieces.
+        return WasRestored() ? true : throw CreateEarlyWriteError();
     }
 
     // Returns true if the piece was applied, and false if the store expects it next or no load has begun. Throws otherwise.

@@ -40,7 +40,7 @@ internal static class RestoredDirectoryBuilder
         }
     }
 
-    /// <summary>Finishes the state, bumps the revision, marks a single member's store as restored, and makes the store durable.</summary>
+    /// <summary>Finishes the state, bumps the revision, marks the store as restored, and makes the store durable.</summary>
     /// <param name="store">The restored store.</param>
     /// <param name="options">The options that the member will be opened with.</param>
     /// <param name="revisionBump">The amount to add to the revision. 0 keeps the revision and the history.</param>
@@ -51,11 +51,7 @@ internal static class RestoredDirectoryBuilder
             using (MvccWriteTransaction batch = store.BeginWrite())
             {
                 RestoredStateCleaner.RemoveOldClusterState(batch);
-                if (revisionBump > 0)
-                {
-                    batch.SkipRevisions(revisionBump);
-                    batch.Compact(batch.Revision);
-                }
+                RestoredStateCleaner.BeginNewHistory(batch, revisionBump);
                 if (options.Members.Count <= 1 && (revisionBump > 0 || options.Peers is not null || options.PeerSource is not null))
                     LeaseAndRecordBackupCodec.PutRecord(batch, KeyRange.ToUtf8(HistoryLimitPolicy.RestoredRecordName), []);
                 batch.Commit(store.Applied);

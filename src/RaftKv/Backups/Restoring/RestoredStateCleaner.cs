@@ -21,6 +21,19 @@ internal static class RestoredStateCleaner
             RecordOriginBackupHistory(batch, BackupState.Decode(backupStateBlob));
     }
 
+    /// <summary>Raises the revision, which also drops the history, and records the revision at which the new cluster begins.</summary>
+    /// <param name="batch">The store.</param>
+    /// <param name="revisionBump">The amount to add to the revision. 0 keeps the revision and the history.</param>
+    public static void BeginNewHistory(MvccWriteTransaction batch, long revisionBump)
+    {
+        if (revisionBump > 0)
+        {
+            batch.SkipRevisions(revisionBump);
+            batch.Compact(batch.Revision);
+        }
+        LeaseAndRecordBackupCodec.PutRecord(batch, KeyRange.ToUtf8(RestoreRecord.Name), new RestoreRecord(batch.Revision).Encode());
+    }
+
     /// <summary>Records the old cluster's backup history, from which the new cluster derives its own, and the ID of its encryption key.</summary>
     public static void RecordOriginBackupHistory(MvccWriteTransaction batch, BackupState oldClusterState) => LeaseAndRecordBackupCodec.PutRecord(
         batch, KeyRange.ToUtf8(BackupState.RecordName),

@@ -72,6 +72,6 @@ internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout k
 
     // A lease does not count the time that it has spent in a backup, and etcd restarts every lease when its leader changes.
     private bool IsTimedByLease(DelayedItem item) => item.DelayDuration is not null
-        && view.SyncedRevision - item.ClaimRevision < StoreRecovery.RevisionBump
+        && !StoreEnvironment.LastKnownRestoreOf(context.Store).MayPredateRestore(item.ClaimRevision, view.SyncedRevision)
         && StoreEnvironment.UnwrapDecorators(context.Store) is not IRemoteStore { IsPlainEtcd: true };
 }

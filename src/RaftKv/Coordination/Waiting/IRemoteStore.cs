@@ -7,4 +7,10 @@ internal interface IRemoteStore
 
     /// <summary>Whether the server offers only etcd's API. This is known after the first write.</summary>
     bool IsPlainEtcd { get; }
+
+    /// <summary>The record of a restore that the server reported when the client last opened a session for its writes.</summary>
+    RestoreRecord LastKnownRestore { get; }
+
+    /// <summary>Reads the record of a restore from the server.</summary>
+    ValueTask<RestoreRecord> ReadRestoreAsync(CancellationToken cancellationToken);
 }

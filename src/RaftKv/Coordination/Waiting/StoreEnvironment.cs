@@ -38,6 +38,20 @@ internal static class StoreEnvironment
     /// <summary>The application's clock by which the store expires leases, if one was configured.</summary>
     public static TimeProvider? CustomLeaseClockOf(IKeyValueStore store) => EmbeddedStoreOf(store)?.CustomLeaseClock;
 
+    /// <summary>Reads the store's record of a restore. A store of an unknown kind has none.</summary>
+    public static async ValueTask<RestoreRecord> ReadRestoreAsync(IKeyValueStore store, CancellationToken cancellationToken) =>
+        UnwrapDecorators(store) switch
+        {
+            KeyValueStore member => RestoreRecord.Decode(
+                (await member.Records.GetAsync(RestoreRecord.Name, serializable: false, cancellationToken).InPlace())?.Value ?? default),
+            IRemoteStore client => await client.ReadRestoreAsync(cancellationToken).InPlace(),
+            _ => default,
+        };
+
+    /// <summary>The store's record of a restore, without a request. It is current once the caller has written to the store.</summary>
+    public static RestoreRecord LastKnownRestoreOf(IKeyValueStore store) =>
+        EmbeddedStoreOf(store)?.LocalRestoreRecord ?? (UnwrapDecorators(store) as IRemoteStore)?.LastKnownRestore ?? default;
+
     /// <summary>Generates a random number for use as a unique ID.</summary>
     public static long NextRandom(IKeyValueStore store) =>
         EmbeddedStoreOf(store)?.NextRandom() ?? Scheduler.FromTimeProvider(TimeProviderOf(store)).NextRandom();

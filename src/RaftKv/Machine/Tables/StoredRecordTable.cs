@@ -16,6 +16,11 @@ internal sealed class StoredRecordTable(MvccWriteTransaction transaction)
         Value = blob[VersionBytes..],
     };
 
+    public static RestoreRecord ReadRestoreRecord(MvccReadTransaction view) =>
+        view.GetBlob(BlobNames.ForRecord(KeyRange.ToUtf8(RestoreRecord.Name))) is { } blob
+            ? RestoreRecord.Decode(blob.AsMemory(VersionBytes))
+            : default;
+
     /// <summary>Changes records atomically. Returns false, and changes nothing, if any record does not have its expected version.</summary>
     /// <param name="changes">The changes.</param>
     /// <param name="version">The records' new version, which is the index of the log entry.</param>

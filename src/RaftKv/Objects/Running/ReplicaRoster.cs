@@ -1,4 +1,5 @@
 using RaftKv.Calls;
+using RaftKv.Machine;
 using RaftKv.Raft;
 using RaftKv.Transactions;
 
@@ -209,12 +210,12 @@ internal sealed class ReplicaRoster(
 
     /// <summary>Whether a replica is known to have stopped, without probing its member.</summary>
     /// <remarks>
-    /// A restored store has the declarations of the original cluster, whose members may have the same IDs. They are recognized by their age: at least
-    /// RevisionBump revisions. If a running replica's declaration gets that old and is deleted, the replica stores it again.
+    /// A restored store has the declarations of the original cluster, whose members may have the same IDs. If a running replica's declaration is
+    /// mistaken for one of them and is deleted, the replica stores it again.
     /// </remarks>
     public bool HasStopped(ObjectReplicaDeclaration declaration) => declaration.MemberId == _host.Node.Status.NodeId.Value
         ? !scheduler.Runners.Any(runner => runner.Id == declaration.ReplicaId && runner.SupportedStateVersionMax is not null)
-        : _host.RevisionSignal.Revision - declaration.StoredAtRevision >= StoreRecovery.RevisionBump
+        : _host.Reader.Read(view => StoredRecordTable.ReadRestoreRecord(view).MayPredateRestore(declaration.StoredAtRevision, view.Revision))
             || (_host.Node.Members.List() is { Count: > 0 } members && members.All(member => member.NodeId.Value != declaration.MemberId));
 
     private async Task ExtendSchemaAsync()

@@ -1,0 +1,73 @@
+using RaftKv.Client;
+using RaftKv.Client.Administration;
+using RaftKv.Etcd.Tests.Support;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Etcd.Tests;
+
+/// <summary>What the clients of a server learn after a restore or a forced new cluster.</summary>
+public sealed class RecoveredServerTests : IDisposable
+{
+    private readonly TemporaryFolder _folder = new();
+
+    private string Data => $"--data-dir={Path.Combine(_folder.Path, "data")}";
+
+    [Theory, Long]
+    [InlineData(0)]
+    [InlineData(100_000_000)]
+    public async Task A_user_with_one_prefix_learns_of_a_restore_from_a_snapshot(long revisionBump)
+    {
+        string snapshot = Path.Combine(_folder.Path, "snapshot");
+        await using (TestServer original = await TestServer.StartAsync("--bcrypt-cost=4"))
+        {
+            await using RaftKvClient root = Connect(original);
+            await root.PutAsync("shop/a", "1");
+            Assert.Null(await root.GetRestoreRevisionAsync());
+            await EnableUsersAsync(root.Administration.Users);
+            await Tool.SucceedAsync("snapshot", "save", snapshot, $"--endpoints={original.Url}", "--user=root:root-password");
+        }
+        string[] bump = revisionBump == 0 ? [] : [$"--bump-revision={revisionBump}", "--mark-compacted"];
+        await Tool.SucceedAsync(["snapshot", "restore", snapshot, Data, .. bump]);
+
+        await using TestServer restored = await TestServer.StartAsync(Data);
+
+        await using RaftKvClient clerk = Connect(restored, "clerk");
+        Assert.Equal(2 + revisionBump, await clerk.GetRestoreRevisionAsync());
+        Assert.Equal(3 + revisionBump, (await clerk.PutAsync("shop/b", "2")).Revision);
+    }
+
+    [Fact, Long]
+    public async Task The_flag_of_etcd_keeps_the_revision_and_warns_while_the_command_raises_it()
+    {
+        Assert.Equal((2, false), await PutAsync());
+        Assert.Equal((3, true), await PutAsync("--force-new-cluster"));
+        await Tool.SucceedAsync("force-new-cluster", Data, "--yes");
+        Assert.Equal((4 + StoreRecovery.RevisionBump, false), await PutAsync());
+    }
+
+    public void Dispose() => _folder.Dispose();
+
+    private static RaftKvClient Connect(TestServer server, string? user = null) => new(new RaftKvClientOptions
+    {
+        EndPoints = server.Url, User = user, Password = user is null ? null : $"{user}-password", RequestTimeout = TimeSpan.FromMinutes(2),
+    });
+
+    private static async Task EnableUsersAsync(UserAdministration users)
+    {
+        foreach (string name in (string[])["root", "clerk"])
+        {
+            await users.AddAsync(name, $"{name}-password");
+            await users.AddRoleAsync(name);
+            await users.GrantRoleAsync(name, name);
+        }
+        await users.GrantKeysAsync("clerk", KeyRange.Prefix("shop/"), KeyAccess.ReadWrite);
+        await users.EnableAsync();
+    }
+
+    private async Task<(long Revision, bool HasWarned)> PutAsync(params string[] flags)
+    {
+        await using TestServer server = await TestServer.StartAsync([Data, .. flags]);
+        await using RaftKvClient client = Connect(server);
+        return ((await client.PutAsync("key", "")).Revision, server.Log.Contains("fencing tokens of lost writes", StringComparison.Ordinal));
+    }
+}
