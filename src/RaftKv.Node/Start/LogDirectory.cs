@@ -185,7 +185,8 @@ internal sealed class LogDirectory : IDisposable
             }
             string remedy = identity switch
             {
-                null => $"{_dataDirectory.Path} is empty: mount its disk, or give this member another log directory.",
+                null => $"{_dataDirectory.Path} is empty, or has lost the file {IdentityFile.FileName}: mount its disk, put that file back, or give "
+                    + "this member another log directory.",
                 { ExternalLogLocation: { } recordedLocation } =>
                     $"The log of the member in {_dataDirectory.Path} was last in {recordedLocation.Path}.",
                 _ => $"Give the member in {_dataDirectory.Path} another log directory.",
@@ -198,14 +199,17 @@ internal sealed class LogDirectory : IDisposable
         bool hasLog = ListLogFiles(LogFolder).Length > 0;
         if (identity?.ExternalLogLocation is { } location && (owner is null || !hasLog))
         {
-            string problemText = hasLog ? $"the log in {LogFolder.Path} lacks the file that names its owner" : $"{LogFolder.Path} holds no log";
+            string problemText = hasLog
+                ? $"the log in {LogFolder.Path} lacks the file that names its owner"
+                : $"{LogFolder.Path} holds no log segments (*.wal)";
             throw DirectoryErrors.LogMissing(_dataDirectory, location, problemText);
         }
         if (identity?.ExternalLogLocation is null && !_isDefaultLocation && (owner is null ? hasLog : owner.IsMoveComplete))
         {
             throw DirectoryErrors.WrongDirectory(
                 $"The log directory {LogFolder.Path} holds a log that {_dataDirectory.Path} does not own. Specify an empty log directory. "
-                + $"Any log in {Path.Combine(_dataDirectory.Path, DefaultFolderName)} is then moved there.");
+                + $"Any log in {Path.Combine(_dataDirectory.Path, DefaultFolderName)} is then moved there."
+                + (identity is null ? $" If it is this member's log, put back the lost file {IdentityFile.FileName} instead." : ""));
         }
     }
 

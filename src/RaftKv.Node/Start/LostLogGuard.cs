@@ -43,8 +43,11 @@ internal static class LostLogGuard
     {
         if (root.Exists(MarkerFileName))
             return true;
-        if (!root.Exists(IdentityFile.FileName))
+        if (IdentityFile.Read(root) is not { } identity)
             return false;
+        // A separate location is recorded only once it holds a log.
+        if (identity.ExternalLogLocation is not null)
+            return true;
         using IStorageDirectory stateFolder = root.OpenDirectory(DataDirectoryNames.StoreFolder);
         return stateFolder.List().Count > 0;
     }

@@ -11,6 +11,9 @@ public sealed class LostFileTests
     private const int Writes = 12;
     private const string LogMarker = "log.created";
 
+    // Begins the paths of the files in a separate log directory, which is on the real disk.
+    private const string LogFolderPrefix = "log-directory/";
+
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Theory, Long]
@@ -29,6 +32,18 @@ public sealed class LostFileTests
     [InlineData(true, true)]
     public Task The_loss_of_any_two_files_leaves_all_data_or_is_refused(bool isStore, bool hasCheckpoint) =>
         LoseFilesAsync(isStore, hasCheckpoint, pairs: true);
+
+    [Theory, Long]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public async Task With_a_separate_log_directory_the_loss_of_one_or_two_files_leaves_all_data_or_is_refused(bool isStore, bool hasCheckpoint)
+    {
+        using TestDirectory logFolder = new();
+        await LoseFilesAsync(isStore, hasCheckpoint, pairs: false, logFolder.Path);
+        await LoseFilesAsync(isStore, hasCheckpoint, pairs: true, logFolder.Path);
+    }
 
     [Theory]
     [InlineData(true)]
@@ -105,19 +120,20 @@ public sealed class LostFileTests
         }
     }
 
-    private static async Task LoseFilesAsync(bool isStore, bool hasCheckpoint, bool pairs)
+    private static async Task LoseFilesAsync(bool isStore, bool hasCheckpoint, bool pairs, string? logFolder = null)
     {
-        (Dictionary<string, byte[]> olderFiles, Dictionary<string, byte[]> files) = await WriteAsync(isStore, hasCheckpoint);
+        (Dictionary<string, byte[]> olderFiles, Dictionary<string, byte[]> files) = await WriteAsync(isStore, hasCheckpoint, logFolder);
         List<string> failures = [];
         foreach (FileLoss[] losses in FileLoss.All(files, olderFiles, pairs))
         {
             // The two cases of docs/guarantees.md: the log went back in time, or it is gone together with all evidence of it.
             bool isRolledBack = losses.Any(loss => loss is { IsOfLog: true, IsOlderCopy: true });
-            bool leavesNoEvidence = !isStore && !hasCheckpoint && losses.Any(loss => loss.IsOfLog) && losses.Any(loss => loss.Path == LogMarker);
+            bool leavesNoEvidence = logFolder is null && !isStore && !hasCheckpoint
+                && losses.Any(loss => loss.IsOfLog) && losses.Any(loss => loss.Path == LogMarker);
             long countMin = isRolledBack ? Writes / 2 : leavesNoEvidence ? 0 : Writes;
             try
             {
-                long count = await CountAsync(FileLoss.DiskWith(FileLoss.Apply(files, losses)), isStore);
+                long count = await CountAsync(PlaceFiles(FileLoss.Apply(files, losses), logFolder), isStore, logFolder);
                 if (count < countMin)
                     failures.Add($"{string.Join(", ", losses.AsEnumerable())}: {count} of {Writes} writes");
             }
@@ -133,24 +149,46 @@ public sealed class LostFileTests
     }
 
     // Returns the files after half of the writes and after all of them, as a crash leaves them.
-    private static async Task<(Dictionary<string, byte[]> Older, Dictionary<string, byte[]> Current)> WriteAsync(bool isStore, bool hasCheckpoint)
+    private static async Task<(Dictionary<string, byte[]> Older, Dictionary<string, byte[]> Current)> WriteAsync(
+        bool isStore, bool hasCheckpoint, string? logFolder = null)
     {
-        SimulatedDisk disk = FileLoss.DiskWith([]);
+        SimulatedDisk disk = PlaceFiles([], logFolder);
         SplittableRandom random = new(3);
         List<Dictionary<string, byte[]>> copies = [];
         for (int half = 0; half < 2; half++)
         {
             byte[][] values = [.. Enumerable.Range(0, Writes / 2).Select(_ => new byte[hasCheckpoint ? 9000 : 10])];
             Array.ForEach(values, value => random.NextBytes(value));
-            copies.Add(isStore ? await PutAsync(disk, values, hasCheckpoint) : await ProposeAsync(disk, values, hasCheckpoint));
-            disk = FileLoss.DiskWith(copies[^1]);
+            copies.Add(await (isStore ? PutAsync(disk, values, hasCheckpoint, logFolder) : ProposeAsync(disk, values, hasCheckpoint, logFolder)));
+            // A separate log is copied after the member has stopped, because real files cannot be copied at one instant.
+            foreach (string path in logFolder is null ? [] : Directory.GetFiles(logFolder))
+                copies[^1][LogFolderPrefix + Path.GetFileName(path)] = await File.ReadAllBytesAsync(path, Token);
+            disk = PlaceFiles(copies[^1], logFolder);
         }
         return (copies[0], copies[1]);
     }
 
-    private static async Task<Dictionary<string, byte[]>> PutAsync(SimulatedDisk disk, byte[][] values, bool hasCheckpoint)
+    private static SimulatedDisk PlaceFiles(Dictionary<string, byte[]> files, string? logFolder)
     {
-        await using KeyValueStore store = await OpenStoreAsync(disk);
+        if (logFolder is not null)
+        {
+            Directory.Delete(Directory.CreateDirectory(logFolder).FullName, recursive: true);
+            Directory.CreateDirectory(logFolder);
+        }
+        Dictionary<string, byte[]> dataFiles = [];
+        foreach ((string path, byte[] content) in files)
+        {
+            if (path.StartsWith(LogFolderPrefix, StringComparison.Ordinal))
+                File.WriteAllBytes(Path.Combine(logFolder!, path[LogFolderPrefix.Length..]), content);
+            else
+                dataFiles[path] = content;
+        }
+        return FileLoss.DiskWith(dataFiles);
+    }
+
+    private static async Task<Dictionary<string, byte[]>> PutAsync(SimulatedDisk disk, byte[][] values, bool hasCheckpoint, string? logFolder)
+    {
+        await using KeyValueStore store = await OpenStoreAsync(disk, logFolder);
         foreach (byte[] value in values)
             await store.PutAsync(value.AsMemory(0, 8), value, cancellationToken: Token);
         // Closing writes a checkpoint.
@@ -159,10 +197,10 @@ public sealed class LostFileTests
         return FileLoss.FilesOf(disk);
     }
 
-    private static async Task<Dictionary<string, byte[]>> ProposeAsync(SimulatedDisk disk, byte[][] values, bool hasCheckpoint)
+    private static async Task<Dictionary<string, byte[]>> ProposeAsync(SimulatedDisk disk, byte[][] values, bool hasCheckpoint, string? logFolder)
     {
         HashChainStateMachine machine = new(static (_, _) => { }) { CheckpointBytes = hasCheckpoint ? 1 : long.MaxValue };
-        await using RaftNode node = await RaftNode.StartAsync(Options(disk), machine, Token);
+        await using RaftNode node = await RaftNode.StartAsync(Options(disk, logFolder), machine, Token);
         CommandResult last = default;
         foreach (byte[] value in values)
             last = await node.ProposeAsync(value, Token);
@@ -171,26 +209,30 @@ public sealed class LostFileTests
         return FileLoss.FilesOf(disk);
     }
 
-    private static async Task<long> CountAsync(SimulatedDisk disk, bool isStore)
+    private static async Task<long> CountAsync(SimulatedDisk disk, bool isStore, string? logFolder = null)
     {
         if (isStore)
         {
-            await using KeyValueStore store = await OpenStoreAsync(disk);
+            await using KeyValueStore store = await OpenStoreAsync(disk, logFolder);
             return await store.EnumerateAsync(KeyRange.All, cancellationToken: Token).LongCountAsync(Token);
         }
         HashChainStateMachine machine = new(static (_, _) => { });
-        await using RaftNode node = await RaftNode.StartAsync(Options(disk), machine, Token);
+        await using RaftNode node = await RaftNode.StartAsync(Options(disk, logFolder), machine, Token);
         await node.ReadBarrierAsync(Token);
         return machine.Read(() => machine.AppliedCommandCount);
     }
 
-    private static Task<KeyValueStore> OpenStoreAsync(SimulatedDisk disk) => KeyValueStore.OpenAsync(
-        new KeyValueStoreOptions { Storage = disk.Root, LogSegmentBytes = RaftNodeOptions.LogSegmentBytesMin, RequestTimeout = Until.WaitLimit },
+    private static Task<KeyValueStore> OpenStoreAsync(SimulatedDisk disk, string? logFolder) => KeyValueStore.OpenAsync(
+        new KeyValueStoreOptions
+        {
+            Storage = disk.Root, LogDirectory = logFolder, LogSegmentBytes = RaftNodeOptions.LogSegmentBytesMin, RequestTimeout = Until.WaitLimit,
+        },
         Token);
 
-    private static RaftNodeOptions Options(SimulatedDisk disk) => new()
+    private static RaftNodeOptions Options(SimulatedDisk disk, string? logFolder = null) => new()
     {
         Storage = disk.Root,
+        LogDirectory = logFolder,
         LogSegmentBytes = RaftNodeOptions.LogSegmentBytesMin,
         ReleaseEntriesMin = 1,
         TickInterval = TimeSpan.FromMilliseconds(10),
