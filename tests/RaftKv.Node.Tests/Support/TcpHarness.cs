@@ -38,6 +38,7 @@ internal sealed class TcpHarness : ITransportHarness
                 SilenceTimeout = Until.WaitLimit,
                 Seed = (ulong)member.Value,
                 Snapshots = snapshots,
+                Formats = receiver.Formats ?? LogFormatRange.First,
                 Certificates = _authority is null ? null : new SettableCertificates(_authority.Issue(member.Value)),
             },
             receiver);

@@ -14,7 +14,10 @@ internal static class ConfigurationFrameCodec
     private const int FixedFieldsBytes = 17;
     private const int CommittedFlagOffset = 16;
 
-    public static void AddFrame(OutgoingFrameBuffer frames, MemberNotice announcement)
+    public static void AddFrame(OutgoingFrameBuffer frames, MemberNotice announcement) =>
+        frames.AddFrame(FrameKind.ConfigurationAnnouncement, Encode(announcement));
+
+    public static byte[] Encode(MemberNotice announcement)
     {
         byte[] encodedConfiguration = ConfigurationCodec.Encode(announcement.Configuration);
         byte[] body = new byte[FixedFieldsBytes + encodedConfiguration.Length];
@@ -22,7 +25,7 @@ internal static class ConfigurationFrameCodec
         BinaryPrimitives.WriteInt64LittleEndian(body.AsSpan(8), announcement.Index.Value);
         body[CommittedFlagOffset] = announcement.IsCommitted ? (byte)1 : (byte)0;
         encodedConfiguration.CopyTo(body, FixedFieldsBytes);
-        frames.AddFrame(FrameKind.ConfigurationAnnouncement, body);
+        return body;
     }
 
     /// <summary>Returns null if the body is malformed.</summary>

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using RaftKv.Node.Driver;
 using RaftKv.Raft;
@@ -17,6 +18,12 @@ internal static class ConsistencyCheckFrameCodec
     public static void AddFrame(OutgoingFrameBuffer frames, AttestationNotice message)
     {
         frames.BeginFrame();
+        Write(frames, message);
+        frames.EndFrame(FrameKind.ConsistencyCheck);
+    }
+
+    public static void Write(IBufferWriter<byte> frames, AttestationNotice message)
+    {
         int length = HeaderBytes + message.Digest.Length;
         Span<byte> body = frames.GetSpan(length);
         SliceNotice? memberDigest = message as SliceNotice;
@@ -26,7 +33,6 @@ internal static class ConsistencyCheckFrameCodec
         BinaryPrimitives.WriteInt64LittleEndian(body[25..], memberDigest?.Incarnation ?? 0);
         message.Digest.Span.CopyTo(body[HeaderBytes..]);
         frames.Advance(length);
-        frames.EndFrame(FrameKind.ConsistencyCheck);
     }
 
     /// <summary>Decodes a body and copies the digest. Returns null if the body is malformed.</summary>

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Persistence;
@@ -22,6 +23,12 @@ internal static class LogRepairFrameCodec
     public static void Add(OutgoingFrameBuffer frames, RepairNotice message)
     {
         frames.BeginFrame();
+        Write(frames, message);
+        frames.EndFrame(FrameKind.Repair);
+    }
+
+    public static void Write(IBufferWriter<byte> frames, RepairNotice message)
+    {
         (byte kind, LogHole? hole) = message switch
         {
             RepairAsk request => (RequestKind, request.Hole),
@@ -39,7 +46,6 @@ internal static class LogRepairFrameCodec
             foreach (Entry entry in repairResponse.Entries.Span)
                 Add(frames, entry);
         }
-        frames.EndFrame(FrameKind.Repair);
     }
 
     /// <summary>Decodes a body and copies the payloads. Returns null if the body is malformed.</summary>
@@ -60,7 +66,7 @@ internal static class LogRepairFrameCodec
         return TryReadEntries(bytes, out List<Entry> entries) ? new RepairAnswer(group, hole, entries.ToArray()) : null;
     }
 
-    private static void Add(OutgoingFrameBuffer frames, Entry entry)
+    private static void Add(IBufferWriter<byte> frames, Entry entry)
     {
         int length = EntryHeaderBytes + entry.Payload.Length;
         Span<byte> bytes = frames.GetSpan(length);

@@ -28,6 +28,10 @@ public interface ITransport
 
     /// <summary>The log formats that each connected peer has reported. Other peers are not included.</summary>
     /// <value>An immutable dictionary, which is replaced on each change. Default empty.</value>
+    /// <remarks>
+    /// Implement it by exchanging <see cref="ITransportReceiver.Formats"/>. With the default, a cluster stays in its first format, which has no
+    /// leases or locks.
+    /// </remarks>
     IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => FrozenDictionary<NodeId, LogFormatRange>.Empty;
 
     /// <summary>
@@ -65,12 +69,13 @@ public interface ITransport
     void SendAttestation(NodeId to, AttestationNotice notice);
 
     /// <summary>Sends a datagram to one peer. It may be lost.</summary>
+    /// <remarks>Implement it. The default drops every datagram, so followers cannot renew leases, and lose their locks.</remarks>
     /// <param name="to">The peer.</param>
-    /// <param name="group">The group.</param>
+    /// <param name="group">The group, or a channel of the library. Carry all 64 bits.</param>
     /// <param name="datagram">The bytes, at most <see cref="IRaftNode.DatagramBytesMax"/>; kept until they are sent.</param>
     void SendDatagram(NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
-        // Dropping is allowed, because senders repeat their datagrams.
+        // The default exists for transports that were written before datagrams.
     }
 
     /// <summary>

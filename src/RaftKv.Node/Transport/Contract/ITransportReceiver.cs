@@ -48,6 +48,7 @@ public interface ITransportReceiver
     }
 
     /// <summary>A node of this cluster that is not a peer tried to connect and was rejected. It will retry, and may be accepted then.</summary>
+    /// <remarks>Without this call, a member cannot hear from a leader that it does not know, as when it joins.</remarks>
     /// <param name="node">The ID that it claims.</param>
     /// <param name="address">The address that it advertises.</param>
     void Knocked(NodeId node, EndPoint address);

@@ -13,7 +13,7 @@ public interface ITransportHarness : IAsyncDisposable
 
     /// <summary>Starts a member's transport without peers.</summary>
     /// <param name="member">1 to 3; not running.</param>
-    /// <param name="receiver">Receives the incoming messages.</param>
+    /// <param name="receiver">Receives the incoming messages. Its <see cref="ITransportReceiver.Formats"/> are those of the member.</param>
     /// <param name="snapshots">The member's snapshots, or null for none.</param>
     Task<ITransport> StartAsync(NodeId member, ITransportReceiver receiver, ISnapshotSource? snapshots);
 

@@ -31,6 +31,8 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
     /// <summary>Called before each read with its offset; an exception from it fails the read.</summary>
     public Action<long>? Reading { get; set; }
 
+    internal Configuration Configuration { get; init; } = new([new NodeId(1), new NodeId(2)]);
+
     /// <summary>Computes the bytes of a snapshot.</summary>
     /// <param name="id">The snapshot's ID.</param>
     /// <param name="offset">The offset of the first byte.</param>
@@ -76,7 +78,7 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
         {
             Id = source.Id,
             Position = source.Position,
-            Configuration = new Configuration([new NodeId(1), new NodeId(2)]),
+            Configuration = source.Configuration,
             Length = source.SaysLength ? source.Length : null,
         };
 

@@ -20,6 +20,14 @@ public sealed class TransportConformance
     private static readonly NodeId Node3 = new(3);
     private static readonly GroupId Group = new(7);
 
+    // Has the fields that a transport with its own encoding could overlook.
+    private static readonly Configuration DetailedConfiguration = new(
+        [Node1, Node3], learners: [Node2], incarnations: [new(Node1, -5)], addresses: [new(Node3, "node3.invalid:7")], format: new(3, 8))
+    {
+        Identity = 9,
+        HasChanged = true,
+    };
+
     private static readonly SortedList<string, Func<TransportConformance, Task>> Cases = new(StringComparer.Ordinal)
     {
         ["Messages_of_all_sizes_arrive_as_they_were_sent"] = conformance => conformance.TestMessageSizes(),
@@ -36,6 +44,8 @@ public sealed class TransportConformance
         ["A_peer_that_takes_nothing_does_not_hold_up_others"] = conformance => conformance.TestBlockedPeer(),
         ["A_removed_peer_hears_nothing_until_it_is_one_again"] = conformance => conformance.TestRemovedPeer(),
         ["A_member_is_heard_by_those_only_whose_peer_it_is"] = conformance => conformance.TestNonPeerSender(),
+        ["A_sender_that_is_not_a_peer_is_reported_with_its_address"] = conformance => conformance.TestKnock(),
+        ["Peers_report_their_formats_and_again_after_an_upgrade"] = conformance => conformance.TestPeerFormats(),
         ["States_of_any_length_arrive_whole"] = conformance => conformance.TestSnapshotSizes(),
         ["States_of_several_groups_travel_side_by_side"] = conformance => conformance.TestConcurrentSnapshots(),
         ["A_fetch_goes_on_where_an_earlier_one_ended"] = conformance => conformance.TestFetchResume(),
@@ -147,11 +157,10 @@ public sealed class TransportConformance
     private async Task TestConfigurationAnnouncements()
     {
         await StartAllAsync().ConfigureAwait(false);
-        MemberNotice announcement = new(Group, new LogIndex(12), true, new Configuration([Node1, Node3]));
+        MemberNotice announcement = new(Group, new LogIndex(12), true, DetailedConfiguration);
         await WaitUntilAsync(
-            () => _recorders[Node2].Notices.Any(item => item.From == Node1 && item.Notice.Index == announcement.Index
-                && item.Notice.Configuration.Voters.SequenceEqual(announcement.Configuration.Voters)),
-            "the notice arrives",
+            () => _recorders[Node2].Notices.Any(item => item.From == Node1 && item.Notice == announcement),
+            "the notice arrives with its whole configuration",
             () =>
             {
                 _transports[Node1].SendMembers(Node2, announcement);
@@ -184,14 +193,15 @@ public sealed class TransportConformance
     private async Task TestDatagrams()
     {
         await StartAllAsync().ConfigureAwait(false);
-        byte[] datagram = [.. Enumerable.Range(1, 300).Select(number => (byte)number)];
+        byte[] datagram = [.. Enumerable.Range(1, Node.IRaftNode.DatagramBytesMax).Select(number => (byte)number)];
+        GroupId channel = ReportHeardInput.DatagramChannelOf(Group);
         await WaitUntilAsync(
             () => _recorders[Node2].Datagrams.Any(item =>
-                item.From == Node1 && item.Group == Group && item.Datagram.Span.SequenceEqual(datagram)),
-            "the datagram arrives",
+                item.From == Node1 && item.Group == channel && item.Datagram.Span.SequenceEqual(datagram)),
+            "SendDatagram delivers a datagram of the largest size, without which followers lose their locks",
             () =>
             {
-                _transports[Node1].SendDatagram(Node2, Group, datagram);
+                _transports[Node1].SendDatagram(Node2, channel, datagram);
                 _transports[Node1].Flush();
             }).ConfigureAwait(false);
         Require(_recorders[Node3].Datagrams.IsEmpty, "no other member receives the datagram");
@@ -289,6 +299,34 @@ public sealed class TransportConformance
         await ExpectDeliveryAsync(Node3, Node2).ConfigureAwait(false);
     }
 
+    private async Task TestKnock()
+    {
+        await StartAllAsync().ConfigureAwait(false);
+        _transports[Node2].UpdatePeers(AddressesOf(Node2));
+        await WaitUntilAsync(
+            () => _harness.AddressOf(Node1).Equals(_recorders[Node2].Knocks.GetValueOrDefault(Node1)),
+            "the transport calls Knocked with the address of a sender that is not a peer, without which no member can join",
+            () => Send(NewHeartbeat(Node1, Node2, 1))).ConfigureAwait(false);
+    }
+
+    private async Task TestPeerFormats()
+    {
+        await StartAsync(Node1).ConfigureAwait(false);
+        foreach (LogFormatRange formats in new LogFormatRange[] { new(LogFormat.First, new(2, 5)), new(LogFormat.First, new(3, 8)) })
+        {
+            await StartAsync(Node2, formats: formats).ConfigureAwait(false);
+            await WaitUntilAsync(
+                () => _transports[Node1].PeerFormats.TryGetValue(Node2, out LogFormatRange reportedFormats) && reportedFormats == formats,
+                $"PeerFormats has the formats {formats} of the peer's receiver, without which leases and locks stay unavailable",
+                () =>
+                {
+                    Send(NewHeartbeat(Node1, Node2, 1));
+                    Send(NewHeartbeat(Node2, Node1, 1));
+                }).ConfigureAwait(false);
+            await StopAsync(Node2).ConfigureAwait(false);
+        }
+    }
+
     private async Task TestSnapshotSizes()
     {
         foreach (long length in new long[] { 0, 1, 5_000_001 })
@@ -300,6 +338,7 @@ public sealed class TransportConformance
             Require(
                 sink.Holding.Bytes == length
                     && sink.Description!.Position == CreateLogPosition(10), "the whole snapshot and its log position are received");
+            Require(DetailedConfiguration.Equals(sink.Description!.Configuration), "the whole configuration is received");
             await WaitUntilAsync(() => source.Open == 0, "the snapshot is closed").ConfigureAwait(false);
             foreach (NodeId member in _transports.Keys.ToList())
                 await StopAsync(member).ConfigureAwait(false);
@@ -390,7 +429,8 @@ public sealed class TransportConformance
         await ExpectFetchEndAsync(thirdSink, "").ConfigureAwait(false);
     }
 
-    private static PatternSnapshotSource CreateSnapshotSource(long length) => new(3, CreateLogPosition(10), length);
+    private static PatternSnapshotSource CreateSnapshotSource(long length) =>
+        new(3, CreateLogPosition(10), length) { Configuration = DetailedConfiguration };
 
     private static LogPosition CreateLogPosition(long index) => new(new Term(2), new LogIndex(index));
 
@@ -448,9 +488,9 @@ public sealed class TransportConformance
         await StartAsync(Node3).ConfigureAwait(false);
     }
 
-    private async Task StartAsync(NodeId member, ISnapshotSource? snapshots = null)
+    private async Task StartAsync(NodeId member, ISnapshotSource? snapshots = null, LogFormatRange? formats = null)
     {
-        TransportRecorder recorder = new();
+        TransportRecorder recorder = new() { SupportedFormats = formats ?? LogFormatRange.First };
         ITransport transport = await _harness.StartAsync(member, recorder, snapshots).ConfigureAwait(false);
         transport.UpdatePeers(AddressesOf(Node1, Node2, Node3));
         (_transports[member], _recorders[member]) = (transport, recorder);

@@ -34,6 +34,14 @@ public sealed class TransportRecorder : ITransportReceiver
     /// <summary>How often the transport reported a peer as unreachable.</summary>
     public int Unreachable => Volatile.Read(ref _unreachableCount);
 
+    /// <summary>The log formats that the transport must report to its peers.</summary>
+    internal LogFormatRange? SupportedFormats { get; init; }
+
+    /// <summary>The addresses that rejected nodes have advertised.</summary>
+    internal ConcurrentDictionary<NodeId, EndPoint> Knocks { get; } = new();
+
+    LogFormatRange? ITransportReceiver.Formats => SupportedFormats;
+
     /// <summary>Stops accepting messages until <see cref="OpenDoor"/>, like an overloaded node.</summary>
     public void CloseDoor() => _resumeSignal = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -66,9 +74,7 @@ public sealed class TransportRecorder : ITransportReceiver
     public void MembersHeard(NodeId from, MemberNotice notice) => Notices.Enqueue((from, notice));
 
     /// <inheritdoc/>
-    public void Knocked(NodeId node, EndPoint address)
-    {
-    }
+    public void Knocked(NodeId node, EndPoint address) => Knocks[node] = address;
 
     /// <inheritdoc/>
     public void PeerUnreachable(NodeId peer) => Interlocked.Increment(ref _unreachableCount);

@@ -51,9 +51,12 @@ internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport senderTr
                 in _queue.Reader.ReadAllAsync(stoppingToken).ConfigureAwait(false))
             {
                 if (network.FindReachable(senderTransport.Self, peerId) is { } peerTransport)
+                {
                     await deliver(peerTransport, stoppingToken).ConfigureAwait(false);
-                else
-                    senderTransport.Receiver.PeerUnreachable(peerId);
+                    continue;
+                }
+                network.Knock(senderTransport, peerId);
+                senderTransport.Receiver.PeerUnreachable(peerId);
             }
         }
         catch (OperationCanceledException)

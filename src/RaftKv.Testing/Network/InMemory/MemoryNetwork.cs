@@ -44,5 +44,12 @@ public sealed class MemoryNetwork(TimeProvider? time = null)
             ? peerTransport
             : null;
 
+    // Reports a sender to a receiver that does not have it as a peer.
+    internal void Knock(MemoryTransport sender, NodeId to)
+    {
+        if (!IsCut(sender.Self, to) && _transportsByMember.TryGetValue(to, out MemoryTransport? peerTransport) && !peerTransport.IsPeer(sender.Self))
+            peerTransport.Receiver.Knocked(sender.Self, sender.AdvertisedAddress);
+    }
+
     internal MemoryTransport? FindMutuallyReachable(NodeId from, NodeId to) => _cutLinks.ContainsKey((to, from)) ? null : FindReachable(from, to);
 }

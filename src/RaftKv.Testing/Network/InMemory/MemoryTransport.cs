@@ -17,6 +17,7 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
     private readonly List<Task> _tasks = [];
     private volatile SortedList<NodeId, MemoryLink> _links = [];
     private volatile Dictionary<NodeId, LogFormatRange> _peerFormats = [];
+    private volatile EndPoint? _advertisedAddress;
 
     internal MemoryTransport(
         MemoryNetwork network, NodeId self, ITransportReceiver receiver, ISnapshotSource? snapshots, TimeProvider time)
@@ -34,6 +35,8 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
     internal ITransportReceiver Receiver { get; }
 
     internal MemorySnapshotRegistry Snapshots { get; }
+
+    internal EndPoint AdvertisedAddress => _advertisedAddress ?? MemoryNetwork.AddressOf(Self);
 
     /// <inheritdoc/>
     public bool KeepsMessages => false;
@@ -114,6 +117,7 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
         {
             if (_stopSource.IsCancellationRequested)
                 return;
+            _advertisedAddress = peers.GetValueOrDefault(Self);
             SortedList<NodeId, MemoryLink> newLinks = [];
             foreach (NodeId peer in peers.Keys.Where(peer => peer != Self))
             {
