@@ -131,6 +131,9 @@ public sealed class NodeDriverOptions
     /// <summary>Whether the disk is short of space. The log is then released as soon as that is safe.</summary>
     internal Func<bool>? IsShortOfSpace { get; init; }
 
+    /// <summary>Returns the error of a log write that is waiting for disk space, or null if none is.</summary>
+    internal Func<string?>? GetLogFullReason { get; init; }
+
     /// <summary>The last entry that an erasure needs released. Entries up to it are not kept for lagging members.</summary>
     internal Func<LogIndex>? GetErasureReleaseIndex { get; init; }
 

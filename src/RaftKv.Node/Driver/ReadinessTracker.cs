@@ -63,11 +63,16 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents c
             _noLeaderReason = context.Options.AppendOutageDescription(NoLeaderMessage);
         ElectionStallReason = DescribeMissingNetworkSettings(membership.Configuration)
             ?? membership.DuplicateBootstrapGuard.BootstrapBlockedReason
-            ?? (_catchUpTracker.IsLeaderElectionOverdue ? membership.WipedVoters.DescribeQuorumLoss(membership.Configuration) : null);
+            ?? (_catchUpTracker.IsLeaderElectionOverdue ? membership.WipedVoters.DescribeQuorumLoss(membership.Configuration) : null)
+            ?? DescribeFullLog();
         if (ElectionStallReason is not null && ElectionStallReason != _loggedStallReason
             && _catchUpTracker.LeaderlessTicks >= StallLogDelayElectionTimeouts * context.Options.ElectionTicks)
             context.Observer.Stalled(_loggedStallReason = ElectionStallReason);
     }
+
+    private string? DescribeFullLog() => context.Options.GetLogFullReason?.Invoke() is { } reason
+        ? $"The disk has no space for the log, so this member cannot vote or become the leader. Free disk space. {reason}"
+        : null;
 
     private string? DescribeMissingNetworkSettings(Configuration configuration)
     {

@@ -83,6 +83,7 @@ internal sealed class NodeDriverFactory(
             CreateMemberRemovalCommand = CreateMemberRemovalCommand,
             IsNearSpaceShortage = () => host.Log.IsLowOnSpace || host.LogCompactor?.IsBlockedBy(id) == true,
             LogBytesKeptWhenLowOnSpace = options.LogSegmentBytes / 2,
+            GetLogFullReason = () => host.LogWriteWorker.DiskFullReason,
             IsShortOfSpace = () => !host.Log.HasRoom || machineRunner.DiskSpaceGuard is { IsLowOnSpace: true },
         };
         WasMemberAtDriverCreation = driverOptions.AdmittedAt is not null || !isIntact;

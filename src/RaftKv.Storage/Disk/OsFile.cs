@@ -10,6 +10,10 @@ namespace RaftKv.Storage.Disk;
 /// </remarks>
 internal sealed class OsFile : IStorageFile
 {
+    private const string UnreservedSpaceNote =
+        "The file did not grow, but the file system needs new blocks for the write. Preallocation reserves nothing on a copy-on-write file system, "
+        + "or on XFS while a reflink copy shares the file's blocks.";
+
     private readonly string _path;
     private readonly SafeFileHandle _handle;
     private readonly long _lengthMax;
@@ -68,7 +72,10 @@ internal sealed class OsFile : IStorageFile
         }
         catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {
-            throw OsErrorTranslator.Translate($"Writing {source.Length} bytes to {_path} at offset {offset} failed", error);
+            StorageException failure = OsErrorTranslator.Translate($"Writing {source.Length} bytes to {_path} at offset {offset} failed", error);
+            throw failure is StorageFullException && offset + source.Length <= _length
+                ? new StorageFullException($"{failure.Message.TrimEnd('.')}. {UnreservedSpaceNote}", error)
+                : failure;
         }
 
         if (offset + source.Length > _length)

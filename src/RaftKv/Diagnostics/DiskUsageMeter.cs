@@ -10,6 +10,20 @@ internal sealed class DiskUsageMeter(params string?[] directories)
 
     private readonly string[] _directories = [.. directories.Where(static path => !string.IsNullOrWhiteSpace(path)).Select(static path => path!)];
 
+    /// <summary>Returns the name of a directory's file system that may need new blocks to overwrite a file, or null if none is known.</summary>
+    public string? FindCopyOnWriteFileSystem()
+    {
+        try
+        {
+            return _directories.Select(static path => new DriveInfo(Path.GetFullPath(path)).DriveFormat)
+                .FirstOrDefault(static format => format is "xfs" or "btrfs" or "zfs" or "apfs");
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            return null;
+        }
+    }
+
     /// <summary>Returns the used and free bytes. Both are null if there is no directory, or if it cannot be read.</summary>
     public (long? Used, long? Free) Measure()
     {

@@ -48,6 +48,9 @@ internal sealed class MemberFacts
     /// <summary>The free space on the disk of the data or log directory, whichever is less.</summary>
     public long? FreeBytes { get; set; }
 
+    /// <summary>The file system of the data or log directory, if preallocation may reserve no space on it.</summary>
+    public string? CopyOnWriteFileSystem { get; set; }
+
     public bool IsShortOfSpace { get; set; }
 
     /// <summary>The number of flushes in the sample whose median is <see cref="FlushMilliseconds"/>.</summary>

@@ -78,6 +78,7 @@ internal sealed class MemberFactsCollector(
     {
         MemberFacts facts = CollectWithoutDiskAccess();
         (facts.DirectoryBytes, facts.FreeBytes) = _diskUsageMeter.Measure();
+        facts.CopyOnWriteFileSystem = _diskUsageMeter.FindCopyOnWriteFileSystem();
         AddCertificates(facts);
         if (getBackupStatus() is { } backup)
             facts.Backup = new(backup.IsOverdue, backup.LastGood is null ? null : backup.Age.TotalSeconds, backup.Revision, backup.Failure);

@@ -37,9 +37,13 @@ internal static class StorageChecks
                 report.IsShortOfSpace
                     ? $"The disk of member {memberName} is full, so the member rejects puts."
                     : $"The disk of member {memberName} has only {FormatSize(report.FreeBytes!.Value)} free.",
-                $"Free space on the disk or enlarge it; or {FreeSpaceAdvice}.");
+                $"Free space on the disk or enlarge it; or {FreeSpaceAdvice}.{DescribeMissingReserve(report.CopyOnWriteFileSystem)}");
         }
     }
+
+    private static string DescribeMissingReserve(string? fileSystem) => fileSystem is null ? ""
+        : $" Preallocation reserves nothing on {(fileSystem == "xfs" ? "XFS while a reflink copy shares the member's files" : fileSystem)}, so on a "
+            + "full disk even deletes can fail, and a restarted member cannot vote or lead.";
 
     // All members have the same alarms, unless one is behind.
     private static IEnumerable<Finding> CheckAlarms(ClusterFacts facts)

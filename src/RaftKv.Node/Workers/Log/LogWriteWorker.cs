@@ -35,6 +35,7 @@ internal sealed class LogWriteWorker
     private readonly List<GroupLogSink> _groupsInBatch = [];
     private readonly TimeProvider _clock;
     private readonly Action<string?> _onDiskSpaceChanged;
+    private volatile string? _diskFullReason;
     private readonly Executor _thread;
     private readonly CancellationTokenSource _stopCancellation = new();
     private readonly Action _appendAction;
@@ -77,6 +78,9 @@ internal sealed class LogWriteWorker
 
     /// <summary>Whether a write is waiting for disk space.</summary>
     public bool IsDiskFull => _diskFullSignal.Task.IsCompleted;
+
+    /// <summary>The error of the write that is waiting for disk space, or null if none is.</summary>
+    public string? DiskFullReason => IsDiskFull ? _diskFullReason : null;
 
     public Task StopAsync()
     {
@@ -169,6 +173,7 @@ internal sealed class LogWriteWorker
             }
             catch (StorageFullException e) when (!_stopCancellation.IsCancellationRequested)
             {
+                _diskFullReason = e.Message;
                 if (_diskFullSignal.TrySetResult())
                     _onDiskSpaceChanged(e.Message);
                 await _thread.PauseAsync(DiskFullRetryDelay, _clock, _stopCancellation.Token).InPlace();
