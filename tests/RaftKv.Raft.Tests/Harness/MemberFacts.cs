@@ -23,6 +23,8 @@ internal sealed class MemberFacts(TestMember member)
 
     public (LogPosition Entry, Term During)[] Commits { get; } = [.. member.History.Commits];
 
+    public LogIndex? LowestReadIndex { get; } = member.History.LowestReadIndex;
+
     public bool HasReportedOneCopy { get; } = member.History.HasReportedOneCopy;
 
     public bool Holds(LogPosition entry) => entry.Index.Value < Log.Length && (Log[entry.Index.Value] ?? entry.Term) == entry.Term;

@@ -10,7 +10,16 @@ internal sealed class MemberHistory
     /// <summary>The entries that the member has committed, each with the member's term at that time.</summary>
     public List<(LogPosition Entry, Term During)> Commits { get; } = [];
 
+    /// <summary>The lowest index at which a read was confirmed, or null if none was.</summary>
+    public LogIndex? LowestReadIndex { get; private set; }
+
     public bool HasReportedOneCopy { get; private set; }
+
+    public void Observe(ReadResult read)
+    {
+        if (read.Outcome == ReadOutcome.Confirmed)
+            LowestReadIndex = LogIndex.Min(read.Index, LowestReadIndex ?? read.Index);
+    }
 
     public void Observe(RaftCore core)
     {

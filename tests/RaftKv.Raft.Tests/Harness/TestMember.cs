@@ -52,6 +52,8 @@ internal sealed class TestMember(NodeId id, TestDisk disk, Func<long, RaftOption
         {
             Ready ready = Core.TakeReady();
             Taken(ready);
+            foreach (ReadResult read in ready.Reads.Span)
+                History.Observe(read);
             foreach (Message message in ready.SendNow.Span)
                 Sent(message);
             if (ready.Persist is not null || !ready.SendAfterPersist.IsEmpty)

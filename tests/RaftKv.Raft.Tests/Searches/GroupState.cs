@@ -8,7 +8,10 @@ internal sealed record GroupState(MemberState[] Members, Input[] Messages)
     private const int BitsPerEvent = 8;
 
     /// <summary>Equal for equal states of one search.</summary>
-    public (UInt128, long) Key => (Print, EventCounts);
+    public (UInt128, long) Key => (Print + (ulong)CommittedAtRead.Value, EventCounts);
+
+    /// <summary>The highest index that any member had committed when the search's only read was requested.</summary>
+    public LogIndex CommittedAtRead { get; private init; }
 
     // The sum of the members' and messages' fingerprints, relative to the first state. A sum does not depend on the order of the steps.
     private UInt128 Print { get; init; }
@@ -23,6 +26,11 @@ internal sealed record GroupState(MemberState[] Members, Input[] Messages)
     public int CountOf(int @event) => (byte)(EventCounts >> (BitsPerEvent * @event));
 
     public GroupState Count(int @event) => this with { EventCounts = EventCounts + (1L << (BitsPerEvent * @event)) };
+
+    public GroupState BeforeRead() => this with
+    {
+        CommittedAtRead = Members.SelectMany(member => member.Facts.Commits).Select(commit => commit.Entry.Index).DefaultIfEmpty().Max(),
+    };
 
     /// <summary>Returns the state after a transition, or this instance if the transition changes nothing.</summary>
     public GroupState After(Input input, MemberState next, Input[] sent)

@@ -18,4 +18,6 @@ internal sealed class Input(NodeId member)
 
     /// <summary>For a heartbeat, the same message during an installation.</summary>
     public Input? DuringInstallation { get; init; }
+
+    public bool IsRead => Command?.StartsWith("read ", StringComparison.Ordinal) == true;
 }

@@ -81,8 +81,9 @@ internal sealed class Search
             int times = _plan.Events[@event].Times;
             if (state.CountOf(@event) == times || IsForwarded(state, commands[0]))
                 continue;
-            GroupState next = commands.Aggregate(state, _transitions.Step);
-            if (!ReferenceEquals(next, state))
+            GroupState start = commands[0].IsRead ? state.BeforeRead() : state;
+            GroupState next = commands.Aggregate(start, _transitions.Step);
+            if (!ReferenceEquals(next, start))
                 Visit(times == SearchPlan.Unlimited ? next : next.Count(@event));
         }
     }
@@ -95,6 +96,8 @@ internal sealed class Search
         try
         {
             StateInvariants.Check(Array.ConvertAll(state.Members, member => member.Facts));
+            if (state.Members.Any(member => member.Facts.LowestReadIndex < state.CommittedAtRead))
+                throw new ClaimViolatedException("a read index covers what was committed when it was asked");
         }
         catch (ClaimViolatedException violated)
         {

@@ -34,7 +34,8 @@ internal sealed class TransitionCache(SearchPlan plan)
     {
         // A command needs the exact state of all members. Otherwise one execution could collect more faults than the plan allows.
         bool fits = input.Command is null ? _current.Contains(state.Members[input.Member]) : _current.SequenceEqual(state.Members);
-        if (_execution is null || !fits || !_execution.CanRun(input))
+        // A read that was dropped at once leaves no trace in the members, but has used up a request ID.
+        if (_execution is null || !fits || input.IsRead || !_execution.CanRun(input))
         {
             (_execution, _current) = (new Execution(plan, state.Path()), [.. state.Members]);
             if (StateOf(_execution, input.Member) != _current[input.Member])
