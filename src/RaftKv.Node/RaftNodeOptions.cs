@@ -462,7 +462,7 @@ public sealed class RaftNodeOptions
     internal int? PodOrdinal { get; init; }
 
     /// <summary>Opens a state machine's directory to complete a forced new cluster. Null if the state needs no change for that.</summary>
-    internal Func<IStorageDirectory, IForcedClusterState>? OpenForcedClusterState { get; init; }
+    internal Func<IStorageDirectory, IForcedClusterState>? OpenForcedClusterState { get; set; }
 
     /// <summary>Returns the configured member IDs, or only this member's if none are configured.</summary>
     internal NodeId[] ConfiguredMembersOrSelf() => Members.Count > 0 ? [.. Members.Keys] : [NodeId];

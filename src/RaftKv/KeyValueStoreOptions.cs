@@ -448,7 +448,6 @@ public sealed class KeyValueStoreOptions
         FormatMin = MachineFormat.First,
         FormatMax = formatMax,
         TimeProvider = NodeTimeProvider,
-        OpenForcedClusterState = directory => new Backups.ForcedClusterStore(directory, DivideMemoryBudget().CacheBytes),
     }, nameof(MemoryBytesMax), nameof(TimeProvider));
 
     /// <summary>Validates the options without opening the store.</summary>

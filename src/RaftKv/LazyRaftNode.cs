@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.ExceptionServices;
 using System.Security.Cryptography;
+using RaftKv.Backups;
 using RaftKv.Calls;
 using RaftKv.Housekeeping;
 using RaftKv.Node;
@@ -224,7 +225,7 @@ internal sealed class LazyRaftNode : IRaftNode
         try
         {
             node = await RaftNode.StartAsync(
-                _options.ToNodeOptions(),
+                ForcedClusterStore.CreateNodeOptions(_options),
                 directory =>
                 {
                     _machine.Open(directory);

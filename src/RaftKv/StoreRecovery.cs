@@ -41,7 +41,7 @@ public static class StoreRecovery
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(dataDirectory);
         return ClusterRecovery.ForceNewCluster(
-            new KeyValueStoreOptions { DataDirectory = dataDirectory }.ToNodeOptions(), usesRecordedLog: true, newClusterId, ReadAppliedPosition);
+            ForcedClusterStore.CreateNodeOptions(new() { DataDirectory = dataDirectory }), usesRecordedLog: true, newClusterId, ReadAppliedPosition);
     }
 
     /// <summary>Turns the surviving member in a storage directory into a new single-member cluster. The caller disposes the directory.</summary>
@@ -50,7 +50,7 @@ public static class StoreRecovery
     {
         ArgumentNullException.ThrowIfNull(storage);
         return ClusterRecovery.ForceNewCluster(
-            new KeyValueStoreOptions { Storage = storage }.ToNodeOptions(), usesRecordedLog: true, newClusterId, ReadAppliedPosition);
+            ForcedClusterStore.CreateNodeOptions(new() { Storage = storage }), usesRecordedLog: true, newClusterId, ReadAppliedPosition);
     }
 
     /// <summary>Turns a surviving member into a new single-member cluster. Use this overload if the member has a separate log directory.</summary>
@@ -60,7 +60,7 @@ public static class StoreRecovery
     public static ForcedCluster ForceNewCluster(KeyValueStoreOptions options, string newClusterId)
     {
         ArgumentNullException.ThrowIfNull(options);
-        return ClusterRecovery.ForceNewCluster(options.ToNodeOptions(), newClusterId, ReadAppliedPosition);
+        return ClusterRecovery.ForceNewCluster(ForcedClusterStore.CreateNodeOptions(options), newClusterId, ReadAppliedPosition);
     }
 
     /// <summary>

@@ -14,6 +14,14 @@ internal sealed class ForcedClusterStore(IStorageDirectory directory, long cache
 
     public IStateMachine Machine => _machine;
 
+    /// <summary>Returns the options of a node whose revision is raised when a new cluster is forced, or when its start completes that.</summary>
+    public static RaftNodeOptions CreateNodeOptions(KeyValueStoreOptions options)
+    {
+        RaftNodeOptions nodeOptions = options.ToNodeOptions();
+        nodeOptions.OpenForcedClusterState = stateDirectory => new ForcedClusterStore(stateDirectory, options.DivideMemoryBudget().CacheBytes);
+        return nodeOptions;
+    }
+
     public void Checkpoint(LogPosition lastEntry)
     {
         using (MvccWriteTransaction batch = _machine.Store.BeginWrite())
