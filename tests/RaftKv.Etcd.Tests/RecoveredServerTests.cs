@@ -1,6 +1,8 @@
 using RaftKv.Client;
 using RaftKv.Client.Administration;
+using RaftKv.Coordination;
 using RaftKv.Etcd.Tests.Support;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
@@ -43,6 +45,37 @@ public sealed class RecoveredServerTests : IDisposable
         Assert.Equal((3, true), await PutAsync("--force-new-cluster"));
         await Tool.SucceedAsync("force-new-cluster", Data, "--yes");
         Assert.Equal((4 + StoreRecovery.RevisionBump, false), await PutAsync());
+    }
+
+    [Theory, Long]
+    [InlineData(0)]
+    [InlineData(40)]
+    public async Task A_running_clients_mirror_and_queue_follow_a_restore_that_keeps_the_revision(int writesBeforeReconnect)
+    {
+        string snapshot = Path.Combine(_folder.Path, "snapshot");
+        await using TestServer original = await TestServer.StartAsync();
+        await using RaftKvClient client = Connect(original);
+        await client.PutAsync("shop/saved", "");
+        await Tool.SucceedAsync("snapshot", "save", snapshot, $"--endpoints={original.Url}");
+        await using Mirror mirror = await Mirror.OpenAsync(client, KeyRange.Prefix("shop/"));
+        Task<QueueItem?> taking = client.Queues.TakeAsync("jobs").AsTask();
+        for (int i = 0; i < 20; i++)
+            await mirror.WaitAsync((await client.PutAsync("shop/lost", "")).Revision);
+        await original.DisposeAsync();
+        await Tool.SucceedAsync("snapshot", "restore", snapshot, Data);
+        // On another port, the new history can pass the old revision before the client sees it.
+        await using (TestServer hidden = await TestServer.StartAsync(Data))
+        {
+            await using RaftKvClient writer = Connect(hidden);
+            for (int i = 0; i < writesBeforeReconnect; i++)
+                await writer.PutAsync("other", "");
+            await writer.Queues.EnqueueAsync("jobs", "new"u8.ToArray());
+        }
+
+        await using TestServer restored = await TestServer.StartAsync(Data, $"--listen-client-urls={original.Url}");
+
+        await Until.True(() => mirror.Present.Items.Keys.SequenceEqual(["shop/saved"]), "the mirror has dropped the lost key");
+        Assert.Equal("new", (await taking.WaitAsync(Until.WaitLimit, TimeProvider.System))!.ValueText);
     }
 
     public void Dispose() => _folder.Dispose();

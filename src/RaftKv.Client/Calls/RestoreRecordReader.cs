@@ -1,4 +1,5 @@
 using Grpc.Core;
+using RaftKv.Client.Connections;
 using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Client.Calls;
@@ -7,20 +8,22 @@ namespace RaftKv.Client.Calls;
 internal static class RestoreRecordReader
 {
     public static ValueTask<RestoreRecord> ReadAsync(RetryingCallRunner callRunner, CancellationToken cancellationToken) =>
-        callRunner.RunAsync(CallRetryKind.Read, SendAsync, cancellationToken);
+        callRunner.RunAsync(
+            CallRetryKind.Read, static async attempt => await TryReadAsync(attempt.Endpoint, attempt.Options).ConfigureAwait(false) ?? default,
+            cancellationToken);
 
-    private static async Task<RestoreRecord> SendAsync(CallAttempt attempt)
+    /// <summary>Returns null if the server is etcd, an older release, or a proxy that forwards only etcd's calls.</summary>
+    public static async Task<RestoreRecord?> TryReadAsync(EndpointConnection connection, CallOptions options)
     {
         try
         {
-            GetRestoreResponse response = await attempt.Endpoint.WritesClient.GetRestoreAsync(new(), attempt.Options).ConfigureAwait(false);
+            GetRestoreResponse response = await connection.WritesClient.GetRestoreAsync(new(), options).ConfigureAwait(false);
             return new RestoreRecord(response.Revision);
         }
         catch (RpcException refusal) when (refusal.Status.DebugException is null
-            && refusal.StatusCode is StatusCode.Unimplemented or StatusCode.PermissionDenied)
+            && RpcErrorClassifier.Classify(refusal).RetryMode is RetryMode.Never or RetryMode.OnAnotherMember)
         {
-            // The server is etcd, an older release, or a proxy that forwards only etcd's calls. None of them has a record to report.
-            return default;
+            return null;
         }
     }
 }

@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using Google.Protobuf;
 using RaftKv.Client.Messages;
 using RaftKv.Etcd.Wire;
 using RaftKv.Watch;
@@ -23,6 +24,9 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long sta
 
     /// <summary>The first revision that has not been queued for the consumer.</summary>
     public long NextRevisionToBuffer { get; private set; } = startRevision;
+
+    /// <summary>The first key of the watched range.</summary>
+    public ByteString FirstKey => _wireRange.Key;
 
     /// <summary>The watch's ID on the current stream, or 0 if no server has the watch.</summary>
     public long IdOnCurrentStream { get; set; }

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using RaftKv.Client.Calls;
@@ -28,6 +29,7 @@ internal sealed class SharedStreamWatchGroup(
 {
     private readonly HashSet<RemoteWatch> _watches = [];
     private readonly CancellationTokenSource _stopSource = new();
+    private readonly HistoryChangeDetector _historyDetector = new();
     private TaskCompletionSource _watchAdded = NewSignal();
     private ClientWatchStream? _stream;
     private Task? _runTask;
@@ -95,6 +97,7 @@ internal sealed class SharedStreamWatchGroup(
                 await connection.EnsureConnectedAsync(balancer.ProbeTimeout, stopToken).ConfigureAwait(false);
                 if (authenticator.MustLogInBeforeUsing(headers))
                     headers = await authenticator.GetHeadersEnsuringLoginAsync(connection, stopToken).ConfigureAwait(false);
+                await EndWatchesIfHistoryChangedAsync(connection, headers, stopToken).ConfigureAwait(false);
                 await RunStreamAsync(connection, headers, () =>
                 {
                     if (failureCount > 0)
@@ -138,10 +141,32 @@ internal sealed class SharedStreamWatchGroup(
         lock (hubLock)
         {
             if (_watches.Count == 0 && !IsDraining)
+            {
                 _watchAdded = NewSignal();
+                _historyDetector.Reset();
+            }
             watchAdded = _watchAdded.Task;
         }
         await watchAdded.ConfigureAwait(false);
+    }
+
+    // The consumers reload, as after a compaction.
+    private async Task EndWatchesIfHistoryChangedAsync(
+        EndpointConnection connection, ClientAuthenticator.AuthHeaders headers, CancellationToken stopToken)
+    {
+        ByteString[] keys;
+        lock (hubLock)
+            keys = [.. _watches.Select(static watch => watch.FirstKey).Distinct()];
+        CallOptions options = new(headers.LeaderRequiredMetadata, cancellationToken: stopToken);
+        if (await _historyDetector.FindChangeAsync(connection, options, keys).ConfigureAwait(false) is not { } revision)
+            return;
+        lock (hubLock)
+        {
+            foreach (RemoteWatch watch in _watches)
+                watch.End(CompactedException.ForChangedHistory(watch.NextRevisionToBuffer, revision));
+            _watches.Clear();
+            EndIfDrained();
+        }
     }
 
     // Returns when the server ends the stream. The watches then resume on a new stream.
@@ -172,6 +197,7 @@ internal sealed class SharedStreamWatchGroup(
             {
                 connection.ResetBackoff();
                 onResponse();
+                _historyDetector.Observe(call.ResponseStream.Current);
                 lock (hubLock)
                     HandleResponse(stream, call.ResponseStream.Current);
             }

@@ -30,6 +30,14 @@ public sealed class CompactedException(long requestedRevision, long compactedRev
             : $"The value of '{key}' at revision {revision} was dropped from the history") + " (DropOldValuesAsync). Read the current revision.",
     };
 
+    /// <summary>For a watch whose cluster was restored. The consumer recovers in the same way as after a compaction.</summary>
+    internal static CompactedException ForChangedHistory(long revision, long currentRevision) => new(revision, currentRevision)
+    {
+        MessageOverride =
+            $"The cluster was restored, so the watch cannot continue at revision {revision}. The store is now at revision {currentRevision}. Read "
+            + "the range again, and watch from the revision of that read.",
+    };
+
     /// <summary>
     /// Creates the error for a revision that is too large to deliver to a watch. The consumer recovers in the same way as after a compaction.
     /// </summary>
