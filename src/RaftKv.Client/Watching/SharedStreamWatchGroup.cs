@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using RaftKv.Client.Calls;
@@ -29,6 +30,7 @@ internal sealed class SharedStreamWatchGroup(
     private readonly HashSet<RemoteWatch> _watches = [];
     private readonly CancellationTokenSource _stopSource = new();
     private readonly WatchSilenceDetector _silenceDetector = new(balancer.RequestTimeout, balancer.TimeProvider);
+    private readonly HistoryChangeDetector _historyDetector = new();
     private TaskCompletionSource _watchAdded = NewSignal();
     private ClientWatchStream? _stream;
     private Task? _runTask;
@@ -95,7 +97,13 @@ internal sealed class SharedStreamWatchGroup(
             try
             {
                 await connection.EnsureConnectedAsync(balancer.ProbeTimeout, stopToken).ConfigureAwait(false);
-                headers = await authenticator.LogInIfNeededAsync(headers, connection, stopToken).ConfigureAwait(false);
+                await RunWithTimeoutAsync(
+                    async token =>
+                    {
+                        headers = await authenticator.LogInIfNeededAsync(headers, connection, token).ConfigureAwait(false);
+                        await EndWatchesIfHistoryChangedAsync(connection, headers, token).ConfigureAwait(false);
+                    },
+                    stopToken).ConfigureAwait(false);
                 await RunStreamAsync(connection, headers, () =>
                 {
                     if (failureCount > 0)
@@ -128,6 +136,21 @@ internal sealed class SharedStreamWatchGroup(
         }
     }
 
+    // The calls that prepare a stream can reach a frozen member too.
+    private async Task RunWithTimeoutAsync(Func<CancellationToken, Task> calls, CancellationToken stopToken)
+    {
+        using CancellationTokenSource timeout = new(balancer.RequestTimeout, balancer.TimeProvider);
+        using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopToken);
+        try
+        {
+            await calls(cancellation.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!stopToken.IsCancellationRequested)
+        {
+            throw new RpcException(new Status(StatusCode.Cancelled, ""));
+        }
+    }
+
     private int CountWatches()
     {
         lock (hubLock)
@@ -140,10 +163,32 @@ internal sealed class SharedStreamWatchGroup(
         lock (hubLock)
         {
             if (_watches.Count == 0 && !IsDraining)
+            {
                 _watchAdded = NewSignal();
+                _historyDetector.Reset();
+            }
             watchAdded = _watchAdded.Task;
         }
         await watchAdded.ConfigureAwait(false);
+    }
+
+    // The consumers reload, as after a compaction.
+    private async Task EndWatchesIfHistoryChangedAsync(
+        EndpointConnection connection, ClientAuthenticator.AuthHeaders headers, CancellationToken stopToken)
+    {
+        ByteString[] keys;
+        lock (hubLock)
+            keys = [.. _watches.Select(static watch => watch.FirstKey).Distinct()];
+        CallOptions options = new(headers.LeaderRequiredMetadata, cancellationToken: stopToken);
+        if (await _historyDetector.FindChangeAsync(connection, options, keys).ConfigureAwait(false) is not { } revision)
+            return;
+        lock (hubLock)
+        {
+            foreach (RemoteWatch watch in _watches)
+                watch.End(CompactedException.ForChangedHistory(watch.NextRevisionToBuffer, revision));
+            _watches.Clear();
+            EndIfDrained();
+        }
     }
 
     // Returns when the server ends the stream. The watches then resume on a new stream.
@@ -176,6 +221,7 @@ internal sealed class SharedStreamWatchGroup(
                 connection.ResetBackoff();
                 onResponse();
                 _silenceDetector.RecordResponse(call.ResponseStream.Current);
+                _historyDetector.Observe(call.ResponseStream.Current);
                 lock (hubLock)
                     HandleResponse(stream, call.ResponseStream.Current);
             }
@@ -245,7 +291,8 @@ internal sealed class SharedStreamWatchGroup(
         {
             try
             {
-                await authenticator.RenewTokenAsync(rejectedHeaders, connection, stopToken).ConfigureAwait(false);
+                await RunWithTimeoutAsync(token => authenticator.RenewTokenAsync(rejectedHeaders, connection, token), stopToken)
+                    .ConfigureAwait(false);
                 return;
             }
             catch (RpcException loginError)
