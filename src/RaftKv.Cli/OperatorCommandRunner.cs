@@ -45,7 +45,8 @@ internal static class OperatorCommandRunner
             Command command = parsed.CommandResult.Command;
             environment.Errors.WriteLine(command is { Subcommands.Count: > 0, Action: null }
                 ? $"raftkv {command.Name} takes one of these commands: {string.Join(", ", command.Subcommands.Select(static sub => sub.Name))}."
-                : CommandLineValidator.FindUnquotedSecretError(parsed) ?? UrlRedactor.RedactAllUrls(parsed.Errors[0].Message));
+                : CommandLineValidator.FindUnquotedSecretError(parsed)
+                    ?? UrlRedactor.RedactAllUrls(CommandLineValidator.ReplaceTypeNames(parsed.Errors[0].Message)));
             return UsageExitCode;
         }
         try

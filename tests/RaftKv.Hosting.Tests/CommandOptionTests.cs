@@ -46,6 +46,37 @@ public sealed class CommandOptionTests
     }
 
     [Theory]
+    [InlineData("erase --wait 30s")]
+    [InlineData("erase --wait 30")]
+    [InlineData("status --timeout 2m")]
+    [InlineData("status --wait 30s")]
+    [InlineData("status --wait --voters 3")]
+    [InlineData("status --wait false")]
+    [InlineData("jobs run report --yes")]
+    [InlineData("queues pause mails -y")]
+    public async Task Durations_and_a_confirmation_that_is_not_needed_are_accepted(string line)
+    {
+        // Without credentials, a command ends after parsing and before it connects.
+        (int exitCode, string output) = await RunAsync([.. line.Split(' '), "--peers=127.0.0.1:1"]);
+
+        Assert.StartsWith("No credentials were given.", output, StringComparison.Ordinal);
+        Assert.Equal(1, exitCode);
+    }
+
+    [Theory]
+    [InlineData("erase --wait soon", "--wait is 'soon', but must be a number of seconds or a duration")]
+    [InlineData("status --wait 5x", "--wait is '5x', but must be a number of seconds or a duration")]
+    [InlineData("status --voters three", "'three' for option '--voters' as a whole number")]
+    [InlineData("compact latest", "as a whole number")]
+    public async Task An_invalid_number_or_duration_is_described_without_a_type_name(string line, string said)
+    {
+        (int exitCode, string output) = await RunAsync(line.Split(' '));
+
+        Assert.Contains(said, output, StringComparison.Ordinal);
+        Assert.Equal(2, exitCode);
+    }
+
+    [Theory]
     [InlineData("--secret -abc")]
     [InlineData("--secret=--abc")]
     [InlineData("-ojson")]

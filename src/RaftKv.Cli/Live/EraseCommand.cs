@@ -20,10 +20,11 @@ internal static class EraseCommand
     {
         Option<bool> yesOption = CommandOutputWriter.CreateYesOption();
         Option<bool> statusOption = new("--status") { Description = "show the progress of the last erasure, and start none" };
-        Option<int> waitOption = new("--wait")
+        Option<TimeSpan> waitOption = new("--wait")
         {
-            Description = "how many seconds to wait for the members, which continue afterward",
-            DefaultValueFactory = static _ => (int)Erasure.ErasureService.DefaultTimeout.TotalSeconds,
+            Description = "how long to wait for the members, which continue afterward: seconds, or a duration such as 5m",
+            CustomParser = DurationOptionParser.Parse,
+            DefaultValueFactory = static _ => Erasure.ErasureService.DefaultTimeout,
         };
         Option<bool> forceOption = new("--force") { Description = "do not wait for the backups; unsaved revisions can then never be restored" };
         Option<string> dismissOption = new("--dismiss")
@@ -40,14 +41,16 @@ internal static class EraseCommand
         };
         return options.AddOptionsAndExitCodeAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            int waitSeconds = parsed.GetValue(waitOption) is >= 0 and var value ? value : throw new IOException("--wait takes 0 or more seconds.");
+            TimeSpan waitTime = parsed.GetValue(waitOption) is { Ticks: >= 0 } value
+                ? value
+                : throw new IOException("--wait takes 0 or more seconds.");
             JsonObject status = await ((parsed.GetValue(statusOption), parsed.GetValue(forceOption), parsed.GetValue(dismissOption)) switch
             {
                 (true, false, null) => ParseStatusAsync(cluster.GetErasureStatusAsync(cancellationToken)),
                 (false, false, { } idListOrAll) => DismissFormerMembersAsync(
                     output, cluster, parsed.GetValue(yesOption), idListOrAll, cancellationToken),
                 (false, var isForced, null) =>
-                    EraseAsync(output, cluster, parsed.GetValue(yesOption), isForced, TimeSpan.FromSeconds(waitSeconds), cancellationToken),
+                    EraseAsync(output, cluster, parsed.GetValue(yesOption), isForced, waitTime, cancellationToken),
                 _ => throw new IOException("Give only one of --status, --force and --dismiss."),
             }).ConfigureAwait(false);
             output.WriteJsonOrLines(format, status, (string)status[ErasureStatusJsonWriter.SummaryPropertyName]!);

@@ -23,8 +23,9 @@ internal sealed record JobOrQueueControlCommand(string Name, string Operation, s
         Command command = new(Name, Description) { nameArgument };
         if (takesItemId)
             command.Add(itemIdArgument);
-        if (ConfirmationWarning is not null)
-            command.Add(yesOption);
+        // Scripts pass --yes to every command, so those that never ask accept it too.
+        yesOption.Hidden = ConfirmationWarning is null;
+        command.Add(yesOption);
         return options.AddOptionsAndAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
             if (ConfirmationWarning is not null)

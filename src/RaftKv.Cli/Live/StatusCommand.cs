@@ -17,9 +17,22 @@ internal static class StatusCommand
 
     public static Command Create(CommandOutputWriter output, ClusterConnectionOptions options)
     {
-        Option<bool> waitOption = new("--wait") { Description = "wait until all members are reachable, follow the same leader and have caught up" };
+        Option<(bool IsSet, TimeSpan? Timeout)> waitOption = new("--wait")
+        {
+            Description = "wait until all members are reachable, follow the same leader and have caught up; a duration replaces --timeout",
+            HelpName = "duration",
+            Arity = ArgumentArity.ZeroOrOne,
+            CustomParser = static result => result.Tokens.Count == 0 ? (true, null)
+                : bool.TryParse(result.Tokens[0].Value, out bool isSet) ? (isSet, null)
+                : (true, DurationOptionParser.Parse(result)),
+        };
         Option<int?> votersOption = new("--voters") { Description = "like --wait, and also wait until the cluster has this many voters" };
-        Option<int> timeoutOption = new("--timeout") { Description = "the maximum time to wait, in seconds", DefaultValueFactory = _ => 60 };
+        Option<TimeSpan> timeoutOption = new("--timeout")
+        {
+            Description = "the maximum time to wait: seconds, or a duration such as 5m",
+            CustomParser = DurationOptionParser.Parse,
+            DefaultValueFactory = static _ => TimeSpan.FromMinutes(1),
+        };
         Command command = new("status", "show the status of a running cluster; fails if there is no leader")
         {
             waitOption,
@@ -28,23 +41,24 @@ internal static class StatusCommand
         };
         return options.AddOptionsAndExitCodeAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            (IReadOnlyList<MemberStatusRow> members, string? unmetCondition) = parsed.GetValue(waitOption)
+            TimeSpan timeout = parsed.GetValue(waitOption).Timeout ?? parsed.GetValue(timeoutOption);
+            (IReadOnlyList<MemberStatusRow> members, string? unmetCondition) = parsed.GetValue(waitOption).IsSet
                 || parsed.GetValue(votersOption) is not null
                 ? await WaitUntilClusterReadyAsync(
-                    cluster, parsed.GetValue(votersOption), parsed.GetValue(timeoutOption), output, cancellationToken).ConfigureAwait(false)
+                    cluster, parsed.GetValue(votersOption), timeout, output, cancellationToken).ConfigureAwait(false)
                 : (await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false), null);
             if (members.All(member => member.QueryFailure is not null))
                 throw MemberErrorAggregator.Combine(members.Select(member => member.QueryFailure!));
             MemberStatusRow mostAuthoritativeMember = members.Where(member => member.QueryFailure is null)
                 .MaxBy(member => (member.LeaderId is not null, member.Term, member.IsLeader))!;
             PrintStatus(output, format, mostAuthoritativeMember, members);
-            return unmetCondition is not null ? throw new IOException($"Timed out after {parsed.GetValue(timeoutOption)} s: {unmetCondition}")
+            return unmetCondition is not null ? throw new IOException($"Timed out after {timeout.TotalSeconds} s: {unmetCondition}")
                 : mostAuthoritativeMember.LeaderId is null ? 1 : 0;
         });
     }
 
     private static async Task<(IReadOnlyList<MemberStatusRow> Members, string? Missing)> WaitUntilClusterReadyAsync(
-        IClusterAdmin cluster, int? expectedVoters, int timeoutSeconds, CommandOutputWriter output, CancellationToken cancellationToken)
+        IClusterAdmin cluster, int? expectedVoters, TimeSpan timeout, CommandOutputWriter output, CancellationToken cancellationToken)
     {
         long startedAt = TimeProvider.System.GetTimestamp();
         // Under load, the members are never at the same revision. So wait for a fixed goal: the highest revision at the moment when all were first
@@ -61,7 +75,7 @@ internal static class StatusCommand
                     ? $"{laggingMember.Address} lacks revision {targetRevision}."
                     : null;
             }
-            if (unmetCondition is null || TimeProvider.System.GetElapsedTime(startedAt).TotalSeconds >= timeoutSeconds)
+            if (unmetCondition is null || TimeProvider.System.GetElapsedTime(startedAt) >= timeout)
                 return (members, unmetCondition);
             output.ShowWaitReason(unmetCondition);
             await Task.Delay(PollInterval, TimeProvider.System, cancellationToken).ConfigureAwait(false);

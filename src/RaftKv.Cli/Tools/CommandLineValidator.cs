@@ -62,6 +62,10 @@ internal static class CommandLineValidator
             ? $"{FullCommandName(parsed.CommandResult)} has too many arguments. If the value of {option.Value} contains spaces, put it in quotes."
             : null;
 
+    /// <summary>Replaces the .NET type in the parser's message about an invalid number.</summary>
+    public static string ReplaceTypeNames(string message) =>
+        Regex.Replace(message, @"expected type 'System\.(Nullable`1\[System\.)?Int(32|64)\]?'", "a whole number");
+
     private static string FullCommandName(CommandResult command) =>
         command.Parent is CommandResult parent ? $"{FullCommandName(parent)} {command.Command.Name}" : "raftkv";
 }
