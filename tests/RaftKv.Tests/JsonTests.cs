@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using RaftKv.Coordination;
 using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
@@ -36,6 +37,17 @@ public sealed partial class JsonTests
 
         Assert.Contains("'order/1'", wrong.Message, StringComparison.Ordinal);
     }
+
+    [Fact]
+    public void A_lock_key_among_records_throws_an_exception_that_names_the_key_and_the_lock() => SimulatedMember.Run(async member =>
+    {
+        await using LockHandle held = await member.Store.Locks.AcquireAsync("tenants/7");
+        KeyValue pair = Assert.Single((await member.Store.RangeAsync(KeyRange.Prefix("tenants/"))).Items);
+
+        JsonException wrong = Assert.Throws<JsonException>(() => pair.ValueAs(OrderContext.Default.Order));
+
+        Assert.Matches($"'{pair.KeyText}'.* lock.* 'tenants/7'.*locks/", wrong.Message);
+    });
 
     internal sealed record Order(string Name, int Count);
 

@@ -13,6 +13,10 @@ internal static class JsonValueDeserializer
         {
             return JsonSerializer.Deserialize(pair.Value.Span, typeInfo);
         }
+        catch (JsonException) when (LockKeyMatcher.Matches(pair))
+        {
+            throw CreateLockKeyError(pair.KeyText, typeof(T));
+        }
         catch (JsonException error)
         {
             throw new JsonException(
@@ -20,4 +24,8 @@ internal static class JsonValueDeserializer
                 error.BytePositionInLine, error);
         }
     }
+
+    private static JsonException CreateLockKeyError(string key, Type type) => new(
+        $"The key '{key}' cannot be read as {type.Name}, because it ends with the ID of its lease, like the keys of a lock, semaphore or election "
+        + $"named '{key[..Math.Max(0, key.LastIndexOf('/'))]}'. Give locks names under a prefix of their own, such as locks/.");
 }
