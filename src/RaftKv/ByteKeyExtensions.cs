@@ -39,6 +39,43 @@ public static class ByteKeyExtensions
         public ValueTask<DeleteResult> DeleteAsync(
             ReadOnlySpan<byte> key, DeleteOptions? options = null, CancellationToken cancellationToken = default) =>
             store.DeleteAsync(KeyRange.Single(key.ToArray()), options, cancellationToken);
+
+        // The overloads that take a token but no options have a low priority, for the reason given in KeyValueStoreExtensions.
+
+        /// <inheritdoc cref="IKeyValueStore.PutAsync"/>
+        [OverloadResolutionPriority(-1)]
+        public ValueTask<PutResult> PutAsync(string key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken) =>
+            store.PutAsync(key, value, options: null, cancellationToken);
+
+        /// <inheritdoc cref="IKeyValueStore.PutAsync"/>
+        [OverloadResolutionPriority(-1)]
+        public ValueTask<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken) =>
+            store.PutAsync(key, value, options: null, cancellationToken);
+
+        /// <inheritdoc cref="IKeyValueStore.PutAsync"/>
+        [OverloadResolutionPriority(-2)]
+        public ValueTask<PutResult> PutAsync(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, CancellationToken cancellationToken) =>
+            store.PutAsync(key, value, options: null, cancellationToken);
+
+        /// <inheritdoc cref="IKeyValueStore.GetAsync"/>
+        [OverloadResolutionPriority(-1)]
+        public ValueTask<KeyValue?> GetAsync(ReadOnlyMemory<byte> key, CancellationToken cancellationToken) =>
+            store.GetAsync(key, options: null, cancellationToken);
+
+        /// <inheritdoc cref="IKeyValueStore.GetAsync"/>
+        [OverloadResolutionPriority(-2)]
+        public ValueTask<KeyValue?> GetAsync(ReadOnlySpan<byte> key, CancellationToken cancellationToken) =>
+            store.GetAsync(key, options: null, cancellationToken);
+
+        /// <summary>Deletes one key.</summary>
+        [OverloadResolutionPriority(-1)]
+        public ValueTask<DeleteResult> DeleteAsync(ReadOnlyMemory<byte> key, CancellationToken cancellationToken) =>
+            store.DeleteAsync(key, options: null, cancellationToken);
+
+        /// <summary>Deletes one key.</summary>
+        [OverloadResolutionPriority(-2)]
+        public ValueTask<DeleteResult> DeleteAsync(ReadOnlySpan<byte> key, CancellationToken cancellationToken) =>
+            store.DeleteAsync(key, options: null, cancellationToken);
     }
 
     extension(Operation)

@@ -26,6 +26,63 @@ public static class JsonExtensions
         return store.PutAsync(KeyRange.ToUtf8(key), JsonSerializer.SerializeToUtf8Bytes(value, type), options, cancellationToken);
     }
 
+    /// <summary>Stores a value as JSON.</summary>
+    [OverloadResolutionPriority(-1)]
+    public static ValueTask<PutResult> PutAsync<T>(
+        this IKeyValueStore store, string key, T value, JsonTypeInfo<T> type, CancellationToken cancellationToken) =>
+        PutAsync(store, key, value, type, options: null, cancellationToken);
+
+    /// <summary>Reads one key, and deserializes its value from JSON.</summary>
+    /// <param name="store">The store.</param>
+    /// <param name="key">The key, in UTF-8.</param>
+    /// <param name="type">The JSON type information of the value.</param>
+    /// <param name="options">Options for the read.</param>
+    /// <param name="cancellationToken">Cancels the read.</param>
+    /// <returns>The value, or the type's default if the key does not exist. To tell that from a stored 0, read a type such as <c>int?</c>.</returns>
+    /// <exception cref="JsonException">The value cannot be deserialized. The message includes the key.</exception>
+    public static async ValueTask<T?> GetAsync<T>(
+        this IKeyValueStore store, string key, JsonTypeInfo<T> type, ReadOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(type);
+        return await store.GetAsync(key, options, cancellationToken).ConfigureAwait(false) is { } pair ? pair.ValueAs(type) : default;
+    }
+
+    /// <summary>Reads one key, and deserializes its value from JSON. Returns the type's default if the key does not exist.</summary>
+    [OverloadResolutionPriority(-1)]
+    public static ValueTask<T?> GetAsync<T>(this IKeyValueStore store, string key, JsonTypeInfo<T> type, CancellationToken cancellationToken) =>
+        GetAsync(store, key, type, options: null, cancellationToken);
+
+    /// <summary>Reads a range in one response, and deserializes its values from JSON.</summary>
+    /// <param name="store">The store.</param>
+    /// <param name="range">The keys. For the next page, use <see cref="KeyRange.After(string)"/> or <see cref="KeyRange.Before(string)"/>.</param>
+    /// <param name="type">The JSON type information of the values.</param>
+    /// <param name="options">The limit, the order and other options. <see cref="RangeOptions.KeysOnly"/> is not allowed.</param>
+    /// <param name="cancellationToken">Cancels the read.</param>
+    /// <exception cref="JsonException">A value cannot be deserialized. The message includes its key.</exception>
+    public static async ValueTask<RangeResult<T>> RangeAsync<T>(
+        this IKeyValueStore store, KeyRange range, JsonTypeInfo<T> type, RangeOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        ArgumentNullException.ThrowIfNull(type);
+        if (options is { KeysOnly: true })
+            throw new ArgumentException("KeysOnly returns no values to deserialize. Call RangeAsync without the JSON type.", nameof(options));
+        RangeResult result = await store.RangeAsync(range, options, cancellationToken).ConfigureAwait(false);
+        KeyValue<T>[] items =
+        [
+            .. result.Items.Select(pair => new KeyValue<T>
+            {
+                Key = pair.KeyText, Value = pair.ValueAs(type)!, CreateRevision = pair.CreateRevision, ModRevision = pair.ModRevision,
+            }),
+        ];
+        return new RangeResult<T> { Items = items, Count = result.Count, More = result.More, Revision = result.Revision };
+    }
+
+    /// <summary>Reads a whole range in one response, and deserializes its values from JSON.</summary>
+    [OverloadResolutionPriority(-1)]
+    public static ValueTask<RangeResult<T>> RangeAsync<T>(
+        this IKeyValueStore store, KeyRange range, JsonTypeInfo<T> type, CancellationToken cancellationToken) =>
+        RangeAsync(store, range, type, options: null, cancellationToken);
+
     /// <summary>Deserializes the value from JSON.</summary>
     /// <param name="pair">The pair.</param>
     /// <param name="type">The JSON type information of the value.</param>

@@ -13,7 +13,7 @@ public sealed partial class SnippetTests
         "global using System; global using System.Collections.Generic; global using System.Linq; "
         + "global using System.Threading; global using System.Threading.Tasks;";
 
-    private static readonly PortableExecutableReference[] Platform =
+    internal static readonly PortableExecutableReference[] Platform =
     [
         .. ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator)
             .Select(path => MetadataReference.CreateFromFile(path)),

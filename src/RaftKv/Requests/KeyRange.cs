@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using System.Text;
 
 namespace RaftKv;
@@ -73,6 +74,26 @@ public sealed class KeyRange
 
     /// <summary>All keys from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive), both in UTF-8.</summary>
     public static KeyRange Between(string start, string end) => Between(ToUtf8(start), ToUtf8(end));
+
+    /// <summary>The part of this range after a key, in UTF-8. Use it for the next page in ascending order.</summary>
+    /// <param name="key">The last key of the previous page, or null or empty for the whole range.</param>
+    /// <remarks>The result never extends beyond this range, so the key may come from an untrusted client.</remarks>
+    [OverloadResolutionPriority(1)]
+    public KeyRange After(string? key) => After(ToUtf8(key ?? "").AsMemory());
+
+    /// <summary>The part of this range after a key. Use it for the next page in ascending order.</summary>
+    /// <inheritdoc cref="After(string)"/>
+    public KeyRange After(ReadOnlyMemory<byte> key) => key.IsEmpty || key.Span.SequenceCompareTo(Start.Span) < 0 ? this : RemainderAfter(key);
+
+    /// <summary>The part of this range before a key, in UTF-8. Use it for the next page in descending order.</summary>
+    /// <inheritdoc cref="After(string)"/>
+    [OverloadResolutionPriority(1)]
+    public KeyRange Before(string? key) => Before(ToUtf8(key ?? "").AsMemory());
+
+    /// <summary>The part of this range before a key. Use it for the next page in descending order.</summary>
+    /// <inheritdoc cref="After(string)"/>
+    public KeyRange Before(ReadOnlyMemory<byte> key) =>
+        key.IsEmpty || (End is { } end && key.Span.SequenceCompareTo(end.Span) >= 0) ? this : Between(Start, key);
 
     /// <summary>Whether the range contains a key.</summary>
     public bool Contains(ReadOnlySpan<byte> key) =>

@@ -33,3 +33,20 @@ public sealed class KeyValue
     /// <summary>Key, version and revision, for logs; the value is left out because it may be large or secret.</summary>
     public override string ToString() => $"{KeyText} (version {Version}, revision {ModRevision})";
 }
+
+/// <summary>A key with its deserialized JSON value and its revisions.</summary>
+/// <typeparam name="T">The type of the value.</typeparam>
+public sealed class KeyValue<T>
+{
+    /// <summary>The whole key, read as UTF-8.</summary>
+    public required string Key { get; init; }
+
+    /// <summary>The value. It is null only if the JSON value <c>null</c> was stored.</summary>
+    public required T Value { get; init; }
+
+    /// <inheritdoc cref="KeyValue.CreateRevision"/>
+    public required long CreateRevision { get; init; }
+
+    /// <inheritdoc cref="KeyValue.ModRevision"/>
+    public required long ModRevision { get; init; }
+}

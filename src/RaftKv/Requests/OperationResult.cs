@@ -40,3 +40,20 @@ public sealed class RangeResult : OperationResult
     /// <summary>Whether the range has more keys than the limit allowed to return.</summary>
     public bool More { get; init; }
 }
+
+/// <summary>The result of a range read of JSON values.</summary>
+/// <typeparam name="T">The type of the values.</typeparam>
+public sealed class RangeResult<T>
+{
+    /// <inheritdoc cref="RangeResult.Items"/>
+    public required IReadOnlyList<KeyValue<T>> Items { get; init; }
+
+    /// <inheritdoc cref="RangeResult.Count"/>
+    public required long Count { get; init; }
+
+    /// <inheritdoc cref="RangeResult.More"/>
+    public bool More { get; init; }
+
+    /// <summary>The store's revision at the time of the read.</summary>
+    public required long Revision { get; init; }
+}

@@ -43,7 +43,8 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
     public void CheckRange(KeyRange range)
     {
         ArgumentNullException.ThrowIfNull(range);
-        CheckKey(range.Start);
+        // The range after a key starts at that key plus a zero byte, which may exceed the limit for a key.
+        CheckKey(range is { IsSingle: false, Start.Span: [_, .., 0] } ? range.Start[..^1] : range.Start);
         if (!range.IsSingle && range.End is { } end && end.Length > keyBytesMax + 1)
         {
             throw new InvalidRequestException(RequestError.KeyTooLong,
