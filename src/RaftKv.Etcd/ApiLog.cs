@@ -22,6 +22,10 @@ internal static partial class ApiLog
         + "Add users and run 'etcdctl auth enable', or require client certificates")]
     public static partial void Open(ILogger logger);
 
+    [LoggerMessage(118, LogLevel.Warning, "The etcd API is not served at {address}, because that address is in use. The application continues, "
+        + "because its store is InMemory. Give a test that connects to the API a port of its own")]
+    public static partial void PortSkipped(ILogger logger, EndPoint address);
+
     [LoggerMessage(119, LogLevel.Warning, "The etcd API's ports use the application's Kestrel limits, because this build of Kestrel does not allow "
         + "separate ones. Raise Limits.Http2.MaxStreamsPerConnection if clients open many streams")]
     public static partial void LimitsKept(ILogger logger);

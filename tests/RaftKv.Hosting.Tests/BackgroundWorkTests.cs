@@ -44,6 +44,24 @@ public sealed partial class BackgroundWorkTests : IAsyncDisposable
         Assert.Equal(0, Calls(host));
     }
 
+    [Theory]
+    [InlineData("SuspendBackgroundWrok", true)]
+    [InlineData("SuspendBackgroundWorks", true)]
+    [InlineData("Suspend", true)]
+    [InlineData("DisableBackgroundWork", true)]
+    [InlineData("Backup:Folder", false)]
+    [InlineData("TenantPrefix", false)]
+    public async Task An_application_without_a_default_store_reports_a_misspelled_suspension(string key, bool isReported)
+    {
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
+        await using TestHost host = TestHost.Build(_folder, new() { [$"RaftKv:{key}"] = "true" }, builder =>
+            new RaftKvBuilder(builder.Services.AddSingleton<IKeyValueStore>(store)).AddJob<IdleJob>("idle", TimeSpan.FromDays(1)));
+
+        Exception? failure = await Record.ExceptionAsync(() => host.Host.StartAsync());
+
+        Assert.Equal(isReported ? $"RaftKv:{key} is not a RaftKv option. Did you mean SuspendBackgroundWork?" : null, failure?.Message);
+    }
+
     [Long]
     [Theory]
     [InlineData(false)]
@@ -166,5 +184,10 @@ public sealed partial class BackgroundWorkTests : IAsyncDisposable
             if (data.Recorded)
                 Spans.Enqueue(data);
         }
+    }
+
+    internal sealed class IdleJob : IScheduledJob
+    {
+        public Task RunAsync(JobRun run, CancellationToken cancellationToken) => Task.CompletedTask;
     }
 }

@@ -84,6 +84,14 @@ internal static partial class BankProgram
         return program;
     }
 
+    /// <summary>Returns the image of an assembly that has only a name.</summary>
+    public static byte[] BuildEmptyAssembly(string name)
+    {
+        using MemoryStream image = new();
+        Assert.True(CSharpCompilation.Create(name, [], References, new(OutputKind.DynamicallyLinkedLibrary)).Emit(image).Success);
+        return image.ToArray();
+    }
+
     private static string PathOf(string assembly) => Path.Combine(AppContext.BaseDirectory, $"{assembly}.dll");
 
     [GeneratedRegex("# Replicated objects\n.*?```cs\n(.*?)```", RegexOptions.Singleline)]

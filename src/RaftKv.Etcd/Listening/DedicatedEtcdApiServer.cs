@@ -9,6 +9,7 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using RaftKv.Hosting;
 
 namespace RaftKv.Etcd.Listening;
 
@@ -25,6 +26,8 @@ internal sealed class DedicatedEtcdApiServer(IServiceProvider services, Action<I
 
     public Task StartAsync(CancellationToken cancellationToken)
     {
+        if (DocumentGenerationDetector.IsGenerating)
+            return Task.CompletedTask;
         // The empty builder ignores the application's --urls and Kestrel settings.
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>

@@ -3,11 +3,13 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using RaftKv.Hosting;
 
 namespace RaftKv.Etcd.Listening;
 
 /// <summary>Binds an address once for all protocols that are served there.</summary>
-internal sealed class SharedPortListenerFactory(IOptions<SocketTransportOptions> options, ILoggerFactory loggers, ConnectionLimit connectionLimit)
+internal sealed class SharedPortListenerFactory(
+    IOptions<SocketTransportOptions> options, ILoggerFactory loggers, ConnectionLimit connectionLimit, IOptionsMonitor<RaftKvOptions> storeOptions)
     : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
     private readonly SocketTransportFactory _socketTransport = new(options, loggers);
@@ -31,6 +33,9 @@ internal sealed class SharedPortListenerFactory(IOptions<SocketTransportOptions>
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
     {
         SharedPortEndPoint sharedEndPoint = (SharedPortEndPoint)endpoint;
-        return sharedEndPoint.Listener.BindAsync(_socketTransport, sharedEndPoint.Protocol, cancellationToken);
+        IConnectionListenerFactory transport = storeOptions.CurrentValue.InMemory
+            ? new OptionalPortTransport(_socketTransport, loggers.CreateLogger<OptionalPortTransport>())
+            : _socketTransport;
+        return sharedEndPoint.Listener.BindAsync(transport, sharedEndPoint.Protocol, cancellationToken);
     }
 }

@@ -19,6 +19,8 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
+        if (DocumentGenerationDetector.IsGenerating)
+            return;
         TraceSuppressor.Suppress();
         using Meter meter = new("RaftKv.Queues");
         meter.CreateObservableGauge("raftkv.queue.depth", () => Observe(static status => status.Depth), "{item}");

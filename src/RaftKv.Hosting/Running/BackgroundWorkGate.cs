@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using RaftKv.Coordination;
+using RaftKv.Hosting.Setup;
 
 namespace RaftKv.Hosting.Running;
 
@@ -14,7 +15,7 @@ namespace RaftKv.Hosting.Running;
 /// <param name="StoppingToken">Canceled when shutdown begins. The host stops its services only later, when the web server has drained.</param>
 internal sealed record BackgroundWorkGate(bool IsSuspended, ILogger Logger, CancellationToken StoppingToken)
 {
-    private const string SuspendSettingKey = $"RaftKv:{nameof(RaftKvOptions.SuspendBackgroundWork)}";
+    private const string SuspendSettingName = nameof(RaftKvOptions.SuspendBackgroundWork);
 
     /// <exception cref="RaftKvException">The setting is invalid.</exception>
     public static BackgroundWorkGate Of(IServiceProvider provider, string? storeKey) => new(
@@ -23,7 +24,7 @@ internal sealed record BackgroundWorkGate(bool IsSuspended, ILogger Logger, Canc
         provider.GetService<ILogger<KeyValueStore>>() ?? NullLogger<KeyValueStore>.Instance,
         provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default);
 
-    /// <summary>Returns the gate for a service that receives only the store. It is always open if the application created the store itself.</summary>
+    /// <summary>Returns the gate for a service that receives only the store. No setting applies if the application created the store.</summary>
     public static BackgroundWorkGate Of(IKeyValueStore store) =>
         StoreServiceProviderBinding.Find(store) is { } binding
             ? Of(binding.Services, binding.ServiceKey)
@@ -33,15 +34,24 @@ internal sealed record BackgroundWorkGate(bool IsSuspended, ILogger Logger, Canc
     /// <param name="workName">The subject of the log message, such as "The job report".</param>
     public bool AllowsWork(string workName)
     {
+        if (DocumentGenerationDetector.IsGenerating)
+            return false;
         if (IsSuspended)
             HostingLog.Suspended(Logger, workName);
         return !IsSuspended;
     }
 
     // The top-level setting also covers clients and keyed stores, so that a restore drill cannot miss one.
-    private static bool IsSuspendedInConfiguration(IServiceProvider provider) =>
-        provider.GetService<IConfiguration>()?[SuspendSettingKey] is { Length: > 0 } text
-        && (SettingValueParser.ParseBool(text) ?? throw new RaftKvException(
-            $"{SuspendSettingKey} is '{SecretRedactor.Redact(text)}', but must be true or false.",
-            WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions });
+    private static bool IsSuspendedInConfiguration(IServiceProvider provider)
+    {
+        if (provider.GetService<IConfiguration>()?.GetSection("RaftKv") is not { } section)
+            return false;
+        // Without a default store, nothing else checks this section, and a misspelling would let the work run.
+        if (OptionsReader.FindMisspellingError(section, SuspendSettingName) is { } error)
+            throw InvalidSetting(error);
+        return section[SuspendSettingName] is { Length: > 0 } text && (SettingValueParser.ParseBool(text)
+            ?? throw InvalidSetting($"{section.Path}:{SuspendSettingName} is '{SecretRedactor.Redact(text)}', but must be true or false."));
+    }
+
+    private static RaftKvException InvalidSetting(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
 }

@@ -89,7 +89,7 @@ internal sealed class StoreLifetimeService(
     {
         if (_openTask is not null)
             return;
-        if (options.InMemory)
+        if (options.InMemory && !DocumentGenerationDetector.IsGenerating)
             HostingLog.InMemory(logger, options.SectionPath);
         _openTask = OpenAsync();
         // Close the store at ApplicationStopped, the only event after all services have stopped. Services may stop concurrently, even in

@@ -28,7 +28,8 @@ internal sealed class LiveSettingsWatcher(
     {
         try
         {
-            await RunAsync(stoppingToken).ConfigureAwait(false);
+            if (!DocumentGenerationDetector.IsGenerating)
+                await RunAsync(stoppingToken).ConfigureAwait(false);
         }
         finally
         {

@@ -9,6 +9,9 @@ internal static class OptionsReader
 {
     private const string WholeNumberDescription = "a whole number";
 
+    // Low enough for one word of a name that has three.
+    private const double MisspellingSimilarityMin = 0.35;
+
     // For each supported type: a description of the expected format, and a parser that returns null for invalid text.
     private static readonly Dictionary<Type, (string Wanted, Func<string, object?> Parse)> Parsers = new()
     {
@@ -51,6 +54,12 @@ internal static class OptionsReader
                 options.ParseErrors.Add(DescribeUnknownSetting(setting, FindMostSimilarName(setting.Key, ValidKeys)));
         }
     }
+
+    /// <summary>Describes a key of the section that is not an option but resembles the given one. Returns null if there is none.</summary>
+    public static string? FindMisspellingError(IConfigurationSection section, string optionName) => section.GetChildren()
+        .Where(setting => Similarity(setting.Key, optionName) >= MisspellingSimilarityMin
+            && !ValidKeys.Contains(setting.Key, StringComparer.OrdinalIgnoreCase))
+        .Select(setting => DescribeUnknownSetting(setting, optionName)).FirstOrDefault();
 
     private static T? ReadSubsection<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>(
         RaftKvOptions options, T? subsectionOptions, IConfigurationSection section)
@@ -112,12 +121,10 @@ internal static class OptionsReader
             options.ParseErrors.Add($"{setting.Path} is a section or an array, but must be {expectedFormat}.");
     }
 
-    // Finds the most similar name, by the number of shared letter pairs.
-    private static string FindMostSimilarName(string name, IEnumerable<string> names)
-    {
-        HashSet<string> bigrams = Bigrams(name);
-        return names.MaxBy(known => 2.0 * Bigrams(known).Count(bigrams.Contains) / (known.Length + name.Length))!;
-    }
+    private static string FindMostSimilarName(string name, IEnumerable<string> names) => names.MaxBy(known => Similarity(name, known))!;
+
+    // The share of letter pairs that two names have in common.
+    private static double Similarity(string name, string known) => 2.0 * Bigrams(known).Count(Bigrams(name).Contains) / (known.Length + name.Length);
 
     private static HashSet<string> Bigrams(string name) =>
         [.. Enumerable.Range(0, Math.Max(0, name.Length - 1)).Select(index => name.Substring(index, 2).ToUpperInvariant())];

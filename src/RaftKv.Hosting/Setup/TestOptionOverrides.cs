@@ -1,11 +1,12 @@
 namespace RaftKv.Hosting.Setup;
 
-/// <summary>Applies the overrides for application tests (in-memory mode and a fake clock), after all other configuration.</summary>
+/// <summary>Applies the overrides for application tests and builds (in-memory mode and a fake clock), after all other configuration.</summary>
 internal static class TestOptionOverrides
 {
     public static void Apply(RaftKvOptions options, IServiceProvider services)
     {
         options.LeaseTimeProvider ??= LeaseClockOf(options, services) is var time && time != TimeProvider.System ? time : null;
+        options.InMemory |= DocumentGenerationDetector.IsGenerating;
         if (!options.InMemory)
             return;
         options.Storage = new MemoryDirectory();

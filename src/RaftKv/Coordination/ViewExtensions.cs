@@ -11,20 +11,13 @@ public static class ViewExtensions
     /// <param name="prefix">The key prefix.</param>
     /// <param name="type">The JSON type information of the values. A JSON null is treated as a missing value.</param>
     /// <param name="cancellationToken">Cancels the initial load.</param>
+    /// <remarks>In an application with a host, use <c>AddView</c>, which also waits for a cluster that is still starting.</remarks>
     /// <exception cref="RaftKvException">The keys could not be read.</exception>
     public static async Task<PrefixView<T>> OpenViewAsync<T>(
         this IKeyValueStore store, string prefix, JsonTypeInfo<T> type, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(store);
         ArgumentNullException.ThrowIfNull(type);
-        WatchedRangeCache<PrefixSnapshot<T>> rangeCache = new(
-            store,
-            KeyRange.Prefix(prefix),
-            (previous, changes, revision) =>
-                PrefixSnapshot<T>.ApplyChanges(previous, changes.Select(change => (change.Key[prefix.Length..], change.Pair)), revision, type),
-            StoreEnvironment.TimeProviderOf(store),
-            nameof(PrefixView<>));
-        await rangeCache.StartAsync(cancellationToken).InPlace();
-        return new PrefixView<T>(rangeCache);
+        return await PrefixView<T>.OpenAsync(store, prefix, type, cancellationToken).InPlace();
     }
 }

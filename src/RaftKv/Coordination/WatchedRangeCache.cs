@@ -30,8 +30,18 @@ internal sealed class WatchedRangeCache<TCopy>(
     private long _revision;
     private Exception? _watchEndReason;
     private Exception? _failure;
+    private string? _retriedFailureMessage;
 
+    /// <summary>The latest copy. After <see cref="StartInBackground"/>, it is null until <see cref="IsLoaded"/> is true.</summary>
     public TCopy Current => Volatile.Read(ref _current)!;
+
+    public bool IsLoaded => Volatile.Read(ref _current) is not null;
+
+    /// <summary>The message of the last failure that was retried, or null.</summary>
+    public string? RetriedFailureMessage => Volatile.Read(ref _retriedFailureMessage);
+
+    /// <summary>Decides which failures are retried.</summary>
+    public Func<RaftKvException, bool> IsTransient { get; init; } = static failure => TransientErrors.Contains(failure.Error);
 
     /// <summary>The reason why the updates have ended, or null while they continue.</summary>
     public Exception? WatchEndReason => Volatile.Read(ref _watchEndReason);
@@ -46,8 +56,11 @@ internal sealed class WatchedRangeCache<TCopy>(
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         await ReloadAsync(cancellationToken).ConfigureAwait(false);
-        Completion = RunWatchLoopAsync();
+        Completion = RunWatchLoopAsync(needsReload: false);
     }
+
+    /// <summary>Starts to read and watch the range. The first read is retried like any later one.</summary>
+    public void StartInBackground() => Completion = RunWatchLoopAsync(needsReload: true);
 
     /// <summary>Yields the current copy, and then each newer one. Changes in quick succession may be combined.</summary>
     public async IAsyncEnumerable<TCopy> StreamSnapshotsAsync([EnumeratorCancellation] CancellationToken cancellationToken)
@@ -56,7 +69,7 @@ internal sealed class WatchedRangeCache<TCopy>(
         while (true)
         {
             Task changedTask = Volatile.Read(ref _changedSignal).Task;
-            if (Current is var currentCopy && currentCopy != lastYieldedCopy)
+            if (Volatile.Read(ref _current) is { } currentCopy && currentCopy != lastYieldedCopy)
                 yield return lastYieldedCopy = currentCopy;
             else if (WatchEndReason is { } reason)
                 throw reason;
@@ -94,9 +107,9 @@ internal sealed class WatchedRangeCache<TCopy>(
         }
     }
 
-    private async Task RunWatchLoopAsync()
+    private async Task RunWatchLoopAsync(bool needsReload)
     {
-        for (bool needsReload = false; ;)
+        while (true)
         {
             try
             {
@@ -112,8 +125,9 @@ internal sealed class WatchedRangeCache<TCopy>(
                 // The watch was interrupted for so long that its revision was compacted.
                 needsReload = true;
             }
-            catch (RaftKvException failure) when (TransientErrors.Contains(failure.Error) && !_stopSource.IsCancellationRequested)
+            catch (RaftKvException failure) when (IsTransient(failure) && !_stopSource.IsCancellationRequested)
             {
+                Volatile.Write(ref _retriedFailureMessage, failure.Message);
                 await Task.Delay(RetryDelay, timeProvider, _stopSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
             catch (Exception reason)

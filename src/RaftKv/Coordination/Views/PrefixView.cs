@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Text.Json.Serialization.Metadata;
 
 namespace RaftKv.Coordination;
 
@@ -9,13 +10,36 @@ namespace RaftKv.Coordination;
 public sealed class PrefixView<T> : IAsyncDisposable
 {
     private readonly WatchedRangeCache<PrefixSnapshot<T>> _rangeCache;
+    private readonly string _prefix;
 
-    internal PrefixView(WatchedRangeCache<PrefixSnapshot<T>> rangeCache) => _rangeCache = rangeCache;
+    private PrefixView(IKeyValueStore store, string prefix, JsonTypeInfo<T> type, Func<RaftKvException, bool> isTransient)
+    {
+        _prefix = prefix;
+        _rangeCache = new(
+            store,
+            KeyRange.Prefix(prefix),
+            (previous, changes, revision) =>
+                PrefixSnapshot<T>.ApplyChanges(previous, changes.Select(change => (change.Key[prefix.Length..], change.Pair)), revision, type),
+            StoreEnvironment.TimeProviderOf(store),
+            nameof(PrefixView<>))
+        {
+            IsTransient = isTransient,
+        };
+    }
 
     /// <summary>The latest values, all from the same revision.</summary>
+    /// <remarks>
+    /// A view that a host has registered loads in the background. Until it has loaded, this property throws <see cref="RaftKvError.NotOpen"/>. To
+    /// wait for the first values, call <see cref="WaitAsync"/> with revision 0.
+    /// </remarks>
     /// <exception cref="RaftKvException">The watch failed permanently, so the view can no longer be updated.</exception>
     /// <exception cref="ObjectDisposedException">The view or its store was closed.</exception>
-    public PrefixSnapshot<T> Current => _rangeCache.WatchEndReason is { } endReason ? throw endReason : _rangeCache.Current;
+    public PrefixSnapshot<T> Current => UnavailableReason is { } reason ? throw reason : _rangeCache.Current;
+
+    /// <summary>Why the view has no current values, or null if it has them.</summary>
+    internal Exception? UnavailableReason => _rangeCache.WatchEndReason ?? (_rangeCache.IsLoaded ? null : new RaftKvException(
+        $"The view of '{_prefix}' has not loaded yet. To wait for it, call WaitAsync(0). {_rangeCache.RetriedFailureMessage}".TrimEnd(),
+        WriteOutcome.NotApplied) { Error = RaftKvError.NotOpen });
 
     /// <summary>Yields the current values, and then the values after each change. Changes in quick succession may be combined.</summary>
     /// <param name="cancellationToken">Ends the enumeration with <see cref="OperationCanceledException"/>.</param>
@@ -42,4 +66,20 @@ public sealed class PrefixView<T> : IAsyncDisposable
 
     /// <summary>Stops updating the view.</summary>
     public ValueTask DisposeAsync() => _rangeCache.StopAsync();
+
+    internal static async Task<PrefixView<T>> OpenAsync(
+        IKeyValueStore store, string prefix, JsonTypeInfo<T> type, CancellationToken cancellationToken)
+    {
+        PrefixView<T> view = new(store, prefix, type, static failure => TransientErrors.Contains(failure.Error));
+        await view._rangeCache.StartAsync(cancellationToken).InPlace();
+        return view;
+    }
+
+    internal static PrefixView<T> OpenInBackground(
+        IKeyValueStore store, string prefix, JsonTypeInfo<T> type, Func<RaftKvException, bool> isTransient)
+    {
+        PrefixView<T> view = new(store, prefix, type, isTransient);
+        view._rangeCache.StartInBackground();
+        return view;
+    }
 }
