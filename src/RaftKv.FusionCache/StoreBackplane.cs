@@ -100,6 +100,7 @@ internal sealed partial class StoreBackplane(
         BackplaneSubscriptionOptions subscription = await _pendingSubscription.Task.ConfigureAwait(false);
         byte[] key = await GetChannelKeyAsync().ConfigureAwait(false);
         string? lastLoggedError = null;
+        StartupGracePeriod startupGrace = new(time);
         while (!_stoppingSource.IsCancellationRequested)
         {
             try
@@ -117,7 +118,7 @@ internal sealed partial class StoreBackplane(
                 // An embedded store closes before the services are disposed.
                 if (_stoppingSource.IsCancellationRequested || (StoreEnvironment.IsEmbedded(store) && failure is ObjectDisposedException))
                     return;
-                if (failure.Message != lastLoggedError)
+                if (failure.Message != lastLoggedError && !startupGrace.Excuses(failure))
                     LogInterrupted(logger, cache.CacheName, lastLoggedError = failure.Message);
             }
             await Task.Delay(ReconnectDelay, time, _stoppingSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

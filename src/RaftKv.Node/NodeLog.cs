@@ -26,7 +26,10 @@ internal static partial class NodeLog
     [LoggerMessage(5, LogLevel.Information, "Node {Node}, group {Group} follows leader {Leader} in term {Term}")]
     public static partial void LeaderKnown(ILogger logger, NodeId node, GroupId group, NodeId leader, Term term);
 
-    [LoggerMessage(6, LogLevel.Warning, "Node {Node}, group {Group} has no leader in term {Term}")]
+    [LoggerMessage(140, LogLevel.Information, "Node {Node}, group {Group} has no leader in term {Term}")]
+    public static partial void LeaderLost(ILogger logger, NodeId node, GroupId group, Term term);
+
+    [LoggerMessage(6, LogLevel.Warning, "Node {Node}, group {Group} still has no leader in term {Term}")]
     public static partial void LeaderUnknown(ILogger logger, NodeId node, GroupId group, Term term);
 
     [LoggerMessage(7, LogLevel.Warning, "Node {Node} cut {Bytes} bytes off {File} at offset {Offset}: a crash interrupted the write")]
@@ -61,6 +64,9 @@ internal static partial class NodeLog
 
     [LoggerMessage(35, LogLevel.Information, "Node {Node}, group {Group} changes the membership: {Decision}")]
     public static partial void MembershipDecided(ILogger logger, NodeId node, GroupId group, string decision);
+
+    [LoggerMessage(141, LogLevel.Information, "Node {Node}, group {Group}: the cluster's health has changed. {Health}")]
+    public static partial void HealthChanged(ILogger logger, NodeId node, GroupId group, ClusterHealth health);
 
     [LoggerMessage(36, LogLevel.Warning, "Node {Node}, group {Group} is degraded. {Health}")]
     public static partial void Degraded(ILogger logger, NodeId node, GroupId group, ClusterHealth health);
@@ -170,11 +176,17 @@ internal static partial class NodeLog
     [LoggerMessage(20, LogLevel.Information, "Node {Node} sends to member {Peer} at {Address}")]
     public static partial void PeerConnected(ILogger logger, NodeId node, NodeId peer, string address);
 
+    [LoggerMessage(143, LogLevel.Information, "Node {Node} cannot send to member {Peer} at {Address}: {Reason}")]
+    public static partial void PeerDisconnected(ILogger logger, NodeId node, NodeId peer, string address, string reason);
+
     [LoggerMessage(21, LogLevel.Warning, "Node {Node} cannot send to member {Peer} at {Address}: {Reason}")]
     public static partial void PeerLost(ILogger logger, NodeId node, NodeId peer, string address, string reason);
 
     [LoggerMessage(22, LogLevel.Information, "Node {Node} accepted a connection from member {Peer} at {Remote}")]
     public static partial void PeerAccepted(ILogger logger, NodeId node, NodeId peer, string remote);
+
+    [LoggerMessage(144, LogLevel.Information, "Node {Node} closed the connection from {Remote}: {Reason}")]
+    public static partial void ConnectionEnded(ILogger logger, NodeId node, string remote, string reason);
 
     [LoggerMessage(23, LogLevel.Warning, "Node {Node} closed the connection from {Remote}: {Reason}")]
     public static partial void ConnectionRefused(ILogger logger, NodeId node, string remote, string reason);
@@ -187,6 +199,9 @@ internal static partial class NodeLog
 
     [LoggerMessage(27, LogLevel.Warning, "Node {Node} suppressed {Count} more messages within {Seconds} s: {Line}")]
     public static partial void ConnectionRepeated(ILogger logger, NodeId node, string line, int count, int seconds);
+
+    [LoggerMessage(145, LogLevel.Information, "Node {Node} suppressed {Count} more messages within {Seconds} s: {Line}")]
+    public static partial void InformationRepeated(ILogger logger, NodeId node, string line, int count, int seconds);
 
     [LoggerMessage(24, LogLevel.Warning, "Node {Node} could not accept a connection: {Reason}")]
     public static partial void AcceptFailed(ILogger logger, NodeId node, string reason);

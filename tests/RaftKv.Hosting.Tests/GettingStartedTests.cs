@@ -13,6 +13,7 @@ namespace RaftKv.Hosting.Tests;
 public sealed partial class GettingStartedTests
 {
     private const string Mark = "--- end of step ";
+    private const string Examined = "examined";
     private const string FileEnd = "END-OF-FILE";
 
     [Fact(Timeout = 900_000)]
@@ -23,16 +24,23 @@ public sealed partial class GettingStartedTests
         using TemporaryFolder folder = new();
         await PackageFeed.FillAsync(folder.Path);
         List<Runbook.Step> steps = Read(UseFreePorts(await File.ReadAllTextAsync(Path.Combine(PackageFeed.Root, "docs/using/getting-started.md"))));
+        Assert.Contains(steps, static step => step.Command.StartsWith("raftkv doctor", StringComparison.Ordinal));
         Assert.True(steps.Count(step => step.Printed.Length > 0) > 5, "The page shows few answers.");
 
         // Jobs as at a terminal; all of them end with the shell.
         StringBuilder script = new("set -m\ntrap 'kill -9 $(jobs -p) 2> /dev/null' EXIT\n");
+        // A warning (3) is no failure here, because a slow machine has slow flushes.
+        string tool = Path.Combine(AppContext.BaseDirectory, Path.GetFileName(typeof(Cli.CommandLine).Assembly.Location));
+        script.Append(CultureInfo.InvariantCulture, $"raftkv() {{ dotnet '{tool}' \"$@\" >&2; [[ $? == [03] ]] && echo {Examined}; }}\n");
         for (int i = 0; i < steps.Count; i++)
             script.Append(CultureInfo.InvariantCulture, $"{steps[i].Command}\necho \"\"\necho \"{Mark}{i}\"\n");
         await File.WriteAllTextAsync(Path.Combine(folder.Path, "steps.sh"), script.ToString());
         Directory.CreateDirectory(Path.Combine(folder.Path, "empty"));
         string printed = await PackageFeed.RunAsync("bash", ["../steps.sh"], Path.Combine(folder.Path, "empty"));
 
+        string shop = Path.Combine(folder.Path, "empty", "Shop");
+        Assert.Equal(["data/"], await File.ReadAllLinesAsync(Path.Combine(shop, ".gitignore")));
+        Assert.True(Directory.Exists(Path.Combine(shop, "data", "shop-1")), "The application has no ClusterId of its own.");
         string[] responses = StepEnd().Split(printed);
         for (int i = 0; i < steps.Count; i++)
         {
@@ -55,6 +63,11 @@ public sealed partial class GettingStartedTests
                 steps.AddRange(Runbook.Read(block.Value));
                 continue;
             }
+            if (block.Groups["kind"].Value == "sh")
+            {
+                steps.Add(new Runbook.Step(block.Groups["text"].Value, [Examined]));
+                continue;
+            }
             string name = FileName().Matches(page[..block.Index])[^1].Groups[1].Value;
             steps.Add(new Runbook.Step($"cat > {name} << '{FileEnd}'\n{block.Groups["text"].Value}{FileEnd}", []));
         }
@@ -73,7 +86,7 @@ public sealed partial class GettingStartedTests
     private static string Logs(string folder) => string.Join('\n', Directory.GetFiles(Path.Combine(folder, "empty", "Shop"), "*.log")
         .Select(file => $"{Path.GetFileName(file)}:\n{string.Join('\n', File.ReadLines(file).TakeLast(40))}"));
 
-    [GeneratedRegex("```(?<kind>console|cs|json)\n(?<text>.*?)```", RegexOptions.Singleline)]
+    [GeneratedRegex("```(?<kind>console|cs|json|sh)\n(?<text>.*?)```", RegexOptions.Singleline)]
     private static partial Regex Block();
 
     [GeneratedRegex(@"`([\w.]+\.\w+)`")]

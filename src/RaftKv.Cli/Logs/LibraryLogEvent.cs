@@ -9,10 +9,11 @@ internal sealed record LibraryLogEvent(
 {
     private const int RoleChangedEventId = 4;
     private const int LeaderKnownEventId = 5;
-    private const int LeaderUnknownEventId = 6;
+    private const int LeaderLostEventId = 140;
     private const int MembersChangedEventId = 9;
     private const int PeerConnectedEventId = 20;
     private const int PeerLostEventId = 21;
+    private const int PeerDisconnectedEventId = 143;
     private const int AlarmRaisedEventId = 60;
     private const int CompactedEventId = 62;
 
@@ -41,14 +42,14 @@ internal sealed record LibraryLogEvent(
             case LeaderKnownEventId when !node.Equals(this["leader"]):
                 WriteEtcdLine($"raft.node: {node} elected leader {this["leader"]} at term {this["term"]}");
                 break;
-            case LeaderUnknownEventId:
+            case LeaderLostEventId:
                 WriteEtcdLine($"raft.node: {node} lost leader at term {this["term"]}");
                 break;
             case PeerConnectedEventId:
                 WriteEtcdLine("peer became active", ("peer-id", this["peer"]));
                 WriteEtcdLine("established TCP streaming connection with remote peer", ("remote-peer-id", this["peer"]));
                 break;
-            case PeerLostEventId:
+            case PeerLostEventId or PeerDisconnectedEventId:
                 WriteEtcdLine("peer became inactive (message send to peer failed)", ("peer-id", this["peer"]));
                 break;
             case AlarmRaisedEventId:

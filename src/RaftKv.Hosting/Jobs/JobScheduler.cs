@@ -26,7 +26,9 @@ internal sealed class JobScheduler(
     private readonly JobExecutor _executor = new(store, job, runJob, clock, logger);
     private readonly Lock _lock = new();
     private volatile JobKeysSnapshot? _keysSnapshot;
+    private readonly StartupGracePeriod _startupGrace = new(StoreEnvironment.TimeProviderOf(store));
     private volatile string? _unavailableReason;
+    private bool _wasLastFailureExcused;
 
     // When the host created this scheduler. Set to null once the job has a stored state, so that a job whose state is deleted restarts from the time
     // of the deletion.
@@ -94,11 +96,12 @@ internal sealed class JobScheduler(
     private void ReportFailure(Exception failure)
     {
         bool isOutage = TransientFailureClassifier.IsTransient(store, failure);
-        if (isOutage && _unavailableReason is null)
+        bool isExcused = _startupGrace.Excuses(failure);
+        if (isOutage && !isExcused && (_unavailableReason is null || _wasLastFailureExcused))
             JobLog.Unavailable(logger, job.Name, failure.Message);
         else if (!isOutage && _unavailableReason != failure.Message)
             JobLog.Blocked(logger, job.Name, failure);
-        _unavailableReason = failure.Message;
+        (_unavailableReason, _wasLastFailureExcused) = (failure.Message, isExcused);
     }
 
     private async Task RunWhileRegisteredAsync(WaitQueueEntry registration, CancellationToken drainingToken, CancellationToken stoppingToken)

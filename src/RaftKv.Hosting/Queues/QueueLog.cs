@@ -14,6 +14,9 @@ internal static partial class QueueLog
     [LoggerMessage(332, LogLevel.Warning, "This replica lost item {Item} of the queue {Queue} in attempt {Attempt}, before a confirmed completion")]
     public static partial void Interrupted(ILogger logger, string item, string queue, int attempt, Exception failure);
 
+    [LoggerMessage(146, LogLevel.Information, "Attempt {Attempt} of item {Item} of the queue {Queue} was canceled")]
+    public static partial void Canceled(ILogger logger, string item, string queue, int attempt);
+
     [LoggerMessage(333, LogLevel.Warning, "The handler of the queue {Queue} cannot use the store, and retries every second: {Reason}")]
     public static partial void Unavailable(ILogger logger, string queue, string reason);
 

@@ -12,6 +12,7 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
+    private readonly StartupGracePeriod _startupGrace = new(StoreEnvironment.TimeProviderOf(store));
     private QueueStatus? _status;
 
     /// <summary>The last status, or null while it cannot be read.</summary>
@@ -44,9 +45,8 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
             }
             catch (Exception failure)
             {
-                if (failure.Message != lastLoggedError)
-                    QueueLog.NotMeasured(logger, queueName, failure.Message);
-                lastLoggedError = failure.Message;
+                if (failure.Message != lastLoggedError && !_startupGrace.Excuses(failure))
+                    QueueLog.NotMeasured(logger, queueName, lastLoggedError = failure.Message);
             }
             Volatile.Write(ref _status, status);
             await Task.Delay(PollInterval, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

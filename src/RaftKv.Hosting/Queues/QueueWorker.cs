@@ -20,6 +20,7 @@ internal sealed class QueueWorker<T>(
 
     private readonly TakeOptions _takeOptions = options.ToTakeOptions();
     private readonly TimeSpan _retryInterval = TimeSpan.FromSeconds(1);
+    private readonly StartupGracePeriod _startupGrace = new(StoreEnvironment.TimeProviderOf(store));
     private string? _lastLoggedError;
 
     /// <summary>The name under which operators see this replica's running items.</summary>
@@ -67,7 +68,7 @@ internal sealed class QueueWorker<T>(
             }
             catch (Exception failure)
             {
-                if (Interlocked.Exchange(ref _lastLoggedError, failure.Message) != failure.Message)
+                if (!_startupGrace.Excuses(failure) && Interlocked.Exchange(ref _lastLoggedError, failure.Message) != failure.Message)
                     QueueLog.Unavailable(logger, queueName, failure.Message);
                 await DelayRetryAsync().WaitAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
@@ -101,6 +102,11 @@ internal sealed class QueueWorker<T>(
                 QueueLog.Unreadable(logger, item.Id, queueName, deserializeError.Message);
             else
                 await RetryOrDeadLetterAsync(item, deserializeError).ConfigureAwait(false);
+        }
+        catch (Exception) when (!item.IsHeld && item.WaitEntry.Lease.IsSurelyUnexpired && !abortToken.IsCancellationRequested)
+        {
+            // The claim has not expired, so someone has deleted it on purpose.
+            QueueLog.Canceled(logger, item.Id, queueName, item.Attempt);
         }
         catch (Exception failure) when (!item.IsHeld)
         {

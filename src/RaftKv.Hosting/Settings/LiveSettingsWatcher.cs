@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using RaftKv.Coordination;
 using RaftKv.Hosting.Running;
 using RaftKv.Node.Telemetry;
 using RaftKv.Watch;
@@ -19,6 +20,7 @@ internal sealed class LiveSettingsWatcher(
     private static readonly TimeSpan StartupWaitMax = TimeSpan.FromSeconds(5);
 
     private readonly KeyRange _watchedRange = KeyRange.Prefix(prefix);
+    private readonly StartupGracePeriod _startupGrace = new(StoreEnvironment.TimeProviderOf(store));
 
     // The invalid values that were already handled. This keeps each from being logged and looked up in the history again whenever another key
     // changes.
@@ -61,7 +63,8 @@ internal sealed class LiveSettingsWatcher(
             }
             catch (RaftKvException failure)
             {
-                HostingLog.SettingsUnread(logger, failure.Message);
+                if (!_startupGrace.Excuses(failure))
+                    HostingLog.SettingsUnread(logger, failure.Message);
                 await Task.Delay(RetryDelay, TimeProvider.System, stoppingToken).ConfigureAwait(false);
             }
         }

@@ -8,4 +8,7 @@ internal enum DiscoveryLogKind
 
     /// <summary>The node has no leader, and reports what it is waiting for.</summary>
     WaitReason,
+
+    /// <summary>Like <see cref="WaitReason"/>, but the wait has lasted longer than the other replicas should take to start.</summary>
+    LastingWaitReason,
 }

@@ -19,6 +19,7 @@ internal sealed class DiscoveryWaitReasonReporter(IPeerFinderHost host)
     private long? _quorumLostAtTick;
     private string _loggedReason = "";
     private long _loggedAtTick;
+    private long _waitingSinceTick;
 
     /// <summary>What the node is waiting for, or empty if it is not waiting.</summary>
     public string CurrentReason { get; private set; } = "";
@@ -81,12 +82,12 @@ internal sealed class DiscoveryWaitReasonReporter(IPeerFinderHost host)
         if (reason.Length == 0)
             _quorumLostAtTick = null;
         if (CurrentReason.Length == 0)
-            (_loggedReason, _loggedAtTick) = ("", nowTick);
+            (_loggedReason, _loggedAtTick, _waitingSinceTick) = ("", nowTick, nowTick);
         CurrentReason = reason;
         if (reason.Length == 0 || nowTick - _loggedAtTick < (reason == _loggedReason ? LogRepeatTicks : LogDelayTicks))
             return;
         (_loggedReason, _loggedAtTick) = (reason, nowTick);
-        host.Log(DiscoveryLogKind.WaitReason, reason);
+        host.Log(nowTick - _waitingSinceTick < RecoveryAdviceDelayTicks ? DiscoveryLogKind.WaitReason : DiscoveryLogKind.LastingWaitReason, reason);
     }
 
     private static bool HasQuorumWithout(ReadOnlySpan<NodeId> voters, NodeId[] missingVoters) =>

@@ -24,7 +24,10 @@ internal sealed class DriverComponents(DriverContext context, RaftStatus initial
     public PendingNodeRequests Requests { get; } = new(context);
 
     /// <summary>Health reporting and automatic membership.</summary>
-    public MemberAutopilot Autopilot => field ??= new MemberAutopilot(context, Requests.LeadershipTransfers, Membership);
+    public MemberAutopilot Autopilot => field ??= new MemberAutopilot(context, Requests.LeadershipTransfers, Membership, Warnings);
+
+    /// <summary>Warnings about a missing leader and a degraded cluster.</summary>
+    public AvailabilityWarningTracker Warnings { get; } = new(context);
 
     /// <summary>Keeps this member running while other members that shut down need it for their quorum.</summary>
     public ClusterShutdownCoordinator ShutdownCoordinator => field ??= new ClusterShutdownCoordinator(context, Membership, Requests);

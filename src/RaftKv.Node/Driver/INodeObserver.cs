@@ -66,6 +66,18 @@ public interface INodeObserver
         // Optional: for logging.
     }
 
+    /// <summary>Called on the leader when a member has disappeared unannounced, or the cluster stays degraded for longer than a restart.</summary>
+    internal void DegradationNeedsAttention(ClusterHealth health)
+    {
+        // Only logged.
+    }
+
+    /// <summary>The member has had no leader for longer than a failover or a start takes.</summary>
+    internal void LeaderStaysUnknown(Term term)
+    {
+        // Only logged.
+    }
+
     /// <summary>The log is damaged and needs other members for its repair.</summary>
     void LogDamaged(Persistence.GroupDamage damage);
 

@@ -227,6 +227,8 @@ public sealed class NodeDriver
                 break;
             case ReportHeardInput peerInput when ShutdownAnnouncement.Decode(peerInput.Report.Span) is { } peerMessage:
                 _components.ShutdownCoordinator.OnAnnouncement(peerInput.From, peerMessage);
+                if (peerMessage.Phase != ShutdownPhase.Running)
+                    _components.Warnings.OnStopAnnounced(peerInput.From);
                 break;
             case ReportHeardInput peerInput:
                 _components.Autopilot.OnReport(peerInput.From, peerInput.Report.Span);
@@ -323,6 +325,7 @@ public sealed class NodeDriver
         _components.DivergenceDetector.Tick(ActiveFormat);
         _components.Membership.Tick(_state.CurrentTick, _core, _context.Transport);
         _components.Autopilot.Tick();
+        _components.Warnings.Tick(_components.Autopilot.Health);
         _components.SnapshotCoordinator.Tick();
     }
 

@@ -18,39 +18,52 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
     private const string TooManyAddressesMessage = "it closed connections from many other addresses";
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, (long ReportedAt, int Omitted)> _suppressionByLine = [];
+    private readonly Dictionary<(LogLevel Level, string Text), (long ReportedAt, int Omitted)> _suppressionByLine = [];
     private ITimer? _summaryTimer;
     private bool _isDisposed;
 
     public void PeerConnected(NodeId peer, EndPoint address)
     {
         string addressText = MemberEndPoint.ToText(address);
-        if (ShouldLog($"it sends to member {peer} at {addressText}"))
+        if (ShouldLog(LogLevel.Information, $"it sends to member {peer} at {addressText}"))
             NodeLog.PeerConnected(logger, self, peer, addressText);
+    }
+
+    public void PeerDisconnected(NodeId peer, EndPoint address, string reason)
+    {
+        string addressText = MemberEndPoint.ToText(address);
+        if (ShouldLog(LogLevel.Information, $"it cannot send to member {peer} at {addressText}: {reason}"))
+            NodeLog.PeerDisconnected(logger, self, peer, addressText, reason);
     }
 
     public void PeerLost(NodeId peer, EndPoint address, string reason)
     {
         string addressText = MemberEndPoint.ToText(address);
-        if (ShouldLog($"it cannot send to member {peer} at {addressText}: {reason}"))
+        if (ShouldLog(LogLevel.Warning, $"it cannot send to member {peer} at {addressText}: {reason}"))
             NodeLog.PeerLost(logger, self, peer, addressText, reason);
     }
 
     public void PeerAccepted(NodeId peer, string remoteAddress)
     {
-        if (ShouldLog($"it accepted member {peer} from {HostOf(remoteAddress)}"))
+        if (ShouldLog(LogLevel.Information, $"it accepted member {peer} from {HostOf(remoteAddress)}"))
             NodeLog.PeerAccepted(logger, self, peer, remoteAddress);
+    }
+
+    public void ConnectionEnded(string remoteAddress, string reason)
+    {
+        if (ShouldLog(LogLevel.Information, $"it closed the connection from {HostOf(remoteAddress)}: {reason}"))
+            NodeLog.ConnectionEnded(logger, self, remoteAddress, reason);
     }
 
     public void ConnectionRefused(string remoteAddress, string reason)
     {
-        if (ShouldLog($"it closed the connection from {HostOf(remoteAddress)}: {reason}"))
+        if (ShouldLog(LogLevel.Warning, $"it closed the connection from {HostOf(remoteAddress)}: {reason}"))
             NodeLog.ConnectionRefused(logger, self, remoteAddress, reason);
     }
 
     public void AcceptFailed(string reason)
     {
-        if (ShouldLog($"it cannot accept a connection: {reason}"))
+        if (ShouldLog(LogLevel.Warning, $"it cannot accept a connection: {reason}"))
             NodeLog.AcceptFailed(logger, self, reason);
     }
 
@@ -63,12 +76,13 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
         }
     }
 
-    private bool ShouldLog(string line)
+    private bool ShouldLog(LogLevel level, string text)
     {
+        (LogLevel, string) line = (level, text);
         lock (_lock)
         {
             if (!_suppressionByLine.ContainsKey(line) && _suppressionByLine.Count >= DistinctMessagesMax)
-                line = TooManyAddressesMessage;
+                line = (level, TooManyAddressesMessage);
             long now = clock.GetTimestamp();
             if (!_suppressionByLine.TryGetValue(line, out (long ReportedAt, int Omitted) suppression)
                 || (suppression.Omitted == 0 && clock.GetElapsedTime(suppression.ReportedAt, now) >= RepeatSuppressionInterval))
@@ -88,7 +102,7 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
 
     private void LogSuppressedCounts()
     {
-        List<KeyValuePair<string, (long ReportedAt, int Omitted)>> repeatedLines;
+        List<KeyValuePair<(LogLevel, string), (long ReportedAt, int Omitted)>> repeatedLines;
         lock (_lock)
         {
             _summaryTimer?.Dispose();
@@ -98,11 +112,16 @@ internal sealed class ConnectionLogger(ILogger logger, NodeId self, TimeProvider
             repeatedLines = [.. _suppressionByLine.Where(line => line.Value.Omitted > 0)];
             _suppressionByLine.Clear();
             // Start a new interval for these lines, because the summary below counts as logging them.
-            foreach ((string line, _) in repeatedLines)
+            foreach (((LogLevel, string) line, _) in repeatedLines)
                 _suppressionByLine[line] = (clock.GetTimestamp(), 0);
         }
-        foreach ((string line, (_, int suppressedCount)) in repeatedLines)
-            NodeLog.ConnectionRepeated(logger, self, line, suppressedCount, (int)RepeatSuppressionInterval.TotalSeconds);
+        foreach (((LogLevel level, string text), (_, int suppressedCount)) in repeatedLines)
+        {
+            if (level == LogLevel.Warning)
+                NodeLog.ConnectionRepeated(logger, self, text, suppressedCount, (int)RepeatSuppressionInterval.TotalSeconds);
+            else
+                NodeLog.InformationRepeated(logger, self, text, suppressedCount, (int)RepeatSuppressionInterval.TotalSeconds);
+        }
     }
 
     /// <summary>Strips the port from an address. Each connection uses a new port, so lines with ports would never be recognized as repeats.</summary>

@@ -128,6 +128,9 @@ public sealed class TcpTransportOptions
     /// <value>Default: nothing is logged.</value>
     public ILogger Logger { get; init; } = NullLogger.Instance;
 
+    /// <summary>How long a peer may be unreachable before that is logged as a warning.</summary>
+    internal TimeSpan OutageWarningDelay { get; init; }
+
     /// <summary>The rate-limited log of connection events.</summary>
     internal ConnectionLogger ConnectionLog => LazyInitializer.EnsureInitialized(ref _connectionLog, () => new ConnectionLogger(Logger, Self, Time));
 

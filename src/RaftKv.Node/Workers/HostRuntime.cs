@@ -410,6 +410,7 @@ internal sealed class HostRuntime : IHostMetricsSource
             AdvertisedAddress = Discovery?.AdvertisedAddress ?? "",
             QueueBytesMax = MemoryBudget.SendQueuesBytesMax,
             SilenceTimeout = options.ConnectionIdleTimeout,
+            OutageWarningDelay = options.TickInterval * options.ElectionTicks * AvailabilityWarningTracker.RestartElectionTimeouts,
             Time = _clock,
             Logger = Logger,
             OnUnhandledError = FaultAllGroups,

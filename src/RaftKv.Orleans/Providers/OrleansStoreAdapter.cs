@@ -51,6 +51,7 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
         ThrowIfHttpPortIsShared();
         TimeSpan timeout = MembershipOptions.MaxJoinAttemptTime;
         long startTimestamp = TimeProvider.System.GetTimestamp();
+        StartupGracePeriod startupGrace = new(TimeProvider.System);
         for (string? loggedReason = null; ;)
         {
             try
@@ -67,7 +68,7 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
                         $"Orleans cannot start, because the RaftKv cluster was not available within {timeout} (MaxJoinAttemptTime). {reason} "
                         + "If replicas wait for each other, start them in parallel.");
                 }
-                if (reason != loggedReason)
+                if (reason != loggedReason && !startupGrace.Excuses(failure))
                     LogWaiting(Logger, loggedReason = reason);
             }
             await Task.Delay(RetryDelay, TimeProvider.System, cancellationToken).ConfigureAwait(false);

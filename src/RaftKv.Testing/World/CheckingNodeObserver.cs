@@ -71,6 +71,10 @@ internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNo
 
     public void HealthChanged(ClusterHealth health) => inner.HealthChanged(health);
 
+    void INodeObserver.DegradationNeedsAttention(ClusterHealth health) => inner.DegradationNeedsAttention(health);
+
+    void INodeObserver.LeaderStaysUnknown(Term term) => inner.LeaderStaysUnknown(term);
+
     void INodeObserver.StopEndsQuorum(string members)
     {
         inner.StopEndsQuorum(members);

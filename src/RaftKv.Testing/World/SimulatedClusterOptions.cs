@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using RaftKv.Node;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Limits;
@@ -84,6 +85,9 @@ public sealed class SimulatedClusterOptions
     /// <summary>Whether two members in three keep their log in a <see cref="SimulatedLogStore"/>.</summary>
     internal bool UsesCustomLogStores { get; init; }
 
+    /// <summary>Receives the members' log messages.</summary>
+    internal ILoggerFactory? LoggerFactory { get; init; }
+
     /// <summary>The options of a member's process. Timeouts that this class does not set have their default number of ticks.</summary>
     internal RaftNodeOptions CreateNodeOptions(
         SimulatedNode node, bool isInitialMember, TimeProvider scheduler, INodeTestHooks? testHooks, Func<TransportSetup, ITransport>? openTransport)
@@ -116,6 +120,7 @@ public sealed class SimulatedClusterOptions
             TimeProvider = scheduler,
             OpenTransport = openTransport,
             TestHooks = testHooks,
+            LoggerFactory = LoggerFactory,
         };
     }
 

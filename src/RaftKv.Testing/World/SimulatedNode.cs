@@ -284,6 +284,17 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
         Disk.Faults = faults;
     }
 
+    /// <summary>Announces that the application has begun to shut down.</summary>
+    internal void BeginDrain(long graceTicks) => PostInput(new ApplicationDrainStartedInput(graceTicks));
+
+    /// <summary>Reports that the application has drained. The task completes when the member may be stopped.</summary>
+    internal Task EndDrain()
+    {
+        ApplicationDrainedInput drained = new();
+        PostInput(drained);
+        return drained.WhenSafeToClose;
+    }
+
     /// <summary>Passes an input to the driver. A paused member gets it when it resumes.</summary>
     internal void PostInput(NodeInput input) => _process?.PostInput(input);
 

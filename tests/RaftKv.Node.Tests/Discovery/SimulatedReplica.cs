@@ -60,6 +60,8 @@ internal sealed class SimulatedReplica : IPeerFinderHost
 
     public bool IsStopping { get; set; }
 
+    public HashSet<DiscoveryLogKind> LoggedKinds { get; } = [];
+
     public bool HasReportedDuplicate { get; private set; }
 
     /// <summary>The transport's peers and their addresses.</summary>
@@ -134,7 +136,11 @@ internal sealed class SimulatedReplica : IPeerFinderHost
         Peers = peers;
     }
 
-    public void Log(DiscoveryLogKind kind, string message) => _world.Note($"{Node.Id}: {message}");
+    public void Log(DiscoveryLogKind kind, string message)
+    {
+        LoggedKinds.Add(kind);
+        _world.Note($"{Node.Id}: {message}");
+    }
 
     public void ReportClusterMismatch(PeerDiscoveryReport first, PeerDiscoveryReport other) =>
         throw new SimulationException($"Member {Node.Id} reports two clusters, at {first.AdvertisedAddress} and {other.AdvertisedAddress}.");

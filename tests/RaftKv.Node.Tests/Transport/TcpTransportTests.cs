@@ -17,6 +17,8 @@ public sealed class TcpTransportTests : IAsyncDisposable
 {
     private const int RefusedEvent = 23;
     private const int LostEvent = 21;
+    private const int DisconnectedEvent = 143;
+    private const int EndedEvent = 144;
 
     private static readonly NodeId One = new(1);
     private static readonly NodeId Two = new(2);
@@ -104,6 +106,64 @@ public sealed class TcpTransportTests : IAsyncDisposable
         Open(One, _socketOne, three, _socketTwo, _atOne);
         string expected = "it refused us: it looks for member 3, this is member 2";
         await Until.True(() => WasLost(expected), "the refusal is logged");
+    }
+
+    [Fact]
+    public async Task An_absent_peer_is_a_warning_only_once_it_has_stayed_away()
+    {
+        ManualTime time = new();
+        using ReservedPort absent = new();
+        using (Socket closed = absent.Bind())
+            Open(One, _socketOne, Two, closed, _atOne, time: time);
+        await Until.True(() => _log.Lines(DisconnectedEvent).Length > 0, "the outage is logged");
+        Assert.Empty(_log.Lines(LostEvent));
+
+        await Until.True(
+            () =>
+            {
+                time.Advance(TimeSpan.FromSeconds(20));
+                return _log.Lines(LostEvent).Length > 0;
+            },
+            "the outage has become a warning");
+    }
+
+    [Fact]
+    public async Task A_peer_that_rejects_the_handshake_is_a_warning_at_once()
+    {
+        Open(Two, _socketTwo, One, _socketOne, _atTwo);
+        Open(One, _socketOne, new NodeId(3), _socketTwo, _atOne, time: new ManualTime());
+
+        await Until.True(() => WasLost("this is member 2"), "the rejection is a warning");
+    }
+
+    [Fact]
+    public async Task A_member_that_resets_its_connection_causes_no_warning()
+    {
+        Open(Two, _socketTwo, One, _socketOne, _atTwo);
+        using Socket member = await IntroducedAsync(One);
+        await member.ReceiveAsync(new byte[1], Token);
+
+        member.Close(timeout: 0);
+
+        await Until.True(() => _log.Lines(EndedEvent).Length + _log.Lines(RefusedEvent).Length > 0, "the end of the connection is logged");
+        Assert.Empty(_log.Lines(RefusedEvent));
+    }
+
+    [Fact]
+    public void Suppressed_repeats_are_a_warning_only_if_the_line_is_one()
+    {
+        ManualTime time = new();
+        using ConnectionLogger log = new(_log, One, time);
+        for (int i = 0; i < 2; i++)
+        {
+            log.PeerConnected(Two, Loopback.AddressOf(_socketTwo));
+            log.AcceptFailed("too many open files");
+        }
+
+        time.Advance(ConnectionLogger.RepeatSuppressionInterval);
+
+        Assert.EndsWith("too many open files", Assert.Single(_log.Lines(27)), StringComparison.Ordinal);
+        Assert.Contains("it sends to member 2", Assert.Single(_log.Lines(145)), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -357,7 +417,8 @@ public sealed class TcpTransportTests : IAsyncDisposable
         ITransportReceiver receiver,
         string cluster = "orders",
         int halfOpenMax = 128,
-        bool knowsItself = false)
+        bool knowsItself = false,
+        ManualTime? time = null)
     {
         EndPoint peerAddress = Loopback.AddressOf(peerSocket);
         listener.Listen();
@@ -373,7 +434,8 @@ public sealed class TcpTransportTests : IAsyncDisposable
                 Listener = listener,
                 QueueBytesMax = 1024 * 1024,
                 BodyBytesMax = 1024 * 1024,
-                Time = TimeProvider.System,
+                Time = time ?? TimeProvider.System,
+                OutageWarningDelay = time is null ? TimeSpan.Zero : TimeSpan.FromMinutes(1),
                 Logger = _log,
                 Seed = 1,
                 HalfOpenMax = halfOpenMax,

@@ -7,7 +7,8 @@ namespace RaftKv.Node.Driver;
 /// Each member's side of health reporting and automatic membership. Reports to the leader and keeps the leader's response. On the leader, it also
 /// runs a <see cref="LeaderAutopilot"/>.
 /// </summary>
-internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferManager leadershipTransfer, MembershipManager membership)
+internal sealed class MemberAutopilot(
+    DriverContext context, LeadershipTransferManager leadershipTransfer, MembershipManager membership, AvailabilityWarningTracker warnings)
 {
     private readonly NodeDriverOptions _options = context.Options;
     private LeaderAutopilot? _leaderAutopilot;
@@ -96,9 +97,15 @@ internal sealed class MemberAutopilot(DriverContext context, LeadershipTransferM
     public void OnReport(NodeId from, ReadOnlySpan<byte> bytes)
     {
         if (MemberStatusReport.Decode(bytes) is { } memberReport)
+        {
             GetOrCreateLeaderAutopilot()?.RecordReport(from, memberReport);
+            if (memberReport.IsShuttingDown)
+                warnings.OnStopAnnounced(from);
+        }
         else if (LeaderHealthReport.Decode(bytes) is { } leaderReport && from == context.Core.Leader && leaderReport.Term == context.Core.Term)
+        {
             ApplyLeaderReport(leaderReport);
+        }
     }
 
     public void Tick()

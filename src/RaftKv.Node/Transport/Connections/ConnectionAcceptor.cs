@@ -129,6 +129,7 @@ internal sealed class ConnectionAcceptor(
         PeerConnection connection = handshakingEntry.Value;
         string remoteAddress = connection.RemoteAddress?.ToString() ?? "an unknown address";
         string refusal;
+        bool hasPeerLeft = false;
         try
         {
             using CancellationTokenRegistration cancelRegistration =
@@ -139,12 +140,18 @@ internal sealed class ConnectionAcceptor(
         {
             // Usually a network or peer failure. A bug ends only this connection, not the process.
             refusal = connection.CloseReason ?? e.Message;
+            hasPeerLeft = connection.CloseReason is null && e.GetBaseException() is IOException
+                or SocketException { SocketErrorCode: SocketError.ConnectionReset or SocketError.ConnectionAborted or SocketError.Shutdown };
         }
         try
         {
             if (stopping.IsCancellationRequested || refusal.Length == 0)
                 return;
-            options.ConnectionLog.ConnectionRefused(remoteAddress, refusal);
+            // A process that exits resets its connections, so that is no reason to warn.
+            if (hasPeerLeft || refusal == MemberRemovedCloseReason)
+                options.ConnectionLog.ConnectionEnded(remoteAddress, refusal);
+            else
+                options.ConnectionLog.ConnectionRefused(remoteAddress, refusal);
             receiver.ConnectionRefused();
         }
         finally

@@ -36,7 +36,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     private readonly AutoResetSignal _drainEndedSignal = new();
     private volatile string? _unreachableReason;
     private long _unreachableSince;
-    private bool _isOutageLogged;
+    private bool _isOutageWarning;
     private bool _hasEverConnected;
     private HandshakeRefusal? _lastHandshakeRefusal;
     private readonly ConnectionDemandTracker _demandTracker;
@@ -226,18 +226,22 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         Flush();
     }
 
-    // With Peers, a joining replica rejects the others until it has learned of them. That is logged only if it persists.
+    // A peer is away in every start and rollout, and with Peers a joining replica rejects the others until it has learned of them. So an outage is a
+    // warning only if it persists, or if the peer gives another reason for a rejection.
     private void RecordOutage(string reason)
     {
-        if (reason != _unreachableReason)
-            (_unreachableSince, _isOutageLogged) = (_options.Clock.GetTimestamp(), false);
-        _unreachableReason = reason;
-        bool isOutageExpected = _options.DiscoveryHandler is not null && _lastHandshakeRefusal?.Code == HandshakeRefusalCode.NotAPeer
-            && _options.Clock.GetElapsedTime(_unreachableSince) < _options.HandshakeTimeout;
-        if (_isOutageLogged || isOutageExpected)
+        if (_unreachableReason is null)
+            _unreachableSince = _options.Clock.GetTimestamp();
+        bool isRejected = _lastHandshakeRefusal is { WasSentByPeer: true, Code: var code }
+            && (code != HandshakeRefusalCode.NotAPeer || _options.DiscoveryHandler is null);
+        bool isWarning = isRejected || _options.Clock.GetElapsedTime(_unreachableSince) >= _options.OutageWarningDelay;
+        if (reason == _unreachableReason && isWarning == _isOutageWarning)
             return;
-        _isOutageLogged = true;
-        _options.ConnectionLog.PeerLost(_peer, PeerAddress, reason);
+        (_unreachableReason, _isOutageWarning) = (reason, isWarning);
+        if (isWarning)
+            _options.ConnectionLog.PeerLost(_peer, PeerAddress, reason);
+        else
+            _options.ConnectionLog.PeerDisconnected(_peer, PeerAddress, reason);
     }
 
     // Returns why the connection ended, for the log.

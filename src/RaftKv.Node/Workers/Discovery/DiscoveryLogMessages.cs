@@ -9,6 +9,9 @@ internal static partial class DiscoveryLogMessages
     [LoggerMessage(130, LogLevel.Information, "Node {Node}: {Decision}")]
     public static partial void Decided(ILogger logger, NodeId node, string decision);
 
+    [LoggerMessage(142, LogLevel.Information, "Node {Node} has no leader. {Reason}")]
+    public static partial void BeginsToWait(ILogger logger, NodeId node, string reason);
+
     [LoggerMessage(131, LogLevel.Warning, "Node {Node} has no leader. {Reason}")]
     public static partial void Waits(ILogger logger, NodeId node, string reason);
 }

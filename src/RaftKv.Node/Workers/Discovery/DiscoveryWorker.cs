@@ -162,6 +162,8 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
     {
         if (kind == DiscoveryLogKind.Decision)
             DiscoveryLogMessages.Decided(_host.Logger, _options.NodeId, message);
+        else if (kind == DiscoveryLogKind.WaitReason)
+            DiscoveryLogMessages.BeginsToWait(_host.Logger, _options.NodeId, message);
         else
             DiscoveryLogMessages.Waits(_host.Logger, _options.NodeId, message);
     }

@@ -97,7 +97,7 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
                 NodeLog.DiskStuck(logger, self, group);
                 break;
             case LeaderChanged leader when leader.Leader == NodeId.None:
-                NodeLog.LeaderUnknown(logger, self, group, leader.Term);
+                NodeLog.LeaderLost(logger, self, group, leader.Term);
                 break;
             case LeaderChanged leader:
                 metrics.RecordLeaderChange();
@@ -137,10 +137,14 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
     void INodeObserver.HealthChanged(ClusterHealth health)
     {
         if (health.IsDegraded)
-            NodeLog.Degraded(logger, self, group, health);
+            NodeLog.HealthChanged(logger, self, group, health);
         else
             NodeLog.Healthy(logger, self, group, health);
     }
+
+    void INodeObserver.DegradationNeedsAttention(ClusterHealth health) => NodeLog.Degraded(logger, self, group, health);
+
+    void INodeObserver.LeaderStaysUnknown(Term term) => NodeLog.LeaderUnknown(logger, self, group, term);
 
     void INodeObserver.FormatActivated(LogFormat format, LogIndex index) => NodeLog.FormatActivated(logger, self, group, format, index);
 

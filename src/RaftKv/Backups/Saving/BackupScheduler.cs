@@ -47,6 +47,7 @@ internal sealed class BackupScheduler : IDisposable
     private bool _isRoundRequested;
     private bool _isClosed;
     private volatile bool _wasLastLeader;
+    private bool _hasCheckedForUnsaved;
     private (long Revision, long Since)? _compactionDelay;
     private volatile BackupState _lastKnownState = new();
 
@@ -165,6 +166,9 @@ internal sealed class BackupScheduler : IDisposable
     /// <summary>Called after the member has stopped. Warns if it was the last leader, and has not saved its newest writes.</summary>
     public void WarnIfUnsaved()
     {
+        // A host disposes the store several times.
+        if (Interlocked.Exchange(ref _hasCheckedForUnsaved, true))
+            return;
         RaftNodeStatus status = _node.Status;
         TrackLeader(status);
         // Without a quorum, a file can be saved but not recorded in the backup state. A restore still finds it.

@@ -11,6 +11,7 @@ namespace RaftKv.Objects;
 internal sealed class ThrottledBackgroundJob(
     ObjectHostServices host, string objectName, string description, TimeSpan interval, Action? onSuccess = null)
 {
+    private readonly StartupGracePeriod _startupGrace = new(host.Node.Time);
     private volatile bool _isRunning;
     private long? _startedAt;
     private string? _lastFailureMessage;
@@ -40,9 +41,10 @@ internal sealed class ThrottledBackgroundJob(
         {
             // Do not log warnings and faults here. They were logged where they occurred.
             bool isAlreadyLogged = failure is InvalidOperationException or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted };
-            if (!isAlreadyLogged && failure.Message != _lastFailureMessage)
+            bool isExcused = _startupGrace.Excuses(failure);
+            if (!isAlreadyLogged && !isExcused && failure.Message != _lastFailureMessage)
                 ObjectLogMessages.UpkeepFailed(host.Logger, objectName, description, failure.Message);
-            _lastFailureMessage = failure.Message;
+            _lastFailureMessage = isExcused ? null : failure.Message;
             _isRunning = false;
         }
     }
