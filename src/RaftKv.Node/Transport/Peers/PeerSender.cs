@@ -232,15 +232,15 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     {
         if (_unreachableReason is null)
             _unreachableSince = _options.Clock.GetTimestamp();
-        bool isRejected = _lastHandshakeRefusal is { WasSentByPeer: true, Code: var code }
-            && (code != HandshakeRefusalCode.NotAPeer || _options.DiscoveryHandler is null);
+        bool isJoining = _options.DiscoveryHandler is not null && _lastHandshakeRefusal?.Code == HandshakeRefusalCode.NotAPeer;
+        bool isRejected = _lastHandshakeRefusal is { WasSentByPeer: true } && !isJoining;
         bool isWarning = isRejected || _options.Clock.GetElapsedTime(_unreachableSince) >= _options.OutageWarningDelay;
         if (reason == _unreachableReason && isWarning == _isOutageWarning)
             return;
         (_unreachableReason, _isOutageWarning) = (reason, isWarning);
         if (isWarning)
             _options.ConnectionLog.PeerLost(_peer, PeerAddress, reason);
-        else
+        else if (!isJoining)
             _options.ConnectionLog.PeerDisconnected(_peer, PeerAddress, reason);
     }
 
