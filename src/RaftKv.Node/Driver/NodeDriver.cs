@@ -226,9 +226,7 @@ public sealed class NodeDriver
                 HandleMembershipAnnouncement(peerInput);
                 break;
             case ReportHeardInput peerInput when ShutdownAnnouncement.Decode(peerInput.Report.Span) is { } peerMessage:
-                _components.ShutdownCoordinator.OnAnnouncement(peerInput.From, peerMessage);
-                if (peerMessage.Phase != ShutdownPhase.Running)
-                    _components.Warnings.OnStopAnnounced(peerInput.From);
+                HandleShutdownAnnouncement(peerInput.From, peerMessage);
                 break;
             case ReportHeardInput peerInput:
                 _components.Autopilot.OnReport(peerInput.From, peerInput.Report.Span);
@@ -297,6 +295,13 @@ public sealed class NodeDriver
             Stop(NodeErrorFactory.RemovedFromCluster(_context.Options.Self));
         else if (_components.Membership.ShouldReportNotAdmitted(peerInput.Notice))
             _context.Observer.NotAdmitted(peerInput.Notice.Configuration);
+    }
+
+    private void HandleShutdownAnnouncement(NodeId from, ShutdownAnnouncement announcement)
+    {
+        _components.ShutdownCoordinator.OnAnnouncement(from, announcement);
+        if (announcement.Phase != ShutdownPhase.Running)
+            _components.Warnings.OnStopAnnounced(from);
     }
 
     private void HandleTick()
