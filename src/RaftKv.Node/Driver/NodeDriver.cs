@@ -226,7 +226,7 @@ public sealed class NodeDriver
                 HandleMembershipAnnouncement(peerInput);
                 break;
             case ReportHeardInput peerInput when ShutdownAnnouncement.Decode(peerInput.Report.Span) is { } peerMessage:
-                _components.ShutdownCoordinator.OnAnnouncement(peerInput.From, peerMessage);
+                HandleShutdownAnnouncement(peerInput.From, peerMessage);
                 break;
             case ReportHeardInput peerInput:
                 _components.Autopilot.OnReport(peerInput.From, peerInput.Report.Span);
@@ -297,6 +297,13 @@ public sealed class NodeDriver
             _context.Observer.NotAdmitted(peerInput.Notice.Configuration);
     }
 
+    private void HandleShutdownAnnouncement(NodeId from, ShutdownAnnouncement announcement)
+    {
+        _components.ShutdownCoordinator.OnAnnouncement(from, announcement);
+        if (announcement.Phase != ShutdownPhase.Running)
+            _components.Warnings.OnStopAnnounced(from);
+    }
+
     private void HandleTick()
     {
         _state.CurrentTick++;
@@ -323,6 +330,7 @@ public sealed class NodeDriver
         _components.DivergenceDetector.Tick(ActiveFormat);
         _components.Membership.Tick(_state.CurrentTick, _core, _context.Transport);
         _components.Autopilot.Tick();
+        _components.Warnings.Tick(_components.Autopilot.Health);
         _components.SnapshotCoordinator.Tick();
     }
 

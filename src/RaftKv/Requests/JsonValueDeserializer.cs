@@ -13,6 +13,10 @@ internal static class JsonValueDeserializer
         {
             return JsonSerializer.Deserialize(pair.Value.Span, typeInfo);
         }
+        catch (JsonException) when (LockKeyMatcher.Matches(pair))
+        {
+            throw CreateLockKeyError(pair.KeyText, typeof(T));
+        }
         catch (JsonException error)
         {
             throw new JsonException(
@@ -32,4 +36,8 @@ internal static class JsonValueDeserializer
         // The reader's errors arrive wrapped in the serializer's.
         return error.InnerException is JsonException ? $"it is not valid JSON{position}." : $"it does not fit that type{property}{position}.";
     }
+
+    private static JsonException CreateLockKeyError(string key, Type type) => new(
+        $"The key '{key}' cannot be read as {type.Name}, because it ends with the ID of its lease, like the keys of a lock, semaphore or election "
+        + $"named '{key[..Math.Max(0, key.LastIndexOf('/'))]}'. Give locks names under a prefix of their own, such as locks/.");
 }
