@@ -56,6 +56,15 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     /// <summary>Records that a stopping member was allowed to exit.</summary>
     public void MarkAllowedToExit(NodeId member) => _membersAllowedToExit.Add(member);
 
+    /// <summary>Forgets everything about a member that has left the configuration.</summary>
+    public void ForgetRemovedMember(NodeId member)
+    {
+        ForgetMember(member);
+        // Unlike the other records, these survive the member's restart: a voter that restarts before it has caught up is still failing.
+        _behindSinceTick.Remove(member);
+        _crashedMembers.Remove(member);
+    }
+
     /// <summary>Returns a view of all members, ordered by ID. The leader is included through its own report.</summary>
     public MemberHealth[] AssessMembers(RaftStatus status, long nowTick)
     {
@@ -64,12 +73,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
         if (nowTick - _nextCaughtUpIndexMin.Tick >= options.ElectionTicks)
             (_caughtUpIndexMin, _nextCaughtUpIndexMin) = (_nextCaughtUpIndexMin.Commit, (nowTick, status.Commit));
         foreach (NodeId removedMember in _reports.Keys.Union(_behindSinceTick.Keys).Except(configuration.Members()).ToArray())
-        {
-            ForgetMember(removedMember);
-            // Unlike the other records, these survive the member's restart: a voter that restarts before it has caught up is still failing.
-            _behindSinceTick.Remove(removedMember);
-            _crashedMembers.Remove(removedMember);
-        }
+            ForgetRemovedMember(removedMember);
         PeerStatus localStatus =
             new(status.Self, PeerState.Replicate, status.Last.Index, default, 0, 0, Active: true, status.Formats) { HasAnswered = true };
         MemberHealth[] members = [.. status.Peers.Append(localStatus).Where(peer => configuration.IsMember(peer.Peer)).OrderBy(peer => peer.Peer)

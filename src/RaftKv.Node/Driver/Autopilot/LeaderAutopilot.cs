@@ -121,8 +121,12 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
         bool isAccepted = decision.LeadershipTransferTarget != NodeId.None
             ? leadershipTransfer.AttemptTransfer(context.Core, decision.LeadershipTransferTarget)
             : context.Core.ChangeMembership(decision.ToMemberChanges()).Status == ChangeStatus.Appended;
-        if (isAccepted)
-            context.Observer.MembershipDecided(decision.Description);
+        if (!isAccepted)
+            return;
+        context.Observer.MembershipDecided(decision.Description);
+        // A replica that has restarted may be added again before the next assessment. Its previous process's report would then remove it again.
+        foreach (NodeId removedMember in decision.MembersToRemove)
+            _failureDetector.ForgetRemovedMember(removedMember);
     }
 
     // The record precedes the change in the log, so no removal can be committed without it.
