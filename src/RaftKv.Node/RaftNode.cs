@@ -13,7 +13,7 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Node;
 
 /// <summary>A running member of one Raft group. It replicates commands and applies them to a state machine. Thread-safe.</summary>
-public sealed class RaftNode : IRaftNode, IAsyncDisposable
+public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
 {
     private readonly RaftNodeOptions _options;
     private readonly GroupRuntime _runtime;
@@ -66,8 +66,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// <inheritdoc cref="GroupRuntime.AreLogWritesDone"/>
     internal bool AreLogWritesDone => _runtime.AreLogWritesDone;
 
-    /// <inheritdoc cref="GroupRuntime.IsConfiguredInitialMember"/>
-    internal bool IsConfiguredInitialMember => _runtime.IsConfiguredInitialMember;
+    bool ILocalRaftNode.IsConfiguredInitialMember => _runtime.IsConfiguredInitialMember;
 
     /// <summary>Starts a node with an existing state machine, which is in memory or has its own storage.</summary>
     /// <param name="options">The node's options.</param>
@@ -259,14 +258,11 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
 
     bool IRaftNode.IsShortOfSpace => _runtime.IsLowOnDiskSpace || _runtime.Host.LogWriteWorker.IsDiskFull;
 
-    /// <inheritdoc cref="Driver.ApplicationDrainedInput"/>
-    internal Task WaitUntilMayCloseAsync() => _runtime.WaitUntilMayCloseAsync();
+    Task ILocalRaftNode.WaitUntilMayCloseAsync() => _runtime.WaitUntilMayCloseAsync();
 
-    /// <inheritdoc cref="Driver.ShutdownTimeoutInput"/>
-    internal void EndShutdownGracePeriod() => _runtime.EndShutdownGracePeriod();
+    void ILocalRaftNode.EndShutdownGracePeriod() => _runtime.EndShutdownGracePeriod();
 
-    /// <summary>Describes what is known about why there is no leader.</summary>
-    internal string ExplainNoLeader() => _runtime.StatusPublisher.ExplainNoLeader(_runtime.Host.DescribeUnreachablePeers());
+    string ILocalRaftNode.ExplainNoLeader() => _runtime.StatusPublisher.ExplainNoLeader(_runtime.Host.DescribeUnreachablePeers());
 
     void IRaftNode.ContinueRead(Action continuation) => _runtime.Host.StateMachineReadThreads.Enqueue(continuation);
 

@@ -627,11 +627,14 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// </remarks>
     public ValueTask DisposeAsync() => new(_components.CloseAsync());
 
-    /// <inheritdoc cref="RaftNode.EndShutdownGracePeriod"/>
+    /// <inheritdoc cref="ILocalRaftNode.EndShutdownGracePeriod"/>
     internal void EndShutdownGracePeriod() => _node.ConcreteNode?.EndShutdownGracePeriod();
 
     /// <inheritdoc cref="StoreComponents.SnapshotObjectsAsync"/>
     internal Task SnapshotObjectsAsync() => _components.SnapshotObjectsAsync();
+
+    /// <summary>Makes a store that was created with <see cref="Over"/> close like one that has opened its own directory.</summary>
+    internal void WriteCheckpointOnClose() => _components.WritesCheckpointOnClose = true;
 
     private ValueTask PrepareReadAsync(ReadOptions readOptions, CancellationToken cancellationToken)
     {

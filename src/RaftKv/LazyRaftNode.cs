@@ -65,8 +65,8 @@ internal sealed class LazyRaftNode : IRaftNode
 
     public RaftNodeStatus Status => _node?.Status ?? _unopenedStatus;
 
-    /// <summary>The concrete node, for operations that <see cref="IRaftNode"/> lacks. Null until it is open, and in a simulation.</summary>
-    public RaftNode? ConcreteNode => _node as RaftNode;
+    /// <summary>The concrete node, for operations that <see cref="IRaftNode"/> lacks. Null until it is open.</summary>
+    public ILocalRaftNode? ConcreteNode => _node as ILocalRaftNode;
 
     public NodeId? Leader => _node?.Leader;
 

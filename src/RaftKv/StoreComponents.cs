@@ -127,8 +127,8 @@ internal sealed class StoreComponents
     /// <inheritdoc cref="KeyValueStore.Completion"/>
     public Task Completion { get; }
 
-    /// <summary>Whether closing writes a checkpoint. A simulated member does not, because it is also closed when its process is killed.</summary>
-    public bool WritesCheckpointOnClose { get; init; }
+    /// <summary>Whether closing writes a checkpoint. A simulated member does not when it is closed after its process was killed.</summary>
+    public bool WritesCheckpointOnClose { get; set; }
 
     /// <summary>The application's clock for leases, which a test may advance; null when leases use the member's clock.</summary>
     public TimeProvider? CustomLeaseClock { get; }

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using RaftKv.Coordination;
+using RaftKv.Node.Threads;
 
 namespace RaftKv.Hosting.Queues;
 
@@ -26,12 +27,17 @@ internal sealed class QueueHandlerSupervisor(string queueName, TimeSpan? timeout
         try
         {
             // With a timeout, the handler starts on another thread, so that the timeout also applies if the handler blocks.
-            Task handlerTask = linkedSource?.Token is { } token ? Task.Run(() => handler(token), CancellationToken.None) : handler(item.Lost);
+            Task handlerTask = linkedSource?.Token is { } token
+                ? Scheduler.FromTimeProvider(clock).RunOnThreadPoolAsync(() => handler(token))
+                : handler(item.Lost);
             if (!handlerTask.IsCompleted)
                 await WaitForHandlerAsync(item, handlerTask, linkedSource, timeoutSource?.Token ?? default).ConfigureAwait(false);
             await handlerTask.ConfigureAwait(false);
             // A handler that returns because its token was canceled may have done only part of its work.
             linkedSource?.Token.ThrowIfCancellationRequested();
+            // The linked source is canceled on the thread pool, so it may lag behind.
+            if (linkedSource is not null)
+                item.Lost.ThrowIfCancellationRequested();
         }
         catch (OperationCanceledException canceled) when (timeoutSource?.IsCancellationRequested == true)
         {

@@ -1,10 +1,20 @@
 using RaftKv.Raft;
+using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>Lets the simulator check invariants and inject faults inside a running group. Production has no probe.</summary>
 internal interface INodeTestHooks
 {
+    /// <summary>The member ID and the random number for an empty directory. Production draws them, which a seed could not repeat.</summary>
+    (NodeId Member, ulong Incarnation) NewIdentity { get; }
+
+    /// <summary>The pool for proposals.</summary>
+    EnvelopePool EnvelopePool { get; }
+
+    /// <summary>Returns the options that the log is opened with.</summary>
+    WalOptions Intercept(WalOptions options);
+
     /// <summary>Returns the state machine that committed commands are applied to.</summary>
     IStateMachine Intercept(IStateMachine machine);
 

@@ -84,7 +84,8 @@ internal sealed class DataDirectory : IDisposable
         if (IdentityFile.Read(_root) is { } storedIdentity)
             return storedIdentity;
         ulong incarnation = BinaryPrimitives.ReadUInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(ulong)));
-        NodeIdentity identity = new(options.ClusterId, options.UsesDiscovery ? GenerateNodeId() : options.NodeId, incarnation);
+        (NodeId member, incarnation) = options.TestHooks?.NewIdentity ?? (options.UsesDiscovery ? GenerateNodeId() : options.NodeId, incarnation);
+        NodeIdentity identity = new(options.ClusterId, member, incarnation);
         IdentityFile.Create(_root, identity);
         return identity;
     }

@@ -37,6 +37,9 @@ internal abstract class Scheduler : TimeProvider
     /// <exception cref="OperationCanceledException">The token was cancelled. The task's own exception is not thrown.</exception>
     public abstract void BlockUntilCompleted(Task task, CancellationToken cancellationToken = default);
 
+    /// <summary>Starts application code on the thread pool, with the caller's execution context.</summary>
+    public virtual Task RunOnThreadPoolAsync(Func<Task> job) => Task.Run(job);
+
     /// <summary>Queues a short job that belongs to no member, without the caller's execution context.</summary>
     public abstract void Post(Action job);
 

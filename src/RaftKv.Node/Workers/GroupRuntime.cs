@@ -136,8 +136,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         if (_joinWorker is not null)
             _joinTask = _host.WorkThreads.RunAsync(() => _joinWorker.RunAsync(_stopCancellation.Token));
         _host.Discovery?.Start(new DiscoveryDependencies(
-            this, (TcpTransport)_host.Transport, () => _driverFactory.LastDriverIncarnation, () => _host.IdentityTracker.HasCommittedIdentity(Id),
-            Post,
+            this, _host.Transport, () => _driverFactory.LastDriverIncarnation, () => _host.IdentityTracker.HasCommittedIdentity(Id), Post,
             _stopCancellation.Token));
 
         // Tick at once, so that the core's initial work, such as a sole voter's election, does not wait for the timer.

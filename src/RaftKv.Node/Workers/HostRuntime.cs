@@ -47,7 +47,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         _clock = new ExceptionCatchingTimeProvider(TimerThreadTimeProvider.ReplaceIfSystemClock(options.TimeProvider), FaultAllGroups);
         _tickInterval = options.TickInterval;
         ILogger logger = options.LoggerFactory?.CreateLogger(NodeLog.LoggerCategory) ?? NullLogger.Instance;
-        Log = log;
+        (Log, EnvelopePool) = (log, options.TestHooks?.EnvelopePool ?? new EnvelopePool());
         MemoryBudget = new MemoryBudget(options.MemoryBytesMax, options.PayloadBytesMax);
         Executor CreateExecutor(ExecutorKind kind) => Scheduler.CreateExecutor(kind, $"{options.ClusterId}/{options.NodeId}", FaultAllGroups);
         _loopThread = CreateExecutor(ExecutorKind.Loop);
@@ -135,7 +135,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     /// <summary>Runs reads of a state machine that follow a read barrier.</summary>
     public Executor StateMachineReadThreads { get; }
 
-    public EnvelopePool EnvelopePool { get; init; } = new();
+    public EnvelopePool EnvelopePool { get; }
 
     public Scheduler Scheduler { get; }
 
@@ -193,6 +193,7 @@ internal sealed class HostRuntime : IHostMetricsSource
             NodeIdentity identity = directory.GetOrCreateIdentity(options);
             options = options.WithNodeId(identity.NodeId);
             WalOptions logOptions = new() { KeepWhatFollowsDamage = true, SegmentBytes = options.LogSegmentBytes, SpareSegmentsMax = 1 };
+            logOptions = options.TestHooks?.Intercept(logOptions) ?? logOptions;
             directory.RelocateLog(identity, logOptions);
             long openId = Scheduler.FromTimeProvider(options.TimeProvider).NextRandom();
             OpenedLog openedLog = directory.OpenLog(logOptions, CountPeers(options, identity), openId);

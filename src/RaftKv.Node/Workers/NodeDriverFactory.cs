@@ -64,7 +64,7 @@ internal sealed class NodeDriverFactory(
             CampaignsAtStartup = options.AutomaticVoterCount > 0 && options.ElectionDelayTicks == 0,
             IsStandalone = host.Transport is Transport.StandaloneTransport,
             Zone = options.Zone,
-            PodOrdinal = options.UsesDiscovery ? PodOrdinalParser.Parse(Environment.MachineName) : options.PodOrdinal,
+            PodOrdinal = PodOrdinalParser.OrdinalOf(options),
             MembersChanged = configuration => host.OnConfigurationChanged(id, configuration),
             MembersCommitted = configuration => ReportCommittedConfiguration(configuration, incarnation),
             Outages = () => publisher.ExplainNoLeader(host.DescribeUnreachablePeers()),

@@ -16,7 +16,8 @@ internal static class PeerListenSocketFactory
     /// <exception cref="RaftKvException">The address is taken or cannot be bound.</exception>
     public static Socket? Open(RaftNodeOptions options)
     {
-        if (options.Connections is not null)
+        // A simulated member has Peers too, but must not open a socket.
+        if (options.Connections is not null || options.TestHooks is not null)
             return null;
         if (options.ListenSocket is not null || options.Listen is not null)
             return Open(options.ListenSocket, options.Listen, options.UsesDiscovery);

@@ -19,13 +19,16 @@ internal static class SoleMemberBootstrapGuard
 
     /// <summary>Returns the options for the host's only group. To decide whether it bootstraps or joins, this may start the host and block.</summary>
     /// <exception cref="RaftKvException">The directory holds a second cluster.</exception>
-    public static RaftNodeOptions DecideHowToStart(HostRuntime host)
+    public static RaftNodeOptions DecideHowToStart(HostRuntime host) =>
+        DecideHowToStart(host, mayHaveKnownAddress: host.Transport is TcpTransport && host.Options.Listen is not { Port: 0 });
+
+    /// <inheritdoc cref="DecideHowToStart(HostRuntime)"/>
+    public static RaftNodeOptions DecideHowToStart(HostRuntime host, bool mayHaveKnownAddress)
     {
         RaftNodeOptions options = host.Options;
         if (SecondClusterMarker.Exists(host.RootDirectory))
             throw SecondClusterMarker.CreateError(host.RootDirectory, options.NodeId);
         bool wouldBootstrapAlone = options is { WaitsToJoin: false, Members.Count: <= 1 } && host.Log.State(group: 0).IsEmpty;
-        bool mayHaveKnownAddress = host.Transport is TcpTransport && options.Listen is not { Port: 0 };
         if (!wouldBootstrapAlone || !mayHaveKnownAddress)
             return options;
         host.Start();

@@ -64,6 +64,9 @@ public sealed class MvccOptions
     /// <summary>How long the store must be nearly idle before it releases the free pages that it needs only under load.</summary>
     internal int IdleBeforeShrinkMilliseconds { get; init; } = 1000;
 
+    /// <summary>The smallest valid <see cref="CacheBytes"/>. The simulator lowers it, so that a small store exceeds its cache.</summary>
+    internal long CacheBytesMin { get; init; } = 1 << 20;
+
     internal const long ReserveBytesDefault = 4L << 20;
 
     /// <summary>The size of the dirty pages at which a checkpoint is due.</summary>
@@ -77,7 +80,7 @@ public sealed class MvccOptions
         ArgumentOutOfRangeException.ThrowIfNegative(ReserveBytes);
         if (PageSizeBytes is < Pages.PageFile.PageSizeMin or > Pages.PageFile.PageSizeMax || !int.IsPow2(PageSizeBytes))
             throw new ArgumentOutOfRangeException(nameof(PageSizeBytes), PageSizeBytes, "The page size must be a power of two from 1024 to 32768.");
-        ArgumentOutOfRangeException.ThrowIfLessThan(CacheBytes, 1 << 20);
+        ArgumentOutOfRangeException.ThrowIfLessThan(CacheBytes, CacheBytesMin);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(CheckpointBytes);
         ArgumentOutOfRangeException.ThrowIfNegative(SettledBytesMax ?? 0, nameof(SettledBytesMax));
     }

@@ -5,11 +5,11 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>The parts of a running node that discovery uses.</summary>
 /// <param name="Group">The node's only group.</param>
-/// <param name="Transport">The node's transport.</param>
+/// <param name="Transport">The node's transport: the built-in one, or a simulated one that implements <see cref="IDiscoveryNetwork"/>.</param>
 /// <param name="GetIncarnation">Returns the node's incarnation.</param>
 /// <param name="HasCommittedIdentity">Returns whether the group's identity is known to be committed.</param>
 /// <param name="PostInput">Posts an input to the driver.</param>
 /// <param name="StoppingToken">Cancelled when the node begins to stop.</param>
 internal sealed record DiscoveryDependencies(
-    IHostedGroup Group, TcpTransport Transport, Func<long> GetIncarnation, Func<bool> HasCommittedIdentity, Action<NodeInput> PostInput,
+    IHostedGroup Group, ITransport Transport, Func<long> GetIncarnation, Func<bool> HasCommittedIdentity, Action<NodeInput> PostInput,
     CancellationToken StoppingToken);

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using RaftKv.Node.Discovery;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Start;
-using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -11,7 +10,7 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Runs a node's <see cref="PeerFinder"/> with real sockets, DNS, files and time. Thread-safe.</summary>
+/// <summary>Runs a node's <see cref="PeerFinder"/> with its network, files and time. Thread-safe.</summary>
 internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
 {
     private readonly Lock _lock = new();
@@ -19,11 +18,9 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
     private readonly IStorageDirectory _directory;
     private readonly HostServices _host;
     private readonly ClusterConflictReporter _conflictReporter;
-    private readonly PeerResolver _resolver;
+    private readonly AddressFamily? _onlyAddressFamily;
     private readonly PeerDiscoveryReport? _storedBootstrapProposal;
-
-    // Probes and lookups block, so each runs on a thread that exits afterwards.
-    private readonly WorkerPool _workerPool;
+    private IDiscoveryNetwork? _network;
     private DiscoveryDependencies? _dependencies;
 
     // Null before Start and after Stop.
@@ -41,11 +38,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
         EndPoint? localAddress = options.Address
             ?? (listenEndPoint is null || StaticPeerSource.IsWildcard(listenEndPoint.Address) ? null : listenEndPoint);
         AdvertisedAddress = localAddress is null ? "" : MemberEndPoint.Format(localAddress);
-        _resolver = new PeerResolver(options.PeerSource ?? options.ParsedPeers!, isDualStack ? null : listenEndPoint?.AddressFamily, host.Clock);
-        _workerPool = new WorkerPool($"RaftKv {options.ClusterId}/{options.NodeId} discovery", PeerContactTable.AddressCountMax)
-        {
-            IdleThreadsMax = 0,
-        };
+        _onlyAddressFamily = isDualStack ? null : listenEndPoint?.AddressFamily;
         _storedBootstrapProposal = BootstrapProposalFile.Read(directory);
     }
 
@@ -70,12 +63,12 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
         PeerFinderOptions options = new()
         {
             Self = _options.NodeId,
-            ProcessRunId = ThreadScheduler.Instance.NextRandom(),
+            ProcessRunId = _host.Scheduler.NextRandom(),
             InitialVoterCount = _options.Voters,
             MayBootstrap = _options.MayFound,
             ConfiguredPeerCount = _options.PeerSource is null ? _options.ParsedPeers!.Entries.Count : 0,
             Zone = _options.Zone,
-            PodOrdinal = PodOrdinalParser.Parse(Environment.MachineName),
+            PodOrdinal = PodOrdinalParser.OrdinalOf(_options),
             SupportedFormats = _options.SupportedLogFormats,
             BootstrapsWithNewestFormat = _options.ActivatesFormats,
             Address = AdvertisedAddress,
@@ -83,7 +76,9 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
             StoredProposalBinding = _storedBootstrapProposal,
         };
         _dependencies = dependencies;
-        _finder = new PeerFinder(options, this, new SplittableRandom((ulong)ThreadScheduler.Instance.NextRandom()));
+        _network = dependencies.Transport as IDiscoveryNetwork
+            ?? new TcpDiscoveryNetwork(_options, _onlyAddressFamily, _host.Clock, (TcpTransport)dependencies.Transport, dependencies.StoppingToken);
+        _finder = new PeerFinder(options, this, new SplittableRandom((ulong)_host.Scheduler.NextRandom()));
         RunFinderUnderLock(static finder => finder.Step());
     }
 
@@ -108,7 +103,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
     {
         lock (_lock)
             _finder = null;
-        _ = _workerPool.StopAsync();
+        _network?.Stop();
     }
 
     /// <inheritdoc cref="PeerFinder.OnUnknownPeerConnected"/>
@@ -124,24 +119,17 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
 
     bool IPeerFinderHost.IsConnected(NodeId peer) => _dependencies!.Transport.PeerFormats.ContainsKey(peer);
 
-    void IPeerFinderHost.StartDiscoveryLookup() => _workerPool.Enqueue(() =>
-    {
-        (IReadOnlyList<string> addresses, string failure) = _resolver.LookUpPeerAddresses(_dependencies!.StoppingToken);
-        RunFinderUnderLock(finder => finder.OnLookupCompleted(addresses, failure));
-    });
+    void IPeerFinderHost.StartDiscoveryLookup() =>
+        _network!.StartLookup((addresses, failure) => RunFinderUnderLock(finder => finder.OnLookupCompleted(addresses, failure)));
 
-    void IPeerFinderHost.SendProbe(string address, PeerDiscoveryReport request) => _workerPool.Enqueue(() =>
-    {
-        (PeerDiscoveryReport? response, string localAddressOrFailure) = _dependencies!.Transport.ProbeProtocol.Probe(
-            ParseEndPoint(address), request, _dependencies.StoppingToken);
-        RunFinderUnderLock(finder =>
+    void IPeerFinderHost.SendProbe(string address, PeerDiscoveryReport request) =>
+        _network!.StartProbe(address, request, (response, localAddressOrFailure) => RunFinderUnderLock(finder =>
         {
             if (response is null)
                 finder.OnProbeFailed(address, localAddressOrFailure);
             else
                 finder.OnProbeResponse(address, response, localAddressOrFailure);
-        });
-    });
+        }));
 
     void IPeerFinderHost.PersistProposalBinding(PeerDiscoveryReport report) => BootstrapProposalFile.Write(_directory, report);
 
@@ -156,7 +144,8 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
     });
 
     void IPeerFinderHost.SetTransportPeers(IReadOnlyDictionary<NodeId, string> peers) =>
-        _dependencies!.Transport.UpdatePeers(peers.ToDictionary(static peer => peer.Key, static peer => ParseEndPoint(peer.Value)));
+        _dependencies!.Transport.UpdatePeers(
+            peers.ToDictionary(static peer => peer.Key, static peer => TcpDiscoveryNetwork.ParseEndPoint(peer.Value)));
 
     void IPeerFinderHost.Log(DiscoveryLogKind kind, string message)
     {
@@ -171,11 +160,6 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
 
     void IPeerFinderHost.ReportDuplicateNodeId(PeerDiscoveryReport other) =>
         _conflictReporter.ReportDuplicateMemberId($"the other one is at {other.AdvertisedAddress}", wasFoundByProbe: true);
-
-    private static EndPoint ParseEndPoint(string address) =>
-        MemberEndPoint.TryParse(address, out EndPoint? endPoint)
-            ? endPoint
-            : throw new FormatException($"'{address}' is not a valid member address.");
 
     // An exception means that the binding could not be written, or a bug. It stops the node but not the process.
     private void RunFinderUnderLock(Action<PeerFinder> action)
