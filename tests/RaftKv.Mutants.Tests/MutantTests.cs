@@ -1,10 +1,8 @@
 using RaftKv.Etcd.Tests.Simulation;
-using RaftKv.Node.Tests.Discovery;
 using RaftKv.Raft.Tests.Schedules;
 using RaftKv.Simulator;
 using RaftKv.Testing;
 using RaftKv.Testing.Scenarios;
-using RaftKv.Testing.World;
 using RaftKv.Tests.Objects.Upgrades;
 
 namespace RaftKv.Mutants.Tests;
@@ -23,7 +21,8 @@ public sealed class MutantTests
     [
         ("Job", "jobs", true), ("Expiry", "expiry", true), ("Queue", "queues", false), ("CoordinationMisses", "ranges", false),
         ("CoordinationReadsDropped", "ranges", false), ("Coordination", "locks", false), ("Barrier", "barriers", false),
-        ("Semaphore", "semaphores", false), ("Quota", "quota", false), ("Update", "updates", false),
+        ("Semaphore", "semaphores", false), ("Quota", "quota", false), ("Update", "updates", false), ("Election", "elections", false),
+        ("Pattern", "patterns", false),
     ];
 
     /// <summary>The mutants that RAFTKV_MUTANTS names, or all.</summary>
@@ -63,7 +62,6 @@ public sealed class MutantTests
     private static string? Run(Mutant mutant, ulong seed) =>
         mutant.Project == "RaftKv.Raft" && !mutant.Name.StartsWith("Progress", StringComparison.Ordinal) ? RunSchedule(seed)
         : mutant.Project == "RaftKv.Etcd" ? RunDeadlines(seed)
-        : mutant.Name.StartsWith("Peers", StringComparison.Ordinal) ? RunPeers(seed)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? OutcomeStory.Run(seed)
         : ScenarioOf(mutant, seed) is { } scenario ? StoreSimulation.Runner.Run(scenario).Failure
@@ -74,6 +72,8 @@ public sealed class MutantTests
     {
         if (Catalog.ScenarioOf(mutant, seed) is { } text)
             return Scenario.Parse(text);
+        if (mutant.Name.StartsWith("Peers", StringComparison.Ordinal))
+            return StoreSimulation.IsOrderly(seed) ? StoreSimulation.Draw(seed) : null;
         (_, string? workload, bool needsLong) = Array.Find(Workloads, one => mutant.Name.StartsWith(one.Prefix, StringComparison.Ordinal));
         if (workload is null)
             return StoreSimulation.DrawKeyValue(seed);
@@ -93,20 +93,6 @@ public sealed class MutantTests
         finally
         {
             cluster.DisposeAsync().AsTask().GetAwaiter().GetResult();
-        }
-    }
-
-    private static string? RunPeers(ulong seed)
-    {
-        using PeersStory story = new(seed);
-        try
-        {
-            story.Run(PeersStory.Steps);
-            return null;
-        }
-        catch (SimulationException broken)
-        {
-            return broken.Message.Split('\n')[0];
         }
     }
 

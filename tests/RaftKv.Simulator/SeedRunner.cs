@@ -17,6 +17,7 @@ internal static class SeedRunner
         Simulation simulation = new(() => lastWorkload = StoreSimulation.CreateWorkload(coverage));
         int failures = 0;
         RunTotals totals = new();
+        CheckerCensus census = new();
         foreach (Scenario scenario in Scenarios(options, simulation))
         {
             ScenarioResult result = simulation.Run(scenario, options.Trace ? Console.WriteLine : null);
@@ -24,8 +25,11 @@ internal static class SeedRunner
             if (failure is null && options.RunsTwice && simulation.Run(scenario).TraceHash != result.TraceHash)
                 failure = "two runs had different traces";
             totals.Add(result);
+            census.Add(result);
             if (options.Trace || options.Seeds.First == options.Seeds.Last)
                 Console.WriteLine(FormatResult(result));
+            if (result.IsUndecided)
+                Console.WriteLine($"UNDECIDED seed {scenario.Seed}");
             if (failure is null)
                 continue;
             failures++;
@@ -37,7 +41,7 @@ internal static class SeedRunner
             HistoryFile.Write(lastWorkload.History, writer);
         }
         if (coverage is not null)
-            Console.WriteLine(coverage);
+            Console.WriteLine($"{coverage}\nCheckers that judged nothing: {string.Join(' ', census.IdleCheckers.DefaultIfEmpty("none"))}");
         Console.WriteLine($"{totals}, {failures} failed");
         return failures == 0 && !totals.HasTooManyUndecided ? 0 : 1;
     }

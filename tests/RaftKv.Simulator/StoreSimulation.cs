@@ -1,3 +1,4 @@
+using System.Globalization;
 using RaftKv.Raft;
 using RaftKv.Simulator.Application;
 using RaftKv.Simulator.Workloads;
@@ -11,6 +12,12 @@ public static class StoreSimulation
 {
     private const double LongShare = 0.1;
     private const double ApplicationShare = 0.25;
+    private const double OrderlyShare = 0.07;
+    private const double PeersShare = 0.62;
+    private const double LeaseReadsShare = 0.15;
+
+    // The share of the scenarios without application workloads that get a WritePatternWorkload.
+    private const double PatternShare = 0.06;
 
     // The share of the remaining scenarios that are replaced by QuotaScenarios, with the quota and many other workloads.
     private const double QuotaShare = 0.2;
@@ -24,13 +31,21 @@ public static class StoreSimulation
         new("ranges", RangeWorkload.Draw, static (app, _) => new RangeWorkload(app)),
         new("barriers", BarrierWorkload.Draw, static (app, _) => new BarrierWorkload(app)),
         new("semaphores", SemaphoreWorkload.Draw, static (app, _) => new SemaphoreWorkload(app)),
-        new("objects", AccountWorkload.Draw, static (app, _) => new AccountWorkload(app)),
+        new("objects", AccountWorkload.Draw, static (app, settings) => new AccountWorkload(app, settings)),
         new("quota", QuotaWorkload.Draw, static (app, _) => new QuotaWorkload(app)),
         new("updates", UpdateWorkload.Draw, static (app, _) => new UpdateWorkload(app)),
+        new("elections", ElectionWorkload.Draw, static (app, _) => new ElectionWorkload(app)),
     ];
 
+    private static readonly WorkloadKind PatternKind =
+        new("patterns", WritePatternWorkload.Draw, static (app, settings) => new WritePatternWorkload(app, settings));
+
     /// <summary>Draws, runs and shrinks the scenarios.</summary>
-    public static Simulation Runner { get; } = new(static () => CreateWorkload(coverage: null)) { CustomScenarioGenerator = Draw };
+    public static Simulation Runner { get; } = CreateRunner(census: null);
+
+    /// <summary>Like <see cref="Runner"/>, but counts every run in a census.</summary>
+    public static Simulation CreateRunner(CheckerCensus? census) =>
+        new(static () => CreateWorkload(coverage: null)) { CustomScenarioGenerator = Draw, OnRunEnded = result => census?.Add(result) };
 
     /// <summary>Returns a seed's scenario with only the key-value workload, which is the cheapest way to test the layers below.</summary>
     public static Scenario DrawKeyValue(ulong seed) => ScenarioGenerator.Generate(seed, new KeyValueWorkload());
@@ -38,18 +53,36 @@ public static class StoreSimulation
     /// <summary>Returns the scenario of a seed.</summary>
     public static Scenario Draw(ulong seed)
     {
+        SplittableRandom random = new SplittableRandom(seed).Fork("settings");
+        Scenario scenario = DrawFaultsAndWorkloads(seed);
+        // The Progress property demands a stable leader and fixed voters. Those scenarios also have the witnesses and the extra groups.
+        if (scenario.RequiresProgress)
+            return scenario;
+        if (scenario.Peers is null)
+            scenario = random.Chance(PeersShare) ? PeersScenarios.UsePeers(scenario) : GrowSoleMember(scenario, random);
+        return random.Chance(LeaseReadsShare) ? UseLeaseReads(scenario) : scenario;
+    }
+
+    /// <summary>Whether a seed's scenario is an orderly deployment with <c>Peers</c>.</summary>
+    public static bool IsOrderly(ulong seed) => !IsLong(seed) && new SplittableRandom(seed).Fork("order").Chance(OrderlyShare);
+
+    /// <summary>Whether a scenario's replicas find each other with <c>Peers</c>.</summary>
+    public static bool UsesPeers(Scenario scenario) => scenario.Peers is not null;
+
+    private static Scenario DrawFaultsAndWorkloads(ulong seed)
+    {
         SplittableRandom random = new SplittableRandom(seed).Fork("application");
-        bool isLong = IsLong(seed);
-        Scenario scenario = isLong ? LongScenarios.Draw(seed) : DrawKeyValue(seed);
+        (bool isLong, bool isOrderly) = (IsLong(seed), IsOrderly(seed));
+        Scenario scenario = isLong ? LongScenarios.Draw(seed) : isOrderly ? PeersScenarios.DrawOrderly(seed) : DrawKeyValue(seed);
         // These workloads run on every member, but a witness refuses requests.
         if (scenario.Steps.Any(static step => step.Words == "witness"))
             return scenario;
         // The first build has no leases, which nearly all of these workloads need.
         if (!isLong && scenario.Build == SimulatedBuildCatalog.FirstBuild)
             return scenario;
-        bool isForQuota = !isLong && !random.Chance(ApplicationShare);
+        bool isForQuota = !isLong && !isOrderly && !random.Chance(ApplicationShare);
         if (isForQuota && (scenario.RequiresProgress || !random.Chance(QuotaShare)))
-            return scenario;
+            return !scenario.RequiresProgress && random.Chance(PatternShare) ? AddWritePattern(scenario, random) : scenario;
         if (isForQuota)
             scenario = QuotaScenarios.Draw(seed);
         double share = !isForQuota && random.Chance(0.6) ? 0.25 : 0.6;
@@ -64,6 +97,43 @@ public static class StoreSimulation
         return scenario.With([.. steps.Concat(scenario.Steps).OrderBy(static step => step.AtMicros)]);
     }
 
+    private static Scenario AddWritePattern(Scenario scenario, SplittableRandom random)
+    {
+        List<ScenarioStep> steps = [];
+        PatternKind.Draw(new WorkloadPlan(PatternKind.Name, scenario, random, steps));
+        Scenario extended = scenario.With([.. steps, .. scenario.Steps]);
+        extended.CacheBytes = WritePatternWorkload.CacheBytes;
+        // One batch is larger than the bound on the history.
+        extended.StoreFeatures &= ~StoreFeatures.BoundedHistory;
+        return extended;
+    }
+
+    // A single member grows to three, loses its disk, and restarts with settings that list only itself.
+    private static Scenario GrowSoleMember(Scenario scenario, SplittableRandom random)
+    {
+        if (scenario.Members > 1 || random.Chance(0.4))
+            return scenario;
+        IEnumerable<ScenarioStep> steps = ((string[])["come", "come", "wipe 1", "start 1"])
+            .Select((words, index) => new ScenarioStep((index + 1) * scenario.RunMicros / 5, words));
+        return scenario.With([.. scenario.Steps.Concat(steps).OrderBy(static step => step.AtMicros)]);
+    }
+
+    // Reads under a lease are correct only if no clock runs 20 % faster than another. So ticks take 91 to 108 % of their time, and none is skipped.
+    private static Scenario UseLeaseReads(Scenario scenario)
+    {
+        Scenario changed = scenario.With(
+        [
+            .. from step in scenario.Steps
+               let words = step.Words.Split(' ')
+               where words[0] != "jump"
+               select words is ["clock", var member, var percent]
+                   ? step with { Words = $"clock {member} {Math.Clamp(int.Parse(percent, CultureInfo.InvariantCulture), 91, 108)}" }
+                   : step,
+        ]);
+        changed.LeaseReads = true;
+        return changed;
+    }
+
     /// <summary>Whether a seed's scenario is one of the <see cref="LongScenarios"/>.</summary>
     public static bool IsLong(ulong seed) => new SplittableRandom(seed).Fork("length").Chance(LongShare);
 
@@ -74,7 +144,7 @@ public static class StoreSimulation
     internal static KeyValueWorkload CreateWorkload(FeatureCoverage? coverage)
     {
         KeyValueWorkload workload = new();
-        workload.Application = new SimulatedApplication(workload, Kinds, coverage);
+        workload.Application = new SimulatedApplication(workload, [.. Kinds, PatternKind], coverage);
         return workload;
     }
 }

@@ -30,6 +30,7 @@ internal sealed class BackupWorkload
     private readonly SplittableRandom _random;
     private readonly SortedDictionary<NodeId, ReplicatedObject<ReplicatedCounterState>> _replicatedCounters = [];
     private int _activeFaultCount;
+    private bool _wasDisturbed;
     private bool _areObjectsIntact = true;
 
     public BackupWorkload(Workload workload, bool canSeek, string? encryptionMode, int sessionsMax)
@@ -48,6 +49,11 @@ internal sealed class BackupWorkload
     }
 
     public SimulatedBackupEnvironment Environment { get; }
+
+    /// <summary>The newest revision that was saved. Null if the target or a clock has had a fault, or the build cannot save backups.</summary>
+    public long? SavedRevision => _wasDisturbed || Environment.Target.WasAnyFileDamaged || Environment.Target.AllWrittenFiles.Count == 0
+        ? null
+        : Environment.Target.AllWrittenFiles.Max(static file => file.Name?.Revision);
 
     /// <summary>Adds backup steps to some scenarios, mostly to those whose build supports backups from the start.</summary>
     public static Scenario AddBackupSteps(Scenario scenario)
@@ -126,7 +132,7 @@ internal sealed class BackupWorkload
     public bool IsFullyBackedUp()
     {
         if (Environment.Target.HasBackupOfCorruptState || Environment.Cluster.Leader is not { IsWorking: true } leader
-            || leader.Driver!.Status.Configuration.Identity == 0)
+            || leader.Driver!.Status.Configuration.Identity == 0 || leader.Driver.ActiveFormat.Machine < Commands.MachineFormat.Second)
             return _activeFaultCount == 0;
         try
         {
@@ -157,7 +163,7 @@ internal sealed class BackupWorkload
 
     private void ScheduleFaultEnd(string millis, Action endFault)
     {
-        _activeFaultCount++;
+        (_activeFaultCount, _wasDisturbed) = (_activeFaultCount + 1, true);
         Environment.Cluster.Events.ScheduleAfter(1000 * long.Parse(millis, CultureInfo.InvariantCulture), () =>
         {
             _activeFaultCount--;

@@ -105,6 +105,7 @@ internal sealed class RestoreChecker(SimulatedBackupEnvironment environment, Spl
     /// <summary>Compares a restored store with the state that the cluster had.</summary>
     public void CompareWithLedger(RestorePoint point, MvccStore restoredStore)
     {
+        environment.Cluster.ActiveCheckers.Add(typeof(RestoreChecker));
         using MvccReadTransaction view = restoredStore.BeginRead();
         ComparableStoreContents actualState = ComparableStoreContents.Read(view, 0);
         environment.Cluster.FeatureExercised?.Invoke(ExercisedFeature.Restore);
@@ -238,8 +239,10 @@ internal sealed class RestoreChecker(SimulatedBackupEnvironment environment, Spl
             bool isCausedByClock = restoreError.Message.Contains("clock", StringComparison.Ordinal) && files.Any(file => !file.WasWriterClockCorrect)
                 && (options.Time < environment.TrueWallTime
                     || files.Any(file => !file.WasWriterClockCorrect && file.Name!.CapturedAt < environment.TrueWallTime));
+            // Pruning deletes the newest file of an expired chain first. Without the next file, the product cannot tell the state at that time.
+            bool isPruned = savedFiles.FirstOrDefault(file => file.UploadStartTime > options.Time) is { WasDeletionAttempted: true };
             Require(
-                lastEligibleFile is null or { WasDeletionAttempted: true } || isCausedByClock || IsCausedByBadFile(restoreError),
+                lastEligibleFile is null or { WasDeletionAttempted: true } || isPruned || isCausedByClock || IsCausedByBadFile(restoreError),
                 $"Restoring to {BackupFileName.ToDisplayString(options.Time!.Value)} failed: {restoreError.Message}");
         }
     }

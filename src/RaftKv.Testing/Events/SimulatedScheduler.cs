@@ -37,6 +37,8 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
         await job().InPlace();
     }
 
+    public override Task RunOnThreadPoolAsync(Func<Task> job) => RunAsync(job);
+
     public override void BlockUntilCompleted(Task task, CancellationToken cancellationToken = default) =>
         cancellationToken.ThrowIfCancellationRequested();
 

@@ -28,7 +28,9 @@ internal sealed class LivenessChecker(
         runner.Cluster.Network.BandwidthLimiter.RemoveLimits();
         runner.Cluster.Network.Faults = Network.NetworkFaults.None;
         // Skip the first phase during a membership change, because the quorum is unclear. With a witness, not every quorum has the data.
-        if (!faultTracker.IsMembershipChanging && !runner.Cluster.Nodes.Any(node => node.IsWitness) && ChooseQuorum() is { } quorum)
+        // With Peers, a shutdown is a membership change too.
+        if (!faultTracker.IsMembershipChanging && !runner.Cluster.Nodes.Any(node => node.IsWitness || (faultTracker.UsesPeers && node.IsShuttingDown))
+            && ChooseQuorum() is { } quorum)
         {
             faultTracker.ProtectedQuorum = [.. quorum.Select(node => node.Id)];
             foreach (SimulatedNode node in runner.Cluster.Nodes)
@@ -50,6 +52,7 @@ internal sealed class LivenessChecker(
             runner.Cluster.Nodes, MembersRequiredToServe, () =>
                 IsClusterSettled() && workload.IsSettled() && StateFingerprints().Distinct().Count() == 1,
             "a healthy cluster");
+        runner.Cluster.ActiveCheckers.Add(typeof(LivenessChecker));
     }
 
     // Keeps writing, because members compare states only after new entries, and a returning member has missed the last comparison. Also activates a
@@ -69,12 +72,24 @@ internal sealed class LivenessChecker(
     // The members that must serve in the end: all except the damaged ones whose disks could not be replaced.
     private List<SimulatedNode> MembersRequiredToServe() =>
         [.. runner.Cluster.Nodes.Where(
-            node => faultTracker.IsMember(node.Id) && !node.IsWitness && (!runner.IsDamaged(node) || faultTracker.IsAwaitingReadmission(node.Id)))];
+            node => ShouldBeMember(node) && !node.IsWitness && (!runner.IsDamaged(node) || faultTracker.IsAwaitingReadmission(node.Id)))];
+
+    private bool ShouldBeMember(SimulatedNode node) => faultTracker.UsesPeers ? !node.IsRetired : faultTracker.IsMember(node.Id);
+
+    // With Peers, whether the members are the replicas that exist, each is recorded at its address, and the wanted number of them votes.
+    // A member that is alone cannot learn that it is behind a published port.
+    private bool DoMembersMatchReplicas() => runner.Cluster.Leader?.Driver?.Status.Configuration is { } configuration
+        && configuration.Voters.Length == runner.Cluster.Options.Voters
+        && runner.Cluster.Nodes.All(node => node.IsRetired
+            ? !configuration.IsMember(node.Id)
+            : (!node.IsWorking && runner.IsDamaged(node)) || configuration.AddressOf(node.Id) == node.PeersTransport?.Address
+                || (configuration.Members() is [var soleMember] && soleMember == node.Id));
 
     // Whether the membership is settled, all new disks are admitted, all removed members have stopped, the newest format is active, and all members
     // know the cluster's identity.
     private bool IsClusterSettled() => !faultTracker.IsMembershipChanging && !faultTracker.MembersAwaitingReadmission.Any(faultTracker.IsMember)
         && runner.Cluster.Nodes.All(node => !node.IsWorking || faultTracker.IsMember(node.Id))
+        && !runner.Cluster.Nodes.Any(static node => node.IsShuttingDown) && (!faultTracker.UsesPeers || DoMembersMatchReplicas())
         && runner.Cluster.Nodes.All(node => !node.IsWorking || node.ExtraGroups.All(static group => group.HasFinishedWriting))
         && (IsAnyMemberDown() || runner.Cluster.Nodes.All(node => !node.IsWorking || node.Driver!.ActiveFormat == node.ProcessSupportedFormats.Max))
         && (IsAnyMemberDown()
@@ -130,8 +145,8 @@ internal sealed class LivenessChecker(
     {
         long deadlineMicros = runner.Cluster.NowMicros + ProgressTimeoutMicros;
         SortedSet<NodeId> respondingMembers = [];
-        foreach (SimulatedNode node in probedNodes.Where(node => !node.IsWitness))
-            _ = runner.FailRunOnErrorAsync(ProbeAsync(node, respondingMembers, deadlineMicros));
+        int probedCount = 0;
+        StartProbes();
         while (!getRequiredNodes().TrueForAll(node => respondingMembers.Contains(node.Id)) || !isDone())
         {
             if (workload.IsFinishingAfterFaults)
@@ -148,10 +163,21 @@ internal sealed class LivenessChecker(
                     + $"Status of each member: {nodeDescriptions}");
             }
             runner.AdvanceTime(ScenarioRunner.ClusterCheckIntervalMicros);
-            foreach (SimulatedNode node in runner.Cluster.Nodes)
+            foreach (SimulatedNode node in runner.Cluster.Nodes.ToArray())
                 Supervise(node);
+            StartProbes();
             if (runner.Cluster.NowMicros > deadlineMicros - (ProgressTimeoutMicros / 2))
                 ClearHarmlessDivergence();
+        }
+
+        // The list grows when a lost replica is replaced.
+        void StartProbes()
+        {
+            for (; probedCount < probedNodes.Count; probedCount++)
+            {
+                if (!probedNodes[probedCount].IsWitness)
+                    _ = runner.FailRunOnErrorAsync(ProbeAsync(probedNodes[probedCount], respondingMembers, deadlineMicros));
+            }
         }
     }
 
@@ -173,9 +199,9 @@ internal sealed class LivenessChecker(
     // member that keeps stopping. It shuts down a non-member that has no way to learn of its removal.
     private void Supervise(SimulatedNode node)
     {
-        if (node.IsPaused)
+        if (node.IsPaused || node.IsShuttingDown || node.IsRetired)
             return;
-        if (!faultTracker.IsMembershipChanging && !faultTracker.IsMember(node.Id))
+        if (!faultTracker.UsesPeers && !faultTracker.IsMembershipChanging && !faultTracker.IsMember(node.Id))
         {
             if (!node.IsWorking || !CanLearnOfRemoval(node))
                 runner.StopNodePermanently(node);
@@ -212,7 +238,7 @@ internal sealed class LivenessChecker(
 
     private async Task ProbeAsync(SimulatedNode node, SortedSet<NodeId> respondingMembers, long deadlineMicros)
     {
-        while (runner.Cluster.NowMicros < deadlineMicros)
+        while (runner.Cluster.NowMicros < deadlineMicros && !node.IsRetired)
         {
             if (node.IsWorking && await workload.ProbeAsync(node).ConfigureAwait(false))
             {

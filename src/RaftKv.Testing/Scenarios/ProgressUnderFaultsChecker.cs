@@ -100,6 +100,8 @@ internal sealed class ProgressUnderFaultsChecker(ScenarioRunner runner, Scenario
     /// <exception cref="SimulationException">The property is violated.</exception>
     public void CheckProgress()
     {
+        if (_stableLeader is not null)
+            _cluster.ActiveCheckers.Add(typeof(ProgressUnderFaultsChecker));
         CheckRequestsCompleteInTime();
         CheckLeaderIsStable();
         CheckSlowLeaderIsReplaced();

@@ -7,13 +7,16 @@ namespace RaftKv.Testing.Scenarios;
 /// <summary>A sequence of faults and client actions for a simulated cluster. Together with its seed, it determines the whole run.</summary>
 /// <remarks>
 /// The text form begins with <c>raftkv-scenario 1</c>, followed by <c>seed</c>, <c>members</c> and <c>run</c> (the microseconds until all faults are
-/// healed). <c>build</c>, <c>attests</c>, <c>holds</c>, <c>window</c> and <c>progress</c> are optional. Then there is one line
-/// <c>at micros words</c> per step. <c>#</c> begins a comment.
+/// healed). <c>build</c>, <c>attests</c>, <c>holds</c>, <c>window</c>, <c>progress</c>, <c>peers</c>, <c>leasereads</c> and
+/// <c>cache</c> are optional. Then there is one line <c>at micros words</c> per step. <c>#</c> begins a comment.
 /// </remarks>
 public sealed class Scenario
 {
     /// <summary>The first line.</summary>
     public const string Header = "raftkv-scenario 1";
+
+    private static readonly string[] SettingNames =
+        ["seed", "members", "run", "layers", "groups", "build", "attests", "holds", "window", "progress", "leasereads", "cache"];
 
     private long? _flushMicrosMax;
 
@@ -56,6 +59,15 @@ public sealed class Scenario
     /// </summary>
     internal bool RequiresProgress { get; set; }
 
+    /// <inheritdoc cref="SimulatedClusterOptions.Peers"/>
+    internal PeersSettings? Peers { get; set; }
+
+    /// <inheritdoc cref="SimulatedClusterOptions.LeaseReads"/>
+    internal bool LeaseReads { get; set; }
+
+    /// <summary>The size of each store's cache, or 0 for the workload's default. As text it is <c>cache</c>.</summary>
+    internal long CacheBytes { get; set; }
+
     /// <summary>The longest time that a <c>flush</c> step makes a flush take.</summary>
     internal long FlushMicrosMax => _flushMicrosMax ??= Steps.Select(step => step.Words.Split(' ', StringSplitOptions.RemoveEmptyEntries))
         .Select(words => words is ["flush", _, var micros] ? long.Parse(micros, CultureInfo.InvariantCulture) : 0).DefaultIfEmpty().Max();
@@ -74,6 +86,9 @@ public sealed class Scenario
         StoreFeatures = StoreFeatures,
         ExtraGroupCount = ExtraGroupCount,
         RequiresProgress = RequiresProgress,
+        Peers = Peers,
+        LeaseReads = LeaseReads,
+        CacheBytes = CacheBytes,
         RunMicros = runMicros,
         Build = Build,
         AttestationTicks = AttestationTicks,
@@ -95,6 +110,12 @@ public sealed class Scenario
             text.Append(CultureInfo.InvariantCulture, $"layers {(int)StoreFeatures}\n");
         if (RequiresProgress)
             text.Append("progress 1\n");
+        if (Peers is not null)
+            text.Append(CultureInfo.InvariantCulture, $"peers {Peers}\n");
+        if (LeaseReads)
+            text.Append("leasereads 1\n");
+        if (CacheBytes > 0)
+            text.Append(CultureInfo.InvariantCulture, $"cache {CacheBytes}\n");
         if (AttestationTicks > 0)
             text.Append(CultureInfo.InvariantCulture, $"attests {AttestationTicks}\n");
         if (HoldsFormat)
@@ -115,6 +136,7 @@ public sealed class Scenario
         List<ScenarioStep> steps = [];
         string[] lines = text.Split('\n');
         bool hasHeader = false;
+        PeersSettings? peers = null;
         for (int i = 0; i < lines.Length; i++)
         {
             string line = lines[i].Trim();
@@ -127,7 +149,9 @@ public sealed class Scenario
                 hasHeader = true;
             else if (words is ["at", var timeText, var stepText] && long.TryParse(timeText, CultureInfo.InvariantCulture, out long micros))
                 steps.Add(new ScenarioStep(micros, stepText));
-            else if (words is ["seed" or "members" or "run" or "layers" or "groups" or "build" or "attests" or "holds" or "window" or "progress", _])
+            else if (words is ["peers", _, ..])
+                peers = PeersSettings.Parse(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1..]);
+            else if (words is [var name, _] && SettingNames.Contains(name))
                 settings[words[0]] = words[1];
             else
                 throw new FormatException($"Line {i + 1}: '{line}' is neither a setting nor a step.");
@@ -139,6 +163,9 @@ public sealed class Scenario
             StoreFeatures = settings.ContainsKey("layers") ? (StoreFeatures)ParseSetting<int>(settings, "layers") : StoreFeatures.None,
             ExtraGroupCount = settings.ContainsKey("groups") ? ParseSetting<int>(settings, "groups") : 0,
             RequiresProgress = settings.ContainsKey("progress") && ParseSetting<int>(settings, "progress") != 0,
+            Peers = peers,
+            LeaseReads = settings.ContainsKey("leasereads") && ParseSetting<int>(settings, "leasereads") != 0,
+            CacheBytes = settings.ContainsKey("cache") ? ParseSetting<long>(settings, "cache") : 0,
             RunMicros = ParseSetting<long>(settings, "run"),
             Build = settings.ContainsKey("build") ? ParseSetting<int>(settings, "build") : SimulatedBuildCatalog.FirstBuild,
             AttestationTicks = settings.ContainsKey("attests") ? ParseSetting<int>(settings, "attests") : 0,

@@ -24,4 +24,7 @@ public sealed class ScenarioResult
 
     /// <summary>The number of commands that were committed and applied.</summary>
     public required long Commands { get; init; }
+
+    /// <inheritdoc cref="World.SimulatedCluster.ActiveCheckers"/>
+    internal IReadOnlyCollection<Type> ActiveCheckers { get; init; } = [];
 }

@@ -39,6 +39,9 @@ internal sealed class ScenarioRunner : IDisposable
         {
             Seed = scenario.Seed,
             Members = scenario.Members,
+            Peers = scenario.Peers,
+            Voters = scenario.Peers?.Voters ?? 0,
+            LeaseReads = scenario.LeaseReads,
             OpenMachine = OpenStateMachine,
             UsesCustomLogStores = scenario.StoreFeatures.HasFlag(StoreFeatures.LogStores),
             Formats = workload.FormatsOfBuild(scenario.Build),
@@ -58,7 +61,7 @@ internal sealed class ScenarioRunner : IDisposable
         };
         _faultTracker = new FaultTracker(Cluster);
         Cluster.Network.MaySendSnapshot = _faultTracker.MaySendSnapshot;
-        _faultInjector = new FaultInjector(Cluster, _faultTracker, workload.FormatsOfBuild, workload.DrainBeforeShutdownAsync)
+        _faultInjector = new FaultInjector(Cluster, _faultTracker, workload.CreateHooks())
         {
             OnPowerCutDuringInstall = member => _progressChecker?.MarkFaulty(member),
         };
@@ -68,6 +71,10 @@ internal sealed class ScenarioRunner : IDisposable
     public SimulatedCluster Cluster { get; }
 
     public StoreFeatures StoreFeatures => _scenario.StoreFeatures;
+
+    public bool UsesPeers => _scenario.Peers is not null;
+
+    public long CacheBytes => _scenario.CacheBytes;
 
     /// <summary>A request timeout that is long enough for the scenario's slow flushes.</summary>
     public long SlowDiskTimeoutMicros => 5 * _scenario.FlushMicrosMax;
@@ -113,8 +120,10 @@ internal sealed class ScenarioRunner : IDisposable
         catch (Exception e)
         {
             // Any exception from a user's checks fails the seed.
-            Exception? cause = e is SimulationException ? e.InnerException : e;
-            failure = cause is null or SimulationException ? e.Message : $"{e.Message}\n{cause}";
+            Exception? cause = e;
+            while (cause is SimulationException)
+                cause = cause.InnerException;
+            failure = cause is null ? e.Message : $"{e.Message}\n{cause}";
         }
         finally
         {
@@ -129,6 +138,7 @@ internal sealed class ScenarioRunner : IDisposable
             SimulatedMicros = Cluster.NowMicros,
             Actions = _actionCount,
             Commands = Cluster.InvariantChecker.AppliedCommandCount,
+            ActiveCheckers = Cluster.ActiveCheckers,
         };
     }
 
@@ -156,8 +166,18 @@ internal sealed class ScenarioRunner : IDisposable
             _progressChecker?.CheckProgress();
         }
         _progressChecker?.RunFinalRequestsAndRepairs();
+        if (_faultInjector.Deployment is { } deployment)
+        {
+            deployment.EnqueueFinalCheck();
+            while (deployment.IsBusy)
+                AdvanceTime(ClusterCheckIntervalMicros);
+            deployment.Cancel();
+        }
+        // Discovery bootstraps with the newest library format.
+        LogFormat initialFormat = Cluster.Options.Formats.Min;
         if (_scenario.HoldsFormat && !_faultInjector.WasFormatActivationRequested
-            && Cluster.InvariantChecker.NewestSeenFormat != Cluster.Options.Formats.Min)
+            && Cluster.InvariantChecker.NewestSeenFormat is var format
+            && (format.Machine != initialFormat.Machine || (format.Library != initialFormat.Library && !UsesPeers)))
         {
             throw new SimulationException(
                 $"Seed {_scenario.Seed}: log format {Cluster.InvariantChecker.NewestSeenFormat} is in use, although it was never activated.");
@@ -168,7 +188,11 @@ internal sealed class ScenarioRunner : IDisposable
     public void AdvanceTime(long micros)
     {
         Cluster.Run(micros);
+        // Closing the store ends the watches on a replica that never restarts.
+        foreach (SimulatedNode node in Cluster.Nodes.Where(node => node.IsRetired && _machines.ContainsKey(node.Id)))
+            StopNodePermanently(node);
         _workload.ObserveCluster(fault: null);
+        _faultInjector.Deployment?.Checker.Poll();
         if (_firstTaskFailure is not null)
             throw new SimulationException($"Seed {_scenario.Seed}: {_firstTaskFailure.Message}", _firstTaskFailure);
     }
@@ -186,7 +210,7 @@ internal sealed class ScenarioRunner : IDisposable
             return;
         }
         string[] words = step.Words.Split(' ', 4, StringSplitOptions.RemoveEmptyEntries);
-        SimulatedNode node = Cluster.Node(new NodeId(long.Parse(ReplaceLeaderPlaceholder(words[2]), CultureInfo.InvariantCulture)));
+        SimulatedNode node = Cluster.NodeOrSuccessor(long.Parse(ReplaceLeaderPlaceholder(words[2]), CultureInfo.InvariantCulture));
         _progressChecker?.RecordStep(node, words[3]);
         if (node.IsWorking && _busyClients.Add(words[1]))
             _ = FailRunOnErrorAsync(RunClientActionAsync(words[1], node, words[3], new SplittableRandom(_scenario.Seed).Fork(step.Words)));

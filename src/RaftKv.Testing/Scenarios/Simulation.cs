@@ -19,6 +19,9 @@ public sealed class Simulation(Func<Workload> workload)
     /// <summary>Draws the scenarios instead of <see cref="ScenarioGenerator"/>.</summary>
     internal Func<ulong, Scenario>? CustomScenarioGenerator { get; init; }
 
+    /// <summary>Receives the result of every run.</summary>
+    internal Action<ScenarioResult>? OnRunEnded { get; init; }
+
     /// <summary>The scenario of a seed.</summary>
     public Scenario Scenario(ulong seed) => CustomScenarioGenerator?.Invoke(seed) ?? ScenarioGenerator.Generate(seed, workload());
 
@@ -41,7 +44,9 @@ public sealed class Simulation(Func<Workload> workload)
     {
         ArgumentNullException.ThrowIfNull(scenario);
         using ScenarioRunner runner = new(scenario, workload(), traceLine);
-        return runner.Execute();
+        ScenarioResult result = runner.Execute();
+        OnRunEnded?.Invoke(result);
+        return result;
     }
 
     /// <summary>Runs seeds one after the other.</summary>

@@ -92,6 +92,9 @@ public abstract class Workload
     /// <param name="micros">Microseconds.</param>
     protected Task DelayAsync(long micros) => Runner.DelayAsync(micros);
 
+    /// <inheritdoc cref="DelayAsync"/>
+    internal Task PauseAsync(long micros) => DelayAsync(micros);
+
     /// <summary>The cluster of the run.</summary>
     internal SimulatedCluster Cluster => Runner.Cluster;
 
@@ -118,8 +121,30 @@ public abstract class Workload
     {
     }
 
-    /// <summary>Does what a member's application does before a graceful shutdown.</summary>
+    /// <summary>Announces a member's shutdown. Completes when the member has handed over its roles.</summary>
+    internal virtual Task PrepareStopAsync(SimulatedNode node, TimeSpan gracePeriod) => Task.CompletedTask;
+
+    /// <summary>Stops the application's background work on a member that shuts down.</summary>
     internal virtual Task DrainBeforeShutdownAsync(SimulatedNode node) => Task.CompletedTask;
+
+    /// <summary>Stops a member whose application has drained.</summary>
+    internal virtual Task StopMemberAsync(SimulatedNode node)
+    {
+        node.Stop();
+        return Task.CompletedTask;
+    }
+
+    /// <summary>Attempts a write. Returns its revision, 0 if the workload has no revisions or may refuse writes, and null if it failed.</summary>
+    internal virtual Task<long?> TryWriteAsync(SimulatedNode node) => Task.FromResult<long?>(0);
+
+    /// <summary>The newest revision in a backup. Null unless backups are on, and nothing has kept them from being saved.</summary>
+    internal virtual long? GetBackedUpRevision() => null;
+
+    /// <summary>Returns the members and former members that an erasure would name, or null if the workload has no erasures.</summary>
+    internal virtual Task<NodeId[]?> ListMembersWithCopiesAsync(SimulatedNode node) => Task.FromResult<NodeId[]?>(null);
+
+    /// <inheritdoc cref="Scenario.CacheBytes"/>
+    internal long CacheBytes => Runner.CacheBytes;
 
     /// <summary>Whether the workload is completing its work after the faults. It has its own deadline for that.</summary>
     internal virtual bool IsFinishingAfterFaults => false;
@@ -136,8 +161,30 @@ public abstract class Workload
     /// <summary>The length of a tick on an accurate clock.</summary>
     internal long TickMicros => Runner.Cluster.Options.TickMicros;
 
-    /// <summary>Returns the log formats that a build supports.</summary>
-    internal LogFormatRange FormatsOfBuild(int build) => SimulatedBuildCatalog.SupportedFormatsOf(build, FormatMin, FormatMax);
+    /// <summary>Returns the log formats that a build supports. Every build that has <c>Peers</c> has the newest library format.</summary>
+    internal LogFormatRange FormatsOfBuild(int build)
+    {
+        LogFormatRange formats = SimulatedBuildCatalog.SupportedFormatsOf(build, FormatMin, FormatMax);
+        return Runner.UsesPeers ? new LogFormatRange(formats.Min, formats.Max with { Library = SimulatedBuildCatalog.LastBuild }) : formats;
+    }
+
+    /// <summary>Returns the first build that supports exactly these formats.</summary>
+    internal int BuildOf(LogFormatRange formats) =>
+        Enumerable.Range(SimulatedBuildCatalog.FirstBuild, SimulatedBuildCatalog.LastBuild).First(build => FormatsOfBuild(build) == formats);
+
+    internal WorkloadHooks CreateHooks() => new()
+    {
+        FormatsOfBuild = FormatsOfBuild,
+        BuildOf = BuildOf,
+        FailRunOnError = FailRunOnError,
+        PauseAsync = PauseAsync,
+        PrepareStopAsync = PrepareStopAsync,
+        DrainBeforeShutdownAsync = DrainBeforeShutdownAsync,
+        StopMemberAsync = StopMemberAsync,
+        TryWriteAsync = TryWriteAsync,
+        GetBackedUpRevision = GetBackedUpRevision,
+        ListMembersWithCopiesAsync = ListMembersWithCopiesAsync,
+    };
 
     internal void AttachRunner(ScenarioRunner runner) => _runner = runner;
 }

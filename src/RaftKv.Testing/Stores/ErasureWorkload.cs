@@ -121,6 +121,8 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
     // A distorted state may have kept a secret. The simulated log store cannot erase, and members report that.
     private IEnumerable<string> FindUnerasedSecrets(SimulatedNode node, long revision)
     {
+        if (!workload.HasAnyMemberEverDiverged && _deletedSecrets.Exists(secret => secret.Revision <= revision))
+            workload.Cluster.ActiveCheckers.Add(typeof(ErasureWorkload));
         SimulatedDisk disk = node.Disk.CopyWithOnlyFlushedData();
         return workload.HasAnyMemberEverDiverged ? [] :
             from path in disk.Files()

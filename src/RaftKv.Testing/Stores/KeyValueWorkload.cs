@@ -29,19 +29,6 @@ public sealed class KeyValueWorkload : Workload
     private const int FencedWritesPerLock = 3;
     private const long PollMicros = 150_000;
 
-    // A checkpoint about every dozen writes lets crashes interrupt them. Without a reserve, pages are reused sooner, which exposes bugs in their
-    // reuse.
-    private static readonly MvccOptions StoreOptions = new()
-    {
-        PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0,
-    };
-
-    // Every second member treats its store as larger than memory, so that members hold the same data in different files.
-    private static readonly MvccOptions LargerThanMemoryStoreOptions = new()
-    {
-        PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0, SettledBytesMax = 0,
-    };
-
     private readonly SortedDictionary<NodeId, (IRaftNode Requests, KeyValueStore Store)> _stores = [];
     private readonly SortedDictionary<string, string?> _lastSeenValues = new(StringComparer.Ordinal);
     private readonly List<SimulatedWatchClient> _watchers = [];
@@ -51,6 +38,7 @@ public sealed class KeyValueWorkload : Workload
     private long _highestSeenRevision = 1;
     private long _requestedCompactRevision;
     private long _revisionAtLowDiskSpace;
+    private long _writeCount;
     private BackupWorkload? _backupWorkload;
     private Task? _applicationFinishTask;
 
@@ -84,7 +72,7 @@ public sealed class KeyValueWorkload : Workload
 
     /// <inheritdoc/>
     public override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
-        new KeyValueStateMachine(directory, member.Value % 2 == 0 ? LargerThanMemoryStoreOptions : StoreOptions, wakesWatchesInline: true)
+        new KeyValueStateMachine(directory, CreateMvccOptions(member), wakesWatchesInline: true)
         {
             SessionsMax = StoreFeatureConfigurator.SessionsMax(StoreFeatures),
             CleanupStepsPerRound = member.Value % 3 == 0 ? 64 : 4,
@@ -94,9 +82,7 @@ public sealed class KeyValueWorkload : Workload
     public override void Close(NodeId member, IStateMachine machine)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        foreach (LongLivedReadChecker longLivedRead in _longLivedReads.Where(longLivedRead => longLivedRead.Member == member))
-            longLivedRead.Dispose();
-        _longLivedReads.RemoveAll(longLivedRead => longLivedRead.Member == member);
+        CloseLongLivedReads(member);
         _backupWorkload?.CloseReplicatedCounter(member);
         if (_stores.Remove(member, out (IRaftNode, KeyValueStore Store) openStore))
             _ = openStore.Store.DisposeAsync().AsTask();
@@ -164,9 +150,11 @@ public sealed class KeyValueWorkload : Workload
     {
         ArgumentNullException.ThrowIfNull(node);
         string client = FormattableString.Invariant($"p{node.Id}");
-        string putCallText = FormattableString.Invariant($"put probe {client}.{NowMicros}");
+        // With many concurrent writes of one key, the search for a linearization would reach its limit.
+        string key = Cluster.Options.Peers is null ? "probe" : FormattableString.Invariant($"probe{node.Id.Value / 4}");
+        string putCallText = FormattableString.Invariant($"put {key} {client}.{NowMicros}");
         return await CallAndRecordAsync(client, node, putCallText).ConfigureAwait(false) is not null
-            && await CallAndRecordAsync(client, node, "get probe").ConfigureAwait(false) is not null;
+            && await CallAndRecordAsync(client, node, $"get {key}").ConfigureAwait(false) is not null;
     }
 
     /// <inheritdoc/>
@@ -219,6 +207,7 @@ public sealed class KeyValueWorkload : Workload
         IReadOnlyList<IHistoryChecker> standardCheckers = HistoryCheckers.All;
         IReadOnlyList<string> historyViolations = HistoryCheckers.Check(History, [.. standardCheckers, .. extraCheckers]);
         IsUndecided = standardCheckers.OfType<LinearizableCalls>().Any(linearizabilityChecker => linearizabilityChecker.Undecided > 0);
+        Cluster.ActiveCheckers.UnionWith(standardCheckers.Concat(extraCheckers).Where(HasSubjectOf).Select(static checker => checker.GetType()));
         if (violations.Count + historyViolations.Count == 0)
             _backupWorkload?.VerifyRestoreProperty();
         return [.. violations, .. historyViolations];
@@ -245,20 +234,45 @@ public sealed class KeyValueWorkload : Workload
 
     internal override void ObserveCluster(string? fault) => Application?.ObserveCluster(fault);
 
-    // Disposing of the store would do the same, but would also close the state machine while the simulated member still runs.
-    internal override async Task DrainBeforeShutdownAsync(SimulatedNode node)
+    internal override Task PrepareStopAsync(SimulatedNode node, TimeSpan gracePeriod) => StoreOf(node).PrepareStopAsync(gracePeriod);
+
+    internal override Task DrainBeforeShutdownAsync(SimulatedNode node) => Application?.StopBackgroundWorkAsync(node) ?? Task.CompletedTask;
+
+    internal override async Task StopMemberAsync(SimulatedNode node)
     {
+        CloseLongLivedReads(node.Id);
         KeyValueStore store = StoreOf(node);
-        TimeSpan timeout = TimeSpan.FromSeconds(1);
-        await (Application?.StopBackgroundWorkAsync(node) ?? Task.CompletedTask).ConfigureAwait(false);
-        await Task.WhenAll(store.SnapshotObjectsAsync(), ((Leases.StoreLeaseService)store.Leases).SaveDeadlinesAsync(timeout))
-            .ConfigureAwait(false);
-        await (store.Backups?.SaveFinalBackupAsync(timeout) ?? Task.CompletedTask).ConfigureAwait(false);
+        store.WriteCheckpointOnClose();
+        try
+        {
+            await store.DisposeAsync().ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is RaftKvException or StorageException)
+        {
+            // The process has ended, or an injected disk fault has hit the last checkpoint.
+            Cluster.TraceEvent(node.Id, $"fails to close: {error.Message}");
+        }
+    }
+
+    internal override async Task<long?> TryWriteAsync(SimulatedNode node) =>
+        (await CallAndRecordAsync($"last{_writeCount++}", node, $"put last{node.Id} {_writeCount}").ConfigureAwait(false))?.Revision
+        ?? (HasQuota ? 0 : null);
+
+    internal override long? GetBackedUpRevision() => _backupWorkload?.SavedRevision;
+
+    internal override async Task<NodeId[]?> ListMembersWithCopiesAsync(SimulatedNode node)
+    {
+        // Earlier formats have no record of former members.
+        if (Cluster.Options is not { RaisesFormat: true, Formats.Max.Machine: SimulatedBuildCatalog.KeyValueFormatMax })
+            return null;
+        ErasureStatus status = await StoreOf(node).GetErasureStatusAsync().ConfigureAwait(false);
+        // A former member that has finished an erasure is not named.
+        return ErasureWorkload.ErasedRevision > 0
+            ? null
+            : [.. status.Members.Select(static member => member.NodeId), .. status.FormerMembers.Select(static member => member.NodeId)];
     }
 
     internal void RecordEvent(Func<long, HistoryEvent> createEvent) => History.Add(createEvent(NowMicros));
-
-    internal Task PauseAsync(long micros) => DelayAsync(micros);
 
     internal long VirtualNowMicros => NowMicros;
 
@@ -310,6 +324,40 @@ public sealed class KeyValueWorkload : Workload
         _stores[node.Id] = (node.Requests!, store);
         return store;
     }
+
+    // A checkpoint about every dozen writes lets crashes interrupt them. Without a reserve, pages are reused sooner, which exposes bugs in their
+    // reuse. Every second member treats its store as larger than memory, so that members hold the same data in different files.
+    private MvccOptions CreateMvccOptions(NodeId member) => new()
+    {
+        PageSizeBytes = 1024,
+        CacheBytes = CacheBytes > 0 ? CacheBytes : 1 << 20,
+        CacheBytesMin = 0,
+        CheckpointBytes = CacheBytes > 0 ? CacheBytes / 4 : 2048,
+        ReserveBytes = 0,
+        SettledBytesMax = member.Value % 2 == 0 ? 0 : null,
+    };
+
+    private void CloseLongLivedReads(NodeId member)
+    {
+        foreach (LongLivedReadChecker longLivedRead in _longLivedReads.Where(longLivedRead => longLivedRead.Member == member))
+            longLivedRead.Dispose();
+        _longLivedReads.RemoveAll(longLivedRead => longLivedRead.Member == member);
+    }
+
+    // Returns whether the history has anything that a checker could reject.
+    private bool HasSubjectOf(IHistoryChecker checker) => checker switch
+    {
+        WatchOrder => History.Events.Any(static happened => happened is WatchDelivered),
+        ReplicaEquality => History.Events.Count(static happened => happened is MemberState) > 1,
+        TransferSum => HasWrittenUnder(AccountPrefix),
+        CounterTotal => HasWrittenUnder(CounterPrefix),
+        LockSafety => HasWrittenUnder(FencedKeyPrefix),
+        LinearizableCalls when IsUndecided => false,
+        _ => HasWrittenUnder(""),
+    };
+
+    private bool HasWrittenUnder(string prefix) => History.Calls.Any(call => call is { Call.IsReadOnly: false, Answer.Succeeded: true }
+        && call.Call.Then.Any(step => step.Key.StartsWith(prefix, StringComparison.Ordinal)));
 
     // The small watch cache holds only some of the events that a watch has missed.
     private KeyValueStoreOptions CreateStoreOptions(SimulatedNode node, (string? Current, string? Previous)? encryptionKeys) => new()
@@ -553,12 +601,18 @@ public sealed class KeyValueWorkload : Workload
     // A reader's view must stay the same across writes, compactions and checkpoints.
     private async Task KeepViewOpenAsync(SimulatedNode node, long endMicros)
     {
+        // This reader bypasses the store's API, so a closing store would not wait for it.
+        if (node.IsShuttingDown)
+            return;
         LongLivedReadChecker longLivedRead = new(node, MachineOf(node).Store);
         _longLivedReads.Add(longLivedRead);
         try
         {
             for (longLivedRead.VerifyUnchanged(); NowMicros < endMicros && longLivedRead.IsOpen; longLivedRead.VerifyUnchanged())
+            {
                 await DelayAsync(PollMicros).ConfigureAwait(false);
+                Cluster.ActiveCheckers.Add(typeof(LongLivedReadChecker));
+            }
         }
         catch (StorageException error) when (IsDamaged(node) || node.Disk.IsOff || error is StorageFailedException)
         {

@@ -54,6 +54,8 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
         using MvccReadTransaction view = store.BeginRead();
         List<string> violations = [.. _checker.FindViolations(view)];
         long updateCount = WriteOutcomeChecker.CountPuts(view, WriteOutcomeChecker.TrackedKeyPrefix + "update/");
+        if (updateCount > 0 && !workload.HasAnyMemberEverDiverged)
+            workload.Cluster.ActiveCheckers.Add(typeof(WriteOutcomeChecker));
         if (!workload.HasAnyMemberEverDiverged && WriteOutcomeChecker.ReadNumber(view, UpdateCounterKey) is var total && total != updateCount)
         {
             violations.Add(

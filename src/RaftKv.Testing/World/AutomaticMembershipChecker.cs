@@ -15,8 +15,11 @@ internal static class AutomaticMembershipChecker
     /// <summary>Checks a decision that has just been appended on top of a committed configuration.</summary>
     public static void Verify(SimulatedCluster cluster, RaftCore leader, string decision)
     {
+        cluster.ActiveCheckers.Add(typeof(AutomaticMembershipChecker));
         RaftStatus status = leader.Status;
         (Configuration committedConfig, Configuration newConfig) = (leader.ConfigurationAt(status.Commit), status.Configuration);
+        foreach (NodeId removedMember in committedConfig.Members().Except(newConfig.Members()))
+            cluster.Node(removedMember).AutomaticRemovalCount++;
         if (newConfig.Voters.Length < Math.Min(committedConfig.Voters.Length, cluster.Options.Voters))
         {
             throw new SimulationException(

@@ -19,7 +19,10 @@ internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNo
             case RoleChanged roleChange:
                 testHooks.TraceEvent(DescribeRole(roleChange.Current), roleChange.Term.Value);
                 if (roleChange is { Previous: Role.PreCandidate, Current: Role.Candidate })
+                {
+                    cluster.ActiveCheckers.Add(typeof(DisruptiveElectionChecker));
                     testHooks.RunCheck(() => cluster.InvariantChecker.ElectionChecker.CheckCampaign(node.Id, testHooks.Core, roleChange.Term));
+                }
                 break;
             case LeaderChanged leaderChange:
                 testHooks.TraceEvent("knows leader", leaderChange.Leader.Value);
@@ -64,6 +67,7 @@ internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNo
     {
         inner.MembershipDecided(decision);
         testHooks.TraceEvent($"decides: {decision}");
+        cluster.OnMembershipDecided?.Invoke();
         testHooks.RunCheck(() => AutomaticMembershipChecker.Verify(cluster, testHooks.Core, decision));
     }
 

@@ -18,6 +18,9 @@ internal sealed class ClusterInvariantChecker
 
     public DisruptiveElectionChecker ElectionChecker { get; } = new();
 
+    /// <inheritdoc cref="SimulatedCluster.ActiveCheckers"/>
+    public HashSet<Type> ActiveCheckers { get; } = [];
+
     /// <summary>Commands applied anywhere so far, in the order of the log.</summary>
     public IReadOnlyList<byte[]> CommandPayloads => [.. _appliedCommands.Select(command => command.Payload).OfType<byte[]>()];
 
@@ -41,6 +44,7 @@ internal sealed class ClusterInvariantChecker
             OnCommitted?.Invoke(new Command(command.Position, _appliedCommands[index].Payload, command.Format));
             return;
         }
+        ActiveCheckers.Add(typeof(ClusterInvariantChecker));
         if (recordedCommand.Term != command.Position.Term || !command.Payload.Span.SequenceEqual(recordedCommand.Payload))
         {
             throw new SimulationException(
@@ -57,11 +61,13 @@ internal sealed class ClusterInvariantChecker
     /// <summary>The newest log format that any member has seen.</summary>
     public LogFormat NewestSeenFormat { get; private set; } = LogFormat.First;
 
+    /// <summary>Records that a member has seen a log format.</summary>
+    public void RecordFormat(LogFormat format) => NewestSeenFormat = format.IsAtLeast(NewestSeenFormat) ? format : NewestSeenFormat;
+
     /// <summary>Checks that a member supports the log format of the configuration that it runs under.</summary>
     public void CheckFormatSupported(SimulatedNode node, Configuration configuration)
     {
-        if (configuration.Format.IsAtLeast(NewestSeenFormat))
-            NewestSeenFormat = configuration.Format;
+        RecordFormat(configuration.Format);
         if (!configuration.Voters.IsEmpty && node.ProcessSupportedFormats is var supportedFormats && !supportedFormats.Covers(configuration.Format))
         {
             throw new SimulationException(
@@ -95,6 +101,8 @@ internal sealed class ClusterInvariantChecker
     {
         if (_doubleBootstrapChecker.OnDiskWiped(member))
             _leaderByTerm.Clear();
+        else
+            ActiveCheckers.Add(typeof(DoubleBootstrapChecker));
     }
 
     // Election Safety: at most one leader is elected in a term.

@@ -12,10 +12,11 @@ namespace RaftKv.Testing.World;
 internal static class DurableBeforeSendChecker
 {
     /// <exception cref="SimulationException">The message promises something that the log does not hold.</exception>
-    public static void Verify(Message message, WriteAheadLog log)
+    /// <returns>Whether the message promises anything.</returns>
+    public static bool Verify(Message message, WriteAheadLog log)
     {
         if (message is not (AppendResponse or VoteResponse { Granted: true }))
-            return;
+            return false;
         (long walGroupId, PersistedGroupState? state) = ReadStoredState(message.Group, log);
 
         // A later term in the log also passes, because one write may hold several terms. That term replaces the vote, and its leader may replace the
@@ -31,6 +32,7 @@ internal static class DurableBeforeSendChecker
             throw new SimulationException(
                 $"Member {message.From} sent a {message.Kind} in term {message.Term} before the state that the message depends on was durable.");
         }
+        return true;
     }
 
     /// <summary>Returns the number under which a log stores a group, and the group's durable state.</summary>

@@ -15,6 +15,7 @@ internal enum ExercisedFeature
     OptimisticUpdates,
     Barriers,
     Semaphores,
+    Elections,
     Objects,
     Backup,
     Restore,
@@ -22,4 +23,5 @@ internal enum ExercisedFeature
     Quota,
     Members,
     Builds,
+    Peers,
 }

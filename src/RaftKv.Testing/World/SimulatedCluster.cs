@@ -24,8 +24,9 @@ public sealed class SimulatedCluster
         Options = options;
         Random = new SplittableRandom(options.Seed);
         Network = new SimulatedNetwork(Events, Random.Fork("network"), Trace, Node);
+        PeerDirectory = options.Peers is null ? null : new SimulatedPeerDirectory(this, options.Peers);
         foreach (NodeId id in Enumerable.Range(1, options.Members).Select(i => new NodeId(i)))
-            _nodes.Add(new SimulatedNode(this, id, isInitialMember: true, ForkRandomFor(id)));
+            _nodes.Add(new SimulatedNode(this, id, isInitialMember: true, ForkRandomFor(id)) { Zone = options.Peers?.ZoneOf(id) });
         foreach (SimulatedNode node in _nodes)
             node.Start();
     }
@@ -84,6 +85,15 @@ public sealed class SimulatedCluster
     /// <summary>Whether the client of each <see cref="ExtraRaftGroupWorkload"/> makes its last write, even if the group was quiet.</summary>
     internal bool ShouldExtraGroupsFinish { get; set; }
 
+    /// <summary>Called when a leader has decided an automatic membership change.</summary>
+    internal Action? OnMembershipDecided { get; set; }
+
+    /// <summary>The addresses of the replicas, or null without <see cref="SimulatedClusterOptions.Peers"/>.</summary>
+    internal SimulatedPeerDirectory? PeerDirectory { get; }
+
+    /// <summary>The checkers that have had something to judge in this run.</summary>
+    internal HashSet<Type> ActiveCheckers => InvariantChecker.ActiveCheckers;
+
     internal VirtualTimeEventQueue Events { get; } = new();
 
     internal ClusterInvariantChecker InvariantChecker { get; } = new();
@@ -94,10 +104,17 @@ public sealed class SimulatedCluster
     /// <summary>Starts one more node, with an empty disk, that waits to be added.</summary>
     /// <param name="formats">The log formats that the node supports. Default <see cref="SimulatedClusterOptions.Formats"/>.</param>
     /// <returns>The node, which has the next unused ID.</returns>
-    public SimulatedNode AddNode(LogFormatRange? formats = null)
+    public SimulatedNode AddNode(LogFormatRange? formats = null) => AddNodeInZone(formats, zone: null);
+
+    /// <summary>Like <see cref="AddNode"/>. Without a zone, the node gets the next one of <see cref="PeersSettings.Zones"/>.</summary>
+    internal SimulatedNode AddNodeInZone(LogFormatRange? formats, string? zone)
     {
         NodeId id = new(_nodes.Count + 1);
-        SimulatedNode node = new(this, id, isInitialMember: false, ForkRandomFor(id)) { Formats = formats ?? Options.Formats };
+        SimulatedNode node = new(this, id, isInitialMember: false, ForkRandomFor(id))
+        {
+            Formats = formats ?? Options.Formats,
+            Zone = zone ?? Options.Peers?.ZoneOf(id),
+        };
         _nodes.Add(node);
         node.Start();
         return node;
@@ -157,6 +174,15 @@ public sealed class SimulatedCluster
         Network.Faults = NetworkFaults.None;
         foreach (SimulatedNode node in _nodes)
             node.Start();
+    }
+
+    /// <summary>Returns the node that a scenario's number refers to: the node with that ID, or the replica that has taken its place.</summary>
+    internal SimulatedNode NodeOrSuccessor(long number)
+    {
+        SimulatedNode node = Node(new NodeId(number));
+        while (node.Successor is { } successor)
+            node = successor;
+        return node;
     }
 
     private SplittableRandom ForkRandomFor(NodeId id) => Random.Fork($"node {id}");

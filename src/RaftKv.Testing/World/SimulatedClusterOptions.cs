@@ -81,6 +81,12 @@ public sealed class SimulatedClusterOptions
     /// <summary>With <see cref="Voters"/>, the ordinal of each member's pod.</summary>
     internal Func<NodeId, int?>? PodOrdinalOf { get; init; }
 
+    /// <summary>If set, the members find each other by discovery, and <see cref="Members"/> is the number of initial replicas.</summary>
+    internal PeersSettings? Peers { get; init; }
+
+    /// <inheritdoc cref="RaftNodeOptions.LeaseReads"/>
+    internal bool LeaseReads { get; init; }
+
     /// <summary>Whether two members in three keep their log in a <see cref="SimulatedLogStore"/>.</summary>
     internal bool UsesCustomLogStores { get; init; }
 
@@ -94,20 +100,23 @@ public sealed class SimulatedClusterOptions
         {
             NodeId = node.Id,
             Storage = node.Disk.Root,
-            Members = Enumerable.Range(1, isInitialMember ? Members : 0).Select(static id => new NodeId(id))
+            Members = Enumerable.Range(1, isInitialMember && Peers is null ? Members : 0).Select(static id => new NodeId(id))
                 .ToDictionary(static id => id, SimulatedCluster.AddressOf),
-            JoinsExisting = !isInitialMember,
+            JoinsExisting = !isInitialMember && Peers is null,
+            Peers = Peers is null ? null : string.Join(',', Enumerable.Range(1, Peers.IsListed ? Members : 1).Select(static id => $"node{id}:7001")),
+            Voters = Peers?.Voters ?? NodeDefaults.Voters,
+            LeaseReads = LeaseReads,
             AutomaticVoterCount = Voters,
-            Zone = ZoneOf?.Invoke(node.Id),
-            PodOrdinal = PodOrdinalOf?.Invoke(node.Id),
+            Zone = node.Zone ?? ZoneOf?.Invoke(node.Id),
+            PodOrdinal = Peers?.OrdinalOf(node.Id) ?? PodOrdinalOf?.Invoke(node.Id),
             SupportedLogFormats = node.ProcessSupportedFormats,
             ActivatesFormats = RaisesFormat,
             TickInterval = tickInterval,
             RequestTimeout = tickInterval * RequestTicks,
             AttestationInterval = tickInterval * AttestationTicks,
             StopTimeout = ScaleToTickInterval(NodeDefaults.StopTimeout),
-            ReplaceVoterAfter = ScaleToTickInterval(NodeDefaults.ReplaceVoterAfter),
-            RemoveMemberAfter = ScaleToTickInterval(NodeDefaults.RemoveMemberAfter),
+            ReplaceVoterAfter = Peers is null ? ScaleToTickInterval(NodeDefaults.ReplaceVoterAfter) : tickInterval * PeersSettings.ReplaceTicks,
+            RemoveMemberAfter = Peers is null ? ScaleToTickInterval(NodeDefaults.RemoveMemberAfter) : tickInterval * PeersSettings.RemoveTicks,
             PayloadBytesMax = Command.ConfigurablePayloadBytesMax,
             MemoryBytesMax = MemoryBudget.MinimumBytes(Command.ConfigurablePayloadBytesMax, peerCount: 0),
             LogBytesKeptMax = LogBytesKeptMax,

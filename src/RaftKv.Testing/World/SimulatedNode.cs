@@ -1,6 +1,7 @@
 using RaftKv.Node;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Transport;
+using RaftKv.Node.Workers;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
 using RaftKv.Storage;
@@ -23,6 +24,7 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
     private (SimulatedDisk Disk, long Incarnation)? _unmountedDisk;
     private bool _joinsExistingCluster;
     private long _replacementDiskCount;
+    private long _shutdownBootNumber;
 
     internal SimulatedNode(SimulatedCluster cluster, NodeId id, bool isInitialMember, SplittableRandom random)
     {
@@ -72,6 +74,33 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
 
     /// <summary>The storage error that made the last start fail. Null if the start succeeded, or was interrupted by a power failure.</summary>
     public StorageException? StartFailure { get; private set; }
+
+    /// <summary>With <c>Peers</c>, the replica's zone.</summary>
+    internal string? Zone { get; init; }
+
+    /// <summary>Whether the replica and its volume are gone permanently. It cannot be started again.</summary>
+    internal bool IsRetired { get; private set; }
+
+    /// <summary>The replica that takes this one's place in a scenario's later steps, or null.</summary>
+    internal SimulatedNode? Successor { get; set; }
+
+    /// <summary>The transport of the current process, if the cluster uses <c>Peers</c>.</summary>
+    internal SimulatedPeersTransport? PeersTransport => _process?.Transport as SimulatedPeersTransport;
+
+    /// <summary>Whether the application in the current process has begun a graceful shutdown.</summary>
+    internal bool IsShuttingDown => IsUp && _shutdownBootNumber == BootNumber;
+
+    /// <summary>Whether the application is shutting down, and has not begun to stop its member.</summary>
+    internal bool IsServingDuringShutdown { get => field && IsShuttingDown; set; }
+
+    /// <summary>How many graceful shutdowns the application has begun.</summary>
+    internal int ShutdownCount { get; private set; }
+
+    /// <summary>How often a leader has decided to remove the member.</summary>
+    internal int AutomaticRemovalCount { get; set; }
+
+    /// <summary>When the current or last process started.</summary>
+    internal long StartedAtMicros { get; private set; }
 
     internal RaftCore? Core => _process?.Core;
 
@@ -131,7 +160,7 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
     /// <summary>Starts the member from its disk. If the power fails during the start, the member stays down.</summary>
     public void Start()
     {
-        if (IsUp)
+        if (IsUp || IsRetired)
             return;
         try
         {
@@ -141,7 +170,10 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
         {
             // A failed start ends the process, which releases its files for the next start.
             if (!IsUp)
+            {
                 Disk.Kill();
+                _cluster.PeerDirectory?.Unregister(Id);
+            }
         }
     }
 
@@ -170,6 +202,7 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
     public void Stop()
     {
         WasStopRequested |= IsUp;
+        _process?.Discovery?.BeginStop();
         _process?.HandleInputNow(StopInput.Instance);
     }
 
@@ -202,8 +235,8 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
 
     /// <summary>Takes the member down and erases its disk, including its votes.</summary>
     /// <param name="waits">
-    /// Whether the member waits to learn its cluster at the next start. This is required if the membership has changed since bootstrap. Default
-    /// false, which starts it as it was first started.
+    /// Whether the member waits to learn its cluster at the next start. This is required if a quorum of the initial members is empty.
+    /// Default false, which starts it as it was first started.
     /// </param>
     public void Wipe(bool waits = false)
     {
@@ -284,6 +317,25 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
         Disk.Faults = faults;
     }
 
+    /// <summary>Records that the application has begun a graceful shutdown.</summary>
+    internal void MarkShuttingDown() =>
+        (_shutdownBootNumber, WasStopRequested, IsServingDuringShutdown, ShutdownCount) = (BootNumber, true, true, ShutdownCount + 1);
+
+    /// <summary>Removes the replica and its volume permanently.</summary>
+    internal void Retire()
+    {
+        Wipe();
+        IsRetired = true;
+        _cluster.TraceEvent(Id, "is gone permanently");
+    }
+
+    /// <summary>If the settings list only this member, returns the identity of a member that has data and dials this one. Otherwise null.</summary>
+    internal ClusterIdentityTracker? FindDialingMember() => _cluster.Options is not { Members: 1, Peers: null }
+        ? null
+        : _cluster.Nodes.FirstOrDefault(other => other is { IsWorking: true, IsPaused: false } && other._process!.Transport.Peers.Contains(Id)
+            && !_cluster.Network.IsCut(other.Id, Id) && other._process.IdentityTracker.ExistingClusterMessage is not null)
+            ?._process!.IdentityTracker;
+
     /// <summary>Passes an input to the driver. A paused member gets it when it resumes.</summary>
     internal void PostInput(NodeInput input) => _process?.PostInput(input);
 
@@ -338,7 +390,11 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
         BootNumber++;
         ProcessSupportedFormats = Formats;
         StartFailure = null;
-        SimulatedProcess process = new(_cluster, this, _isInitialMember && !_joinsExistingCluster, _random.Fork($"process {BootNumber}"));
+        StartedAtMicros = _cluster.NowMicros;
+        // A sole initial member that no member of its grown cluster reaches would bootstrap again. The operator must set JoinsExisting then.
+        bool isCutOff = _cluster.Options.Members == 1 && _replacementDiskCount > 0 && _cluster.Nodes.Count > 1 && FindDialingMember() is null;
+        SimulatedProcess process = new(
+            _cluster, this, _isInitialMember && !_joinsExistingCluster && !isCutOff, _random.Fork($"process {BootNumber}"));
         _process = process;
         process.Start();
     }
@@ -354,6 +410,7 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
         BootNumber++;
         _cluster.InvariantChecker.OnCrashed(Id);
         _cluster.Network.OnMemberCrashed(Id);
+        _cluster.PeerDirectory?.Unregister(Id);
     }
 
     private void RecordStartFailure(StorageException reason)

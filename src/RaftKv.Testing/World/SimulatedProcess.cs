@@ -7,6 +7,7 @@ using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
 using RaftKv.Node.Workers;
 using RaftKv.Raft;
+using RaftKv.Raft.Membership;
 using RaftKv.Raft.Messages;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
@@ -43,16 +44,22 @@ internal sealed class SimulatedProcess
         RaftNodeOptions options = cluster.Options.CreateNodeOptions(node, isInitialMember, Scheduler, _testHooks, setup =>
         {
             _transportSetup = setup;
-            return new SimulatedTransport(cluster, node, this);
+            return Transport = cluster.Options.Peers is null
+                ? new SimulatedTransport(cluster, node, this)
+                : new SimulatedPeersTransport(cluster, node, this, random.Fork("probes"));
         });
-        DataDirectory directory = DataDirectory.LockWithoutVerifying(node.Disk.Root, ownsRoot: false);
-        WriteAheadLog log = OpenLog(directory.Root);
-        _host = new HostRuntime(options, directory, log.Identity, log, null, []) { EnvelopePool = new EnvelopePool(poisons: true) };
+        _host = cluster.Options.Peers is null || node.UsesCustomLogStore ? OpenHostWithoutIdentityFile(options) : HostRuntime.Open(options);
 
         // A meter stays registered until it is disposed of, and would keep every simulated process alive.
         _host.Metrics.Dispose();
+        if (isInitialMember && node.FindDialingMember() is { } dialer)
+        {
+            _host.IdentityTracker.RecordHello(dialer.GetOwnIdentityToSend(node.Id));
+            options = SoleMemberBootstrapGuard.DecideHowToStart(_host, mayHaveKnownAddress: true);
+        }
         _mainGroup = new GroupRuntime(
-            default, options.ConfiguredMembersOrSelf(), options, _host, store => Machine = OpenMachine(store, directory), ownsHost: true);
+            default, options.ConfiguredMembersOrSelf(), options, _host, store => Machine = OpenMachine(store), ownsHost: true);
+        ConfigurationAtStart = Core.Status.Configuration;
         RaftNode = new SimulatedRaftNode(cluster, node, this, new RaftNode(options, _mainGroup), random.Fork("requests"));
         for (int groupNumber = 0; isInitialMember && groupNumber < cluster.Options.ExtraGroupCount; groupNumber++)
         {
@@ -70,6 +77,14 @@ internal sealed class SimulatedProcess
     public NodeDriver Driver => _mainGroup.Driver;
 
     public IStateMachine Machine { get; private set; } = null!;
+
+    public Configuration ConfigurationAtStart { get; }
+
+    public SimulatedTransport Transport { get; private set; } = null!;
+
+    public DiscoveryWorker? Discovery => _host.Discovery;
+
+    public ClusterIdentityTracker IdentityTracker => _host.IdentityTracker;
 
     public RaftCore Core => _testHooks.Core;
 
@@ -113,7 +128,11 @@ internal sealed class SimulatedProcess
         _host.Log.Dispose();
     }
 
-    public void CheckDurableBeforeSend(Message message) => _testHooks.RunCheck(() => DurableBeforeSendChecker.Verify(message, _host.Log));
+    public void CheckDurableBeforeSend(Message message) => _testHooks.RunCheck(() =>
+    {
+        if (DurableBeforeSendChecker.Verify(message, _host.Log))
+            _cluster.ActiveCheckers.Add(typeof(DurableBeforeSendChecker));
+    });
 
     public void Pause()
     {
@@ -178,10 +197,18 @@ internal sealed class SimulatedProcess
             _node.Crash();
     }
 
+    // Tests prepare and inspect such disks directly, and the simulated log store keeps its own files.
+    private HostRuntime OpenHostWithoutIdentityFile(RaftNodeOptions options)
+    {
+        DataDirectory directory = DataDirectory.LockWithoutVerifying(_node.Disk.Root, ownsRoot: false);
+        WriteAheadLog log = OpenLog(directory.Root);
+        return new HostRuntime(options, directory, log.Identity, log, null, []);
+    }
+
     private WriteAheadLog OpenLog(IStorageDirectory root)
     {
         WalOptions options = _cluster.Options.WalOptionsFor(_node.Id, _node.BootNumber);
-        int peerCount = _cluster.Options.Members - 1;
+        int peerCount = (_cluster.Options.Peers?.Voters ?? _cluster.Options.Members) - 1;
         if (_node.UsesCustomLogStore)
             return OpenedLog.Of(SimulatedLogStore.OpenLog(root, options.Identity), peerCount, _node.BootNumber).Log;
         IStorageDirectory logFolder = root.OpenDirectory(DataDirectoryNames.LogFolder);
@@ -192,9 +219,9 @@ internal sealed class SimulatedProcess
     }
 
     // Reports a lost state like a damaged one. Its automatic rebuild would otherwise hide a log that was released too early.
-    private IStateMachine OpenMachine(EntryStore store, DataDirectory directory)
+    private IStateMachine OpenMachine(EntryStore store)
     {
-        IStateMachine machine = OpenMachineFiles(store, directory);
+        IStateMachine machine = OpenMachineFiles(store);
         if (store.Replacement.IsStateLost(_node.Id, machine.Applied))
         {
             string description = $"the state ends at {machine.Applied}, but the log begins after {store.Base}";
@@ -204,10 +231,10 @@ internal sealed class SimulatedProcess
         return machine;
     }
 
-    private IStateMachine OpenMachineFiles(EntryStore store, DataDirectory directory) => MachineFiles.Open(
+    private IStateMachine OpenMachineFiles(EntryStore store) => MachineFiles.Open(
         store,
         _node.Id,
-        () => directory.OpenStateMachineDirectory(default),
+        () => _host.RootDirectory.OpenDirectory(DataDirectoryNames.StoreFolder),
         files => _cluster.Options.OpenMachine(_node.Id, files),
         damage =>
         {

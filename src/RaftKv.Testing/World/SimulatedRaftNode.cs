@@ -9,7 +9,7 @@ namespace RaftKv.Testing.World;
 /// </summary>
 /// <remarks>When the process ends, the requests in flight fail. Writes fail with <see cref="WriteOutcome.Unknown"/>.</remarks>
 internal sealed class SimulatedRaftNode(
-    SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process, RaftNode innerNode, SplittableRandom random) : IRaftNode
+    SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process, RaftNode innerNode, SplittableRandom random) : ILocalRaftNode
 {
     private const double BusyRejectionChance = 0.6;
 
@@ -26,7 +26,15 @@ internal sealed class SimulatedRaftNode(
 
     public ClusterMembers Members => innerNode.Members;
 
-    bool IRaftNode.IsShortOfSpace => ((IRaftNode)innerNode).IsShortOfSpace;
+    public string? Conflict => innerNode.Conflict;
+
+    public bool IsConfiguredInitialMember => Inner.IsConfiguredInitialMember;
+
+    bool IRaftNode.IsShortOfSpace => Inner.IsShortOfSpace;
+
+    private ILocalRaftNode Inner => innerNode;
+
+    private bool IsShuttingDown => !process.HasEnded && node.IsShuttingDown;
 
     public ValueTask<CommandResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
         new(WriteAsync(payload, command => innerNode.ProposeAsync(command, cancellationToken)));
@@ -47,10 +55,23 @@ internal sealed class SimulatedRaftNode(
         CallAsync(() => new ValueTask<LeaderChange>(innerNode.WaitForLeaderChangeAsync(known, cancellationToken)));
 
     async Task IRaftNode.WaitForStatusAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken) =>
-        await CallAsync(() => AwaitCompletion(new ValueTask(((IRaftNode)innerNode).WaitForStatusAsync(condition, cancellationToken)))).InPlace();
+        await CallAsync(() => AwaitCompletion(new ValueTask(Inner.WaitForStatusAsync(condition, cancellationToken)))).InPlace();
 
-    // The simulation decides when the process ends.
-    public Task StopAsync(Func<ValueTask> closeMachine) => closeMachine().AsTask();
+    public DiskStatus GetDiskStatus() => innerNode.GetDiskStatus();
+
+    public Task PrepareStopAsync(TimeSpan gracePeriod) => CallAsync(() => AwaitCompletion(new ValueTask(innerNode.PrepareStopAsync(gracePeriod))));
+
+    public Task WaitUntilMayCloseAsync() =>
+        IsShuttingDown ? CallAsync(() => AwaitCompletion(new ValueTask(Inner.WaitUntilMayCloseAsync()))) : Task.CompletedTask;
+
+    public void EndShutdownGracePeriod() => process.RunOrDefer(Inner.EndShutdownGracePeriod);
+
+    public string ExplainNoLeader() => Inner.ExplainNoLeader();
+
+    // A store is also closed after its process has ended, only to release its memory.
+    public Task StopAsync(Func<ValueTask> closeMachine) => !IsShuttingDown
+        ? closeMachine().AsTask()
+        : CallAsync(() => AwaitCompletion(new ValueTask(innerNode.StopAsync(() => new ValueTask(CloseMachineAsEventAsync(closeMachine))))));
 
     public void SendDatagram(NodeId to, ReadOnlyMemory<byte> datagram) => innerNode.SendDatagram(to, datagram);
 
@@ -117,6 +138,15 @@ internal sealed class SimulatedRaftNode(
     {
         await call.InPlace();
         return true;
+    }
+
+    // Closing wakes the application's waiters. Under an executor's synchronization context, they would continue on the real thread pool.
+    private async Task CloseMachineAsEventAsync(Func<ValueTask> closeMachine)
+    {
+        TaskCompletionSource eventSignal = new();
+        ScheduleResponse(() => process.RunOrDefer(eventSignal.SetResult));
+        await eventSignal.Task.InPlace();
+        await closeMachine().InPlace();
     }
 
     private Task<RaftKvException?> WaitForStopAsync()

@@ -9,14 +9,17 @@ using RaftKv.Testing.Network;
 namespace RaftKv.Testing.World;
 
 /// <summary>A simulated process's end of the network.</summary>
-internal sealed class SimulatedTransport(SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process) : ITransport
+internal class SimulatedTransport(SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process) : ITransport
 {
     private NodeId[] _peers = [];
+
+    /// <summary>The nodes that this process dials.</summary>
+    public IReadOnlyList<NodeId> Peers => _peers;
 
     public bool KeepsMessages => false;
 
     // Simulated connections exist whenever the peer is up, so report the formats of all running members.
-    public IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => cluster.GetFormatsOfRunningMembers();
+    public virtual IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => cluster.GetFormatsOfRunningMembers();
 
     private SimulatedNetwork? Network => process.HasEnded ? null : cluster.Network;
 
@@ -25,27 +28,28 @@ internal sealed class SimulatedTransport(SimulatedCluster cluster, SimulatedNode
         if (message.Group == default)
             cluster.InvariantChecker.ElectionChecker.OnSend(message);
         process.CheckDurableBeforeSend(message);
-        Network?.Send(message);
+        NetworkTo(message.To)?.Send(message);
     }
 
     public void Announce(GroupId group, LogIndex applied)
     {
         foreach (NodeId peer in _peers)
-            Network?.SendAppliedIndex(node.Id, peer, group, applied);
+            NetworkTo(peer)?.SendAppliedIndex(node.Id, peer, group, applied);
     }
 
-    public void UpdatePeers(IReadOnlyDictionary<NodeId, EndPoint> peers) => _peers = [.. peers.Keys.Where(peer => peer != node.Id).Order()];
+    public virtual void UpdatePeers(IReadOnlyDictionary<NodeId, EndPoint> peers) =>
+        _peers = [.. peers.Keys.Where(peer => peer != node.Id).Order()];
 
-    public void SendMembers(NodeId to, MemberNotice notice) => Network?.SendConfiguration(node.Id, to, notice);
+    public void SendMembers(NodeId to, MemberNotice notice) => NetworkTo(to)?.SendConfiguration(node.Id, to, notice);
 
-    public void SendRepair(NodeId to, RepairNotice notice) => Network?.SendRepair(node.Id, to, notice);
+    public void SendRepair(NodeId to, RepairNotice notice) => NetworkTo(to)?.SendRepair(node.Id, to, notice);
 
-    public void SendAttestation(NodeId to, AttestationNotice notice) => Network?.SendConsistencyCheck(node.Id, to, notice);
+    public void SendAttestation(NodeId to, AttestationNotice notice) => NetworkTo(to)?.SendConsistencyCheck(node.Id, to, notice);
 
     public void SendDatagram(NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
         if (to != node.Id)
-            Network?.SendDatagram(node.Id, to, group, datagram);
+            NetworkTo(to)?.SendDatagram(node.Id, to, group, datagram);
     }
 
     public void FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink) =>
@@ -61,6 +65,11 @@ internal sealed class SimulatedTransport(SimulatedCluster cluster, SimulatedNode
     {
         // Nothing is buffered.
     }
+
+    /// <summary>Whether this process has a connection to a peer. With configured members, it always has.</summary>
+    protected virtual bool TryConnect(NodeId peer) => true;
+
+    private SimulatedNetwork? NetworkTo(NodeId peer) => Network is { } network && TryConnect(peer) ? network : null;
 
     // As in production, a snapshot that the state machine rejects only ends the fetch.
     private void RunSinkCall(GroupId group, NodeId from, ISnapshotSink sink, Action work)

@@ -2,6 +2,7 @@ using RaftKv.Node;
 using RaftKv.Node.Driver;
 using RaftKv.Raft;
 using RaftKv.Storage;
+using RaftKv.Storage.Wal;
 
 namespace RaftKv.Testing.World;
 
@@ -13,6 +14,13 @@ internal sealed class SimulationNodeTestHooks(SimulatedCluster cluster, Simulate
 
     /// <summary>The core of the current driver.</summary>
     public RaftCore Core { get; private set; } = null!;
+
+    // The log's identity makes the incarnation unique.
+    public (NodeId Member, ulong Incarnation) NewIdentity => (node.Id, 1UL << 62);
+
+    public EnvelopePool EnvelopePool { get; } = new(poisons: true);
+
+    public WalOptions Intercept(WalOptions options) => cluster.Options.WalOptionsFor(node.Id, node.BootNumber);
 
     public IStateMachine Intercept(IStateMachine machine) => new InvariantCheckingStateMachine(machine, node, cluster.InvariantChecker, this);
 
@@ -41,6 +49,7 @@ internal sealed class SimulationNodeTestHooks(SimulatedCluster cluster, Simulate
         {
             case PersistedInput persistedInput:
                 TraceEvent("wrote up to Ready", persistedInput.ReadyNumber);
+                cluster.ActiveCheckers.Add(typeof(ReadyDurabilityChecker));
                 RunCheck(() => _durabilityChecker.VerifyPersistedUpTo(persistedInput.ReadyNumber, process.Log));
                 break;
             case AppliedInput appliedInput:
@@ -71,6 +80,8 @@ internal sealed class SimulationNodeTestHooks(SimulatedCluster cluster, Simulate
         if (_isNewDriver && process.Driver.StopReason is null)
             RunCheck(() => cluster.InvariantChecker.CheckFormatSupported(node, Core.Status.Configuration));
         _isNewDriver = false;
+        if (input is BootstrapInput bootstrap)
+            cluster.InvariantChecker.RecordFormat(bootstrap.InitialConfiguration.Format);
         cluster.InvariantChecker.ElectionChecker.OnInput(node.Id, Core, input);
     }
 

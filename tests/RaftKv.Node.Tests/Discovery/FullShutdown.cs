@@ -42,7 +42,6 @@ internal sealed class FullShutdown(PeersWorld world)
     {
         world.Note($"{replica.Node.Id} gets SIGTERM");
         replica.Node.PostInput(new ApplicationDrainStartedInput(GraceTicks));
-        replica.IsDraining = true;
         if (world.Random.Chance(0.3))
         {
             Close(replica);
@@ -61,7 +60,6 @@ internal sealed class FullShutdown(PeersWorld world)
     private void Close(SimulatedReplica replica)
     {
         world.Note($"{replica.Node.Id} has drained");
-        replica.IsStopping = true;
         ApplicationDrainedInput drained = new();
         replica.Node.PostInput(drained);
         When(drained.WhenSafeToClose, replica, () =>

@@ -5,7 +5,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.Discovery;
 
-/// <summary>Rare orders of events that <see cref="PeersStory"/> has found. Each is forced, so the seed only varies the timing.</summary>
+/// <summary>Rare orders of events that random runs have found. Each is forced, so the seed only varies the timing.</summary>
 public sealed class PeersScenarioTests
 {
     public static TheoryData<ulong> Timings => [1, 2, 3];
@@ -14,7 +14,7 @@ public sealed class PeersScenarioTests
     [MemberData(nameof(Timings))]
     public void A_bootstrap_completes_after_the_only_initial_member_that_started_it_crashes(ulong seed)
     {
-        using PeersWorld world = new(seed, isPlain: true);
+        using PeersWorld world = new(seed);
         SimulatedReplica[] replicas = Start(world, 4);
         (SimulatedReplica first, SimulatedReplica[] initialMembers, SimulatedReplica bystander) = (replicas[0], replicas[1..3], replicas[3]);
         world.AnchorNode = bystander.Node.Id;
@@ -120,7 +120,7 @@ public sealed class PeersScenarioTests
 
     private static PeersWorld Bootstrapped(ulong seed)
     {
-        PeersWorld world = new(seed, isPlain: true);
+        PeersWorld world = new(seed);
         Start(world, 3);
         world.UntilAllAreReady();
         world.Run(1000);

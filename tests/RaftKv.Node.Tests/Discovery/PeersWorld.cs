@@ -10,12 +10,15 @@ using RaftKv.Testing.World;
 namespace RaftKv.Node.Tests.Discovery;
 
 /// <summary>
-/// A simulated cluster whose members have addresses. As over TCP, a message is delivered only if sender and receiver both know each other's true
-/// address. Probes and their responses can be lost or delayed.
+/// A cluster with discovery for tests that script each step, also with two deployments on one network. As over TCP, a message is delivered only if
+/// sender and receiver both know each other's true address.
 /// </summary>
 internal sealed class PeersWorld : IDisposable
 {
+    public const int Voters = 3;
+
     private const int MachineFormatMax = 4;
+    private const int ProbeMillisMax = 20;
     private const int StepMillis = 20;
     private const int TickMillis = 100;
 
@@ -30,19 +33,13 @@ internal sealed class PeersWorld : IDisposable
     private long _millis;
 
     /// <param name="seed">Decides everything that is random.</param>
-    /// <param name="isPlain">Whether there are three voters and no address translation, whatever the seed.</param>
-    /// <param name="placement">The zone and the ordinal of each member. By default, they follow <see cref="Preferred"/>.</param>
-    public PeersWorld(ulong seed, bool isPlain = false, Func<NodeId, (string? Zone, int? Ordinal)>? placement = null)
+    /// <param name="placement">The zone and the ordinal of each member.</param>
+    public PeersWorld(ulong seed, Func<NodeId, (string? Zone, int? Ordinal)>? placement = null)
     {
         Random = new SplittableRandom(seed);
-        Voters = !isPlain && Random.Chance(0.2) ? 5 : 3;
-        IsTranslated = !isPlain && Random.Chance(0.15);
-        ListedPeers = !isPlain && seed % 2 == 0 ? Voters : 0;
         Discovery = new SimulatedDiscovery(this);
         bool hasOrdinals = Random.Chance(0.5);
-        placement ??= node => hasOrdinals
-            ? (null, (int)node.Value + (Preferred.Contains(node) ? 0 : 1000))
-            : (Preferred.Contains(node) ? $"zone-{node}" : "crowded", null);
+        placement ??= node => hasOrdinals ? (null, (int)node.Value) : ("zone", null);
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
         {
             Seed = seed,
@@ -58,13 +55,8 @@ internal sealed class PeersWorld : IDisposable
 
     public SplittableRandom Random { get; }
 
-    public int Voters { get; }
-
     /// <summary>The number of entries in the replicas' Peers. Discovery does not follow it, because safety must not depend on it.</summary>
     public int ListedPeers { get; init; }
-
-    /// <summary>Whether replicas run behind published ports, so that their local addresses are of no use to others.</summary>
-    public bool IsTranslated { get; }
 
     /// <summary>Another deployment on the same network, with the same secret and cluster name and its own discovery.</summary>
     public PeersWorld? Neighbor { get; private set; }
@@ -80,18 +72,11 @@ internal sealed class PeersWorld : IDisposable
 
     public string Anchor => _addresses[AnchorNode];
 
-    /// <summary>The members that the policy prefers as voters from their next start on: by a low ordinal, or by a zone of their own.</summary>
-    public HashSet<NodeId> Preferred { get; } = [];
-
     /// <summary>Links that are cut, each in one direction.</summary>
     public HashSet<(NodeId From, NodeId To)> Cuts { get; } = [];
 
-    public double ProbeLossChance { get; set; }
-
     /// <summary>Whether a probe from the first replica to the second is lost on its way there.</summary>
     public Func<SimulatedReplica, SimulatedReplica, bool>? LosesProbe { get; set; }
-
-    public int ProbeMillisMax { get; set; } = 20;
 
     /// <summary>The bootstrap proposal that has completed, or null.</summary>
     public Configuration? Founded { get; private set; }
@@ -99,14 +84,8 @@ internal sealed class PeersWorld : IDisposable
     /// <summary>All bootstrap proposals that any node was ever bound to.</summary>
     public HashSet<Configuration> Foundings { get; } = [];
 
-    /// <summary>Called soon after a replica has bound itself, or has begun its log.</summary>
-    public Action<SimulatedReplica>? Interrupt { get; set; }
-
     /// <summary>Called with each tick.</summary>
     public Action? Ticked { get; set; }
-
-    /// <summary>The most recent events.</summary>
-    public string Notes => string.Join('\n', _notes);
 
     /// <summary>From now on both advance together, and no replica of one may join or connect to the other.</summary>
     public void ShareNetworkWith(PeersWorld other) => (Neighbor, other.Neighbor, other._millis) = (other, this, _millis);
@@ -166,7 +145,7 @@ internal sealed class PeersWorld : IDisposable
         for (long end = _millis + (seconds * 1000); !condition(); Run(TickMillis))
         {
             if (_millis > end)
-                throw new SimulationException($"No progress until {what}:\n{string.Join('\n', _running.Select(Describe))}");
+                throw new SimulationException($"No progress until {what}:\n{string.Join('\n', _running.Select(Describe).Concat(_notes))}");
         }
     }
 
@@ -184,32 +163,25 @@ internal sealed class PeersWorld : IDisposable
 
     public void Probe(SimulatedReplica asker, string address, PeerDiscoveryReport query) => After(Random.Next(ProbeMillisMax), null, () =>
     {
-        SimulatedReplica? requested = address == asker.Local && !asker.IsOver
+        SimulatedReplica? requested = address == asker.Address && !asker.IsOver
             ? asker
             : Everybody.FirstOrDefault(replica => replica.Address == address && (replica == asker || replica.Node != asker.Node));
         if (requested is not null && query.JoinRequestTarget == requested.Node.Id && !asker.IsOver && !_running.Contains(requested)
             && !query.HasCluster)
             throw new SimulationException($"Member {asker.Node.Id} asks to join the other deployment, at {address}.");
         PeerDiscoveryReport? response = requested is not null && Passes(asker, requested) && LosesProbe?.Invoke(asker, requested) != true
-            ? OverTheWire(requested.Finder.RespondToProbe(OverTheWire(query, asker.Local), requested.Local), requested.Local)
+            ? OverTheWire(requested.Finder.RespondToProbe(OverTheWire(query, asker.Address), requested.Address), requested.Address)
             : null;
         if (response is not null && Passes(requested!, asker))
-            After(Random.Next(ProbeMillisMax), asker, () => asker.Finder.OnProbeResponse(address, response, asker.Local));
+            After(Random.Next(ProbeMillisMax), asker, () => asker.Finder.OnProbeResponse(address, response, asker.Address));
         else
             After(Random.Chance(0.5) ? 0 : 5000, asker, () => asker.Finder.OnProbeFailed(address, "silent"));
     });
-
-    public void Bound(SimulatedReplica replica, Configuration bootstrap)
-    {
-        Foundings.Add(bootstrap);
-        After(Random.Next(3 * ProbeMillisMax), replica, () => Interrupt?.Invoke(replica));
-    }
 
     public void Bootstrapped(SimulatedReplica replica, Configuration bootstrap)
     {
         if (!(Founded ??= bootstrap).Equals(bootstrap))
             throw new SimulationException($"Two clusters were founded: {Founded}, and by member {replica.Node.Id} {bootstrap}.");
-        After(Random.Next(3 * ProbeMillisMax), replica, () => Interrupt?.Invoke(replica));
     }
 
     public void Note(string line)
@@ -226,8 +198,7 @@ internal sealed class PeersWorld : IDisposable
         PeerDiscoveryReportCodec.Decode(
             PeerDiscoveryReportCodec.Encode(report.AdvertisedAddress.Length > 0 ? report : report with { AdvertisedAddress = address }))!;
 
-    private bool Passes(SimulatedReplica from, SimulatedReplica to) =>
-        !from.IsPaused && !to.IsPaused && !Cuts.Contains((from.Node.Id, to.Node.Id)) && !Random.Chance(ProbeLossChance);
+    private bool Passes(SimulatedReplica from, SimulatedReplica to) => !Cuts.Contains((from.Node.Id, to.Node.Id));
 
     private IEnumerable<SimulatedReplica> Everybody => _running.Concat(Neighbor?._running ?? []);
 
@@ -249,7 +220,7 @@ internal sealed class PeersWorld : IDisposable
             if (to.Peers.GetValueOrDefault(from.Node.Id) == from.Address || to.StartedAt < from.StartedAt)
                 throw new SimulationException($"Member {from.Node.Id} at {from.Address} connects to {to.Address}, of the other deployment.");
             if (!to.Peers.ContainsKey(from.Node.Id))
-                to.Finder.OnUnknownPeerConnected(from.Node.Id, from.Peers.GetValueOrDefault(from.Node.Id, from.Local));
+                to.Finder.OnUnknownPeerConnected(from.Node.Id, from.Peers.GetValueOrDefault(from.Node.Id, from.Address));
         }
     }
 
@@ -260,7 +231,7 @@ internal sealed class PeersWorld : IDisposable
         if (_millis % TickMillis == 0)
         {
             Discovery.Tick();
-            foreach (SimulatedReplica replica in _running.Where(static replica => !replica.IsPaused))
+            foreach (SimulatedReplica replica in _running)
                 replica.Tick();
             Ticked?.Invoke();
             RequireSeparate();
@@ -287,7 +258,7 @@ internal sealed class PeersWorld : IDisposable
             {
                 // The real transport rejects an unknown node with an empty log.
                 if (from.Status.Last.Index > LogIndex.Zero)
-                    to.Finder.OnUnknownPeerConnected(from.Node.Id, from.Peers.GetValueOrDefault(from.Node.Id, from.Local));
+                    to.Finder.OnUnknownPeerConnected(from.Node.Id, from.Peers.GetValueOrDefault(from.Node.Id, from.Address));
             }
         }
     }

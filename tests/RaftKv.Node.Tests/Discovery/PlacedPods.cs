@@ -8,7 +8,7 @@ internal sealed class PlacedPods : IDisposable
 {
     private readonly List<(string? Zone, int? Ordinal)> _placements = [];
 
-    public PlacedPods(ulong seed) => World = new PeersWorld(seed, isPlain: true, PlacementOf);
+    public PlacedPods(ulong seed) => World = new PeersWorld(seed, PlacementOf);
 
     public PeersWorld World { get; }
 
@@ -44,18 +44,6 @@ internal sealed class PlacedPods : IDisposable
         World.UntilAllAreReady();
     }
 
-    /// <summary>Starts pods in three zones, and replaces each once. Both steps must leave one vote in each zone.</summary>
-    public void BootstrapAndRollOut()
-    {
-        SimulatedReplica[] pods = Start(string.Concat("abcabc".Take(4 + World.Random.Next(3)).OrderBy(_ => World.Random.NextUInt64())));
-        World.UntilAllAreReady();
-        if (!AreSpread(World.Founded!.Voters.ToArray()))
-            throw new SimulationException($"The bootstrap gave one zone two votes: {World.Founded}.");
-        bool keepsVolumes = World.Random.Chance(0.5);
-        Array.ForEach(pods, pod => Restart(pod, keepsVolumes));
-        UntilSpread(seconds: 30);
-    }
-
     public void UntilSpread(int seconds) => World.RunUntil(() => AreSpread(Voters), "each zone has one vote", seconds);
 
     /// <summary>Cuts a zone off, and requires a write in another zone.</summary>
@@ -68,5 +56,5 @@ internal sealed class PlacedPods : IDisposable
         World.UntilWritten(isLost[false].First(), $"a write succeeds without zone {zone}");
     }
 
-    private bool AreSpread(NodeId[] voters) => voters.DistinctBy(voter => PlacementOf(voter).Zone).Count() == World.Voters;
+    private bool AreSpread(NodeId[] voters) => voters.DistinctBy(voter => PlacementOf(voter).Zone).Count() == PeersWorld.Voters;
 }

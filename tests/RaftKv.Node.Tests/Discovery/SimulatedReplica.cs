@@ -18,13 +18,12 @@ internal sealed class SimulatedReplica : IPeerFinderHost
     public SimulatedReplica(PeersWorld world, SimulatedNode node, string address)
     {
         (_world, Node, Address) = (world, node, address);
-        Local = !world.IsTranslated ? address : $"172.17.0.{2 + world.Random.Next(2)}:7001";
         Store = KeyValueStore.Over(node.Requests!, (KeyValueStateMachine)node.Machine!, new KeyValueStoreOptions());
         PeerFinderOptions options = new()
         {
             Self = node.Id,
             ProcessRunId = (long)world.Random.NextUInt64(),
-            InitialVoterCount = world.Voters,
+            InitialVoterCount = PeersWorld.Voters,
             MayBootstrap = true,
             ConfiguredPeerCount = world.ListedPeers,
             Zone = world.Cluster.Options.ZoneOf!(node.Id),
@@ -41,24 +40,13 @@ internal sealed class SimulatedReplica : IPeerFinderHost
     /// <summary>The address at which other replicas reach this one.</summary>
     public string Address { get; }
 
-    /// <summary>The local address of this replica's connections.</summary>
-    public string Local { get; }
-
     public KeyValueStore Store { get; }
 
     public long StartedAt { get; init; }
 
-    public bool IsPaused { get; private set; }
-
-    public bool WasPaused { get; private set; }
-
     public PeerFinder Finder { get; }
 
     public bool IsOver { get; set; }
-
-    public bool IsDraining { get; set; }
-
-    public bool IsStopping { get; set; }
 
     public bool HasReportedDuplicate { get; private set; }
 
@@ -78,20 +66,8 @@ internal sealed class SimulatedReplica : IPeerFinderHost
 
     public long Incarnation => Node.Driver!.Incarnation;
 
-    public void Pause(int millis)
-    {
-        (IsPaused, WasPaused) = (true, true);
-        Node.Pause();
-        _world.After(millis, this, () =>
-        {
-            IsPaused = false;
-            Node.Resume();
-        });
-    }
-
     public void BeginStop()
     {
-        IsStopping = true;
         Finder.MarkStopping();
         Node.Stop();
     }
@@ -117,7 +93,7 @@ internal sealed class SimulatedReplica : IPeerFinderHost
     public void PersistProposalBinding(PeerDiscoveryReport report)
     {
         BootstrapProposalFile.Write(Node.Disk.Root, report);
-        _world.Bound(this, report.BootstrapProposal!);
+        _world.Foundings.Add(report.BootstrapProposal!);
     }
 
     public void Bootstrap(Configuration proposal)

@@ -11,7 +11,7 @@ public sealed class StartupTests
     [Theory, MemberData(nameof(Timings))]
     public void Listed_peers_bootstrap_and_restart_without_waiting_for_a_timeout(ulong seed)
     {
-        using PeersWorld world = new(seed, isPlain: true) { ListedPeers = 3 };
+        using PeersWorld world = new(seed) { ListedPeers = 3 };
         Start(world, [null, null, null]);
         long bootstrap = MillisToFirstWrite(world);
         world.UntilAllAreReady();
@@ -28,7 +28,7 @@ public sealed class StartupTests
     [Theory, InlineData(0), InlineData(1), InlineData(2)]
     public void A_bootstrap_waits_for_more_replicas_if_an_entry_of_Peers_can_represent_several(int entries)
     {
-        using PeersWorld world = new(seed: 1, isPlain: true) { ListedPeers = entries };
+        using PeersWorld world = new(seed: 1) { ListedPeers = entries };
         Start(world, [null, null, null]);
 
         world.Run(1000);
@@ -39,7 +39,7 @@ public sealed class StartupTests
     [Fact]
     public void A_follower_that_restarts_does_not_depose_the_leader()
     {
-        using PeersWorld world = new(seed: 1, isPlain: true) { ListedPeers = 3 };
+        using PeersWorld world = new(seed: 1) { ListedPeers = 3 };
         Start(world, [null, null, null]);
         world.UntilAllAreReady();
         SimulatedNode leader = world.Cluster.Leader!;

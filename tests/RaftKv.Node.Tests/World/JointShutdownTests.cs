@@ -6,7 +6,7 @@ using static RaftKv.Node.Tests.Support.SimulatedList;
 
 namespace RaftKv.Node.Tests.World;
 
-/// <summary>Source: docs/internals/members.md, joint shutdown. The members are changed by hand; PeersStory covers automatic membership.</summary>
+/// <summary>Source: docs/internals/members.md, joint shutdown. The members are changed by hand; the simulator covers automatic membership.</summary>
 public sealed class JointShutdownTests
 {
     private const long Second = 1_000_000;

@@ -48,7 +48,8 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
 
     /// <summary>Whether the cluster has been healthy since a time.</summary>
     public bool IsHealthySince(long micros) => Incident is null && _unhealthyAt < micros && _cluster.Leader?.Driver?.Term == _term
-        && _cluster.Nodes.All(node => !_members.Contains(node.Id) || (node.IsWorking && node.OverloadedUntilMicros < micros));
+        && _cluster.Nodes.All(node => !_members.Contains(node.Id) || (node.IsWorking && node.OverloadedUntilMicros < micros))
+        && !_cluster.Nodes.Any(IsJoiningOrLeaving);
 
     /// <param name="step">The first word of the fault step that has just run, or null.</param>
     public void Poll(string? step)
@@ -80,6 +81,10 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
     public bool IsFull(SimulatedNode node) => node is { IsWorking: true, Machine: KeyValueStateMachine machine }
         && (machine.Alarms.Count > 0 || (workload.Application!.StoreQuotaBytes is > 0 and var quota && machine.Store.UsedBytes > quota * 3 / 4));
 
+    // With Peers, clients also use a replica that is not a member yet.
+    private bool IsJoiningOrLeaving(SimulatedNode node) =>
+        node.IsShuttingDown || (_cluster.Options.Peers is not null && node.IsUp && !_members.Contains(node.Id));
+
     private void Record(Incident incident, string? step, bool isElected, bool isImpaired)
     {
         _unhealthyAt = incident.EndMicros = workload.VirtualNowMicros;
@@ -90,12 +95,18 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
             incident.Steps.Add(step);
     }
 
-    // After a graceful stop or a killed process, the election needs no timeout. After a power cut it needs one, and may be repeated.
+    // After a graceful stop or a killed process, the election needs no timeout. After a power cut or with LeaseReads it needs one,
+    // and may be repeated.
     private void CheckFailover(Incident incident)
     {
         if (_voters.Length < 3 || !ClockRatesAgree || incident is not { IsOnlyDowntime: true, IsAbrupt: false, Elections: 0, Steps: [var step] })
             return;
-        long? microsMax = step switch { "kill" or "stop" or "restart" => 900_000, "crash" => 5_000_000, _ => null };
+        long? microsMax = step switch
+        {
+            "crash" => 5_000_000,
+            "kill" or "stop" or "restart" => _cluster.Options.LeaseReads ? 5_000_000 : 900_000,
+            _ => null,
+        };
         if (_leaderSeenAt > 0 && workload.VirtualNowMicros - _leaderSeenAt > microsMax)
             throw new SimulationException(
                 $"At {workload.VirtualNowMicros} us, a healthy quorum has had no leader for {microsMax / 1000} ms after '{step}'.");
@@ -112,6 +123,8 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
         long erased = ((KeyValueStateMachine)leader.Machine!).AppliedErasureRecord.Revision;
         if (isChanged)
             _cluster.FeatureExercised?.Invoke(ExercisedFeature.Members);
+        if (isChanged && _cluster.Options.Peers is not null)
+            _cluster.FeatureExercised?.Invoke(ExercisedFeature.Peers);
         if (erased > _erasedRevision)
             _cluster.FeatureExercised?.Invoke(ExercisedFeature.Erasure);
         (_members, _voters, _term, _erasedRevision) = (members, voters, status.Term, Math.Max(erased, _erasedRevision));
@@ -133,10 +146,10 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
         if (build != node.ProcessSupportedFormats)
             _cluster.FeatureExercised?.Invoke(ExercisedFeature.Builds);
         if (!_members.Contains(node.Id))
-            return FaultClasses.None;
+            return FlagIf(IsJoiningOrLeaving(node), FaultClasses.Crash);
         bool isSlow = conditions.DiskHangs || conditions.FlushDelayMicros > 0 || conditions.DiskMicrosMax > _cluster.Options.DiskMicrosMax;
         bool hasDiverged = !workload.CreateTrustTracker(node).IsTrusted;
-        return FlagIf(!node.IsWorking || boot != node.BootNumber, FaultClasses.Crash)
+        return FlagIf(!node.IsWorking || node.IsShuttingDown || boot != node.BootNumber, FaultClasses.Crash)
             | FlagIf(node.IsPaused, FaultClasses.Pause)
             | FlagIf(hasJumped || hasWrongRate, FaultClasses.Clock)
             | FlagIf(conditions.EntryBytesMax is not null || workload.VirtualNowMicros < node.OverloadedUntilMicros, FaultClasses.Memory)

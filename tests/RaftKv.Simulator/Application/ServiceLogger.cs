@@ -13,6 +13,9 @@ internal sealed class ServiceLogger(SimulatedApplication app, Replica replica) :
     public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
     {
         app.Cluster.TraceLine?.Invoke($"{app.Now,10} n{replica.Node.Id} logs: {formatter(state, exception)}");
+        // A queue handler with a timeout ends with a cancellation if its item is lost.
+        if (exception is OperationCanceledException && eventId.Name == "Interrupted")
+            return;
         if (exception is not (null or IOException or TimeoutException or RaftKvException or ObjectDisposedException) && replica.IsAlive)
             app.Fail($"Member {replica.Node.Id} has logged {exception}");
     }

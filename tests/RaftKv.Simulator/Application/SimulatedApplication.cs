@@ -24,6 +24,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
     private readonly SortedDictionary<string, FeatureWorkload> _features = new(StringComparer.Ordinal);
     private readonly SortedDictionary<NodeId, Replica> _replicas = [];
     private readonly List<string> _actions = [];
+    private readonly HashSet<FeatureWorkload> _judgedFeatures = [];
     private readonly int _threadId = Environment.CurrentManagedThreadId;
     private long? _deadline;
     private bool _isFinished;
@@ -53,7 +54,8 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
         else if (_features.TryGetValue(kind.Name, out FeatureWorkload? feature) && _replicas.TryGetValue(node.Id, out Replica? replica))
         {
             _actions.Add(kind.Name);
-            await TryAsync(replica, () => feature.ActAsync(words[1..], replica, random));
+            if (await TryAsync(replica, () => feature.ActAsync(words[1..], replica, random)))
+                MarkJudged(feature);
             _actions.Remove(kind.Name);
         }
     }
@@ -71,7 +73,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
             throw new SimulationException($"The workloads have not finished {FinishMicrosMax / FeatureWorkload.Second} s after the last fault.");
         if (_features.Count == 0 || _isFinished)
             return;
-        foreach (SimulatedNode node in Cluster.Nodes.Where(static node => node is { IsWorking: true, IsPaused: false }))
+        foreach (SimulatedNode node in Cluster.Nodes.Where(static node => node is { IsWorking: true, IsPaused: false, IsShuttingDown: false }))
         {
             if (_replicas.GetValueOrDefault(node.Id) is not { IsAlive: true })
                 Start(node);
@@ -94,6 +96,8 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
             await Task.WhenAll(_features.Values.Select(static feature => feature.FinishAsync()));
         if (workload.HasAnyMemberEverDiverged)
             await Task.WhenAll(_features.Values.Select(static feature => feature.SettleAfterDivergenceAsync()));
+        else
+            Cluster.ActiveCheckers.UnionWith(_judgedFeatures.Select(static feature => feature.GetType()));
         _isFinished = true;
         await Task.WhenAll(Replicas.Select(replica => TryAsync(replica, replica.StopAsync)));
         await WaitUntilAsync(() => Replicas.All(static replica => replica.HasStopped), 30, () => "A scheduler or worker has not stopped");
@@ -109,6 +113,9 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
             Cluster.FirstViolation ??= new SimulationException($"{feature} has left the simulation's thread.");
         Cluster.FeatureExercised?.Invoke(feature);
     }
+
+    /// <summary>Records that a workload has had something to check. That counts only if no divergence turns the checks off.</summary>
+    public void MarkJudged(FeatureWorkload feature) => _judgedFeatures.Add(feature);
 
     /// <summary>Fails the run after the current event. It does not throw, because the product catches the exceptions of handlers.</summary>
     public void Fail(string violation)

@@ -10,7 +10,7 @@ namespace RaftKv.Simulator.Workloads;
 /// A query must show every acknowledged deposit once, at the index that it returned. A replica that replays the deposits with another build must
 /// not change what the other replicas have acknowledged.
 /// </remarks>
-internal sealed class AccountWorkload(SimulatedApplication app) : FeatureWorkload
+internal sealed class AccountWorkload(SimulatedApplication app, string[] settings) : FeatureWorkload
 {
     private readonly Dictionary<Replica, ReplicatedObject<Account>> _objects = [];
     private readonly List<(int Id, int Index)> _acknowledged = [];
@@ -19,11 +19,13 @@ internal sealed class AccountWorkload(SimulatedApplication app) : FeatureWorkloa
 
     public static void Draw(WorkloadPlan plan)
     {
-        plan.Enable();
+        // The JSON serializer stores the fee in the command, so it has no second build.
+        bool usesJson = plan.Random.Fork("json").Chance(0.35);
+        plan.Enable(usesJson ? "json" : "");
         plan.Repeat(4 + plan.Random.Next(10), "deposit");
         plan.Repeat(3, "query");
         plan.Repeat(plan.Random.Next(2), "snapshot");
-        plan.Repeat(plan.Random.Next(2), "canary");
+        plan.Repeat(usesJson ? 0 : plan.Random.Next(2), "canary");
     }
 
     public override void Start(Replica replica) => Open(replica, fee: 0);
@@ -43,7 +45,9 @@ internal sealed class AccountWorkload(SimulatedApplication app) : FeatureWorkloa
     private void Open(Replica replica, int fee)
     {
         _objects.GetValueOrDefault(replica)?.Dispose();
-        _objects[replica] = replica.Store.OpenObject("account", new Account.Build(fee));
+        _objects[replica] = settings is ["json"]
+            ? replica.Store.OpenObject<Account, AccountJsonContext>("account")
+            : replica.Store.OpenObject("account", new Account.Build(fee));
     }
 
     private async Task DepositAsync(Replica replica)

@@ -34,6 +34,7 @@ internal sealed class QueueWorkload : FeatureWorkload
             AttemptsMax = 1 + _random.Next(3),
             RetryDelay = TimeSpan.FromMilliseconds(_random.Chance(0.2) ? 0 : 300),
             TimeToLive = TimeSpan.FromSeconds(2),
+            Timeout = app.Cluster.Random.Fork("queue timeout").Chance(0.3) ? TimeSpan.FromSeconds(1) : null,
         };
         _ledger = new QueueLedger(app, _options);
     }

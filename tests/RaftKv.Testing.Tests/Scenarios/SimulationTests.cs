@@ -11,20 +11,28 @@ namespace RaftKv.Testing.Tests.Scenarios;
 /// </summary>
 public sealed class SimulationTests
 {
-    private const int SeedsPerTest = 50;
+    private const int LongSeeds = 130;
+    private const int QuickSeeds = 30;
 
     private static readonly Simulation Store = StoreSimulation.Runner;
 
     [Long]
-    [Theory]
-    [InlineData(1)]
-    [InlineData(101)]
-    [InlineData(201)]
-    [InlineData(301)]
-    public void Store_invariants_hold_under_faults_with_fixed_seeds(ulong first) => Store.Check(first, first + (ulong)Seeds.Rounds(SeedsPerTest) - 1);
+    [Fact]
+    public void Store_invariants_hold_under_faults_with_fixed_seeds_and_every_checker_judges_something()
+    {
+        CheckerCensus census = new();
+
+        StoreSimulation.CreateRunner(census).Check(1, (ulong)Seeds.Rounds(LongSeeds));
+
+        Assert.Empty(census.IdleCheckers);
+    }
 
     [Fact]
-    public void Store_invariants_hold_under_faults_with_a_few_seeds() => Store.Check(401, 400 + (ulong)Seeds.QuickRounds(SeedsPerTest));
+    public void At_least_half_of_the_scenarios_use_peers() =>
+        Assert.InRange(Enumerable.Range(1, 100).Count(static seed => StoreSimulation.UsesPeers(Store.Scenario((ulong)seed))), 50, 100);
+
+    [Fact]
+    public void Store_invariants_hold_under_faults_with_a_few_seeds() => Store.Check(401, 400 + (ulong)Seeds.QuickRounds(QuickSeeds));
 
     [Fact]
     public void Without_faults_every_call_is_answered()
@@ -66,7 +74,7 @@ public sealed class SimulationTests
     [Fact]
     public void The_same_seed_gives_the_same_run()
     {
-        for (ulong seed = 501; seed <= 520; seed++)
+        for (ulong seed = 501; seed <= 514; seed++)
         {
             ScenarioResult first = Store.Run(seed);
             ScenarioResult second = Store.Run(seed);

@@ -113,6 +113,8 @@ public sealed class SimulatedNetwork
         }
     }
 
+    internal bool IsCut(NodeId from, NodeId to) => _cutLinks.Count > 0 && _cutLinks.Contains((from, to));
+
     internal void Send(Message message)
     {
         _encodeBuffer.ResetWrittenCount();
@@ -256,7 +258,7 @@ public sealed class SimulatedNetwork
         return isLost;
     }
 
-    private void Transmit(NodeId from, NodeId to, Action onArrival)
+    internal void Transmit(NodeId from, NodeId to, Action onArrival)
     {
         for (int copiesLeft = RandomDeliveryCount(); copiesLeft > 0; copiesLeft--)
         {

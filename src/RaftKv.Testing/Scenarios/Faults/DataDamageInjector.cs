@@ -14,7 +14,8 @@ namespace RaftKv.Testing.Scenarios;
 /// </remarks>
 /// <param name="cluster">The cluster.</param>
 /// <param name="faultTracker">Decides how much damage the cluster tolerates.</param>
-internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker faultTracker)
+/// <param name="deployment">Replaces lost replicas, or null without <c>Peers</c>.</param>
+internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker faultTracker, DeploymentStepRunner? deployment)
 {
     private const string StoreFile = "store/store.db";
     private const string LogDirectory = "wal";
@@ -37,7 +38,7 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
                 (plan.ShouldDamageNextLogWrite, plan.MisdirectsLogWrite) = (() => faultTracker.TryMarkDamaged(node.Id), verb == "logstrays");
                 return true;
             case "wipe":
-                WipeDisk(node);
+                TryWipeDisk(node);
                 return true;
             case "logdeleted":
                 DeleteLog(node);
@@ -78,6 +79,15 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
             default:
                 return false;
         }
+    }
+
+    /// <summary>Gives a member an empty disk. Returns false if the fault tracker does not allow that.</summary>
+    public bool TryWipeDisk(SimulatedNode node)
+    {
+        bool isTolerated = deployment is null ? faultTracker.TryMarkWiped(node) : faultTracker.TryMarkRetired(node);
+        if (isTolerated)
+            WipeDisk(node);
+        return isTolerated;
     }
 
     // Flips a bit in the state machine's file.
@@ -150,11 +160,12 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
         }
     }
 
-    // Gives the member an empty disk.
     private void WipeDisk(SimulatedNode node)
     {
-        if (faultTracker.TryMarkWiped(node))
-            node.Wipe(waits: faultTracker.HasMembershipChanged);
+        if (deployment is null)
+            node.Wipe(waits: faultTracker.MayInitialMembersBootstrapAgain);
+        else if (!node.IsRetired)
+            deployment.ReplaceLostReplica(node);
     }
 
     // Copies a member's disk for a later "restore" step. A damaged disk is skipped, because restoring it would bring back untracked damage.
@@ -207,7 +218,7 @@ internal sealed class DataDamageInjector(SimulatedCluster cluster, FaultTracker 
         if (shouldWipe)
         {
             cluster.Network.SinglePeerRestriction = null;
-            node.Wipe(waits: faultTracker.HasMembershipChanged);
+            WipeDisk(node);
         }
         else if (ticksLeft == 0)
         {

@@ -18,7 +18,7 @@ namespace RaftKv.Testing.Scenarios;
 ///   crash n           cut the power; unflushed writes are lost or torn
 ///   kill n            kill the process; unflushed writes are kept
 ///   stop n            stop gracefully
-///   restart n micros  drain the application, stop gracefully, and start again after that downtime
+///   restart n micros  shut down as a host does (GracefulRestarter), and start again after that downtime
 ///   start n           start or restart, as a supervisor does
 ///   revive            start every member that is down
 ///   pause n, resume n
@@ -66,6 +66,7 @@ namespace RaftKv.Testing.Scenarios;
 ///   upgrade n, downgrade n    restart the process with the next or the previous build
 ///   activate          activate the newest log format that every member supports, if that is not automatic
 /// </code>
+/// With <c>Peers</c>, <see cref="DeploymentStepRunner"/> runs the membership steps, and has more.
 /// </remarks>
 internal sealed class FaultInjector
 {
@@ -74,24 +75,27 @@ internal sealed class FaultInjector
     private readonly DataDamageInjector _damageInjector;
     private readonly MembershipStepRunner _membershipStepRunner;
     private readonly GracefulRestarter _restarter;
-    private readonly Func<int, LogFormatRange> _formatsOfBuild;
+    private readonly WorkloadHooks _workload;
     private readonly List<DiskFaultPlan> _diskFaultPlans = [];
 
     // The newest build that was installed on any member. The final healing upgrades all members to it.
     private int _newestInstalledBuild;
 
-    public FaultInjector(
-        SimulatedCluster cluster, FaultTracker faultTracker, Func<int, LogFormatRange> formatsOfBuild, Func<SimulatedNode, Task> drainApplication)
+    public FaultInjector(SimulatedCluster cluster, FaultTracker faultTracker, WorkloadHooks workload)
     {
         _cluster = cluster;
-        _formatsOfBuild = formatsOfBuild;
+        _workload = workload;
         _faultTracker = faultTracker;
-        _damageInjector = new DataDamageInjector(cluster, faultTracker);
         _membershipStepRunner = new MembershipStepRunner(cluster, faultTracker);
-        _restarter = new GracefulRestarter(cluster, drainApplication, CancelCrashesAndStart);
-        _newestInstalledBuild = SimulatedBuildCatalog.BuildNumberOf(cluster.Options.Formats);
+        _restarter = new GracefulRestarter(cluster, workload, CancelCrashesAndStart);
+        Deployment = faultTracker.UsesPeers ? new DeploymentStepRunner(cluster, faultTracker, workload, _restarter, CancelCrashesAndStart) : null;
+        _damageInjector = new DataDamageInjector(cluster, faultTracker, Deployment);
+        _newestInstalledBuild = _workload.BuildOf(cluster.Options.Formats);
         GetDiskFaultPlan(cluster.Nodes[0]);
     }
+
+    /// <summary>Runs the steps of a cluster with <c>Peers</c>. Null for configured members.</summary>
+    public DeploymentStepRunner? Deployment { get; }
 
     /// <summary>Whether a newer log format was ever requested.</summary>
     public bool WasFormatActivationRequested { get; private set; }
@@ -105,7 +109,13 @@ internal sealed class FaultInjector
     {
         string[] parts = step.Split(' ', StringSplitOptions.RemoveEmptyEntries);
         long[] arguments = [.. parts.Skip(1).Select(number => long.Parse(number, CultureInfo.InvariantCulture))];
-        switch (parts[0], arguments)
+        if (Deployment?.TryRunStep(parts[0], arguments) != true)
+            RunStep(step, parts[0], arguments);
+    }
+
+    private void RunStep(string step, string name, long[] arguments)
+    {
+        switch (name, arguments)
         {
             case ("mend", []):
                 _cluster.Network.Heal();
@@ -137,19 +147,19 @@ internal sealed class FaultInjector
                 Partition(memberMask);
                 break;
             case ("cut", [var from, var to]):
-                _cluster.Network.Cut(new NodeId(from), new NodeId(to));
+                _cluster.Network.Cut(GetId(from), GetId(to));
                 break;
             case ("reject", [var first, var other]) when NodeExists(first) && NodeExists(other):
-                _cluster.Network.RejectConnections(new NodeId(first), new NodeId(other));
+                _cluster.Network.RejectConnections(GetId(first), GetId(other));
                 break;
             case ("refuse", [var member, var peer]) when NodeExists(member):
-                GetNode(member).PostInput(new PeerGoneInput(new NodeId(peer)));
+                GetNode(member).PostInput(new PeerGoneInput(GetId(peer)));
                 break;
             case ("narrow" or "bandwidth", [var member, var bytesPerSecond]):
                 _cluster.Network.BandwidthLimiter.SetLimit(new NodeId(member), bytesPerSecond);
                 break;
             case ("clog", [var from, var to]):
-                _cluster.Network.Clog(new NodeId(from), new NodeId(to));
+                _cluster.Network.Clog(GetId(from), GetId(to));
                 break;
             case (var verb, [var member]) when NodeExists(member):
                 ApplyStepToMember(verb, GetNode(member), GetDiskFaultPlan(GetNode(member)));
@@ -201,14 +211,16 @@ internal sealed class FaultInjector
     // A step for a member that was never added does nothing.
     private bool NodeExists(long memberId) => memberId >= 1 && memberId <= _cluster.Nodes.Count;
 
-    private SimulatedNode GetNode(long memberId) => _cluster.Node(new NodeId(memberId));
+    private SimulatedNode GetNode(long memberId) => _cluster.NodeOrSuccessor(memberId);
+
+    private NodeId GetId(long memberId) => NodeExists(memberId) ? GetNode(memberId).Id : new NodeId(memberId);
 
     private void ApplyStepToMember(string verb, SimulatedNode node, DiskFaultPlan diskFaultPlan)
     {
         switch (verb)
         {
             case "upgrade" or "downgrade":
-                InstallBuild(node, SimulatedBuildCatalog.BuildNumberOf(node.Formats) + (verb == "upgrade" ? 1 : -1));
+                InstallBuild(node, _workload.BuildOf(node.Formats) + (verb == "upgrade" ? 1 : -1));
                 break;
             case "crash" when node.IsUp:
                 node.Crash();
@@ -287,7 +299,7 @@ internal sealed class FaultInjector
                 node.Conditions.WallClockAheadMicros = number;
                 break;
             case "restart":
-                _restarter.BeginRestart(node, number);
+                _workload.FailRunOnError(_restarter.RestartAsync(node, number));
                 break;
             case "memory":
                 node.Conditions.EntryBytesMax = number;
@@ -328,8 +340,8 @@ internal sealed class FaultInjector
     // A stopped member stays stopped, and runs the new build at its next start.
     private void InstallBuild(SimulatedNode node, int build)
     {
-        node.Formats = _formatsOfBuild(build);
-        _newestInstalledBuild = Math.Max(_newestInstalledBuild, SimulatedBuildCatalog.BuildNumberOf(node.Formats));
+        node.Formats = _workload.FormatsOfBuild(build);
+        _newestInstalledBuild = Math.Max(_newestInstalledBuild, _workload.BuildOf(node.Formats));
         if (!node.IsUp || node.Formats == node.ProcessSupportedFormats)
             return;
         node.Kill();
@@ -351,6 +363,8 @@ internal sealed class FaultInjector
         if (node.IsUp && !node.IsWorking)
             node.Kill();
         _ = GetDiskFaultPlan(node);
+        if (node.IsRetired)
+            return;
         try
         {
             node.Start();
@@ -378,9 +392,8 @@ internal sealed class FaultInjector
     /// <returns>False if the fault tracker does not allow the disk to be wiped.</returns>
     public bool TryReplaceDisk(SimulatedNode node)
     {
-        if (!_faultTracker.TryMarkWiped(node))
+        if (!_damageInjector.TryWipeDisk(node))
             return false;
-        node.Wipe(waits: _faultTracker.HasMembershipChanged);
         HealAndUpgrade(node);
         return true;
     }

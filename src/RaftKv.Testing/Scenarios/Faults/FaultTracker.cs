@@ -11,7 +11,8 @@ namespace RaftKv.Testing.Scenarios;
 /// </summary>
 /// <remarks>
 /// The membership is known only while it is settled: the latest leader has committed its whole log, including an entry of its own term. From a
-/// requested change until the membership settles again, no further member is damaged, because the quorum is unclear.
+/// requested change until the membership settles again, the quorum is unclear, so at most one member is damaged, and only if three
+/// voters remain. With <c>Peers</c>, any replica may become a voter at any time, so damage is limited to what any set of voters tolerates.
 /// </remarks>
 internal sealed class FaultTracker
 {
@@ -38,6 +39,7 @@ internal sealed class FaultTracker
     private Configuration _settledConfig;
     private Configuration _latestConfig;
     private bool _isMembershipChanging;
+    private int _voterCountMinDuringChange;
 
     public FaultTracker(SimulatedCluster cluster)
     {
@@ -45,8 +47,14 @@ internal sealed class FaultTracker
         _supportsSnapshots = cluster.Nodes[0].Machine is ISnapshotMachine;
         _comparesStates = _supportsSnapshots && cluster.Nodes[0].Machine is IAttestedMachine && cluster.Options.AttestationTicks > 0;
         _settledConfig = _latestConfig = new Configuration([.. cluster.Nodes.Select(node => node.Id)]);
+        if (UsesPeers)
+            (_settledConfig, _latestConfig, _isMembershipChanging) = (Configuration.Empty, Configuration.Empty, true);
         _pastAndPresentMembers.UnionWith(_settledConfig.Members());
+        cluster.OnMembershipDecided = () => _isMembershipChanging = true;
     }
+
+    /// <summary>Whether the cluster changes its members automatically.</summary>
+    public bool UsesPeers => _cluster.Options.Peers is not null;
 
     /// <summary>The members whose stored state was damaged or lost. They may refuse to work, but must never give wrong results.</summary>
     public IReadOnlyCollection<NodeId> DamagedMembers => _damagedMembers.Keys;
@@ -103,8 +111,12 @@ internal sealed class FaultTracker
         }
     }
 
-    /// <summary>Whether the membership may differ from the initial one.</summary>
-    public bool HasMembershipChanged { get; private set; }
+    /// <summary>
+    /// Whether a quorum of the initial members may be empty, because they lost their disks or were removed before they had data. With their old
+    /// settings, they could bootstrap a second cluster, so a member that loses its disk now must be set to join.
+    /// </summary>
+    public bool MayInitialMembersBootstrapAgain => _cluster.Options.Members > 1 && 2 * _cluster.Nodes.Take(_cluster.Options.Members).Count(
+        node => _membersWithLostDisk.Contains(node.Id) || !_membersWithRecordedIncarnation.Contains(node.Id)) > _cluster.Options.Members;
 
     /// <summary>
     /// The quorum that must stay available while all other members are stopped. The state of its members must not be corrupted in the meantime.
@@ -148,7 +160,7 @@ internal sealed class FaultTracker
     public bool TryMarkDiverged(NodeId member, LogIndex index)
     {
         bool isDetectable = _comparesStates
-            && _cluster.Nodes.Any(node => SimulatedBuildCatalog.SupportsStateComparison(SimulatedBuildCatalog.BuildNumberOf(node.Formats)));
+            && _cluster.Nodes.Any(node => SimulatedBuildCatalog.SupportsStateComparison(node.Formats.Max.Library));
         if (!isDetectable || ProtectedQuorum.Contains(member) || !IsDamageTolerated(member))
             return false;
         if (_divergenceIndexByMember.TryAdd(member, index))
@@ -201,6 +213,24 @@ internal sealed class FaultTracker
         return true;
     }
 
+    /// <summary>With <c>Peers</c>, marks a replica as gone with its volume. It counts as damaged until the cluster has removed it.</summary>
+    public bool TryMarkRetired(SimulatedNode node)
+    {
+        RefreshFromLeaderStatus();
+        bool hasLeft = !_isMembershipChanging && WasEverMember(node.Id) && !IsMember(node.Id);
+        if (!hasLeft && !IsDamageTolerated(node.Id))
+            return false;
+        MarkRetired(node);
+        return true;
+    }
+
+    /// <summary>Like <see cref="TryMarkRetired"/>, for a replica whose graceful shutdown has promised that the cluster does not need it.</summary>
+    public void MarkRetired(SimulatedNode node)
+    {
+        _damagedMembers[node.Id] = true;
+        MarkDivergenceRepaired(node.Id);
+    }
+
     /// <summary>Whether a voter may be removed. The remaining voters must tolerate the damage among them.</summary>
     /// <param name="member">The voter.</param>
     /// <param name="isReplaced">
@@ -224,9 +254,10 @@ internal sealed class FaultTracker
     public bool MayAddMember() => _supportsSnapshots && !IsMembershipChanging;
 
     /// <summary>Records that a membership change was requested.</summary>
-    public void OnMembershipChangeRequested(SimulatedMembership change, SimulatedNode node, NodeId leavingMember)
+    public void OnMembershipChangeRequested(SimulatedMembership change, SimulatedNode node, NodeId leavingMember, bool removesVoter = false)
     {
-        (_isMembershipChanging, HasMembershipChanged) = (true, true);
+        _isMembershipChanging = true;
+        _voterCountMinDuringChange = VoterCount - (removesVoter ? 1 : 0);
         _pendingMembershipChanges.Add((change, node, node.BootNumber));
         if (leavingMember != NodeId.None)
             _membersRequestedForRemoval.Add(leavingMember);
@@ -255,7 +286,7 @@ internal sealed class FaultTracker
             // A member is intact again once all voters have recorded its new disk. A voter without that record would refuse to vote for the member.
             bool isIntact = _damagedMembers[member] && isConfigOnAllVoters && _cluster.Network.SinglePeerRestriction?.Member != member
                 && config.IsMember(member) && config.IncarnationOf(member) == _cluster.Node(member).DiskIncarnation;
-            if (isIntact)
+            if (_cluster.Node(member).IsRetired ? isConfigOnAllVoters && !config.IsMember(member) : isIntact)
             {
                 _damagedMembers.Remove(member);
                 _membersWithLostDisk.Remove(member);
@@ -267,8 +298,11 @@ internal sealed class FaultTracker
     {
         RefreshFromLeaderStatus();
         bool isDamaged = IsDamaged(member);
+        if (UsesPeers)
+            return isDamaged || (VoterCount > 0 && _cluster.Nodes.Count(node => IsDamaged(node.Id)) < (_cluster.Options.Voters - 1) / 2);
+        bool toleratesOneMore = _voterCountMinDuringChange >= 3 && _damagedMembers.Count + _divergenceIndexByMember.Count == 0;
         return _isMembershipChanging
-            ? isDamaged && (_settledConfig.IsVoter(member) || !_latestConfig.IsVoter(member))
+            ? toleratesOneMore || (isDamaged && (_settledConfig.IsVoter(member) || !_latestConfig.IsVoter(member)))
             : !_settledConfig.IsVoter(member) || HasIntactQuorum(_settledConfig.Voters, isDamaged ? NodeId.None : member);
     }
 

@@ -53,7 +53,7 @@ internal sealed class MembershipStepRunner(SimulatedCluster cluster, FaultTracke
         {
             case "leave":
                 if (faultTracker.MayRemoveVoter(member, isReplaced: false) && FindLeader() is { } leaderForRemoval)
-                    RequestChange(leaderForRemoval, MembershipChange.Remove(member), member);
+                    RequestChange(leaderForRemoval, MembershipChange.Remove(member), member, removesVoter: true);
                 return true;
             case "replace":
                 if (faultTracker.MayRemoveVoter(member, isReplaced: true) && FindLeader() is { } leaderForReplacement
@@ -62,7 +62,7 @@ internal sealed class MembershipStepRunner(SimulatedCluster cluster, FaultTracke
                 return true;
             case "demote":
                 if (faultTracker.MayRemoveVoter(member, isReplaced: false) && FindLeader() is { } leaderForDemotion)
-                    RequestChange(leaderForDemotion, MembershipChange.Demote(member), NodeId.None);
+                    RequestChange(leaderForDemotion, MembershipChange.Demote(member), NodeId.None, removesVoter: true);
                 return true;
             case "promote":
                 if (!faultTracker.IsMembershipChanging && faultTracker.IsLearner(member) && !faultTracker.IsDamaged(member)
@@ -80,6 +80,6 @@ internal sealed class MembershipStepRunner(SimulatedCluster cluster, FaultTracke
     private SimulatedNode? TryStartNewNode(SimulatedNode leader) =>
         cluster.Nodes.Count < cluster.Options.Members + NewNodesMax ? cluster.AddNode(leader.Formats) : null;
 
-    private void RequestChange(SimulatedNode leader, MembershipChange change, NodeId leavingMember) =>
-        faultTracker.OnMembershipChangeRequested(leader.Change(change), leader, leavingMember);
+    private void RequestChange(SimulatedNode leader, MembershipChange change, NodeId leavingMember, bool removesVoter = false) =>
+        faultTracker.OnMembershipChangeRequested(leader.Change(change), leader, leavingMember, removesVoter);
 }

@@ -27,9 +27,6 @@ internal static class SimulatedBuildCatalog
         return new LogFormatRange(new LogFormat(FirstBuild, machineFormatMin), new LogFormat(build, machineFormat));
     }
 
-    /// <summary>Returns the build that supports the given formats.</summary>
-    public static int BuildNumberOf(LogFormatRange formats) => formats.Max.Library;
-
-    /// <summary>Whether members of a build compare their states.</summary>
-    public static bool SupportsStateComparison(int build) => build > FirstBuild;
+    /// <summary>Whether members with a library format compare their states.</summary>
+    public static bool SupportsStateComparison(int libraryFormat) => libraryFormat > FirstBuild;
 }

@@ -71,6 +71,7 @@ internal sealed class UnexpectedFailureChecker(SimulatedCluster cluster, FaultTr
 
     private void OnFaulted(SimulatedNode node, RaftKvException reason)
     {
+        cluster.ActiveCheckers.Add(typeof(UnexpectedFailureChecker));
         if (reason.Error == RaftKvError.Removed && (faultTracker.WasRemovalRequested(node.Id) || !faultTracker.WasEverMember(node.Id)))
             return;
         if (reason.Error == RaftKvError.FormatNotSpoken && !node.ProcessSupportedFormats.Covers(cluster.InvariantChecker.NewestSeenFormat))
