@@ -15,6 +15,7 @@ namespace RaftKv.Testing.Backups;
 /// <code>
 /// on seeks|streams [keys] members save backups, to a target whose streams can seek or not; see SimulatedBackupEncryptionKeys
 /// target fault millis     see SimulatedBackupTarget.ActiveFaultName
+/// latency millis          the longest time that the target takes for a request
 /// archive                 the target archives all full backups
 /// clock hours millis      the member's wall clock is wrong
 /// check [samples], drill  see RestoreChecker and DisasterRecoveryScenario.RunRestoreDrill
@@ -98,6 +99,9 @@ internal sealed class BackupWorkload
             case ["clock", var hours, var millis]:
                 Environment.WallClockOffsets[node.Id] = TimeSpan.FromHours(int.Parse(hours, CultureInfo.InvariantCulture));
                 ScheduleFaultEnd(millis, () => Environment.WallClockOffsets.Remove(node.Id));
+                break;
+            case ["latency", var millis]:
+                Environment.Target.LatencyMicrosMax = 1000 * long.Parse(millis, CultureInfo.InvariantCulture);
                 break;
             case ["archive"]:
                 foreach (SimulatedBackupFile fullBackup in Environment.Target.Files.Values.Where(static file => file.Name is { IsFullBackup: true }))

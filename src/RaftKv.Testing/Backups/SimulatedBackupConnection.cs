@@ -11,7 +11,6 @@ namespace RaftKv.Testing.Backups;
 /// </summary>
 internal sealed class SimulatedBackupConnection(SimulatedBackupEnvironment environment, SimulatedNode node, SplittableRandom random) : IBackupTarget
 {
-    private const long NormalLatencyMicrosMax = 20_000;
     private const long HangMicrosMax = 3_000_000;
 
     private readonly IRaftNode _process = node.Requests!;
@@ -86,7 +85,7 @@ internal sealed class SimulatedBackupConnection(SimulatedBackupEnvironment envir
     {
         string? fault = Target.ActiveFaultName == "throttles" && random.Chance(0.5) ? "refuses" : Target.ActiveFaultName;
         TaskCompletionSource<T> pendingResponse = new();
-        environment.Cluster.Events.ScheduleAfter(1 + random.Next(fault == "hangs" ? HangMicrosMax : NormalLatencyMicrosMax), () =>
+        environment.Cluster.Events.ScheduleAfter(1 + random.Next(fault == "hangs" ? HangMicrosMax : Target.LatencyMicrosMax), () =>
         {
             try
             {

@@ -26,6 +26,9 @@ internal sealed class SimulatedBackupTarget(SplittableRandom random) : IBackupTa
     /// <summary>Whether a member saved a state that the simulator had silently corrupted. The files then cannot be checked.</summary>
     public bool HasBackupOfCorruptState { get; set; }
 
+    /// <summary>The longest time that a request takes without a fault.</summary>
+    public long LatencyMicrosMax { get; set; } = 20_000;
+
     public bool AreDownloadsSeekable { get; set; } = true;
 
     public SimulatedBackupEncryptionKeys EncryptionKeys { get; init; } = new(null);
