@@ -1,11 +1,9 @@
 using RaftKv.Etcd.Tests.Simulation;
-using RaftKv.Node.Tests.Discovery;
 using RaftKv.Raft.Tests.Schedules;
 using RaftKv.Simulator;
 using RaftKv.Testing;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.Stores;
-using RaftKv.Testing.World;
 using RaftKv.Tests.Objects.Upgrades;
 
 namespace RaftKv.Mutants.Tests;
@@ -24,7 +22,8 @@ public sealed class MutantTests
     [
         ("Job", "jobs", true), ("Expiry", "expiry", true), ("Queue", "queues", false), ("CoordinationMisses", "ranges", false),
         ("CoordinationReadsDropped", "ranges", false), ("Coordination", "locks", false), ("Barrier", "barriers", false),
-        ("Semaphore", "semaphores", false), ("Quota", "quota", false), ("Update", "updates", false),
+        ("Semaphore", "semaphores", false), ("Quota", "quota", false), ("Update", "updates", false), ("Election", "elections", false),
+        ("Pattern", "patterns", false),
     ];
 
     /// <summary>The mutants that RAFTKV_MUTANTS names, or all.</summary>
@@ -64,7 +63,6 @@ public sealed class MutantTests
     private static string? Run(Mutant mutant, ulong seed) =>
         mutant.Project == "RaftKv.Raft" && !mutant.Name.StartsWith("Progress", StringComparison.Ordinal) ? RunSchedule(seed)
         : mutant.Project == "RaftKv.Etcd" ? RunDeadlines(seed)
-        : mutant.Name.StartsWith("Peers", StringComparison.Ordinal) ? RunPeers(seed)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? OutcomeStory.Run(seed)
         : mutant.Name.StartsWith("LocalStore", StringComparison.Ordinal) ? LocalStoreStory.Run(seed)
@@ -76,6 +74,8 @@ public sealed class MutantTests
     {
         if (Catalog.ScenarioOf(mutant, seed) is { } text)
             return Scenario.Parse(text);
+        if (mutant.Name.StartsWith("Peers", StringComparison.Ordinal))
+            return StoreSimulation.IsOrderly(seed) ? StoreSimulation.Draw(seed) : null;
         (_, string? workload, bool needsLong) = Array.Find(Workloads, one => mutant.Name.StartsWith(one.Prefix, StringComparison.Ordinal));
         if (workload is null)
             return StoreSimulation.DrawKeyValue(seed);
@@ -95,20 +95,6 @@ public sealed class MutantTests
         finally
         {
             cluster.DisposeAsync().AsTask().GetAwaiter().GetResult();
-        }
-    }
-
-    private static string? RunPeers(ulong seed)
-    {
-        using PeersStory story = new(seed);
-        try
-        {
-            story.Run(PeersStory.Steps);
-            return null;
-        }
-        catch (SimulationException broken)
-        {
-            return broken.Message.Split('\n')[0];
         }
     }
 
