@@ -8,7 +8,7 @@ public sealed class WaitWarningTests
     [Fact]
     public void A_replica_reports_at_once_that_it_waits_for_peers_but_warns_only_after_a_minute()
     {
-        using PeersWorld world = new(seed: 1, isPlain: true);
+        using PeersWorld world = new(seed: 1);
         SimulatedReplica alone = world.Start(null, world.FreeAddress());
 
         world.Run(55_000);
