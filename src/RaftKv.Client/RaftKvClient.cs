@@ -197,6 +197,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     /// <inheritdoc/>
     public async ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
+        if (transaction is { OptionalPutDepth: > 0 })
+            return await OptionalPutSender.SendAsync(this, transaction, cancellationToken).ConfigureAwait(false);
         TxnRequest request = EtcdRequestMapper.ToTxnRequest(transaction);
         if (transaction is { Compares: [var firstCompare, ..], Success.Count: 0, Failure.Count: 0 })
         {

@@ -3,6 +3,7 @@ using System.Text.Json.Serialization.Metadata;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
+using RaftKv.Hosting;
 using RaftKv.WebConsole.Responses;
 
 namespace RaftKv.WebConsole;
@@ -14,6 +15,9 @@ internal sealed class ConsoleRequestGuard(WebConsoleOptions options, HiddenKeyPo
     /// The header that scripts must send with a change. It prevents cross-site request forgery, because other sites' pages cannot set it.
     /// </summary>
     public const string CsrfHeaderName = "X-RaftKv-Console";
+
+    /// <summary>Where the application keeps its jobs and the names of its queues.</summary>
+    public required WorkPrefix WorkPrefix { get; init; }
 
     /// <summary>Wraps the handler of a listing or a status. It is audited only if it is denied.</summary>
     public RequestDelegate WrapReadHandler(RequestDelegate handler) =>

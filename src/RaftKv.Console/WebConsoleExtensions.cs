@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using RaftKv.Hosting;
 using RaftKv.Hosting.Jobs;
 using RaftKv.Hosting.Work;
 using RaftKv.WebConsole.Endpoints;
@@ -54,7 +55,10 @@ public static class WebConsoleExtensions
             [.. services.GetServices<ConfidentialPrefix>().Where(registration => registration.StoreKey == options.StoreKey).Select(
                 static registration => registration.Prefix)];
         ConsoleAuditRecorder auditRecorder = new(store.CreateAuditTrail(services.GetService<ILoggerFactory>()));
-        ConsoleRequestGuard guard = new(options, new HiddenKeyPolicy(store, confidentialPrefixes), auditRecorder);
+        ConsoleRequestGuard guard = new(options, new HiddenKeyPolicy(store, confidentialPrefixes), auditRecorder)
+        {
+            WorkPrefix = WorkPrefix.Of(services, options.StoreKey),
+        };
         consoleRoutes.WithMetadata(guard);
         lifetime.ApplicationStarted.Register(() =>
         {
@@ -63,14 +67,14 @@ public static class WebConsoleExtensions
                 ConsoleLog.Open(services.GetRequiredService<ILogger<WebConsoleOptions>>(), allowedActions, pattern);
         });
         StaticFileEndpoints.Map(consoleRoutes);
-        JobAndQueueAdminHandler adminHandler = new(store, time);
+        JobAndQueueAdminHandler adminHandler = new(store, time, guard.WorkPrefix);
         new StatusEndpoint(
             store, poller, new ClusterDiagnosisCache(store, new StuckWorkDetector(adminHandler, time), time), guard).Map(consoleRoutes);
         new KeyEndpoints(store, guard).Map(consoleRoutes);
         new WatchEndpoint(store, guard, time, lifetime.ApplicationStopping).Map(consoleRoutes);
         new LeaseEndpoint(store, guard).Map(consoleRoutes);
         new ReplicatedObjectEndpoints(store, guard).Map(consoleRoutes);
-        new JobEndpoint(new JobAdministrator(store, time), guard).Map(consoleRoutes);
+        new JobEndpoint(new JobAdministrator(store, time, guard.WorkPrefix.Jobs), guard).Map(consoleRoutes);
         new QueueEndpoints(store, adminHandler, guard).Map(consoleRoutes);
         new JobAndQueueControlEndpoints(adminHandler, guard).Map(consoleRoutes);
         new OperatorEndpoints(store, guard, time).Map(consoleRoutes);

@@ -1,3 +1,4 @@
+using RaftKv.Coordination;
 using RaftKv.Transactions;
 
 namespace RaftKv.Hosting;
@@ -6,7 +7,17 @@ namespace RaftKv.Hosting;
 internal sealed class CompletionTransactionBuilder
 {
     private readonly List<Transaction> _transactions = [];
+    private readonly List<Func<OptimisticTransaction, Task>> _functions = [];
     private bool _isSealed;
+
+    public IReadOnlyList<Func<OptimisticTransaction, Task>> Functions
+    {
+        get
+        {
+            lock (_transactions)
+                return [.. _functions];
+        }
+    }
 
     public void Add(Transaction transaction)
     {
@@ -17,23 +28,45 @@ internal sealed class CompletionTransactionBuilder
                 "The transaction must not have an Else branch, because a false condition fails the run. If you need an Else branch, wrap the "
                 + "transaction in Operation.Nested.", nameof(transaction));
         }
-        lock (_transactions)
-        {
-            if (_isSealed)
-            {
-                throw new InvalidOperationException(
-                    "The run has ended, so nothing more can be committed. Call CommitOnCompletion before your method returns.");
-            }
-            _transactions.Add(transaction);
-        }
+        AddUnlessSealed(_transactions, transaction);
     }
 
-    /// <summary>Refuses further transactions, and returns the collected ones as one.</summary>
-    public Transaction SealAndCombine()
+    public void Add(Func<OptimisticTransaction, Task> function)
+    {
+        ArgumentNullException.ThrowIfNull(function);
+        AddUnlessSealed(_functions, function);
+    }
+
+    /// <summary>Refuses further transactions and functions.</summary>
+    public void Seal()
     {
         lock (_transactions)
             _isSealed = true;
-        return Combine();
+    }
+
+    /// <summary>Seals this builder, runs its functions, and commits everything. After a conflict, it runs the functions again.</summary>
+    /// <param name="store">The store that the functions read.</param>
+    /// <param name="tryComplete">Commits writes together with the completion. It returns false if one of their conditions is false.</param>
+    /// <exception cref="InvalidOperationException">A condition of a collected transaction is false.</exception>
+    public async Task CommitAsync(IKeyValueStore store, Func<Transaction, Task<bool>> tryComplete)
+    {
+        Seal();
+        Transaction writes = Combine();
+        if (_functions.Count > 0)
+            await CoordinationServices.GetOrCreateFor(store).TransactionRunner.RunAsync(RunFunctionsAsync, TryCommitAsync, default)
+                .ConfigureAwait(false);
+        else if (!await tryComplete(writes).ConfigureAwait(false))
+            throw FalseConditionError();
+
+        async Task<bool> TryCommitAsync(Transaction computed)
+        {
+            if (await tryComplete(Transaction.When([.. writes.Compares, .. computed.Compares]).Then([.. writes.Success, .. computed.Success]))
+                .ConfigureAwait(false))
+                return true;
+            if (writes.Compares.Count > 0 && !(await store.TransactAsync(Transaction.When(writes.Compares)).ConfigureAwait(false)).Succeeded)
+                throw FalseConditionError();
+            return false;
+        }
     }
 
     /// <summary>Returns the transactions that were collected so far as one.</summary>
@@ -43,6 +76,29 @@ internal sealed class CompletionTransactionBuilder
         {
             return Transaction.When([.. _transactions.SelectMany(static part => part.Compares)])
                 .Then([.. _transactions.SelectMany(static part => part.Success)]);
+        }
+    }
+
+    private static InvalidOperationException FalseConditionError() =>
+        new("A condition of the transaction passed to CommitOnCompletion is false, so nothing was written.");
+
+    private async Task<bool> RunFunctionsAsync(OptimisticTransaction transaction)
+    {
+        foreach (Func<OptimisticTransaction, Task> function in _functions)
+            await function(transaction).ConfigureAwait(false);
+        return true;
+    }
+
+    private void AddUnlessSealed<T>(List<T> parts, T part)
+    {
+        lock (_transactions)
+        {
+            if (_isSealed)
+            {
+                throw new InvalidOperationException(
+                    "The run has ended, so nothing more can be committed. Call CommitOnCompletion before your method returns.");
+            }
+            parts.Add(part);
         }
     }
 }

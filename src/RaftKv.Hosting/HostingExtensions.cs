@@ -115,7 +115,8 @@ public static class HostingExtensions
         options.DataDirectory ??= reservation?.Path;
         KeyValueStore store = KeyValueStore.Prepare(converter.CreateOptions(loggerFactory), opensOnDemand: true);
         store.Operations.JobAndQueueHandler = new JobAndQueueAdminHandler(
-            store, provider.GetService<TimeProvider>() ?? TimeProvider.System).RunAndSerializeAsync;
+            store, provider.GetService<TimeProvider>() ?? TimeProvider.System,
+            WorkPrefix.Of(provider, optionsName == Options.DefaultName ? null : optionsName)).RunAndSerializeAsync;
         if (reservation is not null)
             _ = store.Completion.ContinueWith(
                 _ => reservation.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);

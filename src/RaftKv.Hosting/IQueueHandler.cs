@@ -8,6 +8,9 @@ public interface IQueueHandler<T>
     /// <summary>Processes one item.</summary>
     /// <param name="delivery">The item, its attempt number, and the writes to commit together with the completion.</param>
     /// <param name="cancellationToken">Canceled when this replica loses the item, or the attempt or the shutdown has timed out.</param>
-    /// <remarks>Returning completes the item. An exception is logged, and the item is retried with backoff or becomes a dead letter.</remarks>
+    /// <remarks>
+    /// Returning completes the item, unless the token was canceled. An exception is logged, and the item is retried with backoff or becomes a dead
+    /// letter.
+    /// </remarks>
     Task HandleAsync(QueueDelivery<T> delivery, CancellationToken cancellationToken);
 }

@@ -11,8 +11,9 @@ public interface IScheduledJob
     /// after <see cref="JobOptions.Timeout"/>, and when an operator cancels the run.
     /// </param>
     /// <remarks>
-    /// Returning completes the due time, even after cancellation. To leave the work unfinished, throw <see cref="OperationCanceledException"/>.
-    /// Any other exception is logged, and the same due time is retried with backoff. A run that an operator has canceled always starts again.
+    /// Returning completes the due time, even at shutdown. To leave the work unfinished, throw <see cref="OperationCanceledException"/>.
+    /// Any other exception is logged, and the same due time is retried with backoff. A run that has timed out, or that an operator has canceled,
+    /// always starts again.
     /// </remarks>
     Task RunAsync(JobRun run, CancellationToken cancellationToken);
 }

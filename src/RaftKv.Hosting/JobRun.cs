@@ -1,3 +1,4 @@
+using RaftKv.Coordination;
 using RaftKv.Transactions;
 
 namespace RaftKv.Hosting;
@@ -5,8 +6,6 @@ namespace RaftKv.Hosting;
 /// <summary>One attempt to complete a due time of an <see cref="IScheduledJob"/>. This class is thread-safe.</summary>
 public sealed class JobRun
 {
-    private readonly CompletionTransactionBuilder _completionWrites = new();
-
     /// <summary>Creates a run, for a unit test of a job. Nothing is committed; inspect <see cref="CompletionTransaction"/> instead.</summary>
     /// <param name="dueTime">The scheduled time.</param>
     /// <param name="fencingToken">The fencing token.</param>
@@ -21,8 +20,13 @@ public sealed class JobRun
     /// </summary>
     public long FencingToken { get; }
 
-    /// <summary>The conditions and writes that were passed to <see cref="CommitOnCompletion"/> so far, as one transaction.</summary>
-    public Transaction CompletionTransaction => _completionWrites.Combine();
+    /// <summary>The conditions and writes that were passed to <c>CommitOnCompletion</c> so far, as one transaction.</summary>
+    public Transaction CompletionTransaction => CompletionWrites.Combine();
+
+    /// <summary>The functions that were passed to <c>CommitOnCompletion</c> so far. A unit test can run them with <c>TransactAsync</c>.</summary>
+    public IReadOnlyList<Func<OptimisticTransaction, Task>> CompletionFunctions => CompletionWrites.Functions;
+
+    internal CompletionTransactionBuilder CompletionWrites { get; } = new();
 
     /// <summary>
     /// Adds a transaction that is committed atomically with the completion, after the job has returned. Its writes happen exactly once for the due
@@ -32,8 +36,14 @@ public sealed class JobRun
     /// <remarks>The transactions of several calls are combined into one, so they must not write the same key.</remarks>
     /// <exception cref="ArgumentException">The transaction has an <see cref="Transaction.Else"/> branch.</exception>
     /// <exception cref="InvalidOperationException">The job has already returned.</exception>
-    public void CommitOnCompletion(Transaction transaction) => _completionWrites.Add(transaction);
+    public void CommitOnCompletion(Transaction transaction) => CompletionWrites.Add(transaction);
 
-    /// <summary>Ends the run, and returns everything that it wants to commit as one transaction.</summary>
-    internal Transaction SealCompletionWrites() => _completionWrites.SealAndCombine();
+    /// <summary>
+    /// Adds an optimistic transaction that is committed atomically with the completion, after the job has returned. If a key that it has read
+    /// changes before the commit, the function runs again, but the job does not.
+    /// </summary>
+    /// <param name="function">Reads and writes through the transaction, and has no other side effects. If it throws, the attempt fails.</param>
+    /// <remarks>The functions of several calls run in order, in one transaction.</remarks>
+    /// <exception cref="InvalidOperationException">The job has already returned.</exception>
+    public void CommitOnCompletion(Func<OptimisticTransaction, Task> function) => CompletionWrites.Add(function);
 }

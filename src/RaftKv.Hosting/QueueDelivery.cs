@@ -34,8 +34,11 @@ public sealed class QueueDelivery<T>
     /// </summary>
     public long FencingToken { get; init; }
 
-    /// <summary>The transactions passed to <see cref="CommitOnCompletion"/> so far, combined into one. A unit test can inspect or run it.</summary>
+    /// <summary>The transactions passed to <c>CommitOnCompletion</c> so far, combined into one. A unit test can inspect or run it.</summary>
     public Transaction CompletionTransaction => CompletionWrites.Combine();
+
+    /// <summary>The functions that were passed to <c>CommitOnCompletion</c> so far. A unit test can run them with <c>TransactAsync</c>.</summary>
+    public IReadOnlyList<Func<OptimisticTransaction, Task>> CompletionFunctions => CompletionWrites.Functions;
 
     internal CompletionTransactionBuilder CompletionWrites { get; } = new();
 
@@ -48,4 +51,13 @@ public sealed class QueueDelivery<T>
     /// <exception cref="ArgumentException">The transaction has an <see cref="Transaction.Else"/> branch.</exception>
     /// <exception cref="InvalidOperationException">The handler has already returned.</exception>
     public void CommitOnCompletion(Transaction transaction) => CompletionWrites.Add(transaction);
+
+    /// <summary>
+    /// Adds an optimistic transaction that is committed atomically with the completion, after the handler has returned. If a key that it has read
+    /// changes before the commit, the function runs again, but the handler does not.
+    /// </summary>
+    /// <param name="function">Reads and writes through the transaction, and has no other side effects. If it throws, the attempt fails.</param>
+    /// <remarks>The functions of several calls run in order, in one transaction.</remarks>
+    /// <exception cref="InvalidOperationException">The handler has already returned.</exception>
+    public void CommitOnCompletion(Func<OptimisticTransaction, Task> function) => CompletionWrites.Add(function);
 }

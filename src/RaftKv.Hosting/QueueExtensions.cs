@@ -38,7 +38,8 @@ public static class QueueExtensions
             throw new ArgumentException($"The queue '{name}' already has a handler. For more parallelism, raise ConcurrencyMax.", nameof(name));
         builder.Services.TryAddScoped<THandler>();
         builder.Services.AddKeyedSingleton(
-            serviceKey, (provider, _) => new QueueHandlerSupervisor(name, handlerOptions.Timeout, ClockOf(provider), LoggerOf(provider)));
+            serviceKey, (provider, _) =>
+                new QueueHandlerMonitor(builder.GetStoreOrClient(provider), name, handlerOptions, ClockOf(provider), LoggerOf(provider)));
         builder.Services.AddSingleton<IHostedService>(provider =>
         {
             QueueWorker<T> worker = new(
@@ -47,14 +48,14 @@ public static class QueueExtensions
                 LoggerOf(provider))
             {
                 ReplicaName = $"{Environment.MachineName}/{Environment.ProcessId}",
-                Supervisor = provider.GetRequiredKeyedService<QueueHandlerSupervisor>(serviceKey),
+                Monitor = provider.GetRequiredKeyedService<QueueHandlerMonitor>(serviceKey),
             };
             return new QueueService(name, BackgroundWorkGate.Of(provider, builder.Key), worker.RunAsync);
         });
         builder.Services.Configure<HealthCheckServiceOptions>(checks => checks.Registrations.Add(new HealthCheckRegistration(
             builder.Key is null ? $"raftkv-queue-{name}" : $"raftkv-{builder.Key}-queue-{name}",
             provider => new QueueHealthCheck(
-                name, provider.GetRequiredKeyedService<QueueHandlerSupervisor>(serviceKey),
+                name, provider.GetRequiredKeyedService<QueueHandlerMonitor>(serviceKey),
                 provider.GetRequiredKeyedService<QueueMetrics>(serviceKey with { IsHandler = false })),
             HealthStatus.Degraded, ["queues"])));
         return builder.AddQueueMetrics(name);
@@ -72,8 +73,9 @@ public static class QueueExtensions
         if (TryRegister(builder, serviceKey))
         {
             builder.Services.AddLogging().AddKeyedSingleton(
-                serviceKey, (provider, _) =>
-                    new QueueMetrics(builder.GetStoreOrClient(provider), builder.Key, name, ClockOf(provider), LoggerOf(provider)));
+                serviceKey, (provider, _) => new QueueMetrics(
+                    builder.GetStoreOrClient(provider), builder.Key, name, WorkPrefix.Of(provider, builder.Key), ClockOf(provider),
+                    LoggerOf(provider)));
             builder.Services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<QueueMetrics>(serviceKey));
         }
         return builder;

@@ -119,6 +119,8 @@ internal sealed class EmbeddedClusterAdmin(IReadOnlyList<EndPoint> seedAddresses
 
     public async Task<WorkResponse> RunJobOrQueueOperationAsync(OperatorRequest request, CancellationToken cancellationToken)
     {
+        if (request.WorkPrefix is not null)
+            throw new IOException("--work-prefix needs --endpoints. With --peers, the member uses the prefix of its own application.");
         StatusQueryResult firstMember = await ChooseFirstReadyMemberAsync(cancellationToken).ConfigureAwait(false);
         Queue<StatusQueryResult>? otherMembers = null;
         for (StatusQueryResult? nextMember = firstMember; ;)

@@ -142,7 +142,8 @@ internal sealed class EtcdApiClusterAdmin(string[] endpoints, EtcdCredentials cr
     public async Task<WorkResponse> RunJobOrQueueOperationAsync(OperatorRequest request, CancellationToken cancellationToken)
     {
         await using RaftKvClient client = Connect(string.Join(',', endpoints), new RaftKvClientOptions().RequestTimeout, request.Operation);
-        return await new JobAndQueueAdminHandler(client, TimeProvider.System).RunAsync(request, cancellationToken).ConfigureAwait(false);
+        Hosting.WorkPrefix prefix = new(request.WorkPrefix ?? Hosting.WorkPrefix.DefaultValue);
+        return await new JobAndQueueAdminHandler(client, TimeProvider.System, prefix).RunAsync(request, cancellationToken).ConfigureAwait(false);
     }
 
     public Task<IReadOnlyList<string>> DisarmAlarmsAsync(CancellationToken cancellationToken) =>

@@ -4,6 +4,7 @@ using RaftKv.Cli.Clusters;
 using RaftKv.Cli.Tools;
 using RaftKv.Diagnostics;
 using RaftKv.Hosting.Work;
+using RaftKv.Operations;
 using static RaftKv.Diagnostics.FindingFormatter;
 
 namespace RaftKv.Cli.Live;
@@ -18,32 +19,54 @@ internal static class DoctorCommand
     public static Command Create(CommandOutputWriter output, ClusterConnectionOptions options)
     {
         Option<bool> skipHashesOption = new("--skip-hashes") { Description = "skip the hash comparison, which reads each member's whole store" };
-        Command command = new("doctor", "find what is wrong with a running cluster; exits with 3 for warnings, 4 if critical") { skipHashesOption };
+        Command command = new("doctor", "find what is wrong with a running cluster; exits with 3 for warnings, 4 if critical")
+        {
+            skipHashesOption, WorkPrefixOption.Create(),
+        };
         return options.AddOptionsAndExitCodeAction(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            (ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? factsWithHashes) =
-                await new ClusterDiagnosticsRunner(cluster, output).RunAsync(
-                    !parsed.GetValue(skipHashesOption), cancellationToken).ConfigureAwait(false);
-            (IReadOnlyList<Finding> jobAndQueueFindings, string? jobAndQueueError) = await CheckJobsAndQueuesAsync(cluster, facts, cancellationToken)
-                .ConfigureAwait(false);
+            OperatorRequest workRequest = new(JobAndQueueAdminHandler.WorkStatusOperation) { WorkPrefix = WorkPrefixOption.ValueIn(parsed) };
+            (ClusterFacts, IReadOnlyList<Finding>, ClusterFacts?) diagnosis;
+            try
+            {
+                diagnosis = await new ClusterDiagnosticsRunner(cluster, output).RunAsync(!parsed.GetValue(skipHashesOption), cancellationToken)
+                    .ConfigureAwait(false);
+            }
+            catch (RaftKvException unsupported) when (unsupported.Error == RaftKvError.FormatNotSpoken && cluster is EtcdApiClusterAdmin)
+            {
+                WorkResponse work = await cluster.RunJobOrQueueOperationAsync(workRequest, cancellationToken).ConfigureAwait(false);
+                return ReportWorkOnly(output, format, work.Findings!, unsupported.Message);
+            }
+            (ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? factsWithHashes) = diagnosis;
+            (IReadOnlyList<Finding> jobAndQueueFindings, string? jobAndQueueError) =
+                await CheckJobsAndQueuesAsync(cluster, facts, workRequest, cancellationToken).ConfigureAwait(false);
             findings = [.. findings, .. jobAndQueueFindings];
             output.WriteJsonOrLines(format, ToJsonReport(facts, findings, factsWithHashes, jobAndQueueError), FormatReport(
                 facts, findings, factsWithHashes, jobAndQueueError));
-            return findings.Count == 0 ? 0 : findings.Any(finding => finding.IsCritical) ? CriticalExitCode : WarningExitCode;
+            return ExitCodeFor(findings);
         });
+    }
+
+    private static int ExitCodeFor(IReadOnlyList<Finding> findings) =>
+        findings.Count == 0 ? 0 : findings.Any(finding => finding.IsCritical) ? CriticalExitCode : WarningExitCode;
+
+    // etcd reports nothing about its members, but it holds jobs and queues like any other store.
+    private static int ReportWorkOnly(CommandOutputWriter output, string format, IReadOnlyList<Finding> findings, string reason)
+    {
+        JsonObject report = new() { ["healthy"] = findings.Count == 0, ["membersNotExamined"] = reason, ["findings"] = ToJsonArray(findings) };
+        output.WriteJsonOrLines(format, report, FormatFindings(findings).Prepend($"Only jobs and queues were examined. {reason}"));
+        return ExitCodeFor(findings);
     }
 
     // A failure here must not hide the findings about the cluster, which often explain it.
     private static async Task<(IReadOnlyList<Finding> Findings, string? Error)> CheckJobsAndQueuesAsync(
-        IClusterAdmin cluster, ClusterFacts facts, CancellationToken cancellationToken)
+        IClusterAdmin cluster, ClusterFacts facts, OperatorRequest request, CancellationToken cancellationToken)
     {
         if (facts.FindHealth() is null)
             return ([], "The cluster has no leader.");
         try
         {
-            return ((await cluster.RunJobOrQueueOperationAsync(
-                new(JobAndQueueAdminHandler.WorkStatusOperation), cancellationToken).ConfigureAwait(false))
-                .Findings!, null);
+            return ((await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false)).Findings!, null);
         }
         catch (Exception failure) when (failure is RaftKvException or InvalidRequestException or CompactedException)
         {
@@ -70,19 +93,21 @@ internal static class DoctorCommand
                 new JsonObject { ["member"] = member.Name, ["zone"] = facts.FactsOf(member.Id)?.Zone, ["votes"] = member.Votes }),
         ]),
         ["objects"] = new JsonArray([.. ReplicatedObjectCommands.ReplicaRows(facts)]),
-        ["findings"] = new JsonArray(
-        [
-            .. findings.Select(finding => new JsonObject
-            {
-                ["check"] = finding.Check,
-                ["severity"] = finding.Severity,
-                ["members"] = ToJsonArray(finding.Members),
-                ["subject"] = finding.Subject,
-                ["text"] = finding.Text,
-                ["nextStep"] = finding.NextStep,
-            }),
-        ]),
+        ["findings"] = ToJsonArray(findings),
     };
+
+    private static JsonArray ToJsonArray(IReadOnlyList<Finding> findings) => new(
+    [
+        .. findings.Select(finding => new JsonObject
+        {
+            ["check"] = finding.Check,
+            ["severity"] = finding.Severity,
+            ["members"] = ToJsonArray(finding.Members),
+            ["subject"] = finding.Subject,
+            ["text"] = finding.Text,
+            ["nextStep"] = finding.NextStep,
+        }),
+    ]);
 
     // Also reports what was not examined, so that "No findings" is not misread as a complete check.
     private static IEnumerable<string> FormatReport(
@@ -107,11 +132,13 @@ internal static class DoctorCommand
             yield return line;
         if (jobAndQueueError is not null)
             yield return $"Jobs and queues were not examined. {jobAndQueueError}";
-        foreach (Finding finding in findings)
-            yield return $"\n{finding.Severity} ({finding.Check}): {finding.Text}\n  Next step: {finding.NextStep}";
-        if (findings.Count == 0)
-            yield return "\nNo findings.";
+        foreach (string line in FormatFindings(findings))
+            yield return line;
     }
+
+    private static IEnumerable<string> FormatFindings(IReadOnlyList<Finding> findings) => findings
+        .Select(static finding => $"\n{finding.Severity} ({finding.Check}): {finding.Text}\n  Next step: {finding.NextStep}")
+        .DefaultIfEmpty("\nNo findings.");
 
     private static string[] MembersWithHashes(ClusterFacts? facts) =>
         facts is null ? [] : [.. facts.Answers.Where(response => response.Hash is not null).Select(response => facts.NameOf(response.Id))];

@@ -6,6 +6,7 @@ using RaftKv.Cli.Tools;
 using RaftKv.Diagnostics;
 using RaftKv.Hosting.Jobs;
 using RaftKv.Hosting.Work;
+using RaftKv.Operations;
 
 namespace RaftKv.Cli.Live;
 
@@ -21,6 +22,8 @@ internal static class JobCommands
         new("run", JobAndQueueAdminHandler.RunJobOperation, "request an extra run, or retry a failing run now"),
         new("cancel", JobAndQueueAdminHandler.CancelJobOperation, "cancel the current run, which then starts again",
             "The run starts again, so its effects outside the store may be repeated."),
+        new("skip", JobAndQueueAdminHandler.SkipJobOperation, "give up the current or failing run",
+            "The run is never completed. Later runs are not affected."),
         new("remove", JobAndQueueAdminHandler.RemoveJobOperation, "delete the state of a job that no replica registers",
             "The job's progress is deleted. If it is registered again, it does not make up for missed runs."),
     ];
@@ -34,12 +37,11 @@ internal static class JobCommands
     }
 
     private static Command CreateListCommand(CommandOutputWriter output, ClusterConnectionOptions options) => options.AddOptionsAndAction(
-        new Command("list", "show every job, with the replica and the age of its current run"),
-        async (cluster, _, format, cancellationToken) =>
+        new Command("list", "show every job, with the replica and the age of its current run") { WorkPrefixOption.Create() },
+        async (cluster, parsed, format, cancellationToken) =>
         {
-            JobList list =
-                (await cluster.RunJobOrQueueOperationAsync(new(JobAndQueueAdminHandler.JobStatusOperation), cancellationToken).ConfigureAwait(false))
-                    .Jobs!;
+            OperatorRequest request = new(JobAndQueueAdminHandler.JobStatusOperation) { WorkPrefix = WorkPrefixOption.ValueIn(parsed) };
+            JobList list = (await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false)).Jobs!;
             if (format == "json" || list.Jobs.Count == 0)
             {
                 output.WriteJsonOrLines(format, JsonSerializer.SerializeToNode(list, WorkJson.Default.JobList)!.AsObject(), "No job is registered.");

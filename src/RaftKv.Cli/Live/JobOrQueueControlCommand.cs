@@ -9,7 +9,7 @@ namespace RaftKv.Cli.Live;
 
 /// <summary>A subcommand of <c>raftkv jobs</c> or <c>raftkv queues</c> that changes a job, a queue or an item.</summary>
 /// <param name="Name">The subcommand's name.</param>
-/// <param name="Operation">One of <see cref="JobAndQueueAdminHandler.WriteOperations"/>.</param>
+/// <param name="Operation">An operation for which <see cref="JobAndQueueAdminHandler.IsWrite"/> is true.</param>
 /// <param name="Description">The help text.</param>
 /// <param name="ConfirmationWarning">What the user must confirm, or null.</param>
 internal sealed record JobOrQueueControlCommand(string Name, string Operation, string Description, string? ConfirmationWarning = null)
@@ -20,7 +20,7 @@ internal sealed record JobOrQueueControlCommand(string Name, string Operation, s
         Argument<string> itemIdArgument = new("id") { Description = "the item's ID" };
         Option<bool> yesOption = CommandOutputWriter.CreateYesOption();
         bool takesItemId = Operation is JobAndQueueAdminHandler.RetryItemOperation or JobAndQueueAdminHandler.DeleteItemOperation;
-        Command command = new(Name, Description) { nameArgument };
+        Command command = new(Name, Description) { nameArgument, WorkPrefixOption.Create() };
         if (takesItemId)
             command.Add(itemIdArgument);
         if (ConfirmationWarning is not null)
@@ -33,6 +33,7 @@ internal sealed record JobOrQueueControlCommand(string Name, string Operation, s
             {
                 Name = parsed.GetValue(nameArgument),
                 Id = takesItemId ? parsed.GetValue(itemIdArgument) : null,
+                WorkPrefix = WorkPrefixOption.ValueIn(parsed),
             };
             WorkChange change = (await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false)).Change!;
             string[] lines = change.Notice is null ? [change.Text] : [change.Text, $"Warning: {change.Notice}"];

@@ -24,6 +24,8 @@ internal static class QueueCommands
         new("pause", JobAndQueueAdminHandler.PauseQueueOperation, "deliver no further items"),
         new("resume", JobAndQueueAdminHandler.ResumeQueueOperation, "end a pause"),
         new("retry", JobAndQueueAdminHandler.RetryItemOperation, "make a delayed, dead or running item ready now; a running handler is canceled"),
+        new("retry-running", JobAndQueueAdminHandler.RetryRunningOperation, "cancel all running handlers, and make their items ready",
+            "All running items of the queue start again, so their effects outside the store may be repeated."),
         new("delete", JobAndQueueAdminHandler.DeleteItemOperation, "delete an item", "The item is deleted permanently."),
         new("requeue", JobAndQueueAdminHandler.RequeueDeadLettersOperation, "requeue all dead letters",
             "All dead letters of the queue are delivered again."),
@@ -47,9 +49,13 @@ internal static class QueueCommands
     {
         Argument<string?> nameArgument = new("name") { Description = "one queue, which need not be registered", Arity = ArgumentArity.ZeroOrOne };
         return options.AddOptionsAndAction(
-            new Command("list", "show every registered queue") { nameArgument }, async (cluster, parsed, format, cancellationToken) =>
+            new Command("list", "show every registered queue") { nameArgument, WorkPrefixOption.Create() },
+            async (cluster, parsed, format, cancellationToken) =>
         {
-            OperatorRequest request = new(JobAndQueueAdminHandler.QueueStatusOperation) { Name = parsed.GetValue(nameArgument) };
+            OperatorRequest request = new(JobAndQueueAdminHandler.QueueStatusOperation)
+            {
+                Name = parsed.GetValue(nameArgument), WorkPrefix = WorkPrefixOption.ValueIn(parsed),
+            };
             QueueList list = (await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false)).Queues!;
             if (format == "json" || list.Queues.Count == 0)
             {
@@ -69,11 +75,13 @@ internal static class QueueCommands
         Option<int> limitOption = new("--limit") { Description = "the most items to list, up to 1000", DefaultValueFactory = static _ => 50 };
         Option<string?> afterOption = new("--after") { Description = "continue after the previous page" };
         return options.AddOptionsAndAction(
-            new Command(itemState, description) { nameArgument, limitOption, afterOption }, async (cluster, parsed, format, cancellationToken) =>
+            new Command(itemState, description) { nameArgument, limitOption, afterOption, WorkPrefixOption.Create() },
+            async (cluster, parsed, format, cancellationToken) =>
         {
             OperatorRequest request = new(JobAndQueueAdminHandler.ListQueueItemsOperation)
             {
                 Name = parsed.GetValue(nameArgument), State = itemState, Limit = parsed.GetValue(limitOption), After = parsed.GetValue(afterOption),
+                WorkPrefix = WorkPrefixOption.ValueIn(parsed),
             };
             QueueItemListing page = (await cluster.RunJobOrQueueOperationAsync(request, cancellationToken).ConfigureAwait(false)).Items!;
             if (format == "json")
@@ -93,7 +101,7 @@ internal static class QueueCommands
     private static JsonObject ToTableRow(QueueSummary queue) => new()
     {
         ["name"] = queue.Name,
-        ["status"] = queue.IsPaused ? "paused" : queue.IsUnconsumed ? "unconsumed" : "active",
+        ["status"] = queue.IsPaused ? "paused" : queue.IsUnconsumed ? "unconsumed" : queue.IsStalled ? "stalled" : "active",
         ["consumers"] = queue.Consumers,
         ["ready"] = queue.Ready,
         ["oldest"] = queue is { Ready: > 0, OldestSeconds: { } seconds } ? FindingFormatter.FormatDuration(TimeSpan.FromSeconds(seconds)) : null,

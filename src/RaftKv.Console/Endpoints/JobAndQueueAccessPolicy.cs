@@ -1,7 +1,6 @@
 using Microsoft.AspNetCore.Http;
-using RaftKv.Coordination;
 using RaftKv.Diagnostics;
-using RaftKv.Hosting.Jobs;
+using RaftKv.Hosting;
 
 namespace RaftKv.WebConsole.Endpoints;
 
@@ -9,19 +8,19 @@ namespace RaftKv.WebConsole.Endpoints;
 internal static class JobAndQueueAccessPolicy
 {
     /// <summary>Whether lists and findings may name a job or queue.</summary>
-    public static bool IsVisible(string kind, string name, ConfidentialKeyRanges hiddenKeys) =>
-        !IsHidden(kind, name, hiddenKeys) && (kind == CheckNames.Job || !hiddenKeys.Contains(KeyRange.ToUtf8(QueueKeyLayout.QueueListPrefix + name)));
+    public static bool IsVisible(string kind, string name, WorkPrefix prefix, ConfidentialKeyRanges hiddenKeys) =>
+        !IsHidden(kind, name, prefix, hiddenKeys) && (kind == CheckNames.Job || !hiddenKeys.Contains(KeyRange.ToUtf8(prefix.Queues + name)));
 
     /// <summary>Refuses a request about a job or queue that is hidden from its user. Returns the name.</summary>
     public static async Task<string> RequireAccessAsync(ConsoleRequestGuard guard, HttpContext context, string kind, string? name)
     {
         if (string.IsNullOrEmpty(name))
             throw new BadHttpRequestException($"The request has no {kind} name.");
-        return IsHidden(kind, name, await guard.GetHiddenKeysAsync(context).ConfigureAwait(false))
+        return IsHidden(kind, name, guard.WorkPrefix, await guard.GetHiddenKeysAsync(context).ConfigureAwait(false))
             ? throw new BadHttpRequestException($"Access denied: the {kind} '{name}' has confidential keys.", StatusCodes.Status403Forbidden)
             : name;
     }
 
-    private static bool IsHidden(string kind, string name, ConfidentialKeyRanges hiddenKeys) =>
-        hiddenKeys.Overlaps(KeyRange.Prefix($"{(kind == CheckNames.Job ? JobKeys.RootPrefix : "")}{name}/"));
+    private static bool IsHidden(string kind, string name, WorkPrefix prefix, ConfidentialKeyRanges hiddenKeys) =>
+        hiddenKeys.Overlaps(KeyRange.Prefix($"{(kind == CheckNames.Job ? prefix.Jobs : "")}{name}/"));
 }

@@ -2,9 +2,7 @@ using System.Text;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
-using RaftKv.Coordination;
 using RaftKv.Diagnostics;
-using RaftKv.Hosting.Jobs;
 using RaftKv.Leases;
 using RaftKv.Raft;
 using RaftKv.WebConsole.Responses;
@@ -72,9 +70,9 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleRequestGuard gua
         const string ConsumersSuffix = "/takers";
         string name = Encoding.UTF8.GetString(lockName.Span);
         return name.EndsWith(ConsumersSuffix, StringComparison.Ordinal)
-            ? await store.GetAsync(QueueKeyLayout.QueueListPrefix + name[..^ConsumersSuffix.Length], LocalReadOptions, cancellationToken)
+            ? await store.GetAsync(guard.WorkPrefix.Queues + name[..^ConsumersSuffix.Length], LocalReadOptions, cancellationToken)
                 .ConfigureAwait(false) is not null
-            : name.StartsWith(JobKeys.RootPrefix, StringComparison.Ordinal);
+            : name.StartsWith(guard.WorkPrefix.Jobs, StringComparison.Ordinal);
     }
 
     // Returns the length of the name in a key of the form name/lease, or 0 for any other key.

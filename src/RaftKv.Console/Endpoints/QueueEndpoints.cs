@@ -37,8 +37,8 @@ internal sealed class QueueEndpoints(KeyValueStore store, JobAndQueueAdminHandle
     {
         ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
         QueueList list = await adminHandler.ListQueuesAsync(
-            ListedQueuesMax, name => JobAndQueueAccessPolicy.IsVisible(CheckNames.Queue, name, hiddenKeys), context.RequestAborted)
-            .ConfigureAwait(false);
+            ListedQueuesMax, name => JobAndQueueAccessPolicy.IsVisible(CheckNames.Queue, name, guard.WorkPrefix, hiddenKeys),
+            context.RequestAborted).ConfigureAwait(false);
         await ConsoleRequestGuard.SendJsonAsync(context, list, WorkJson.Default.QueueList).ConfigureAwait(false);
     }
 

@@ -27,7 +27,8 @@ internal sealed class StatusEndpoint(
         {
             Findings =
                 [.. diagnosis.Findings.Where(
-                    finding => finding.Subject is null || JobAndQueueAccessPolicy.IsVisible(finding.Check, finding.Subject, hiddenKeys))],
+                    finding => finding.Subject is null
+                        || JobAndQueueAccessPolicy.IsVisible(finding.Check, finding.Subject, guard.WorkPrefix, hiddenKeys))],
         };
         await ConsoleRequestGuard.SendJsonAsync(
             context, ToDto(diagnosis, mayWrite), ConsoleJsonContext.Default.ClusterStatusResponse).ConfigureAwait(false);

@@ -15,7 +15,7 @@ internal sealed class JobHealthCheck(JobScheduler scheduler, bool isSuspended = 
         DateTimeOffset now = scheduler.Clock.GetUtcNow();
         JobStatus? status = state is null ? null : snapshot!.ToStatus(scheduler.Job.EffectiveSchedule(state), now);
         DateTimeOffset? nextRun = status?.NextRun;
-        string? problem = scheduler.UnavailableReason ?? status switch
+        string? problem = scheduler.UnavailableReason ?? scheduler.ScheduleCollision ?? status switch
         {
             { IsHung: true, Run: { } run } =>
                 $"The run for {status.Pending:O} on {run.Replica ?? "another replica"} has not returned. If it hangs, cancel it to start it again.",

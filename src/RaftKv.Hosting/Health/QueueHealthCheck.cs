@@ -1,24 +1,41 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using RaftKv.Coordination;
 using RaftKv.Hosting.Queues;
+using RaftKv.Hosting.Running;
+using RaftKv.Hosting.Work;
 
 namespace RaftKv.Hosting.Health;
 
-/// <summary>Reports a queue's dead letters, and its overdue handlers on this replica. It sends no request.</summary>
-internal sealed class QueueHealthCheck(string queueName, QueueHandlerSupervisor supervisor, QueueMetrics metrics) : IHealthCheck
+/// <summary>Reports a queue's dead letters, and why its handler makes no progress on this replica. It sends no request.</summary>
+internal sealed class QueueHealthCheck(string queueName, QueueHandlerMonitor monitor, QueueMetrics metrics) : IHealthCheck
 {
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
-        List<string> problems = [];
-        if (supervisor.OverdueAttempts is [var oldestAttempt, ..] overdueAttempts)
-        {
-            problems.Add(
-                $"The queue '{queueName}' has overdue handlers on this replica ({overdueAttempts.Length}). Item {oldestAttempt.Id} has run for "
-                + $"{TimeSpan.FromSeconds((long)oldestAttempt.Age.TotalSeconds)}. Retry or delete the item, or set the handler's Timeout.");
-        }
-        if (metrics.Status is { DeadLetters: > 0 and var deadLetterCount })
-            problems.Add($"The queue '{queueName}' has dead letters ({deadLetterCount}). Fix the cause, and then requeue or delete them.");
-        return Task.FromResult(problems.Count > 0
+        string[] problems = [.. FindProblems(metrics.Status, monitor.Supervisor.Attempts)];
+        return Task.FromResult(problems.Length > 0
             ? new HealthCheckResult(context.Registration.FailureStatus, string.Join(' ', problems))
             : HealthCheckResult.Healthy(metrics.Status is { IsPaused: true } ? $"The queue '{queueName}' is paused." : null));
+    }
+
+    private static TimeSpan WholeSeconds(TimeSpan time) => TimeSpan.FromSeconds((long)time.TotalSeconds);
+
+    private IEnumerable<string> FindProblems(QueueStatus? status, (SupervisedAttempt Attempt, TimeSpan Age)[] attempts)
+    {
+        TimeSpan overdueThreshold = monitor.Options.Timeout ?? QueueHandlerPolicy.AttemptOverdueThreshold;
+        if ((monitor.StoreError ?? attempts.Select(static entry => entry.Attempt.StoreError).OfType<string>().FirstOrDefault()) is { } storeError)
+            yield return $"The handler of the queue '{queueName}' cannot use the store. {storeError}";
+        else if (attempts is [var oldest, ..] && oldest.Age > overdueThreshold)
+        {
+            yield return $"The queue '{queueName}' has overdue handlers on this replica ({attempts.Count(entry => entry.Age > overdueThreshold)}). "
+                + $"Item {oldest.Attempt.WorkId} has run for {WholeSeconds(oldest.Age)}. Retry or delete the item, or set the handler's Timeout.";
+        }
+        else if (status is { Ready: > 0, IsPaused: false } && attempts.Length >= monitor.Options.ConcurrencyMax
+            && attempts[^1].Age > (monitor.Options.Timeout ?? QueueSummary.StallThreshold))
+        {
+            yield return $"The queue '{queueName}' has ready items ({status.Ready}), but all handlers on this replica ({attempts.Length}) have been "
+                + $"busy for {WholeSeconds(attempts[^1].Age)} or more. Retry the running items, set the handler's Timeout, or raise ConcurrencyMax.";
+        }
+        if (status is { DeadLetters: > 0 })
+            yield return $"The queue '{queueName}' has dead letters ({status.DeadLetters}). Fix the cause, and then requeue or delete them.";
     }
 }

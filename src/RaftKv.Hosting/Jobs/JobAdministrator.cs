@@ -1,10 +1,12 @@
+using RaftKv.Calls;
+using RaftKv.Commands;
 using RaftKv.Coordination;
 using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Jobs;
 
 /// <summary>What an operator can do with jobs. The operations only read and write keys, so they work on a member and through a client.</summary>
-internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
+internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock, string prefix = JobKeys.RootPrefix)
 {
     private const int ListedKeysMax = 5000;
     private const int ChangeAttemptsMax = 10;
@@ -14,11 +16,11 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
     {
         RangeOptions localReadOptions = new() { Serializable = true, Limit = ListedKeysMax };
         RangeResult rangeResult = await store.RangeAsync(
-            KeyRange.Prefix(JobKeys.RootPrefix), localReadOptions, cancellationToken).ConfigureAwait(false);
+            KeyRange.Prefix(prefix), localReadOptions, cancellationToken).ConfigureAwait(false);
         DateTimeOffset now = clock.GetUtcNow();
         IEnumerable<JobStatus> jobs = rangeResult.Items.Where(pair => isVisible?.Invoke(pair) ?? true)
-            .GroupBy(static pair => pair.KeyText[JobKeys.RootPrefix.Length..].Split('/')[0])
-            .Select(pairs => new JobKeysSnapshot(new JobKeys(pairs.Key), [.. pairs], rangeResult.Revision))
+            .GroupBy(pair => pair.KeyText[prefix.Length..].Split('/')[0])
+            .Select(pairs => new JobKeysSnapshot(new JobKeys(pairs.Key, prefix), [.. pairs], rangeResult.Revision))
             .Where(static job => job.StateModRevision != 0).Select(job => job.ToStatus(job.FindSchedule(), now));
         return new JobList([.. jobs], rangeResult.More);
     }
@@ -42,6 +44,13 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<JobOperationResult> CancelRunAsync(string name, long? fencingToken, CancellationToken cancellationToken) =>
         PlanAndCommitAsync(name, job => PlanCancel(job, fencingToken ??= job.StateModRevision), cancellationToken);
+
+    /// <summary>Gives up the run that is in progress or waits for its retry. Later due times still run.</summary>
+    public Task<JobOperationResult> SkipRunAsync(string name, CancellationToken cancellationToken)
+    {
+        DateTimeOffset? dueTime = null;
+        return PlanAndCommitAsync(name, job => PlanSkip(job, dueTime ??= job.State?.Unfinished), cancellationToken);
+    }
 
     /// <summary>Deletes a job that no replica has registered.</summary>
     public Task<JobOperationResult> RemoveAsync(string name, CancellationToken cancellationToken) =>
@@ -105,6 +114,19 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
             + "If the run ignores its cancellation token, that replica does not run the job again until you restart it.");
     }
 
+    private static JobChangePlan PlanSkip(JobKeysSnapshot job, DateTimeOffset? dueTime)
+    {
+        if (job.State is not { Unfinished: not null } state || state.Unfinished != dueTime)
+            return CreateRefusedPlan(job.UnreadableStateReason ?? $"The job '{job.Keys.Name}' has no unfinished run.");
+        Transaction write = CreateStateUpdate(job, state with
+        {
+            Cursor = state.Pending ?? state.Cursor, Pending = null, Triggered = null, RetryAt = null, Attempt = null, Failures = 0,
+        });
+        return CreateAcceptedPlan(
+            state.Pending is null ? write.Then(Operation.Delete(job.Keys.ManualTriggerKey)) : write,
+            $"The run of the job '{job.Keys.Name}' for {dueTime:u} is given up.");
+    }
+
     private static JobChangePlan PlanRemoval(JobKeysSnapshot job) => job.ReplicaRegistrations.Length > 0
         ? CreateRefusedPlan(
             $"A replica still has the job '{job.Keys.Name}', and would create it again. Remove the call to AddJob first, or pause the job.")
@@ -127,9 +149,11 @@ internal sealed class JobAdministrator(IKeyValueStore store, TimeProvider clock)
     private async Task<JobOperationResult> PlanAndCommitAsync(
         string name, Func<JobKeysSnapshot, JobChangePlan> createPlan, CancellationToken cancellationToken)
     {
+        // Jobs run on a full store, so an operator must be able to control them there.
+        using ReservedSpaceAccessScope reserveScope = new(ReservedSpaceAccessReason.CleanupStep);
         for (int attempt = 0; attempt < ChangeAttemptsMax; attempt++)
         {
-            JobKeysSnapshot job = await JobKeysSnapshot.ReadAsync(store, new JobKeys(name), cancellationToken).ConfigureAwait(false);
+            JobKeysSnapshot job = await JobKeysSnapshot.ReadAsync(store, new JobKeys(name, prefix), cancellationToken).ConfigureAwait(false);
             if (!job.Exists || name.Contains('/', StringComparison.Ordinal))
                 return new JobOperationResult(JobOperationOutcome.NotFound, $"There is no job named '{name}'.");
             JobChangePlan plan = createPlan(job);

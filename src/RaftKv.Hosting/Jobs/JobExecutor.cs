@@ -1,6 +1,10 @@
+using System.Diagnostics;
 using Microsoft.Extensions.Logging;
+using RaftKv.Calls;
+using RaftKv.Commands;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Running;
+using RaftKv.Node.Telemetry;
 using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Jobs;
@@ -13,13 +17,19 @@ namespace RaftKv.Hosting.Jobs;
 internal sealed class JobExecutor(
     IKeyValueStore store, JobDefinition job, Func<JobRun, CancellationToken, Task> runJob, TimeProvider clock, ILogger logger)
 {
-    private const int CommitAttemptsMax = 10;
-    private const int ErrorLengthMax = 500;
-
-    private static readonly TimeSpan CommitRetryInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan BackoffMax = TimeSpan.FromMinutes(5);
 
-    private readonly JobAttemptSupervisor _supervisor = new(store, job, runJob, clock, logger);
+    // An attempt that has lost its registration can still commit if no other replica has taken over.
+    private static readonly TimeSpan LeaseLostGracePeriod = TimeSpan.FromMinutes(1);
+
+    private readonly AttemptSupervisor _supervisor = new(
+        store, KeyRange.Single(job.Keys.PausedKey), job.Timeout, $"The run did not finish within its timeout of {job.Timeout:c}.", clock);
+
+    /// <summary>The back-off that the process shares. The scheduler sets it when it starts.</summary>
+    public StoreProbe? Probe { get; set; }
+
+    /// <summary>The store's error, while an attempt waits for the store.</summary>
+    public string? StoreError => _supervisor.Attempts is [var running, ..] ? running.Attempt.StoreError : null;
 
     /// <summary>After a failed attempt, completes when the next one may start.</summary>
     public Task? RetryBackoffTask { get; private set; }
@@ -40,80 +50,99 @@ internal sealed class JobExecutor(
     /// <param name="stateRevision">The revision at which that state was stored.</param>
     /// <param name="registration">This replica's registration.</param>
     /// <param name="onJobKeysChanged">Receives the job's keys when they change during the attempt.</param>
+    /// <param name="drainingToken">Canceled when the application begins to stop.</param>
     /// <param name="stoppingToken">Canceled when the application stops.</param>
     /// <returns>False if the attempt was interrupted, so that another replica should make the next one.</returns>
     public async Task<bool> RunAttemptAsync(
         JobState startedState, long stateRevision, WaitQueueEntry registration, Action<JobKeysSnapshot> onJobKeysChanged,
-        CancellationToken stoppingToken)
+        CancellationToken drainingToken, CancellationToken stoppingToken)
     {
         JobRun run = new(startedState.Unfinished!.Value, stateRevision);
-        JobAttempt attempt = new(job.Name, run);
-        try
+        Activity? previousActivity = Activity.Current;
+        Activity.Current = null;
+        using Activity? span = NodeRequestTracer.Source.StartActivity($"job {job.Name}")?.SetTag("raftkv.job.name", job.Name)
+            .SetTag("raftkv.job.due_time", JobKeys.FormatTime(run.DueTime)).SetTag("raftkv.job.fencing_token", run.FencingToken);
+        Activity.Current = previousActivity;
+        SupervisedAttempt attempt = new()
         {
-            await _supervisor.RunAsync(attempt, registration.Lease, onJobKeysChanged, stoppingToken).ConfigureAwait(false);
-            Transaction writes = run.SealCompletionWrites();
-            if (startedState.Triggered is not null)
-                writes = writes.Then(Operation.Delete(job.Keys.ManualTriggerKey));
-            JobState completedState = startedState.WithCompletedRun(job.EffectiveSchedule(startedState), run.DueTime, clock.GetUtcNow());
-            if (await CommitAsync(completedState, stateRevision, writes, registration).ConfigureAwait(false))
-                JobLog.Completed(logger, job.Name, run.DueTime);
-            else if (await IsStateUnchangedAsync(stateRevision, registration).ConfigureAwait(false))
-                throw new InvalidOperationException("A condition of the transaction passed to CommitOnCompletion is false, so nothing was written.");
-        }
-        catch (OperationCanceledException canceled) when (attempt.IsCanceled || registration.Lease.HolderLostToken.IsCancellationRequested)
-        {
-            attempt.RecordFailure(canceled);
-            JobLog.Interrupted(logger, job.Name, run.DueTime);
-            return false;
-        }
-        catch (Exception failure)
-        {
-            attempt.RecordFailure(failure);
-            await CommitAsync(
-                BeginRetryBackoff(startedState, run.DueTime, failure), stateRevision, Transaction.Always(), registration).ConfigureAwait(false);
-        }
-        finally
-        {
-            attempt.End();
-        }
-        return true;
+            WorkId = JobKeys.FormatTime(run.DueTime),
+            Hold = registration,
+            Call = cancellationToken => runJob(run, cancellationToken),
+            Writes = run.CompletionWrites,
+            TryComplete = writes => TryCompleteAsync(startedState, run, writes),
+            // During shutdown, the host decides how long the job may take.
+            GracePeriodAfterLoss = () => stoppingToken.IsCancellationRequested ? Timeout.InfiniteTimeSpan : LeaseLostGracePeriod,
+            OnAbandoned = gracePeriod => JobLog.Abandoned(logger, job.Name, run.DueTime, gracePeriod),
+            WaitUntilFenced = cancellationToken => WaitUntilFencedAsync(stateRevision, onJobKeysChanged, cancellationToken),
+            Span = span,
+        };
+        AttemptOutcome outcome = await _supervisor.RunAsync(attempt, Probe!, reason => JobLog.Unavailable(logger, job.Name, reason), drainingToken)
+            .ConfigureAwait(false);
+        if (outcome.Failure is null)
+            JobLog.Completed(logger, job.Name, run.DueTime);
+        else if (outcome.Counts)
+            await TryCommitAsync(BeginRetryBackoff(startedState, run.DueTime, outcome), stateRevision, Transaction.Always()).ConfigureAwait(false);
+        else
+            JobLog.Interrupted(logger, job.Name, run.DueTime, outcome.FailureToLog);
+        return outcome.Failure is null || outcome.Counts;
     }
 
-    private JobState BeginRetryBackoff(JobState startedState, DateTimeOffset dueTime, Exception failure)
+    // This is tried even during shutdown or after the registration is lost, because a commit avoids repeating finished work.
+    private async Task<bool> TryCompleteAsync(JobState startedState, JobRun run, Transaction writes)
+    {
+        // On a full store, a run that puts nothing may free space. One that puts must wait like any other write.
+        using ReservedSpaceAccessScope reserveScope =
+            new(writes.PutBytesMax == 0 ? ReservedSpaceAccessReason.CleanupStep : ReservedSpaceAccessReason.None);
+        if (startedState.Triggered is not null)
+            writes = writes.Then(Operation.Delete(job.Keys.ManualTriggerKey));
+        JobState completedState = startedState.WithCompletedRun(job.EffectiveSchedule(startedState), run.DueTime, clock.GetUtcNow());
+        if (await TryCommitAsync(completedState, run.FencingToken, writes).ConfigureAwait(false))
+            return true;
+        return (await store.GetAsync(job.Keys.StateKey).ConfigureAwait(false))?.ModRevision == run.FencingToken
+            ? false
+            : throw new AttemptSupervisor.AttemptFencedException();
+    }
+
+    private JobState BeginRetryBackoff(JobState startedState, DateTimeOffset dueTime, AttemptOutcome outcome)
     {
         TimeSpan backoff = Node.Threads.Backoff.DelayAfterFailures(TimeSpan.FromSeconds(1), BackoffMax, startedState.Failures + 1L);
         DateTimeOffset now = clock.GetUtcNow();
         RetryBackoffTask = Task.Delay(backoff, clock, CancellationToken.None);
-        JobLog.Failed(logger, job.Name, dueTime, backoff, failure);
-        string error = $"{failure.GetType().Name}: {failure.Message}";
+        JobLog.Failed(logger, job.Name, dueTime, backoff, outcome.Failure!);
         return startedState.WithRetryTime(now + backoff) with
         {
             Failures = startedState.Failures + 1,
             Attempt = null,
-            LastFailure = new JobState.RunResult(dueTime, now, string.Concat(error.EnumerateRunes().Take(ErrorLengthMax))),
+            LastFailure = new JobState.RunResult(dueTime, now, outcome.Reason),
         };
     }
 
-    private async Task<bool> IsStateUnchangedAsync(long stateRevision, WaitQueueEntry registration) =>
-        (await store.GetAsync(job.Keys.StateKey, cancellationToken: registration.Lease.InternalLostToken)
-            .ConfigureAwait(false))?.ModRevision == stateRevision;
-
-    // Tries at least once even during shutdown or after the registration is lost, because a commit avoids repeating finished work.
-    private async Task<bool> CommitAsync(JobState newState, long stateRevision, Transaction writes, WaitQueueEntry registration)
+    private async Task<bool> TryCommitAsync(JobState newState, long stateRevision, Transaction writes)
     {
         Transaction commit = Transaction.When([Compare.ModRevision(job.Keys.StateKey).Equal(stateRevision), .. writes.Compares])
             .Then([Operation.Put(job.Keys.StateKey, newState.Serialize(), null), .. writes.Success]);
-        for (int commitAttempt = 1; ; commitAttempt++)
+        return await store.TryCommitAsync(commit, CancellationToken.None).ConfigureAwait(false) is null or { Succeeded: true };
+    }
+
+    // Returns when someone else has written or deleted the state, so that the attempt can no longer commit.
+    private async Task WaitUntilFencedAsync(long fencingToken, Action<JobKeysSnapshot> onJobKeysChanged, CancellationToken cancellationToken)
+    {
+        for (long seenRevision = fencingToken; !cancellationToken.IsCancellationRequested;)
         {
             try
             {
-                return await store.TryCommitAsync(commit, CancellationToken.None).ConfigureAwait(false) is null or { Succeeded: true };
+                await KeyChangeWaiter.WaitForChangeAsync(
+                    store, job.Keys.AllKeys, seenRevision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
+                JobKeysSnapshot snapshot = await JobKeysSnapshot.ReadAsync(store, job.Keys, cancellationToken).ConfigureAwait(false);
+                onJobKeysChanged(snapshot);
+                if (snapshot.StateModRevision != fencingToken)
+                    return;
+                seenRevision = snapshot.Revision;
             }
-            catch (RaftKvException failure) when (TransientFailureClassifier.IsTransient(store, failure) && commitAttempt < CommitAttemptsMax)
+            catch (RaftKvException)
             {
-                await Task.Delay(CommitRetryInterval, StoreEnvironment.TimeProviderOf(store), CancellationToken.None)
-                    .WaitAsync(registration.Lease.InternalLostToken)
-                    .ConfigureAwait(false);
+                // A short outage must not end the run. A lasting one ends the registration, and the scheduler reports it.
+                await Task.Delay(StoreProbe.RetryInterval, StoreEnvironment.TimeProviderOf(store), CancellationToken.None).ConfigureAwait(false);
             }
         }
     }

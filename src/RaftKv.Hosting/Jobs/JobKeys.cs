@@ -5,21 +5,22 @@ namespace RaftKv.Hosting.Jobs;
 
 /// <summary>The keys of a job (docs/format.md).</summary>
 /// <remarks>An operator's requests have their own keys, because release 0.3 drops unknown properties when it writes the state.</remarks>
-internal sealed record JobKeys(string Name)
+internal sealed record JobKeys(string Name, string Prefix = JobKeys.RootPrefix)
 {
-    public const string RootPrefix = "raftkv/jobs/";
+    /// <summary>The prefix of all jobs, unless the application has chosen another.</summary>
+    public const string RootPrefix = WorkPrefix.DefaultValue + "jobs/";
 
-    public KeyRange AllKeys => KeyRange.Prefix($"{RootPrefix}{Name}/");
+    public KeyRange AllKeys => KeyRange.Prefix($"{Prefix}{Name}/");
 
-    public string StateKey => $"{RootPrefix}{Name}/state";
+    public string StateKey => $"{Prefix}{Name}/state";
 
-    public string PausedKey => $"{RootPrefix}{Name}/paused";
+    public string PausedKey => $"{Prefix}{Name}/paused";
 
     /// <summary>Holds the due time of an extra run, until that run is completed.</summary>
-    public string ManualTriggerKey => $"{RootPrefix}{Name}/trigger";
+    public string ManualTriggerKey => $"{Prefix}{Name}/trigger";
 
     /// <summary>The service name under which the job's replicas register.</summary>
-    public string ReplicaServiceName => $"{RootPrefix}{Name}/replicas";
+    public string ReplicaServiceName => $"{Prefix}{Name}/replicas";
 
     public static string FormatTime(DateTimeOffset time) => time.ToString("O", CultureInfo.InvariantCulture);
 

@@ -12,7 +12,7 @@ internal static partial class JobLog
     public static partial void Failed(ILogger logger, string job, DateTimeOffset dueTime, TimeSpan backoff, Exception failure);
 
     [LoggerMessage(312, LogLevel.Information, "The job {Job} was interrupted in its run for {DueTime:O}, which starts again unless it is completed")]
-    public static partial void Interrupted(ILogger logger, string job, DateTimeOffset dueTime);
+    public static partial void Interrupted(ILogger logger, string job, DateTimeOffset dueTime, Exception? failure);
 
     [LoggerMessage(313, LogLevel.Warning, "The job {Job} is waiting for the cluster: {Reason}")]
     public static partial void Unavailable(ILogger logger, string job, string reason);
@@ -33,4 +33,7 @@ internal static partial class JobLog
     [LoggerMessage(318, LogLevel.Warning, "The job {Job} has not returned from its run for {DueTime:O} within {Grace} of its cancellation. "
         + "The attempt is abandoned and cannot commit, but its code may still run. Pass the cancellation token to everything that the job awaits")]
     public static partial void Abandoned(ILogger logger, string job, DateTimeOffset dueTime, TimeSpan grace);
+
+    [LoggerMessage(319, LogLevel.Warning, "The job {Job} does not follow this replica's schedule. {Advice}")]
+    public static partial void ScheduleCollides(ILogger logger, string job, string advice);
 }

@@ -1,4 +1,6 @@
 using Microsoft.Extensions.Logging;
+using RaftKv.Calls;
+using RaftKv.Commands;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Running;
 using RaftKv.Node.Telemetry;
@@ -22,11 +24,16 @@ internal sealed class JobScheduler(
     private static readonly TimeSpan ClockPollInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
+    // During a deployment, the stored schedule is that of the old version for a while.
+    private static readonly TimeSpan ScheduleChangeTimeMax = TimeSpan.FromMinutes(10);
+
     private readonly TimeProvider _storeClock = StoreEnvironment.TimeProviderOf(store);
     private readonly JobExecutor _executor = new(store, job, runJob, clock, logger);
     private readonly Lock _lock = new();
     private volatile JobKeysSnapshot? _keysSnapshot;
     private volatile string? _unavailableReason;
+    private volatile string? _scheduleCollision;
+    private long? _scheduleDiffersSince;
 
     // When the host created this scheduler. Set to null once the job has a stored state, so that a job whose state is deleted restarts from the time
     // of the deletion.
@@ -42,14 +49,20 @@ internal sealed class JobScheduler(
     public JobState? State => _keysSnapshot?.State;
 
     /// <summary>Why this replica cannot take part in the job; null if it can.</summary>
-    public string? UnavailableReason => _unavailableReason;
+    public string? UnavailableReason => _unavailableReason ?? _executor.StoreError;
+
+    /// <summary>Describes another schedule that has long been in effect under the job's name; null if there is none.</summary>
+    public string? ScheduleCollision => _scheduleCollision;
 
     /// <summary>Participates in the job until it is stopped. All failures are retried.</summary>
     /// <param name="drainingToken">After this token is canceled, no attempt starts, and the replica leaves as soon as it is idle.</param>
     /// <param name="stoppingToken">Also cancels the attempt in progress.</param>
     public async Task RunAsync(CancellationToken drainingToken, CancellationToken stoppingToken)
     {
+        _executor.Probe = CoordinationServices.GetOrCreateFor(store).Probes.Current;
         TraceSuppressor.Suppress();
+        // A job may be what frees space in a full store.
+        using ReservedSpaceAccessScope reserveScope = new(ReservedSpaceAccessReason.CleanupStep);
         LogSchedule();
         using CancellationTokenSource drainOrStopSource = CancellationTokenSource.CreateLinkedTokenSource(drainingToken, stoppingToken);
         while (!drainingToken.IsCancellationRequested && !stoppingToken.IsCancellationRequested)
@@ -89,6 +102,20 @@ internal sealed class JobScheduler(
     {
         lock (_lock)
             _keysSnapshot = snapshot.Revision < _keysSnapshot?.Revision ? _keysSnapshot : snapshot;
+    }
+
+    private void CheckForScheduleCollision(JobState? state, int replicaCount)
+    {
+        bool differs = replicaCount > 1 && state is not null && state.Schedule != job.Schedule.Definition;
+        _scheduleDiffersSince = differs ? _scheduleDiffersSince ?? clock.GetTimestamp() : null;
+        if (_scheduleDiffersSince is not { } since)
+            _scheduleCollision = null;
+        else if (_scheduleCollision is null && clock.GetElapsedTime(since) > ScheduleChangeTimeMax)
+        {
+            _scheduleCollision = $"This replica has the schedule {job.Schedule.Definition}, but another one runs the job with {state!.Schedule}. "
+                + "If that is another application, rename the job or call UseWorkPrefix. Otherwise finish the deployment.";
+            JobLog.ScheduleCollides(logger, job.Name, _scheduleCollision);
+        }
     }
 
     private void ReportFailure(Exception failure)
@@ -141,6 +168,7 @@ internal sealed class JobScheduler(
         if (_executor.TryEndBackoff(state) && replicas.Length > 1)
             return false;
 
+        CheckForScheduleCollision(state, replicas.Length);
         DateTimeOffset now = clock.GetUtcNow();
         if (ownRegistration != replicas[0])
         {
@@ -168,7 +196,8 @@ internal sealed class JobScheduler(
             if (await TryStoreStateAsync(registration, snapshot, nextState).ConfigureAwait(false) is not { } revision || nextState.Unfinished is null)
                 return true;
             return registration.IsHeld && !drainingToken.IsCancellationRequested
-                && await _executor.RunAttemptAsync(nextState, revision, registration, UpdateKeysSnapshotIfNewer, stoppingToken).ConfigureAwait(false);
+                && await _executor.RunAttemptAsync(nextState, revision, registration, UpdateKeysSnapshotIfNewer, drainingToken, stoppingToken)
+                    .ConfigureAwait(false);
         }
         _unavailableReason = null;
         await WaitForChangeAsync(snapshot, now, planner, leaseLostToken, drainingToken).ConfigureAwait(false);
@@ -222,6 +251,7 @@ internal sealed class JobScheduler(
             (DateTimeOffset?, bool) initialDueStatus = GetDueStatusAt(state, evaluatedAt);
             while (!wakeTask.IsCompleted)
             {
+                CheckForScheduleCollision(state, snapshot.ReplicaRegistrations.Length);
                 DateTimeOffset now = clock.GetUtcNow();
                 TimeSpan delay = schedule.NextDueTime(now) - now is { } timeUntilDue && timeUntilDue < ClockPollInterval
                     ? timeUntilDue

@@ -11,14 +11,11 @@ namespace RaftKv.Hosting.Jobs;
 /// <param name="storeClock">The store's clock, which runs even if the application's clock is a fake.</param>
 internal sealed class JobStatePlanner(JobDefinition job, TimeProvider storeClock)
 {
-    // How long a lone replica waits for its peers. After an outage, replicas register one by one, and the first may have a wrong clock.
-    private static readonly TimeSpan WaitForPeersTimeout = TimeSpan.FromSeconds(5);
-
-    private long? _peerWaitStartedAt;
+    private readonly MajorityWallClock _wallClock = new(storeClock);
     private DateTimeOffset? _scheduleChangedAt;
 
     /// <summary>Whether this replica is waiting for its peers. The next decision may then differ even if nothing has changed.</summary>
-    public bool IsWaitingForPeers => _peerWaitStartedAt is not null;
+    public bool IsWaitingForPeers => _wallClock.IsMissingPeers;
 
     /// <param name="state">The stored state, or null for a new job.</param>
     /// <param name="now">This replica's clock.</param>
@@ -34,9 +31,7 @@ internal sealed class JobStatePlanner(JobDefinition job, TimeProvider storeClock
         // If exactly half of the clocks are far behind the job's cursor, ignore that half. Otherwise one bad clock out of two could stop the job.
         if (state is not null && 2 * clockTimes.Count(state.IsCursorFarAheadOf) == clockTimes.Length)
             clockTimes = clockTimes[(clockTimes.Length / 2)..];
-        DateTimeOffset majorityTime = MajorityWallClock.LatestTimeReachedByMajority(clockTimes);
-        bool needsPeers = clockTimes.Length == 1 && state is not null && (state.HasPeers || state.IsCursorFarAheadOf(majorityTime));
-        _peerWaitStartedAt = needsPeers ? _peerWaitStartedAt ?? storeClock.GetTimestamp() : null;
+        DateTimeOffset? agreedTime = _wallClock.Read(clockTimes, state is not null && (state.HasPeers || state.IsCursorFarAheadOf(clockTimes[0])));
 
         if (state is null)
         {
@@ -44,7 +39,7 @@ internal sealed class JobStatePlanner(JobDefinition job, TimeProvider storeClock
             {
                 Version = JobState.CurrentFormatVersion,
                 Schedule = job.Schedule.Definition,
-                Cursor = majorityTime - timeSinceJobStart,
+                Cursor = agreedTime!.Value - timeSinceJobStart,
                 Completed = [],
             };
         }
@@ -52,7 +47,7 @@ internal sealed class JobStatePlanner(JobDefinition job, TimeProvider storeClock
             return state with { RetryAt = null };
         if ((state.Triggered?.DueTime ?? manualTriggerDueTime) is { } requestedDueTime)
             return state with { Triggered = new JobState.RequestedRun(job.EffectiveSchedule(state).ToScheduleTimeZone(requestedDueTime)) };
-        if (_peerWaitStartedAt is { } waitStartedAt && storeClock.GetElapsedTime(waitStartedAt) < WaitForPeersTimeout)
+        if (agreedTime is not { } majorityTime)
             return null;
         if (clockTimes.Length == 1 && state.HasPeers)
             return state with { HasPeers = false };

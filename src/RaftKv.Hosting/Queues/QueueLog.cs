@@ -11,8 +11,8 @@ internal static partial class QueueLog
     [LoggerMessage(331, LogLevel.Error, "Item {Item} of the queue {Queue} failed in its last attempt, number {Attempt}, and becomes a dead letter")]
     public static partial void DeadLettered(ILogger logger, string item, string queue, int attempt, Exception failure);
 
-    [LoggerMessage(332, LogLevel.Warning, "This replica lost item {Item} of the queue {Queue} in attempt {Attempt}, before a confirmed completion")]
-    public static partial void Interrupted(ILogger logger, string item, string queue, int attempt, Exception failure);
+    [LoggerMessage(332, LogLevel.Warning, "Attempt {Attempt} of item {Item} of the queue {Queue} was interrupted before a confirmed completion")]
+    public static partial void Interrupted(ILogger logger, string item, string queue, int attempt, Exception? failure);
 
     [LoggerMessage(333, LogLevel.Warning, "The handler of the queue {Queue} cannot use the store, and retries every second: {Reason}")]
     public static partial void Unavailable(ILogger logger, string queue, string reason);
@@ -33,4 +33,7 @@ internal static partial class QueueLog
     [LoggerMessage(338, LogLevel.Error,
         "The handler of item {Item} of the queue {Queue} ignores its cancellation. The replica continues without it, and commits nothing for it")]
     public static partial void Detached(ILogger logger, string item, string queue);
+
+    [LoggerMessage(339, LogLevel.Information, "Attempt {Attempt} of item {Item} of the queue {Queue} is not counted, because no replica has crashed")]
+    public static partial void Uncounted(ILogger logger, string item, string queue, int attempt);
 }

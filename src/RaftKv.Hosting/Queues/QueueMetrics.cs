@@ -3,12 +3,13 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Coordination;
 using RaftKv.Node.Telemetry;
-using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Queues;
 
 /// <summary>Polls a queue's status for the meter <c>RaftKv.Queues</c>, and stores the queue's name for the console.</summary>
-internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, string queueName, TimeProvider time, ILogger logger) : BackgroundService
+/// <remarks>An empty queue is watched instead, so that it costs no requests.</remarks>
+internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, string queueName, WorkPrefix prefix, TimeProvider time, ILogger logger)
+    : BackgroundService
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
@@ -17,8 +18,11 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
     /// <summary>The last status, or null while it cannot be read.</summary>
     public QueueStatus? Status => Volatile.Read(ref _status);
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    /// <summary>Measures the queue until the token is canceled.</summary>
+    public async Task RunAsync(CancellationToken stoppingToken)
     {
+        StoreProbe probe = CoordinationServices.GetOrCreateFor(store).Probes.Current;
+        QueueKeyLayout keyLayout = new(queueName);
         TraceSuppressor.Suppress();
         using Meter meter = new("RaftKv.Queues");
         meter.CreateObservableGauge("raftkv.queue.depth", () => Observe(static status => status.Depth), "{item}");
@@ -28,13 +32,15 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
         string? lastLoggedError = null;
         for (bool isRegistered = false; !stoppingToken.IsCancellationRequested;)
         {
-            QueueStatus? status = null;
             try
             {
-                status = await store.Queues.GetStatusAsync(queueName, stoppingToken).ConfigureAwait(false);
-                if (!isRegistered)
-                    await RegisterQueueNameAsync(stoppingToken).ConfigureAwait(false);
-                (isRegistered, lastLoggedError) = (true, null);
+                QueueStatus status = await store.Queues.GetStatusAsync(queueName, stoppingToken).ConfigureAwait(false);
+                Volatile.Write(ref _status, status);
+                isRegistered = isRegistered || await TryRegisterQueueNameAsync(LogFailure, stoppingToken).ConfigureAwait(false);
+                lastLoggedError = isRegistered ? null : lastLoggedError;
+                await Task.Delay(PollInterval, time, CancellationToken.None).WaitAsync(stoppingToken).ConfigureAwait(false);
+                if (status.Depth == 0 && isRegistered)
+                    await WaitForChangeOrOutageAsync(keyLayout, status.Revision, probe, stoppingToken).ConfigureAwait(false);
             }
             catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
             {
@@ -42,20 +48,58 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
             }
             catch (Exception failure)
             {
-                if (failure.Message != lastLoggedError)
-                    QueueLog.NotMeasured(logger, queueName, failure.Message);
-                lastLoggedError = failure.Message;
+                Volatile.Write(ref _status, null);
+                LogFailure(failure);
+                for (bool isAvailable = false; !isAvailable && !stoppingToken.IsCancellationRequested;)
+                {
+                    Task<bool> probeTask = probe.JoinNextAsync(keyLayout.PausedKey, PollInterval);
+                    await ((Task)probeTask).WaitAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                    isAvailable = probeTask.IsCompleted && await probeTask.ConfigureAwait(false);
+                }
             }
-            Volatile.Write(ref _status, status);
-            await Task.Delay(PollInterval, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        void LogFailure(Exception failure)
+        {
+            if (StoreProbe.IsOutage(store, failure) ? probe.RecordFailure() : failure.Message != lastLoggedError)
+                QueueLog.NotMeasured(logger, queueName, failure.Message);
+            lastLoggedError = failure.Message;
         }
     }
 
-    private async Task RegisterQueueNameAsync(CancellationToken cancellationToken)
+    protected override Task ExecuteAsync(CancellationToken stoppingToken) => RunAsync(stoppingToken);
+
+    // The put has no condition, because that would need read permission too. The queue is measured even if it fails.
+    private async Task<bool> TryRegisterQueueNameAsync(Action<Exception> logFailure, CancellationToken cancellationToken)
     {
-        string key = QueueKeyLayout.QueueListPrefix + queueName;
-        Transaction putIfAbsent = Transaction.When(Compare.Version(key).Equal(0)).Then(Operation.Put(key, ""));
-        await store.TryCommitAsync(putIfAbsent, cancellationToken).ConfigureAwait(false);
+        try
+        {
+            await store.PutAsync(prefix.Queues + queueName, "", cancellationToken: cancellationToken).ConfigureAwait(false);
+            return true;
+        }
+        catch (Exception failure) when (failure is RaftKvException or InvalidRequestException)
+        {
+            logFailure(failure);
+            return false;
+        }
+    }
+
+    // A watch is silent during an outage. One probe for all queues of the process detects that.
+    private async Task WaitForChangeOrOutageAsync(QueueKeyLayout keyLayout, long revision, StoreProbe probe, CancellationToken stoppingToken)
+    {
+        using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
+        Task changeTask = KeyChangeWaiter.WaitForChangeAsync(store, keyLayout.WatchedRange, revision, onlyDeletes: false, cancellation.Token)
+            .AsTask();
+        while (probe.JoinNextAsync(keyLayout.PausedKey, PollInterval) is var probeTask
+            && await Task.WhenAny(changeTask, probeTask).ConfigureAwait(false) == probeTask)
+        {
+            if (await probeTask.ConfigureAwait(false))
+                continue;
+            cancellation.Cancel();
+            await changeTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw new RaftKvException("The cluster does not respond.", WriteOutcome.NotApplied) { Error = RaftKvError.Timeout };
+        }
+        await changeTask.ConfigureAwait(false);
     }
 
     // While the status cannot be read, nothing is reported, because an old value would look healthy.

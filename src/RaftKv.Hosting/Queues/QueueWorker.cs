@@ -15,30 +15,27 @@ internal sealed class QueueWorker<T>(
     Func<QueueDelivery<T>, CancellationToken, Task> handler,
     ILogger logger)
 {
-    private const int CommitAttemptsMax = 10;
-    private const string ShutdownReason = "The last attempt did not finish: its replica was shut down.";
-
     private readonly TakeOptions _takeOptions = options.ToTakeOptions();
-    private readonly TimeSpan _retryInterval = TimeSpan.FromSeconds(1);
-    private string? _lastLoggedError;
 
     /// <summary>The name under which operators see this replica's running items.</summary>
     public string ReplicaName { get; init; } = "replica";
 
-    public QueueHandlerSupervisor Supervisor { get; init; } = new(queueName, options.Timeout, StoreEnvironment.TimeProviderOf(store), logger);
+    public QueueHandlerMonitor Monitor { get; init; } = new(store, queueName, options, StoreEnvironment.TimeProviderOf(store), logger);
 
     /// <param name="stoppingToken">Stops the taking of items. The task completes when the items in progress are done.</param>
     /// <param name="abortToken">Releases the items in progress, which cancels their handlers.</param>
     public async Task RunAsync(CancellationToken stoppingToken, CancellationToken abortToken)
     {
-        TraceSuppressor.Suppress();
+        Monitor.Probe = CoordinationServices.GetOrCreateFor(store).Probes.Current;
         QueueConsumer consumer = store.Queues.CreateConsumer(queueName, new QueueHandlerPolicy(StoreEnvironment.TimeProviderOf(store))
         {
             Options = _takeOptions,
             ReplicaName = ReplicaName,
             AttemptTimeout = options.Timeout,
-            OnDeadLettered = (id, record) => QueueLog.Exhausted(logger, id, queueName, record.Count, record.Reason),
+            DelayAfterCrash = options.DelayAfterCrash,
+            Observer = Monitor,
         });
+        TraceSuppressor.Suppress();
         using CancellationTokenRegistration stopRegistration = stoppingToken.Register(consumer.Dispatcher.StopWhenIdle);
         Task dispatchTask = consumer.Dispatcher.RunAsync();
         await Task.WhenAll(
@@ -58,7 +55,6 @@ internal sealed class QueueWorker<T>(
                 startTakingNextItem();
                 if (await Interlocked.Exchange(ref nextItemTask, null)!.ConfigureAwait(false) is not { } item)
                     return;
-                Volatile.Write(ref _lastLoggedError, null);
                 await ProcessAsync(consumer, item, startTakingNextItem, stoppingToken, abortToken).ConfigureAwait(false);
             }
             catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested && nextItemTask is null)
@@ -67,8 +63,7 @@ internal sealed class QueueWorker<T>(
             }
             catch (Exception failure)
             {
-                if (Interlocked.Exchange(ref _lastLoggedError, failure.Message) != failure.Message)
-                    QueueLog.Unavailable(logger, queueName, failure.Message);
+                Monitor.LogStoreFailure(failure);
                 await DelayRetryAsync().WaitAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
@@ -92,17 +87,23 @@ internal sealed class QueueWorker<T>(
         try
         {
             if (stoppingToken.IsCancellationRequested || !item.IsHeld)
-                await item.RequeueUnprocessedAsync().ConfigureAwait(false);
-            else if (item.FollowsUnfinishedAttempt)
-                await DelayItemAfterCrashAsync(item).ConfigureAwait(false);
-            else if (DeserializeOrGetError(item, out T value) is not { } deserializeError)
-                await RunAttemptAsync(item, value, startTakingNextItem).ConfigureAwait(false);
-            else if (await consumer.TryRequeueUnreadableItemAsync(item).ConfigureAwait(false))
-                QueueLog.Unreadable(logger, item.Id, queueName, deserializeError.Message);
+                return;
+            AttemptOutcome outcome;
+            if (DeserializeOrGetError(item, out T value) is not { } deserializeError)
+                outcome = await RunAttemptAsync(item, value, startTakingNextItem, stoppingToken).ConfigureAwait(false);
+            else if (!await consumer.TryRequeueUnreadableItemAsync(item).ConfigureAwait(false))
+                outcome = AttemptOutcome.Failed(deserializeError, span: null);
             else
-                await RetryOrDeadLetterAsync(item, deserializeError).ConfigureAwait(false);
+            {
+                QueueLog.Unreadable(logger, item.Id, queueName, deserializeError.Message);
+                return;
+            }
+            if (outcome.Counts)
+                await RetryOrDeadLetterAsync(item, outcome).ConfigureAwait(false);
+            else if (outcome.Failure is not null)
+                QueueLog.Interrupted(logger, item.Id, queueName, item.Attempt, outcome.FailureToLog);
         }
-        catch (Exception failure) when (!item.IsHeld)
+        catch (Exception failure) when (!item.IsHeld || StoreProbe.IsOutage(store, failure))
         {
             QueueLog.Interrupted(logger, item.Id, queueName, item.Attempt, failure);
         }
@@ -110,7 +111,9 @@ internal sealed class QueueWorker<T>(
         {
             await abortRegistration.DisposeAsync().ConfigureAwait(false);
             await releaseTask.ConfigureAwait(false);
-            await item.DisposeAsync().ConfigureAwait(false);
+            // An attempt without a stored outcome does not count. The next take waits for that, or it could suspect the item of a crash.
+            Task resolvedTask = await item.ReleaseUncountedAsync().ConfigureAwait(false);
+            await resolvedTask.WaitAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -120,7 +123,7 @@ internal sealed class QueueWorker<T>(
         item.WaitEntry.Lease.CancelLostTokens();
         try
         {
-            await item.AbandonAsync(reason: ShutdownReason).ConfigureAwait(false);
+            await item.AbandonAsync(reason: DeliveryAttemptRecord.ShutdownReason).ConfigureAwait(false);
         }
         catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
         {
@@ -129,83 +132,70 @@ internal sealed class QueueWorker<T>(
         }
     }
 
-    private ValueTask DelayItemAfterCrashAsync(QueueItem item)
-    {
-        TimeSpan delay = options.DelayAfterCrash(item.Attempt - 1);
-        QueueLog.Unfinished(logger, item.Id, queueName, item.Attempt - 1, delay);
-        return item.RequeueUnprocessedAsync(delay, DeliveryAttemptRecord.UnfinishedAttemptReason);
-    }
-
-    // Returns the failure, which can be any exception of a converter or a constructor.
     private Exception? DeserializeOrGetError(QueueItem item, out T value)
     {
+        string cause = "it is null";
         try
         {
-            value = JsonSerializer.Deserialize(item.Value.Span, itemTypeInfo) ?? throw new JsonException("The item is the JSON value null.");
-            return null;
+            if ((value = JsonSerializer.Deserialize(item.Value.Span, itemTypeInfo)!) is not null)
+                return null;
         }
         catch (Exception failure)
         {
-            value = default!;
-            return failure;
+            // The exception is not passed on, because its message and its JSON path can quote the item.
+            cause = failure is JsonException { LineNumber: { } line, BytePositionInLine: { } position }
+                ? $"line {line + 1}, byte {position}"
+                : failure.GetType().Name;
         }
+        value = default!;
+        return new JsonException($"The item cannot be read as {typeof(T).Name} ({cause}). Compare its value with that type.");
     }
 
-    private async Task RunAttemptAsync(QueueItem item, T value, Action startTakingNextItem)
+    private async Task<AttemptOutcome> RunAttemptAsync(QueueItem item, T value, Action startTakingNextItem, CancellationToken stoppingToken)
     {
         Activity.Current = null;
         using Activity? span = QueueTracing.StartProcessSpan(queueName, item);
-        try
-        {
-            Task completionTask = CompleteItemAsync(item, await RunHandlerAsync(item, value).ConfigureAwait(false));
-            // The next claim is sent together with the completion, so that they share a round trip and a flush.
-            startTakingNextItem();
-            await completionTask.ConfigureAwait(false);
-        }
-        catch (Exception failure)
-        {
-            QueueTracing.RecordFailure(span, failure);
-            if (!item.IsHeld)
-                throw;
-            await RetryOrDeadLetterAsync(item, failure).ConfigureAwait(false);
-        }
-    }
-
-    private async Task<Transaction> RunHandlerAsync(QueueItem item, T value)
-    {
         QueueDelivery<T> delivery = new(item, value);
-        await Supervisor.RunAsync(item, cancellationToken => handler(delivery, cancellationToken)).ConfigureAwait(false);
-        return delivery.CompletionWrites.SealAndCombine();
-    }
-
-    // Only the holder can complete an item, and only once, so a commit with an unknown outcome can be sent again.
-    private async Task CompleteItemAsync(QueueItem item, Transaction writes)
-    {
-        for (int attempt = 1; ; attempt++)
+        SupervisedAttempt attempt = new()
         {
-            try
-            {
-                if (await item.TryCompleteAsync(writes, CancellationToken.None).ConfigureAwait(false))
-                    return;
-                throw new InvalidOperationException("A condition of the transaction passed to CommitOnCompletion is false, so nothing was written.");
-            }
-            catch (RaftKvException failure) when (TransientFailureClassifier.IsTransient(store, failure) && item.IsHeld
-                && attempt < CommitAttemptsMax)
-            {
-                await DelayRetryAsync().ConfigureAwait(false);
-            }
-        }
+            WorkId = item.Id,
+            Hold = item.WaitEntry,
+            Call = cancellationToken => handler(delivery, cancellationToken),
+            Writes = delivery.CompletionWrites,
+            TryComplete = writes => TryCompleteAsync(item, writes, startTakingNextItem),
+            // An expired lease says nothing about the handler, so the concurrency limit still applies to it.
+            GracePeriodAfterLoss = () =>
+                item.WaitEntry.Lease.IsSurelyUnexpired ? AttemptSupervisor.CancellationGracePeriod : Timeout.InfiniteTimeSpan,
+            OnAbandoned = _ => QueueLog.Detached(logger, item.Id, queueName),
+            Span = span,
+        };
+        AttemptOutcome outcome = await Monitor.Supervisor.RunAsync(attempt, Monitor.Probe!, Monitor.LogOutage, stoppingToken).ConfigureAwait(false);
+        // Like QueueItem.Lost, the token is canceled whenever the item is no longer held.
+        attempt.Cancel();
+        return outcome;
     }
 
-    private async Task RetryOrDeadLetterAsync(QueueItem item, Exception failure)
+    private Task<bool> TryCompleteAsync(QueueItem item, Transaction writes, Action startTakingNextItem)
+    {
+        // A handler that returns because it has lost its item may have done only part of its work.
+        if (!item.IsHeld)
+            throw new AttemptSupervisor.AttemptFencedException();
+        Task<bool> completionTask = item.TryCompleteAsync(writes, CancellationToken.None).AsTask();
+        // The next claim shares a round trip and a flush with the completion. If that fails, the next item overtakes this one.
+        if (options.ConcurrencyMax > 1 && writes.Compares.Count == 0)
+            startTakingNextItem();
+        return completionTask;
+    }
+
+    private async Task RetryOrDeadLetterAsync(QueueItem item, AttemptOutcome outcome)
     {
         TimeSpan delay = options.DelayAfterFailure(item.Attempt);
         if (item.IsLastAttempt)
-            QueueLog.DeadLettered(logger, item.Id, queueName, item.Attempt, failure);
+            QueueLog.DeadLettered(logger, item.Id, queueName, item.Attempt, outcome.Failure!);
         else
-            QueueLog.Failed(logger, item.Id, queueName, item.Attempt, delay, failure);
-        await item.AbandonAsync(delay, $"{failure.GetType().Name}: {failure.Message}", CancellationToken.None).ConfigureAwait(false);
+            QueueLog.Failed(logger, item.Id, queueName, item.Attempt, delay, outcome.Failure!);
+        await item.AbandonAsync(delay, outcome.Reason, CancellationToken.None).ConfigureAwait(false);
     }
 
-    private Task DelayRetryAsync() => Task.Delay(_retryInterval, StoreEnvironment.TimeProviderOf(store), CancellationToken.None);
+    private Task DelayRetryAsync() => Task.Delay(StoreProbe.RetryInterval, StoreEnvironment.TimeProviderOf(store), CancellationToken.None);
 }

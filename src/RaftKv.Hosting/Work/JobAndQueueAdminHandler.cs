@@ -10,7 +10,7 @@ namespace RaftKv.Hosting.Work;
 /// Runs an operator's requests about jobs and queues. The console and the operator port run it on their member, and <c>raftkv</c> runs it on a client
 /// of servers, so that all three report the same.
 /// </summary>
-internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider clock)
+internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider clock, WorkPrefix prefix)
 {
     public const string WorkStatusOperation = "work-status";
     public const string JobStatusOperation = "job-status";
@@ -18,12 +18,14 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     public const string ResumeJobOperation = "job-resume";
     public const string RunJobOperation = "job-run";
     public const string CancelJobOperation = "job-cancel";
+    public const string SkipJobOperation = "job-skip";
     public const string RemoveJobOperation = "job-remove";
     public const string QueueStatusOperation = "queue-status";
     public const string ListQueueItemsOperation = "queue-items";
     public const string PauseQueueOperation = "queue-pause";
     public const string ResumeQueueOperation = "queue-resume";
     public const string RequeueDeadLettersOperation = "queue-requeue-all";
+    public const string RetryRunningOperation = "queue-retry-running";
     public const string RetryItemOperation = "item-retry";
     public const string DeleteItemOperation = "item-delete";
 
@@ -31,12 +33,14 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     private const int ConcurrentReadsMax = 16;
     private const int PreviewBytesMax = 1024;
 
-    private readonly JobAdministrator _jobAdministrator = new(store, clock);
+    private readonly JobAdministrator _jobAdministrator = new(store, clock, prefix.Jobs);
 
-    /// <summary>The operations that write.</summary>
+    /// <summary>The operations that write, and that both the tool and the console offer.</summary>
     public static IReadOnlyList<string> WriteOperations { get; } =
         [PauseJobOperation, ResumeJobOperation, RunJobOperation, CancelJobOperation, RemoveJobOperation, PauseQueueOperation, ResumeQueueOperation,
             RequeueDeadLettersOperation, RetryItemOperation, DeleteItemOperation];
+
+    public static bool IsWrite(string operation) => operation is SkipJobOperation or RetryRunningOperation || WriteOperations.Contains(operation);
 
     /// <summary>Like <see cref="RunAsync"/>, but returns JSON.</summary>
     public async Task<string> RunAndSerializeAsync(OperatorRequest request, CancellationToken cancellationToken) =>
@@ -52,7 +56,7 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
         QueueStatusOperation when request.Name is not null =>
             new() { Queues = new([await QueueSummary.ReadAsync(store, RequireName(request), cancellationToken).ConfigureAwait(false)], false) },
         QueueStatusOperation => new() { Queues = await ListQueuesAsync(ListedQueuesMax, static _ => true, cancellationToken).ConfigureAwait(false) },
-        ListQueueItemsOperation => new() { Items = await ListItemsAsync(request, cancellationToken).ConfigureAwait(false) },
+        ListQueueItemsOperation => new() { Items = await ListItemsOfKnownQueueAsync(request, cancellationToken).ConfigureAwait(false) },
         _ => new() { Change = await RunControlCommandAsync(request, cancellationToken).ConfigureAwait(false) },
     };
 
@@ -67,12 +71,12 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     {
         RangeOptions firstPageOptions = new() { Serializable = true, KeysOnly = true, Limit = limit };
         RangeResult rangeResult = await store.RangeAsync(
-            KeyRange.Prefix(QueueKeyLayout.QueueListPrefix), firstPageOptions, cancellationToken).ConfigureAwait(false);
-        IEnumerable<string> names = rangeResult.Items.Select(static pair => pair.KeyText[QueueKeyLayout.QueueListPrefix.Length..]);
-        List<QueueSummary> queues = [];
+            KeyRange.Prefix(prefix.Queues), firstPageOptions, cancellationToken).ConfigureAwait(false);
+        IEnumerable<string> names = rangeResult.Items.Select(pair => pair.KeyText[prefix.Queues.Length..]);
+        List<QueueSummary?> queues = [];
         foreach (string[] batch in names.Where(name => name.Length > 0 && isVisible(name)).Chunk(ConcurrentReadsMax))
-            queues.AddRange(await Task.WhenAll(batch.Select(name => QueueSummary.ReadAsync(store, name, cancellationToken))).ConfigureAwait(false));
-        return new QueueList(queues, rangeResult.More);
+            queues.AddRange(await Task.WhenAll(batch.Select(name => ReadIfPermittedAsync(name, cancellationToken))).ConfigureAwait(false));
+        return new QueueList([.. queues.OfType<QueueSummary>()], rangeResult.More);
     }
 
     public async Task<QueueItemListing> ListItemsAsync(OperatorRequest request, CancellationToken cancellationToken)
@@ -86,20 +90,29 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
         };
         if (request.After is { } afterId && !QueueItemIdCodec.IsValid(afterId))
             throw InvalidTargetError($"'{afterId}' is not the ID of an item. Use the value that the previous page returned.");
-        QueueItemPage page =
-            await store.Queues.ListItemsAsync(RequireName(request), state, request.After, request.Limit, cancellationToken).ConfigureAwait(false);
-        return new QueueItemListing([.. page.Items.Select(ToListedItem)], page.Next);
+        // A page of large items ends early. Only their previews are kept, so the listing can go on.
+        (List<ListedItem> items, string? next) = ([], request.After);
+        do
+        {
+            QueueItemPage page = await store.Queues.ListItemsAsync(RequireName(request), state, next, request.Limit - items.Count, cancellationToken)
+                .ConfigureAwait(false);
+            items.AddRange(page.Items.Select(ToListedItem));
+            next = page.Next;
+        }
+        while (next is not null && items.Count < request.Limit);
+        return new QueueItemListing(items, next);
     }
 
-    /// <summary>Runs one of <see cref="WriteOperations"/>.</summary>
+    /// <summary>Runs an operation for which <see cref="IsWrite"/> is true.</summary>
     public Task<WorkChange> RunControlCommandAsync(OperatorRequest request, CancellationToken cancellationToken) => request.Operation switch
     {
         PauseJobOperation => ToChangeResultAsync(_jobAdministrator.PauseAsync(RequireName(request), cancellationToken)),
         ResumeJobOperation => ToChangeResultAsync(_jobAdministrator.ResumeAsync(RequireName(request), cancellationToken)),
         RunJobOperation => ToChangeResultAsync(_jobAdministrator.RunNowAsync(RequireName(request), cancellationToken)),
         CancelJobOperation => ToChangeResultAsync(_jobAdministrator.CancelRunAsync(RequireName(request), request.FencingToken, cancellationToken)),
+        SkipJobOperation => ToChangeResultAsync(_jobAdministrator.SkipRunAsync(RequireName(request), cancellationToken)),
         RemoveJobOperation => ToChangeResultAsync(_jobAdministrator.RemoveAsync(RequireName(request), cancellationToken)),
-        PauseQueueOperation or ResumeQueueOperation or RequeueDeadLettersOperation => ChangeQueueAsync(
+        PauseQueueOperation or ResumeQueueOperation or RequeueDeadLettersOperation or RetryRunningOperation => ChangeQueueAsync(
             request.Operation, RequireName(request), cancellationToken),
         RetryItemOperation => RetryItemAsync(RequireName(request), request.Id ?? "", cancellationToken),
         DeleteItemOperation => DeleteItemAsync(RequireName(request), request.Id ?? "", cancellationToken),
@@ -109,13 +122,39 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
         },
     };
 
+    // On a shared server, the list also has the queues of other users.
+    private async Task<QueueSummary?> ReadIfPermittedAsync(string name, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await QueueSummary.ReadAsync(store, name, cancellationToken).ConfigureAwait(false);
+        }
+        catch (RaftKvException denial) when (denial.Error == RaftKvError.AccessDenied)
+        {
+            return null;
+        }
+    }
+
+    private async Task<QueueItemListing> ListItemsOfKnownQueueAsync(OperatorRequest request, CancellationToken cancellationToken)
+    {
+        QueueItemListing listing = await ListItemsAsync(request, cancellationToken).ConfigureAwait(false);
+        if (listing.Items.Count == 0)
+            await RequireKnownQueueAsync(RequireName(request), cancellationToken).ConfigureAwait(false);
+        return listing;
+    }
+
+    // Every name is a valid queue. Without this check, a misspelled name would be paused or look empty, while the real queue keeps running.
+    private async Task RequireKnownQueueAsync(string name, CancellationToken cancellationToken)
+    {
+        if (await QueueSummary.ReadAsync(store, name, cancellationToken).ConfigureAwait(false)
+                is { Depth: 0, DeadLetters: 0, Consumers: 0, IsPaused: false }
+            && await store.GetAsync(prefix.Queues + name, null, cancellationToken).ConfigureAwait(false) is null)
+            throw InvalidTargetError($"The queue '{name}' is not registered, and has neither items nor consumers. Check its name.");
+    }
+
     private async Task<WorkChange> ChangeQueueAsync(string operation, string name, CancellationToken cancellationToken)
     {
-        // Every name is a valid queue. Without this check, a pause with a misspelled name would succeed while the real queue keeps running.
-        if (await store.GetAsync(QueueKeyLayout.QueueListPrefix + name, null, cancellationToken).ConfigureAwait(false) is null
-            && await QueueSummary.ReadAsync(store, name, cancellationToken).ConfigureAwait(false)
-                is { Depth: 0, DeadLetters: 0, Consumers: 0, IsPaused: false })
-            throw InvalidTargetError($"The queue '{name}' is not registered, and has neither items nor consumers. Check its name.");
+        await RequireKnownQueueAsync(name, cancellationToken).ConfigureAwait(false);
         switch (operation)
         {
             case PauseQueueOperation:
@@ -127,6 +166,9 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
             case ResumeQueueOperation:
                 await store.Queues.ResumeAsync(name, cancellationToken).ConfigureAwait(false);
                 return new WorkChange($"The queue '{name}' is resumed.");
+            case RetryRunningOperation:
+                long count = await store.Queues.RetryRunningAsync(name, cancellationToken).ConfigureAwait(false);
+                return new WorkChange($"Canceled {FindingFormatter.FormatCount(count, "running attempt")}. The items are ready again.");
             default:
                 return await RequeueAllAsync(name, cancellationToken).ConfigureAwait(false);
         }
@@ -164,9 +206,8 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     }
 
     private static ListedItem ToListedItem(QueueItemInfo item) => new(
-        item.Id, item.Value[..Utf8Truncation.TruncatedLength(item.Value.Span, PreviewBytesMax)], item.Value.Length, item.Attempts, item.Reason,
-        item.Replica,
-        item.Since, item.DueTime, item.IsOverdue);
+        item.Id, item.Value[..Utf8Truncation.TruncatedLength(item.Value.Span, PreviewBytesMax)].ToArray(), item.Value.Length, item.Attempts,
+        item.Reason, item.Replica, item.Since, item.DueTime, item.IsOverdue);
 
     private static string RequireName(OperatorRequest request) =>
         string.IsNullOrEmpty(request.Name) ? throw InvalidTargetError("The name of the job or queue is empty.") : request.Name;

@@ -5,6 +5,9 @@ namespace RaftKv.Hosting.Work;
 /// <summary>A queue's figures, as the console and <c>raftkv queues</c> show them.</summary>
 internal record QueueSummary(string Name, long Depth, long Ready, double? OldestSeconds, long DeadLetters)
 {
+    /// <summary>For how long items may be ready, without a new attempt, before that is reported.</summary>
+    public static readonly TimeSpan StallThreshold = TimeSpan.FromMinutes(2);
+
     // Consumers are briefly absent during a restart.
     private const double NoConsumerGraceSeconds = 60;
 
@@ -24,6 +27,9 @@ internal record QueueSummary(string Name, long Depth, long Ready, double? Oldest
     /// <summary>Whether a consumer runs a release that ignores a pause.</summary>
     public bool HasOlderConsumers { get; init; }
 
+    /// <summary>Whether items have long been ready, and the queue's consumers start none of them.</summary>
+    public bool IsStalled { get; init; }
+
     public long Delayed => Math.Max(0, Depth - Ready - Running);
 
     public bool IsUnconsumed => this is { Ready: > 0, Consumers: 0, Running: 0, OldestSeconds: null or >= NoConsumerGraceSeconds };
@@ -40,6 +46,25 @@ internal record QueueSummary(string Name, long Depth, long Ready, double? Oldest
             Consumers = activity.ConsumerCount,
             IsPaused = status.IsPaused,
             HasOlderConsumers = activity.HasLegacyConsumers,
+            IsStalled = status is { Ready: > 0, IsPaused: false } && status.OldestAge > StallThreshold && (activity.RunningCount > 0
+                ? activity.YoungestAttemptAge > StallThreshold
+                : activity.ConsumerCount > 0 && await StaysUntouchedAsync(store, name, status.Revision, cancellationToken).ConfigureAwait(false)),
         };
+    }
+
+    // A consumer that works through a backlog holds no item for a moment between two items.
+    private static async Task<bool> StaysUntouchedAsync(IKeyValueStore store, string name, long revision, CancellationToken cancellationToken)
+    {
+        WaitDeadline deadline = new(StoreEnvironment.TimeProviderOf(store), TimeSpan.FromSeconds(1));
+        bool isTouched = false;
+        await deadline.WaitAsync(
+            async token =>
+            {
+                await KeyChangeWaiter.WaitForChangeAsync(store, new QueueKeyLayout(name).Claims.AllKeys, revision, onlyDeletes: false, token)
+                    .ConfigureAwait(false);
+                isTouched = true;
+            },
+            cancellationToken).ConfigureAwait(false);
+        return !isTouched;
     }
 }

@@ -40,7 +40,8 @@ internal static class StuckJobAndQueueDetector
         else if (job.Failures > 0)
         {
             yield return ($"is failing: {FormatCount(job.Failures, "attempt")} failed. Last error: {job.LastFailure?.Error}",
-                "Fix the cause. The run is retried automatically, or immediately with `raftkv jobs run NAME`.");
+                "Fix the cause. The run is retried automatically, or immediately with `raftkv jobs run NAME`. "
+                + "To give the run up, use `raftkv jobs skip NAME`.");
         }
         else if (job is { IsOverdue: true, Run: not null })
         {
@@ -59,8 +60,20 @@ internal static class StuckJobAndQueueDetector
         if (queue.Hung > 0)
         {
             yield return ($"has {FormatCount(queue.Hung, "handler")} that may be hung.",
-                "Find the items with `raftkv queues running NAME`, and restart each with `raftkv queues retry NAME ID`. "
-                + "Set the handler's `Timeout` to do that automatically.");
+                "Find the items with `raftkv queues running NAME`, and restart each with `raftkv queues retry NAME ID`, "
+                + "or all with `raftkv queues retry-running NAME`. Set the handler's `Timeout` to do that automatically.");
+        }
+        else if (queue is { IsStalled: true, Running: > 0 })
+        {
+            yield return ($"has {FormatCount(queue.Ready, "item")} waiting, but no attempt has started for minutes, "
+                + $"while {FormatCount(queue.Running, "item is", "items are")} running.",
+                "The handlers are slow or hung, or wait for a full store. Their health check gives the cause. "
+                + "Restart hung handlers with `raftkv queues retry-running NAME`, and set their `Timeout`.");
+        }
+        else if (queue.IsStalled)
+        {
+            yield return ($"has {FormatCount(queue.Ready, "item")} waiting, which its consumers do not take.",
+                "The consumers' health check or log gives the cause, such as a full store or items that they cannot read.");
         }
         if (queue.Failing > 0)
         {
@@ -81,7 +94,8 @@ internal static class StuckJobAndQueueDetector
         {
             string ageText = queue.OldestSeconds is { } seconds ? $" The oldest has waited for {FormatDuration(TimeSpan.FromSeconds(seconds))}." : "";
             yield return ($"has {FormatCount(queue.Ready, "item")} waiting, and no consumer.{ageText}",
-                "Start a replica that has a handler for the queue, without `SuspendBackgroundWork`.");
+                "Start a replica that has a handler for the queue, without `SuspendBackgroundWork`. "
+                + "If one is running, its health check gives the cause, such as missing permissions.");
         }
     }
 

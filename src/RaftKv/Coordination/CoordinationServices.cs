@@ -23,8 +23,9 @@ internal sealed class CoordinationServices
         Semaphores = new Semaphores(timeProvider, CreateWaitQueue);
         Elections = new Elections(store, timeProvider, restoredLeaseVerifier, CreateWaitQueue);
         Barriers = new Barriers(store, timeProvider, leasePool, waiterLimiter, CreateWaitQueue);
-        Counters = new Counters(store, timeProvider, backoff);
-        Queues = new Queues(store, timeProvider, leasePool);
+        Counters = new Counters(store, timeProvider, keyLocks, backoff);
+        Probes = new PerSharingScope<StoreProbe>(store, () => new StoreProbe(store, timeProvider));
+        Queues = new Queues(store, timeProvider, leasePool, Probes);
         Services = new Services(store, timeProvider, restoredLeaseVerifier, CreateWaitQueue);
         TransactionRunner = new OptimisticTransactionRunner(store, timeProvider, keyLocks, backoff);
         UpdatePipeline = new UpdatePipeline(store, timeProvider, keyLocks, backoff);
@@ -43,6 +44,8 @@ internal sealed class CoordinationServices
     public Counters Counters { get; }
 
     public Queues Queues { get; }
+
+    public PerSharingScope<StoreProbe> Probes { get; }
 
     public Services Services { get; }
 

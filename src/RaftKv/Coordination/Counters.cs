@@ -5,19 +5,20 @@ using RaftKv.Transactions;
 namespace RaftKv.Coordination;
 
 /// <summary>Atomic counters. A counter is stored as decimal text under its name. If that key expires, an addition keeps its expiry.</summary>
-/// <remarks>Concurrent additions from one process are combined into one write.</remarks>
+/// <remarks>Concurrent additions from one process are combined into one write. Behind a decorator, they need the same execution context.</remarks>
 public sealed class Counters
 {
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _timeProvider;
     private readonly ContentionBackoff _backoff;
+    private readonly LocalKeyLockTable _keyLocks;
     private readonly Lock _lock = new();
 
     // For each counter with a write in flight, the additions for the next write.
-    private readonly Dictionary<string, AdditionBatch> _pendingBatches = [];
+    private readonly Dictionary<(string Name, object SharingScope), AdditionBatch> _pendingBatches = [];
 
-    internal Counters(IKeyValueStore store, TimeProvider timeProvider, ContentionBackoff backoff) =>
-        (_store, _timeProvider, _backoff) = (store, timeProvider, backoff);
+    internal Counters(IKeyValueStore store, TimeProvider timeProvider, LocalKeyLockTable keyLocks, ContentionBackoff backoff) =>
+        (_store, _timeProvider, _keyLocks, _backoff) = (store, timeProvider, keyLocks, backoff);
 
     /// <summary>Atomically adds to a counter. A new counter starts at 0.</summary>
     /// <param name="name">The counter's name, which is its key.</param>
@@ -31,18 +32,19 @@ public sealed class Counters
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         cancellationToken.ThrowIfCancellationRequested();
+        (string, object) counter = (name, StoreEnvironment.SharingScopeOf(_store));
         AdditionBatch batch;
         int index;
         bool shouldStartWriteLoop;
         lock (_lock)
         {
-            shouldStartWriteLoop = !_pendingBatches.TryGetValue(name, out AdditionBatch? pendingBatch);
-            _pendingBatches[name] = batch = pendingBatch ?? new AdditionBatch();
+            shouldStartWriteLoop = !_pendingBatches.TryGetValue(counter, out AdditionBatch? pendingBatch);
+            _pendingBatches[counter] = batch = pendingBatch ?? new AdditionBatch();
             index = batch.Amounts.Count;
             batch.Amounts.Add(amount);
         }
         if (shouldStartWriteLoop)
-            _ = WritePendingBatchesAsync(name);
+            _ = WritePendingBatchesAsync(counter);
         return (await batch.Completion.Task.WaitAsync(cancellationToken).InPlace())[index]
             ?? throw new OverflowException($"Adding {amount} to the counter '{name}' would overflow it. Nothing was added.");
     }
@@ -61,24 +63,24 @@ public sealed class Counters
         : throw new FormatException($"The value of the key '{pair.KeyText}' is not a number, so it cannot be a counter.");
 
     // One loop runs per counter, until no additions are pending.
-    private async Task WritePendingBatchesAsync(string name)
+    private async Task WritePendingBatchesAsync((string Name, object SharingScope) counter)
     {
         while (true)
         {
             AdditionBatch batch;
             lock (_lock)
             {
-                batch = _pendingBatches[name];
+                batch = _pendingBatches[counter];
                 if (batch.Amounts.Count == 0)
                 {
-                    _pendingBatches.Remove(name);
+                    _pendingBatches.Remove(counter);
                     return;
                 }
-                _pendingBatches[name] = new AdditionBatch();
+                _pendingBatches[counter] = new AdditionBatch();
             }
             try
             {
-                long?[] valuesAfterEachAddition = await CommitAdditionsAsync(name, batch.Amounts).InPlace();
+                long?[] valuesAfterEachAddition = await CommitBatchAsync(counter.Name, batch.Amounts, counter.SharingScope == _store).InPlace();
                 InlineCompletionRunner.RunAsLibraryThread(_store, () => batch.Completion.SetResult(valuesAfterEachAddition));
             }
             catch (Exception error)
@@ -88,8 +90,17 @@ public sealed class Counters
         }
     }
 
+    // Behind a decorator, several loops can write one counter. After a conflict they take turns, because each round would have only one winner.
+    private async ValueTask<long?[]> CommitBatchAsync(string name, List<long> amounts, bool isOnlyLoop)
+    {
+        if (await CommitAdditionsAsync(name, amounts, retriesConflicts: isOnlyLoop).InPlace() is { } values)
+            return values;
+        using IDisposable reservation = await _keyLocks.LockKeysAsync([name], CancellationToken.None).InPlace();
+        return (await CommitAdditionsAsync(name, amounts, retriesConflicts: true).InPlace())!;
+    }
+
     // Returns the value after each addition. An addition that would overflow is skipped and gets null, so that it fails no other caller.
-    private async ValueTask<long?[]> CommitAdditionsAsync(string name, List<long> amounts)
+    private async ValueTask<long?[]?> CommitAdditionsAsync(string name, List<long> amounts, bool retriesConflicts)
     {
         KeyRange key = KeyRange.Single(name);
         await _backoff.YieldToOtherWritersAsync(name, CancellationToken.None).InPlace();
@@ -114,6 +125,8 @@ public sealed class Counters
             _backoff.RecordAttempt(name, currentPair, startTimestamp, writeCount: commitResult is { Succeeded: false } ? 0 : 1);
             if (commitResult is null or { Succeeded: true })
                 return valuesAfterEachAddition;
+            if (!retriesConflicts)
+                return null;
             startTimestamp = _timeProvider.GetTimestamp();
             currentPair = ((RangeResult)commitResult.Results[0]).Items is [var pair] ? pair : null;
         }

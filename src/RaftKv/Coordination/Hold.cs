@@ -65,11 +65,13 @@ public abstract class Hold : IAsyncDisposable
     /// <summary>Releases the hold. It cancels <see cref="Lost"/> first, and then lets the next waiter acquire the hold.</summary>
     /// <returns>The outcome. Only <see cref="ReleaseOutcome.Released"/> confirms that the hold was valid until this call.</returns>
     /// <remarks>Without a quorum, the call returns shortly after the request timeout, and the hold expires after its time to live.</remarks>
-    public ValueTask<ReleaseOutcome> ReleaseAsync() => _entry.ReleaseAsync();
+    public ValueTask<ReleaseOutcome> ReleaseAsync() => EndHoldAsync(needsOutcome: true);
 
     /// <summary>
     /// Releases the hold. This is faster than <see cref="ReleaseAsync"/>, because it does not determine the outcome. A second call does nothing.
     /// </summary>
     [SuppressMessage("Usage", "CA1816", Justification = "Nobody else can derive from it, and there is no finalizer.")]
-    public async ValueTask DisposeAsync() => await _entry.ReleaseAsync(needsOutcome: false).InPlace();
+    public async ValueTask DisposeAsync() => await EndHoldAsync(needsOutcome: false).InPlace();
+
+    private protected virtual ValueTask<ReleaseOutcome> EndHoldAsync(bool needsOutcome) => _entry.ReleaseAsync(needsOutcome);
 }

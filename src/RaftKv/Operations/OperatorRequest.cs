@@ -67,6 +67,10 @@ internal sealed record OperatorRequest(string Operation)
     /// <summary>The name of a job or a queue.</summary>
     public string? Name { get; init; }
 
+    /// <summary>The prefix of an application's jobs and queue names, or null. It is never sent, because a member uses its application's.</summary>
+    [JsonIgnore]
+    public string? WorkPrefix { get; init; }
+
     /// <summary>The ID of a queue's item.</summary>
     public string? Id { get; init; }
 

@@ -38,5 +38,8 @@ public sealed class PutOperation : Operation
     /// <summary>Whether the key, which must exist, keeps its lease.</summary>
     public bool KeepsLease { get; private set; }
 
+    /// <summary>A second put that is committed with this one if the transaction has room. Only a put without options can have one.</summary>
+    internal Operation? OptionalPut { get; init; }
+
     internal bool HasNoLeaseOrKeepOptions => Lease == 0 && !KeepsValue && !KeepsLease;
 }

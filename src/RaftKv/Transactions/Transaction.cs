@@ -12,8 +12,8 @@ namespace RaftKv.Transactions;
 /// <example><c>Transaction.When(Compare.Version("k").Equal(0)).Then(Operation.Put("k", "v")).Else(Operation.Get("k"))</c></example>
 public sealed class Transaction
 {
-    /// <summary>A larger branch omits optional writes, such as a queue item's trace context, so that they do not exceed the store's limit.</summary>
-    internal const int OptionalWriteTrimThreshold = 64;
+    // Optional puts that are nested more deeply are omitted, which bounds the recursion that adds them.
+    private const int OptionalPutDepthMax = 8;
 
     // The lists are not copied, so the caller must not modify them afterwards.
     internal Transaction(IReadOnlyList<Compare> compares, IReadOnlyList<Operation> success, IReadOnlyList<Operation> failure)
@@ -26,6 +26,7 @@ public sealed class Transaction
         HasTimeToLive = success.Any(OperationHasTimeToLive) || failure.Any(OperationHasTimeToLive);
         ReadsHistory = success.Any(IsHistoryRead) || failure.Any(IsHistoryRead);
         PutBytesMax = Math.Max(SumPutBytes(success), SumPutBytes(failure));
+        OptionalPutDepth = Math.Max(OptionalPutDepthOf(success), OptionalPutDepthOf(failure));
     }
 
     /// <summary>The conditions; with none, the first branch always runs.</summary>
@@ -45,6 +46,9 @@ public sealed class Transaction
     /// <summary>The most bytes of keys and values that the transaction can put.</summary>
     internal long PutBytesMax { get; }
 
+    /// <summary>The nesting level of the deepest <see cref="PutOperation.OptionalPut"/>, or 0 if there is none.</summary>
+    internal int OptionalPutDepth { get; }
+
     /// <inheritdoc cref="Operation.ReadsHistory"/>
     internal bool ReadsHistory { get; }
 
@@ -62,19 +66,30 @@ public sealed class Transaction
     public Transaction Then(params IReadOnlyList<Operation> operations)
     {
         ArgumentNullException.ThrowIfNull(operations);
-        return new Transaction(Compares, TrimOptionalWrites([.. Success, .. operations]), Failure);
+        return new Transaction(Compares, [.. Success, .. operations], Failure);
     }
 
     /// <summary>Adds operations that run if any condition is false.</summary>
     public Transaction Else(params IReadOnlyList<Operation> operations)
     {
         ArgumentNullException.ThrowIfNull(operations);
-        return new Transaction(Compares, Success, TrimOptionalWrites([.. Failure, .. operations]));
+        return new Transaction(Compares, Success, [.. Failure, .. operations]);
     }
 
-    private static Operation[] TrimOptionalWrites(Operation[] operations) => operations.Length <= OptionalWriteTrimThreshold
-        ? operations
-        : Array.ConvertAll(operations, static operation => (operation as TransactionOperation)?.WithoutOptionalWrites ?? operation);
+    private static int OptionalPutDepthOf(IReadOnlyList<Operation> operations)
+    {
+        int depth = 0;
+        for (int i = 0; i < operations.Count; i++)
+        {
+            depth = Math.Max(depth, operations[i] switch
+            {
+                PutOperation { OptionalPut: not null } => 1,
+                TransactionOperation { Transaction.OptionalPutDepth: > 0 and < OptionalPutDepthMax and var nestedDepth } => nestedDepth + 1,
+                _ => 0,
+            });
+        }
+        return depth;
+    }
 
     private static bool OperationHasTimeToLive(Operation? operation) => operation is { HasTimeToLive: true };
 

@@ -11,7 +11,4 @@ public sealed class TransactionOperation : Operation
 
     /// <summary>The inner transaction.</summary>
     public Transaction Transaction { get; }
-
-    /// <summary>The same operation without its optional writes, or null if it has none.</summary>
-    internal Operation? WithoutOptionalWrites { get; init; }
 }

@@ -30,5 +30,11 @@ internal static class QueueReplicas
             await member.SettleAsync();
     }
 
-    private static JsonTypeInfo<T> TypeOf<T>() => (JsonTypeInfo<T>)JsonSerializerOptions.Default.GetTypeInfo(typeof(T));
+    public static async Task PassAsync(SimulatedMember member, int seconds)
+    {
+        for (int second = 0; second < seconds; second++)
+            await member.SettleAsync();
+    }
+
+    public static JsonTypeInfo<T> TypeOf<T>() => (JsonTypeInfo<T>)JsonSerializerOptions.Default.GetTypeInfo(typeof(T));
 }

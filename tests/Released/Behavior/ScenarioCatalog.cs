@@ -40,6 +40,7 @@ internal static class ScenarioCatalog
         new("integrations", Both, IntegrationScenarios.CacheAndLocksAsync),
         new("objects", Embedded, ObjectScenarios.CommandsAsync),
         new("tenant-queues", Both, DecoratorScenarios.TenantQueuesAsync),
+        new("tenant-counters", Embedded, DecoratorScenarios.TenantCountersAsync),
         new("tenant-updates", Embedded, DecoratorScenarios.TenantUpdatesAsync),
         new("bad-arguments", Both, FailureScenarios.BadArgumentsAsync),
         new("refusals", Both, FailureScenarios.RefusalsAsync),

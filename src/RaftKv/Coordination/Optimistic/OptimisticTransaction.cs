@@ -28,7 +28,7 @@ public sealed class OptimisticTransaction
     // reads.
     private readonly Dictionary<(string Range, bool KeysOnly), RangeResult> _prefetchedRanges = [];
     private readonly List<(KeyRange Keys, bool KeysOnly)> _readsFailedByCompaction = [];
-    private List<PutOperation>? _bestEffortPuts;
+    private Dictionary<string, Operation>? _preparedPuts;
     private Task<long>? _snapshotRevisionTask;
     private bool _hasFunctionReturned;
 
@@ -139,21 +139,20 @@ public sealed class OptimisticTransaction
     }
 
     /// <summary>Commits the writes, unless something that was read has changed.</summary>
+    /// <param name="tryCommit">Commits the transaction as part of another, and returns false after a conflict. Null to commit it alone.</param>
     /// <returns>Null after a commit. After a conflict, the next attempt, which may already know the keys' new values.</returns>
-    internal async ValueTask<OptimisticTransaction?> CommitOrGetNextAttemptAsync()
+    internal async ValueTask<OptimisticTransaction?> CommitOrGetNextAttemptAsync(Func<Transaction, Task<bool>>? tryCommit)
     {
-        Transaction commitTransaction = Transaction.When(
+        Transaction commitTransaction = _rangeReads.AddRangeUnchangedConditions(Transaction.When(
             [.. _reads.Select(read => Compare.ModRevision(read.Key).Equal(read.Value?.ModRevision ?? 0))])
             .Then([.. _writes.Select(write => write.Value is (byte[] value, var options)
-                ? Operation.Put(KeyRange.ToUtf8(write.Key), value, options)
-                : Operation.Delete(write.Key))])
-            .Else([.. _reads.Keys.Select(Operation.Get)]);
-        if (_writes.Count + _bestEffortPuts?.Count <= Transaction.OptionalWriteTrimThreshold)
-            commitTransaction = commitTransaction.Then(
-                [.. _bestEffortPuts!.Where(put => !_writes.ContainsKey(System.Text.Encoding.UTF8.GetString(put.Key.Span)))]);
+                ? _preparedPuts?.GetValueOrDefault(write.Key) ?? Operation.Put(KeyRange.ToUtf8(write.Key), value, options)
+                : Operation.Delete(write.Key))]));
         try
         {
-            if (await _store.TryCommitAsync(_rangeReads.AddRangeUnchangedConditions(commitTransaction), _cancellationToken)
+            if (tryCommit is not null)
+                return await tryCommit(commitTransaction).InPlace() ? null : new OptimisticTransaction(_store, _cancellationToken);
+            if (await _store.TryCommitAsync(commitTransaction.Else([.. _reads.Keys.Select(Operation.Get)]), _cancellationToken)
                 .InPlace() is not { Succeeded: false } result)
                 return null;
             OptimisticTransaction nextAttempt = new(_store, _cancellationToken) { _snapshotRevisionTask = Task.FromResult(result.Revision) };
@@ -265,6 +264,7 @@ public sealed class OptimisticTransaction
         lock (_lock)
         {
             ThrowIfFunctionReturned();
+            _preparedPuts?.Remove(key);
             _writes[key] = (value, options ?? (value is null ? null : InheritedOptions(key)));
         }
     }
@@ -279,11 +279,17 @@ public sealed class OptimisticTransaction
             : PutOptions.KeepingLease(observedPair?.Lease);
     }
 
-    /// <summary>Adds a put that is omitted if the transaction is large, or writes the same key.</summary>
-    internal void AddBestEffortPut(PutOperation put)
+    /// <summary>Buffers a put that is committed as it is, with its <see cref="PutOperation.OptionalPut"/>.</summary>
+    internal void BufferPreparedPut(PutOperation put)
     {
+        string key = System.Text.Encoding.UTF8.GetString(put.Key.Span);
+        PutOptions options = new() { TimeToLive = put.TimeToLive };
+        byte[] value = put.Value.ToArray();
         lock (_lock)
-            (_bestEffortPuts ??= []).Add(put);
+        {
+            BufferWrite(key, value, options);
+            (_preparedPuts ??= [])[key] = new PutOperation(put.Key, value, options) { OptionalPut = put.OptionalPut };
+        }
     }
 
     private void ThrowIfFunctionReturned()

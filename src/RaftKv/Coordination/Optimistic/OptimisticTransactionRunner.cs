@@ -1,3 +1,5 @@
+using RaftKv.Transactions;
+
 namespace RaftKv.Coordination;
 
 /// <summary>Runs the function of an optimistic transaction until it commits.</summary>
@@ -13,7 +15,14 @@ internal sealed class OptimisticTransactionRunner(
     public static readonly TimeSpan ConflictTimeout = WaitOptions.Default.WaitTimeout;
     private static readonly TimeSpan BackoffMax = TimeSpan.FromMilliseconds(500);
 
-    public async ValueTask<T> RunAsync<T>(Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken)
+    public ValueTask<T> RunAsync<T>(Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken) =>
+        RunAsync(function, tryCommit: null, cancellationToken);
+
+    /// <param name="function">The application's function.</param>
+    /// <param name="tryCommit">Commits an attempt as part of another transaction, and returns false after a conflict.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    public async ValueTask<T> RunAsync<T>(
+        Func<OptimisticTransaction, Task<T>> function, Func<Transaction, Task<bool>>? tryCommit, CancellationToken cancellationToken)
     {
         WaitDeadline deadline = new(timeProvider, ConflictTimeout);
         OptimisticTransaction attempt = new(store, cancellationToken);
@@ -29,14 +38,14 @@ internal sealed class OptimisticTransactionRunner(
                 await attempt.PrefetchAsync(readsToPrefetch).ConfigureAwait(false);
                 (bool hasValidResult, T result) = await TryRunFunctionAsync(function, attempt).ConfigureAwait(false);
                 readsToPrefetch = [.. readsToPrefetch.Concat(attempt.ReadsFailedByCompaction).TakeLast(PrefetchedReadsMax)];
-                if (hasValidResult && attempt.IsReadOnly)
+                if (hasValidResult && attempt.IsReadOnly && tryCommit is null)
                     return result;
                 string[] keys = attempt.AccessedKeysAndRanges;
                 OptimisticTransaction? nextAttempt = null;
                 if (hasValidResult && (reservation ??= keyLocks.TryLockKeys(keys)) is not null)
                 {
                     startTimestamp += await BackOffAsync(attempt, cancellationToken).ConfigureAwait(false);
-                    nextAttempt = await attempt.CommitOrGetNextAttemptAsync().ConfigureAwait(false);
+                    nextAttempt = await attempt.CommitOrGetNextAttemptAsync(tryCommit).ConfigureAwait(false);
                     foreach ((string key, KeyValue? observedPair) in attempt.ReadAndWrittenKeys)
                         backoff.RecordAttempt(key, observedPair, startTimestamp, writeCount: nextAttempt is null ? 1 : 0);
                     if (nextAttempt is null)

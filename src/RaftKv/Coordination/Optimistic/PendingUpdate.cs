@@ -17,6 +17,22 @@ internal sealed record PendingUpdate(
     /// <summary>The key as the last conflict returned it. Retrying from it saves a read, and so beats the processes that must read first.</summary>
     public RangeResult? ConflictReadResult { get; set; }
 
+    /// <summary>What the function has returned before the update joined the pipeline, and for which value. Null once a batch has used it.</summary>
+    public (KeyValue? Input, byte[]? Output)? FirstRun { get; set; }
+
+    /// <summary>The read that the first run was based on, if the update has made its own.</summary>
+    public RangeResult? FirstReadResult { get; init; }
+
+    /// <summary>Runs the function, unless its first run had the same input.</summary>
+    public byte[]? GetNewValue(KeyValue? pair)
+    {
+        (KeyValue? Input, byte[]? Output)? firstRun = FirstRun;
+        FirstRun = null;
+        return firstRun is var (input, output) && (input is null || pair is null ? input == pair : input.Value.Span.SequenceEqual(pair.Value.Span))
+            ? output
+            : ComputeNewValue(pair);
+    }
+
     /// <summary>Continues the calling async method in the caller's execution context, which its function and decorators may rely on.</summary>
     public void RestoreCallerExecutionContext()
     {

@@ -7,7 +7,8 @@ namespace RaftKv.Coordination;
 /// <remarks>
 /// A batch reads the key once. Each update is computed from the result of the previous one, and is sent as a transaction of its own, so it keeps its
 /// own revision, watch event and outcome. That transaction requires the key to have the value from which the update was computed. It is therefore
-/// correct even if the previous update fails or arrives later. No await before a caller's function continues inline.
+/// correct even if the previous update fails or arrives later. A function first runs outside the pipeline, so one that blocks holds up nobody.
+/// No await before a caller's function continues inline.
 /// </remarks>
 internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProvider, LocalKeyLockTable keyLocks, ContentionBackoff backoff)
 {
@@ -18,7 +19,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
     private const int ValueConditionBytesMax = 4096;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, KeyUpdateQueue> _updateQueuesByKey = [];
+    private readonly Dictionary<(string Key, object SharingScope), KeyUpdateQueue> _updateQueuesByKey = [];
     private long _lastSequenceNumber;
 
     private enum AttemptOutcome : byte
@@ -34,21 +35,71 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         ArgumentNullException.ThrowIfNull(key);
         cancellationToken.ThrowIfCancellationRequested();
         WaitDeadline deadline = new(timeProvider, OptimisticTransactionRunner.ConflictTimeout);
-        PendingUpdate update = new(key, Interlocked.Increment(ref _lastSequenceNumber), computeNewValue, deadline, cancellationToken);
-        Enqueue(update);
-        if (await update.Completion.Task.WaitAsync(cancellationToken).InPlace() is { } failure)
-            ExceptionDispatchInfo.Throw(failure);
+        KeyUpdateQueue updateQueue = JoinQueue(key);
+        try
+        {
+            // While a batch is active, its result is a guess that saves a read.
+            UpdateBatch? latestBatch = updateQueue.LatestBatch;
+            RangeResult? readResult = latestBatch is null
+                ? await store.RangeAsync(KeyRange.Single(key), new RangeOptions(), cancellationToken).ConfigureAwait(false)
+                : null;
+            (KeyValue?, byte[]?)? firstRun = RunFunctionOnce(computeNewValue, readResult, latestBatch?.ExpectedPair);
+            PendingUpdate update = new(key, Interlocked.Increment(ref _lastSequenceNumber), computeNewValue, deadline, cancellationToken)
+            {
+                FirstRun = firstRun,
+                FirstReadResult = readResult,
+            };
+            Enqueue(updateQueue, update);
+            if (await update.Completion.Task.WaitAsync(cancellationToken).InPlace() is { } failure)
+                ExceptionDispatchInfo.Throw(failure);
+        }
+        finally
+        {
+            lock (_lock)
+            {
+                updateQueue.CallerCount--;
+                RemoveIfUnused(updateQueue);
+            }
+        }
     }
 
-    private void Enqueue(PendingUpdate update)
+    private static (KeyValue? Input, byte[]? Output)? RunFunctionOnce(
+        Func<KeyValue?, byte[]?> computeNewValue, RangeResult? readResult, KeyValue? guessedPair)
     {
-        KeyUpdateQueue? updateQueue;
+        KeyValue? input = readResult is null ? guessedPair : readResult.Items is [var pair] ? pair : null;
+        try
+        {
+            return (input, computeNewValue(input));
+        }
+        catch (Exception) when (readResult is null)
+        {
+            // The guess may never be stored, so the exception proves nothing. A batch runs the function again.
+            return null;
+        }
+    }
+
+    private KeyUpdateQueue JoinQueue(string key)
+    {
+        object sharingScope = StoreEnvironment.SharingScopeOf(store);
         lock (_lock)
         {
-            if (!_updateQueuesByKey.TryGetValue(update.Key, out updateQueue))
-                _updateQueuesByKey[update.Key] = updateQueue = new KeyUpdateQueue(update.Key);
-            updateQueue.WaitingUpdates.Enqueue(update, update.SequenceNumber);
+            if (!_updateQueuesByKey.TryGetValue((key, sharingScope), out KeyUpdateQueue? updateQueue))
+                _updateQueuesByKey[(key, sharingScope)] = updateQueue = new KeyUpdateQueue(key, sharingScope);
+            updateQueue.CallerCount++;
+            return updateQueue;
         }
+    }
+
+    private void RemoveIfUnused(KeyUpdateQueue updateQueue)
+    {
+        if (updateQueue is { CallerCount: 0, ActiveBatchCount: 0 } && _updateQueuesByKey.GetValueOrDefault(updateQueue.Id) == updateQueue)
+            _updateQueuesByKey.Remove(updateQueue.Id);
+    }
+
+    private void Enqueue(KeyUpdateQueue updateQueue, PendingUpdate update)
+    {
+        lock (_lock)
+            updateQueue.WaitingUpdates.Enqueue(update, update.SequenceNumber);
         ScheduleBatch(updateQueue);
     }
 
@@ -66,11 +117,12 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         _ = RunBatchAsync(updateQueue);
     }
 
-    private PendingUpdate? Dequeue(KeyUpdateQueue updateQueue, long sequenceNumberMax = long.MaxValue)
+    private PendingUpdate? Dequeue(KeyUpdateQueue updateQueue, long afterSequenceNumber = 0, long sequenceNumberMax = long.MaxValue)
     {
         lock (_lock)
         {
-            while (updateQueue.WaitingUpdates.TryPeek(out PendingUpdate? update, out long sequenceNumber) && sequenceNumber <= sequenceNumberMax)
+            while (updateQueue.WaitingUpdates.TryPeek(out PendingUpdate? update, out long sequenceNumber)
+                && sequenceNumber > afterSequenceNumber && sequenceNumber <= sequenceNumberMax)
             {
                 updateQueue.WaitingUpdates.Dequeue();
                 if (!update.Cancellation.IsCancellationRequested)
@@ -82,18 +134,24 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
 
     private async Task RunBatchAsync(KeyUpdateQueue updateQueue)
     {
-        using IDisposable reservation = await keyLocks.LockKeysAsync([updateQueue.Key], CancellationToken.None).ConfigureAwait(false);
+        ValueTask<IDisposable> lockTask = keyLocks.LockKeysAsync([updateQueue.Key], CancellationToken.None);
+        bool isUncontended = lockTask.IsCompleted;
+        using IDisposable reservation = await lockTask.ConfigureAwait(false);
         lock (_lock)
-            updateQueue.HasQueuedBatch = false;
+            (updateQueue.HasQueuedBatch, isUncontended) = (false, isUncontended && updateQueue.CallerCount == 1);
         if (Dequeue(updateQueue) is { } firstUpdate)
         {
+            // With several callers, the batch reads again, and the others join it meanwhile.
+            if (isUncontended && firstUpdate.FirstRun is not null)
+                firstUpdate.ConflictReadResult = firstUpdate.FirstReadResult;
             ScheduleBatch(updateQueue);
             await ReadAndCommitAsync(updateQueue, firstUpdate).InPlace();
         }
         lock (_lock)
         {
-            if (--updateQueue.ActiveBatchCount == 0 && updateQueue.WaitingUpdates.Count == 0)
-                _updateQueuesByKey.Remove(updateQueue.Key);
+            if (--updateQueue.ActiveBatchCount == 0)
+                updateQueue.LatestBatch = null;
+            RemoveIfUnused(updateQueue);
         }
     }
 
@@ -115,16 +173,18 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
             Complete(firstUpdate, failure);
             // The updates that waited for this read fail with it. Otherwise their timeouts would add up during an outage.
             while (failure is RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout }
-                && Dequeue(updateQueue, lastSequenceNumber) is { } waitingUpdate)
+                && Dequeue(updateQueue, sequenceNumberMax: lastSequenceNumber) is { } waitingUpdate)
                 Complete(waitingUpdate, failure);
             return;
         }
 
-        UpdateBatch batch = new() { ExpectedPair = storedPair };
+        UpdateBatch batch = updateQueue.LatestBatch = new(updateQueue) { ExpectedPair = storedPair };
         List<Task<AttemptOutcome>> attemptTasks = [ComputeAndSendUpdateAsync(firstUpdate, batch, isFirstInBatch: true)];
-        while (attemptTasks.Count < updateQueue.BatchSize && batch.ExpectedPair is not { Value.Length: > ValueConditionBytesMax }
-            && Dequeue(updateQueue) is { } nextUpdate)
-            attemptTasks.Add(ComputeAndSendUpdateAsync(nextUpdate, batch, isFirstInBatch: false));
+        // An update that has already conflicted is the oldest, and ends the batch. Otherwise it would be computed from its own failed result.
+        for (PendingUpdate? update = firstUpdate; attemptTasks.Count < updateQueue.BatchSize
+            && batch.ExpectedPair is not { Value.Length: > ValueConditionBytesMax }
+            && (update = Dequeue(updateQueue, afterSequenceNumber: update.SequenceNumber)) is not null;)
+            attemptTasks.Add(ComputeAndSendUpdateAsync(update, batch, isFirstInBatch: false));
         AttemptOutcome[] outcomes = await Task.WhenAll(attemptTasks).InPlace();
 
         // One conflict usually fails the rest of the batch, so send less while another process keeps winning, or while requests are reordered.
@@ -146,14 +206,14 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         bool isValueComputed = false;
         try
         {
-            byte[]? value = update.ComputeNewValue(batch.ExpectedPair);
+            byte[]? value = update.GetNewValue(batch.ExpectedPair);
             update.Cancellation.ThrowIfCancellationRequested();
             isValueComputed = true;
             Transaction commitTransaction = batch.BuildNextTransaction(KeyRange.Single(update.Key), value, isFirstInBatch);
             if (await store.TryCommitAsync(commitTransaction, update.Cancellation).ConfigureAwait(false) is { Succeeded: false } conflict)
             {
                 update.ConflictReadResult = conflict.Results is [RangeResult rangeResult] ? rangeResult : null;
-                return RequeueOrTimeOut(update);
+                return RequeueOrTimeOut(batch.Queue, update);
             }
             Complete(update, null);
             return AttemptOutcome.Committed;
@@ -161,14 +221,14 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         catch (Exception) when (!isFirstInBatch && !isValueComputed)
         {
             // The function has rejected a value that may never be stored, so its exception proves nothing yet.
-            _ = RecomputeFromStoredValueAsync(update);
+            _ = RecomputeFromStoredValueAsync(batch.Queue, update);
             return AttemptOutcome.Failed;
         }
         catch (Exception refusal) when (!isFirstInBatch
             && refusal is InvalidRequestException or RaftKvException { Error: RaftKvError.FormatNotActive })
         {
             // The conditions may be the cause. The first update of a batch does not need them.
-            return RequeueOrTimeOut(update);
+            return RequeueOrTimeOut(batch.Queue, update);
         }
         catch (Exception failure)
         {
@@ -177,12 +237,12 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         }
     }
 
-    private async Task RecomputeFromStoredValueAsync(PendingUpdate update)
+    private async Task RecomputeFromStoredValueAsync(KeyUpdateQueue updateQueue, PendingUpdate update)
     {
         try
         {
             update.ComputeNewValue(await ReadStoredPairAsync(update).ConfigureAwait(false));
-            RequeueOrTimeOut(update);
+            RequeueOrTimeOut(updateQueue, update);
         }
         catch (Exception failure)
         {
@@ -198,21 +258,29 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         return rangeResult.Items is [var pair] ? pair : null;
     }
 
-    private AttemptOutcome RequeueOrTimeOut(PendingUpdate update)
+    private AttemptOutcome RequeueOrTimeOut(KeyUpdateQueue updateQueue, PendingUpdate update)
     {
         if (update.Deadline.IsExpired)
             Complete(update, OptimisticTransactionRunner.ConflictTimeoutError([update.Key]));
         else
-            Enqueue(update);
+            Enqueue(updateQueue, update);
         return AttemptOutcome.Conflicted;
     }
 
     private void Complete(PendingUpdate update, Exception? failure) =>
         InlineCompletionRunner.RunAsLibraryThread(store, () => update.Completion.SetResult(failure));
 
-    private sealed class KeyUpdateQueue(string key)
+    private sealed class KeyUpdateQueue(string key, object sharingScope)
     {
         public string Key => key;
+
+        public (string, object) Id => (key, sharingScope);
+
+        /// <summary>How many calls are in progress, including those in the first run of their function.</summary>
+        public int CallerCount { get; set; }
+
+        /// <summary>The last batch that has read the key, or null if no batch is active.</summary>
+        public UpdateBatch? LatestBatch { get; set; }
 
         /// <summary>The oldest update comes first, also after a conflict.</summary>
         public PriorityQueue<PendingUpdate, long> WaitingUpdates { get; } = new();
@@ -226,8 +294,10 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         public int BatchSize { get; set; } = BatchSizeMax;
     }
 
-    private sealed class UpdateBatch
+    private sealed class UpdateBatch(KeyUpdateQueue queue)
     {
+        public KeyUpdateQueue Queue => queue;
+
         /// <summary>The key as it will be if all updates so far commit. Its revisions are known only before the first update.</summary>
         public KeyValue? ExpectedPair { get; set; }
 

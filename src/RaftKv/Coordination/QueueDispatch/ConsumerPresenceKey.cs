@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftKv.Transactions;
 using RaftKv.Watch;
 
@@ -13,11 +12,12 @@ internal sealed class ConsumerPresenceKey(QueueContext context, QueueKeyLayout.K
 {
     private static readonly RangeOptions CountOnlyOptions = new() { CountOnly = true };
 
-    private HeldLease? _lease;
+    private PresenceLeasePool.SharedLease? _lease;
+    private CancellationTokenRegistration _lostRegistration;
 
     public string Id { get; private set; } = "";
 
-    public bool Exists => _lease is { IsSurelyUnexpired: true, InternalLostToken.IsCancellationRequested: false };
+    public bool Exists => _lease is { IsHeld: true };
 
     /// <summary>The revision of the last write.</summary>
     public long LastWriteRevision { get; private set; }
@@ -31,26 +31,29 @@ internal sealed class ConsumerPresenceKey(QueueContext context, QueueKeyLayout.K
     public Operation DeleteOperation => folder.CreateDeleteOperation(Id);
 
     /// <summary>Creates the key, or writes it again.</summary>
-    public async ValueTask WriteAsync(TimeSpan timeToLive, long seenRevision)
+    public async ValueTask WriteAsync(TimeSpan timeToLive, long seenRevision, bool requestsClocks = false)
     {
         for (bool isRetry = false; ; isRetry = true)
         {
-            if (!Exists)
+            bool isNew = !Exists;
+            if (isNew)
             {
-                RevokeInBackground();
-                _lease = await context.LeasePool.ReuseOrGrantAsync(timeToLive, isRetry, CancellationToken.None).InPlace();
-                _lease.InternalLostToken.Register(wakeDispatcher);
+                ReleaseLease(mayHaveKey: true);
+                _lease = await context.PresenceLeases.AcquireAsync(timeToLive, isRetry).InPlace();
+                _lostRegistration = _lease.Lease!.InternalLostToken.Register(wakeDispatcher);
                 Id = context.IdGenerator.NextId(seenRevision, dueAt: null);
             }
             try
             {
-                await PutAsync(_lease!.Id).InPlace();
+                await PutAsync(_lease!.Lease!.Id, requestsClocks).InPlace();
                 return;
             }
             catch (Exception error)
             {
-                RevokeInBackground();
-                if (isRetry || error is not RaftKvException { Error: RaftKvError.LeaseNotFound })
+                bool isLeaseGone = error is RaftKvException { Error: RaftKvError.LeaseNotFound };
+                if (isNew || isLeaseGone)
+                    ReleaseLease(mayHaveKey: isLeaseGone || error is not RaftKvException { Outcome: WriteOutcome.NotApplied });
+                if (isRetry || !isLeaseGone)
                     throw;
             }
         }
@@ -63,6 +66,7 @@ internal sealed class ConsumerPresenceKey(QueueContext context, QueueKeyLayout.K
             OlderConsumerCount += change.Current is null ? -1 : change.Current.Version == 1 ? 1 : 0;
     }
 
+    /// <summary>Deletes the key. If that fails, the key's lease is revoked or expires.</summary>
     public async ValueTask DeleteAsync()
     {
         try
@@ -70,33 +74,32 @@ internal sealed class ConsumerPresenceKey(QueueContext context, QueueKeyLayout.K
             if (Exists)
             {
                 await context.Store.TryCommitAsync(Transaction.Always(DeleteOperation)).InPlace();
-                await ReturnLeaseToPoolAsync().InPlace();
+                ReleaseLease(mayHaveKey: false);
             }
         }
         finally
         {
-            RevokeInBackground();
+            ReleaseLease(mayHaveKey: true);
         }
     }
 
-    /// <summary>Called when a transaction has applied <see cref="DeleteOperation"/>.</summary>
-    public ValueTask ReturnLeaseToPoolAsync() => Interlocked.Exchange(ref _lease, null) is { } lease ? context.LeasePool.ReturnAsync(lease) : default;
-
-    /// <summary>Removes the key by revoking its lease. It does not fail, and waits for at most a second.</summary>
-    public ValueTask RevokeLeaseAsync() =>
-        Interlocked.Exchange(ref _lease, null) is { } lease ? context.LeasePool.DiscardAndRevokeAsync(lease) : default;
-
-    private void RevokeInBackground() => _ = RevokeLeaseAsync().AsTask();
-
-    private async ValueTask PutAsync(long leaseId)
+    /// <param name="mayHaveKey">False if the key is known not to exist, such as after <see cref="DeleteOperation"/>.</param>
+    public void ReleaseLease(bool mayHaveKey)
     {
-        WrittenAt = context.Now;
-        string clockText = publishesClock ? WrittenAt.ToUnixTimeMilliseconds().ToString(CultureInfo.InvariantCulture) : "";
+        _lostRegistration.Unregister();
+        if (Interlocked.Exchange(ref _lease, null) is { } lease)
+            _ = context.PresenceLeases.ReleaseAsync(lease, mayHaveKey).AsTask();
+    }
+
+    private async ValueTask PutAsync(long leaseId, bool requestsClocks)
+    {
+        DateTimeOffset now = context.Now;
+        string clockText = publishesClock ? ConsumerClockReading.Encode(now, requestsClocks) : "";
         Operation countOperation = Operation.Range(folder.Between(QueueKeyLayout.KeyFolder.IdRangeStart, Id), CountOnlyOptions);
         Transaction putTransaction = Transaction.Always(
             Operation.Put(folder.KeyText(Id), clockText, new PutOptions { Lease = leaseId }), countOperation);
         TransactionResult result = await context.Store.TryCommitAsync(putTransaction).InPlace()
             ?? await context.Store.TransactAsync(Transaction.Always(countOperation)).InPlace();
-        (LastWriteRevision, OlderConsumerCount) = (result.Revision, ((RangeResult)result.Results[^1]).Count);
+        (WrittenAt, LastWriteRevision, OlderConsumerCount) = (now, result.Revision, ((RangeResult)result.Results[^1]).Count);
     }
 }

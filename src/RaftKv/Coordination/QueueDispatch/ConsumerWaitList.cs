@@ -139,6 +139,9 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wakeDispatch
 
         public CancellationToken Token => token;
 
+        /// <summary>Whether the consumer waits so briefly that a presence key is not worth its two writes.</summary>
+        public bool IsPolling => options.WaitTimeout != Timeout.InfiniteTimeSpan && options.WaitTimeout < TimeSpan.FromSeconds(5);
+
         public LinkedListNode<WaitingConsumer> WaitListNode => field ??= new(this);
 
         public bool IsClaiming { get; set; }

@@ -3,17 +3,10 @@ using RaftKv.Transactions;
 namespace RaftKv.Coordination;
 
 /// <summary>Makes delayed items ready when a majority of the consumers' clocks have reached their due times.</summary>
-/// <remarks>
-/// A consumer publishes its clock only when that clock passes a due time, so an idle queue writes nothing. It reads the other clocks afterward, so
-/// the consumer that completes the majority sees that majority.
-/// </remarks>
-internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout keyLayout, QueueHeadView view, ConsumerPresenceKey consumerKey)
+internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout keyLayout, QueueHeadView view, ConsumerClocks clocks)
 {
     // A wall clock can jump while a timer runs, so it is read this often. Items that become due within one interval share their requests.
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(400);
-
-    // Only the first consumers are compared, so the cost does not grow with their number.
-    private static readonly RangeOptions ClockSampleRangeOptions = new() { Limit = 9 };
 
     private long? _checkedAt;
 
@@ -21,6 +14,8 @@ internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout k
     public TimeSpan? TimeUntilNextCheck => view.ItemIndex.DelayedItems.Min?.DueCheckTime - context.Now is not { } remainingTime ? null
         : remainingTime > TimeSpan.Zero && remainingTime < CheckInterval ? remainingTime
         : CheckInterval;
+
+    private bool IsPlainEtcd => StoreEnvironment.UnwrapDecorators(context.Store) is IRemoteStore { IsPlainEtcd: true };
 
     /// <returns>Whether the index has changed.</returns>
     public async ValueTask<bool> ReleaseDueItemsAsync(TimeSpan timeToLive, int batchSizeMax, bool ignoresCheckInterval)
@@ -30,12 +25,9 @@ internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout k
             return false;
         DateTimeOffset now = context.Now;
         DelayedItem[] dueItems = [.. view.ItemIndex.DelayedItems.TakeWhile(item => item.DueCheckTime <= now).Take(batchSizeMax)];
-        if (!consumerKey.Exists || dueItems.Any(item => item.DueAt > consumerKey.WrittenAt))
-            await consumerKey.WriteAsync(timeToLive, view.SyncedRevision).InPlace();
-        RangeResult consumerKeysResult = await context.Store.RangeAsync(keyLayout.ConsumersRange, ClockSampleRangeOptions).InPlace();
-        DateTimeOffset[] consumerClockTimes =
-            [.. consumerKeysResult.Items.Select(static pair => QueueItemClaimRecord.ParseUnixMillis(pair.ValueText)).OfType<DateTimeOffset>()];
-        DateTimeOffset majorityTime = consumerClockTimes.Length == 0 ? now : MajorityWallClock.LatestTimeReachedByMajority(consumerClockTimes);
+        if (dueItems.Length == 0)
+            return false;
+        DateTimeOffset? majorityTime = await clocks.ReadAsync(dueItems, timeToLive, view.SyncedRevision).InPlace();
         DelayedItem[] dueByMajority = [.. dueItems.Where(item => item.DueAt <= majorityTime)];
         _checkedAt = dueByMajority.Length == batchSizeMax ? null : context.TimeProvider.GetTimestamp();
 
@@ -58,14 +50,15 @@ internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout k
             .Then(keyLayout.OperationsToEndDelay(item.Id)));
 
     // The due time of a duration comes from the producer's clock, which may be behind. So the age of the claim's lease must confirm the duration,
-    // and otherwise the item's next check is postponed. A later item can have renewed the lease, by up to a 400th of the duration (SharedLeasePool).
+    // and otherwise the item's next check is postponed.
     private async Task<DelayedItem[]> ConfirmOrPostponeByLeaseAgeAsync(DelayedItem[] items, DateTimeOffset now)
     {
         if (!items.Any(IsTimedByLease) || await context.Store.Leases.GetAsync(items[0].LeaseId).InPlace() is not { } lease)
             return items;
-        TimeSpan leaseAge = lease.TimeToLive - lease.Remaining;
+        // etcd rounds the remaining time down to whole seconds.
+        TimeSpan leaseAge = lease.TimeToLive - lease.Remaining - TimeSpan.FromSeconds(IsPlainEtcd ? 1 : 0);
         return [.. items.Select(
-            item => IsTimedByLease(item) && item.DelayDuration - leaseAge is { } remainingTime && remainingTime > item.DelayDuration / 400
+            item => IsTimedByLease(item) && item.TimeLeftAtLeaseAge(leaseAge) is { } remainingTime
             ? item with { DueCheckTime = now + remainingTime + CheckInterval }
             : item)];
     }
@@ -73,5 +66,5 @@ internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout k
     // A lease does not count the time that it has spent in a backup, and etcd restarts every lease when its leader changes.
     private bool IsTimedByLease(DelayedItem item) => item.DelayDuration is not null
         && view.SyncedRevision - item.ClaimRevision < StoreRecovery.RevisionBump
-        && StoreEnvironment.UnwrapDecorators(context.Store) is not IRemoteStore { IsPlainEtcd: true };
+        && (item.CountsFromCommit || !IsPlainEtcd);
 }

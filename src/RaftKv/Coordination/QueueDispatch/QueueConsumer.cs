@@ -9,6 +9,8 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeyLayout keyLayo
 
     public QueueDispatcher Dispatcher { get; } = new(context, keyLayout, policy);
 
+    public long CreatedAt { get; } = context.TimeProvider.GetTimestamp();
+
     /// <returns>IsClosed is true if the dispatcher has ended. Otherwise the item is null only if the time is up.</returns>
     public async ValueTask<(QueueItem? Item, bool IsClosed)> TakeAsync(
         WaitOptions options, WaitDeadline deadline, CancellationToken cancellationToken)
@@ -37,11 +39,11 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeyLayout keyLayo
         string[] handlerIds = [.. rangeResults[1].Items.Select(keyLayout.HandlerPresenceKeys.IdOf).Where(QueueItemIdCodec.IsValid)];
         string[] failedHandlerIds =
             [.. rangeResults[0].Items.SelectMany(static pair => pair.ValueText.Split('\n')).Append(Dispatcher.HandlerId).Intersect(handlerIds)];
-        item.ExtraWriteOnRequeue = Operation.Put(unreadableMarkerKey, string.Join('\n', failedHandlerIds));
+        item.ExtraWritesOnRequeue = [Operation.Put(unreadableMarkerKey, string.Join('\n', failedHandlerIds))];
         if (failedHandlerIds.Length == handlerIds.Length && !rangeResults[2].Items.Any(LockKeyMatcher.Matches))
             return false;
         policy!.SkipUnreadableItem(item.Id);
-        await item.RequeueUnprocessedAsync().InPlace();
+        await item.ReleaseUncountedAsync().InPlace();
         return true;
     }
 
@@ -61,15 +63,18 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeyLayout keyLayo
                         ? LocalReadOptions
                         : null).InPlace()
                 : null;
-            item = new QueueItem(context, keyLayout, claimedItem, pair.Value, attemptsMax) { TraceContext = tracePair?.ValueText };
-            if (policy is null || QueueHandlerPolicy.MayHaveCausedCrash(claimedItem.Item))
+            item = new QueueItem(context, keyLayout, Dispatcher.Resolver, claimedItem, pair.Value, attemptsMax)
+            {
+                TraceContext = tracePair?.ValueText,
+            };
+            if (policy is not null && QueueHandlerPolicy.MayHaveCausedCrash(claimedItem.Item))
                 _ = NotifyWhenReleasedAsync(item);
             return item;
         }
         finally
         {
             if (item is null)
-                await claimedItem.Claim.ReleaseAsync(needsOutcome: false).InPlace();
+                await Dispatcher.Resolver.ReleaseAsync(claimedItem, claimedItem.Item.Attempts!.Value).InPlace();
         }
     }
 
@@ -77,9 +82,6 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeyLayout keyLayo
     {
         await item.WaitEntry.ReleasedTask.InPlace();
         // A handler's policy may now accept the next suspect item.
-        if (policy is not null)
-            Dispatcher.Wake();
-        else if (!item.IsCompleted)
-            Dispatcher.InvalidateView();
+        Dispatcher.Wake();
     }
 }

@@ -1,8 +1,10 @@
+using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using System.Numerics;
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Node.Telemetry;
+using RaftKv.Transactions;
 using RaftKv.Watch;
 using static RaftKv.Coordination.ConsumerWaitList;
 
@@ -13,13 +15,14 @@ namespace RaftKv.Coordination;
 internal sealed class QueueDispatcher
 {
     private const int ClaimBatchSizeMax = 32;
-    private const int IdleLeasesMax = 4;
 
     // This many of the waiting processes race for the first item. So one or two crashed processes delay nothing.
     private const int CompetingProcessesMax = 3;
 
     private static readonly TimeSpan UnclaimedItemTakeoverDelay = TimeSpan.FromMilliseconds(125);
-    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
+
+    // If the watch is further behind, the queue is read again.
+    private static readonly TimeSpan WatchLagMax = TimeSpan.FromMilliseconds(250);
 
     // How long the view is kept without consumers, so that a consumer that polls does not read all delayed items each time.
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(2);
@@ -30,14 +33,16 @@ internal sealed class QueueDispatcher
     private readonly WakeSignal _wakeSignal;
     private readonly QueueHeadView _view;
     private readonly QueueItemClaimer _claimer;
+    private readonly ConsumerClocks _clocks;
     private readonly DelayedItemReleaser _delayedItemReleaser;
     private readonly ConsumerPresenceKey _waiterPresenceKey;
     private readonly ConsumerPresenceKey _handlerPresenceKey;
+    private readonly ConcurrentQueue<string> _returnedItemIds = new();
+    private readonly TaskCompletionSource _stopSignal = new();
     private int _claimBatchSizeMax = ClaimBatchSizeMax;
     private long _lastUsedAt;
     private (string? Id, long Since) _firstReadyItem;
     private bool _isViewStale;
-    private volatile bool _isStopping;
 
     /// <param name="context">The store.</param>
     /// <param name="keyLayout">The queue.</param>
@@ -47,10 +52,15 @@ internal sealed class QueueDispatcher
         (_context, _keyLayout, _policy, _lastUsedAt) = (context, keyLayout, policy, context.TimeProvider.GetTimestamp());
         _wakeSignal = new WakeSignal(context.Store, context.TimeProvider);
         _view = new QueueHeadView(context.Store, keyLayout, _wakeSignal.Set, OnConsumerChanged);
-        _claimer = new QueueItemClaimer(context, keyLayout, _view, policy);
+        Resolver = new UnfinishedAttemptResolver(context, keyLayout, OnItemReturned)
+        {
+            OnUncounting = policy is null ? null : policy.Observer.OnUncounting,
+        };
+        _claimer = new QueueItemClaimer(context, keyLayout, _view, Resolver, policy);
         _waiterPresenceKey = new ConsumerPresenceKey(context, keyLayout.WaitingProcessKeys, publishesClock: policy is null, _wakeSignal.Set);
         _handlerPresenceKey = new ConsumerPresenceKey(context, keyLayout.HandlerPresenceKeys, publishesClock: true, _wakeSignal.Set);
-        _delayedItemReleaser = new DelayedItemReleaser(context, keyLayout, _view, policy is null ? _waiterPresenceKey : _handlerPresenceKey);
+        _clocks = new ConsumerClocks(context, keyLayout, policy is null ? _waiterPresenceKey : _handlerPresenceKey, isHandler: policy is not null);
+        _delayedItemReleaser = new DelayedItemReleaser(context, keyLayout, _view, _clocks);
         Consumers = new ConsumerWaitList(context.Store, _wakeSignal.Set);
     }
 
@@ -59,7 +69,18 @@ internal sealed class QueueDispatcher
     /// <summary>The ID under which a hosted handler is registered.</summary>
     public string HandlerId => _handlerPresenceKey.Id;
 
+    public UnfinishedAttemptResolver Resolver { get; }
+
+    private bool IsStopping => _stopSignal.Task.IsCompleted;
+
     /// <summary>Called when this process has made an item ready, so that its next claim does not pass over that item.</summary>
+    public void OnItemReturned(string id)
+    {
+        _returnedItemIds.Enqueue(id);
+        _wakeSignal.Set();
+    }
+
+    /// <summary>Reads the queue again before the next claim.</summary>
     public void InvalidateView() => Volatile.Write(ref _isViewStale, true);
 
     public void Wake() => _wakeSignal.Set();
@@ -67,22 +88,26 @@ internal sealed class QueueDispatcher
     /// <summary>Ends the loop as soon as no consumer waits.</summary>
     public void StopWhenIdle()
     {
-        _isStopping = true;
+        InlineCompletionRunner.RunAsLibraryThread(_context.Store, () => _stopSignal.TrySetResult());
         _wakeSignal.Set();
     }
 
-    /// <summary>Runs the loop. It does not fail, because it passes every failure to the waiting consumers.</summary>
+    /// <summary>Runs the loop. It does not fail, because it passes every failure to the waiting consumers, or to the policy's observer.</summary>
     public async Task RunAsync()
     {
         TraceSuppressor.Suppress();
         using ReservedSpaceAccessScope reserveScope = new(ReservedSpaceAccessReason.CleanupStep);
-        while (!((_isStopping || (_policy is null && _context.TimeProvider.GetElapsedTime(_lastUsedAt) >= IdleTimeout))
+        bool hasFailed = false;
+        while (!((IsStopping || (_policy is null && _context.TimeProvider.GetElapsedTime(_lastUsedAt) >= IdleTimeout))
             && Consumers.TryCloseIfEmpty()))
         {
             TimeSpan? pause = TimeSpan.Zero;
             try
             {
                 pause = await DispatchOnceAsync().InPlace();
+                if (hasFailed)
+                    _policy?.Observer.OnStoreFailure(null);
+                hasFailed = false;
             }
             catch (InvalidRequestException tooLargeError)
                 when (tooLargeError.Error is RequestError.TooManyOperations or RequestError.RequestTooLarge && _claimBatchSizeMax > 1)
@@ -90,11 +115,17 @@ internal sealed class QueueDispatcher
                 // The store has lower limits than the defaults.
                 _claimBatchSizeMax /= 2;
             }
+            catch (Exception failure) when (_policy is not null && !IsStopping)
+            {
+                hasFailed = true;
+                _policy.Observer.OnStoreFailure(failure);
+                await WaitForStoreAsync().InPlace();
+            }
             catch (Exception failure)
             {
                 Consumers.FailAll(failure);
                 // Without a consumer or a view, there is nothing to keep. This also ends the loop of a store that was closed.
-                if (_policy is null && _view.SyncedRevision == 0 && Consumers.TryCloseIfEmpty())
+                if (_view.SyncedRevision == 0 && Consumers.TryCloseIfEmpty())
                     break;
                 await PauseAfterFailureAsync().InPlace();
             }
@@ -103,7 +134,9 @@ internal sealed class QueueDispatcher
         }
         _view.Dispose();
         _claimer.ReturnLeasesToPool();
-        await Task.WhenAll(_waiterPresenceKey.RevokeLeaseAsync().AsTask(), _handlerPresenceKey.RevokeLeaseAsync().AsTask()).InPlace();
+        // A key that cannot be deleted ends with its lease.
+        Task deleteTask = Task.WhenAll(_waiterPresenceKey.DeleteAsync().AsTask(), _handlerPresenceKey.DeleteAsync().AsTask());
+        _ = (await Task.WhenAny(deleteTask).InPlace()).Exception;
     }
 
     private static TimeSpan? ShorterOf(TimeSpan? first, TimeSpan? second) => first is null || second < first ? second : first;
@@ -111,14 +144,24 @@ internal sealed class QueueDispatcher
     private void OnConsumerChanged(WatchEvent change)
     {
         _waiterPresenceKey.UpdateOlderConsumerCount(change);
+        _clocks.OnConsumerChanged(change);
         if (change.Current is null && _keyLayout.HandlerPresenceKeys.FindId(change.Key.Span) is not null)
             _policy?.OnHandlerLeft();
+    }
+
+    private async ValueTask WaitForStoreAsync()
+    {
+        for (bool isAvailable = false; !isAvailable && !IsStopping;)
+        {
+            Task<bool> probe = _context.Probe.JoinNextAsync(_keyLayout.PausedKey, StoreProbe.RetryInterval);
+            isAvailable = await Task.WhenAny(probe, _stopSignal.Task).InPlace() == probe && await probe.InPlace();
+        }
     }
 
     // Only a new consumer ends the pause early, because the failure itself may have set the signal.
     private async ValueTask PauseAfterFailureAsync()
     {
-        for (WaitDeadline pauseDeadline = new(_context.TimeProvider, RetryInterval); !_isStopping && Consumers.Count == 0
+        for (WaitDeadline pauseDeadline = new(_context.TimeProvider, StoreProbe.RetryInterval); !IsStopping && Consumers.Count == 0
             && pauseDeadline.Remaining is { Ticks: > 0 } remainingTime;)
             await _wakeSignal.WaitAsync(remainingTime).InPlace();
     }
@@ -126,9 +169,10 @@ internal sealed class QueueDispatcher
     // Returns how long to wait for a signal: zero to continue immediately, or null for no limit.
     private async ValueTask<TimeSpan?> DispatchOnceAsync()
     {
-        _view.ApplyWatchedChanges();
         List<WaitingConsumer> consumerBatch = Consumers.PeekOldestWithSameOptions(_claimBatchSizeMax);
         WaitingConsumer[] expiredConsumers = Consumers.TimedOutConsumers;
+        // This comes after the consumers are read, so that the view has whatever they did before they began to wait.
+        UpdateView();
         if (consumerBatch.Count == 0)
         {
             _claimer.ReturnLeasesToPool();
@@ -139,12 +183,9 @@ internal sealed class QueueDispatcher
         _lastUsedAt = _context.TimeProvider.GetTimestamp();
         TimeSpan timeToLive = _policy?.Options.TimeToLive ?? consumerBatch[0].ClaimOptions.TimeToLive;
         TimeSpan? timeUntilSkipsEnd = _policy?.ExpireUnreadableItemSkips();
-        if (Interlocked.Exchange(ref _isViewStale, false))
-            await CatchUpViewAsync(timeToLive).InPlace();
         (List<ReadyQueueItem> items, TimeSpan? timeUntilTakeover) = await SelectCandidatesAsync(
             consumerBatch.Count, mayYieldToOlderWaiters: expiredConsumers.Length == 0).InPlace();
-        if (_policy is not null && !_handlerPresenceKey.Exists)
-            await _handlerPresenceKey.WriteAsync(timeToLive, _view.SyncedRevision).InPlace();
+        await _clocks.MaintainAsync(timeToLive, _view.SyncedRevision).InPlace();
         bool hasReleasedDelayedItems = await _delayedItemReleaser.ReleaseDueItemsAsync(
             timeToLive, _claimBatchSizeMax, ignoresCheckInterval: expiredConsumers.Length > 0).InPlace();
         if (hasReleasedDelayedItems)
@@ -156,15 +197,24 @@ internal sealed class QueueDispatcher
         else if (hasReleasedDelayedItems)
             return TimeSpan.Zero;
         else if (expiredConsumers.Length > 0)
-            await TimeOutConsumersAsync(expiredConsumers, timeToLive).InPlace();
-        else if (consumerBatch.Count > 0 && !_waiterPresenceKey.Exists)
+            await TimeOutConsumersAsync(expiredConsumers).InPlace();
+        else if (!_waiterPresenceKey.Exists && consumerBatch.Exists(static consumer => !consumer.IsPolling))
             await _waiterPresenceKey.WriteAsync(timeToLive, _view.SyncedRevision).InPlace();
         else
         {
-            await _claimer.ReserveLeasesAsync(Math.Min(consumerBatch.Count, IdleLeasesMax), timeToLive).InPlace();
+            _claimer.ReturnLeasesToPool();
             return ShorterOf(ShorterOf(timeUntilSkipsEnd, timeUntilTakeover), _delayedItemReleaser.TimeUntilNextCheck);
         }
         return TimeSpan.Zero;
+    }
+
+    private void UpdateView()
+    {
+        if (Interlocked.Exchange(ref _isViewStale, false))
+            _view.Reset();
+        _view.ApplyWatchedChanges();
+        while (_returnedItemIds.TryDequeue(out string? id))
+            _view.MarkForReading(id);
     }
 
     // A process leaves one item to each process that has waited longer, so that a new item does not cost a transaction in every process. If the first
@@ -194,9 +244,10 @@ internal sealed class QueueDispatcher
     private async ValueTask ClaimAsync(List<WaitingConsumer> consumerBatch, List<ReadyQueueItem> items)
     {
         (TimeSpan timeToLive, int? attemptsMax) = consumerBatch[0].ClaimOptions;
-        if (items.Find(item => item.Attempts?.Count >= attemptsMax) is { } exhaustedItem)
+        if (items.FindAll(item => _claimer.MustSetAside(item, attemptsMax)) is [_, ..] undeliverableItems)
         {
-            await _claimer.DeadLetterAsync(exhaustedItem).InPlace();
+            await Task.WhenAll(undeliverableItems.Select(item => _claimer.SetAsideAsync(item, attemptsMax))).InPlace();
+            undeliverableItems.ForEach(item => _view.ItemIndex.AddOrReplace(new ReadyQueueItem(item.Id, Attempts: null)));
             return;
         }
         consumerBatch = consumerBatch.Count > items.Count ? consumerBatch[..items.Count] : consumerBatch;
@@ -220,37 +271,52 @@ internal sealed class QueueDispatcher
         {
             Consumers.EndClaim(consumerBatch, claimedItems ?? []);
         }
-        // The view has missed a pause or many claims. Catching up also gives this process a rank, which spreads a crowd over different items.
-        if (claimedItems is null || _claimer.IsHighlyContended)
-            InvalidateView();
+        if (claimedItems is null)
+            _view.Reset();
+        else if (_claimer.IsHighlyContended)
+        {
+            // The view has missed many claims. The write also gives this process a rank, which spreads a crowd over different items.
+            await _waiterPresenceKey.WriteAsync(timeToLive, _view.SyncedRevision).InPlace();
+            await CatchUpViewAsync(_waiterPresenceKey.LastWriteRevision).InPlace();
+        }
     }
 
-    // A consumer gets null only from a view that is at least as new as its timeout.
-    private async ValueTask TimeOutConsumersAsync(WaitingConsumer[] expiredConsumers, TimeSpan timeToLive)
+    // A consumer gets null only if no item was ready at some time after its timeout.
+    private async ValueTask TimeOutConsumersAsync(WaitingConsumer[] expiredConsumers)
     {
         WaitingConsumer[] caughtUpConsumers = Array.FindAll(expiredConsumers, static consumer => consumer.HasViewCaughtUpSinceTimeout);
         if (caughtUpConsumers.Length == 0)
         {
-            await CatchUpViewAsync(timeToLive).InPlace();
-            Array.ForEach(expiredConsumers, static consumer => consumer.HasViewCaughtUpSinceTimeout = true);
-            return;
+            if (await FindRevisionWithUnclaimedItemAsync().InPlace() is { } revision && _view.SyncedRevision < revision)
+            {
+                await CatchUpViewAsync(_view.SyncedRevision + 1).InPlace();
+                bool hasCaughtUp = _view.SyncedRevision == 0 || _view.SyncedRevision >= revision;
+                Array.ForEach(expiredConsumers, consumer => consumer.HasViewCaughtUpSinceTimeout = hasCaughtUp);
+                return;
+            }
+            caughtUpConsumers = expiredConsumers;
         }
         if (caughtUpConsumers.Length == Consumers.Count)
             await _waiterPresenceKey.DeleteAsync().InPlace();
         Array.ForEach(caughtUpConsumers, consumer => Consumers.Complete(consumer, claimedItem: null));
     }
 
-    // A watch does not report that nothing has changed. So this writes a watched key, and waits until the watch reports that write.
-    private async ValueTask CatchUpViewAsync(TimeSpan timeToLive)
+    // A watch does not report that nothing has changed. The counts show whether it may have an item to report.
+    private async ValueTask<long?> FindRevisionWithUnclaimedItemAsync()
     {
-        RangeResult itemCountResult = await _context.Store.RangeAsync(_keyLayout.Items.AllKeys, new RangeOptions { CountOnly = true }).InPlace();
-        _view.ApplyWatchedChanges();
-        if ((itemCountResult.Count == 0 && _view.ItemIndex.ReadyItems.Count == 0) || _view.SyncedRevision == 0
-            || _view.SyncedRevision >= itemCountResult.Revision)
-            return;
-        await _waiterPresenceKey.WriteAsync(timeToLive, itemCountResult.Revision).InPlace();
-        WaitDeadline deadline = new(_context.TimeProvider, RetryInterval);
-        for (_view.ApplyWatchedChanges(); _view.SyncedRevision != 0 && _view.SyncedRevision < itemCountResult.Revision; _view.ApplyWatchedChanges())
+        RangeOptions countOnlyOptions = new() { CountOnly = true };
+        KeyRange[] ranges = [_keyLayout.Items.AllKeys, _keyLayout.Claims.AllKeys, _keyLayout.PausedKey];
+        TransactionResult result = await _context.Store.TransactAsync(
+            Transaction.Always([.. ranges.Select(range => Operation.Range(range, countOnlyOptions))])).InPlace();
+        long[] counts = [.. result.Results.Select(static count => ((RangeResult)count).Count)];
+        return counts[0] > counts[1] && counts[2] == 0 ? result.Revision : null;
+    }
+
+    // Returns when the view has reached the revision, or has been discarded.
+    private async ValueTask CatchUpViewAsync(long revision)
+    {
+        WaitDeadline deadline = new(_context.TimeProvider, WatchLagMax);
+        for (_view.ApplyWatchedChanges(); _view.SyncedRevision != 0 && _view.SyncedRevision < revision; _view.ApplyWatchedChanges())
         {
             if (deadline.Remaining is { Ticks: > 0 } remainingTime)
                 await _wakeSignal.WaitAsync(remainingTime).InPlace();

@@ -24,8 +24,10 @@ internal sealed class QueueHandlerPolicy(TimeProvider timeProvider)
 
     public required TimeSpan? AttemptTimeout { get; init; }
 
-    /// <summary>Called with an item's ID when the item becomes a dead letter without a delivery.</summary>
-    public required Action<string, DeliveryAttemptRecord> OnDeadLettered { get; init; }
+    /// <summary>For how long an item is delayed after the attempt with the given number has not finished.</summary>
+    public required Func<int, TimeSpan> DelayAfterCrash { get; init; }
+
+    public required IQueueDispatchObserver Observer { get; init; }
 
     /// <summary>Whether an item may have crashed a process. Such items run one at a time, so that a second crash does not affect the rest.</summary>
     public static bool MayHaveCausedCrash(ReadyQueueItem item) => item.Attempts?.Reason == DeliveryAttemptRecord.UnfinishedAttemptReason;

@@ -76,6 +76,13 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keyLayo
         }
     }
 
+    /// <summary>Reads an item again before the next search, because it may have changed and the watch may be behind.</summary>
+    public void MarkForReading(string id)
+    {
+        if (string.CompareOrdinal(id, _firstUnreadId) < 0)
+            ItemIndex.AddOrReplace(new ReadyQueueItem(id, Attempts: null));
+    }
+
     /// <summary>Returns the first ready items that a filter accepts, with their attempts.</summary>
     public async ValueTask<List<ReadyQueueItem>> FindReadyItemsAsync(int count, int batchSizeMax, Func<ReadyQueueItem, bool>? itemFilter)
     {
@@ -112,7 +119,8 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keyLayo
                 _changeFlagsByItemId.GetValueOrDefault(claimedId) | (change.Current is null
                     ? ItemChangeFlags.ClaimDeleted
                     : ItemChangeFlags.ClaimPut);
-            if (change.Current is { } claim)
+            // This process may have read the item since, after it gave the item back.
+            if (change.Current is { } claim && !(ItemIndex.FindReady(claimedId)?.AttemptRecordRevision > change.Revision))
                 RecordClaim(claimedId, claim);
         }
         else if (change.Key.Span.SequenceEqual(keyLayout.PausedKey.Start.Span))

@@ -7,11 +7,12 @@ namespace RaftKv.Coordination;
 /// Other processes compete for the same items. So each of n consumers has alternatives: if item i is taken, the transaction tries i + n, and so on.
 /// The consumers thereby get the first items that are still ready, without another round trip.
 /// </remarks>
-internal sealed class QueueItemClaimer(QueueContext context, QueueKeyLayout keyLayout, QueueHeadView view, QueueHandlerPolicy? policy)
+internal sealed class QueueItemClaimer(
+    QueueContext context, QueueKeyLayout keyLayout, QueueHeadView view, UnfinishedAttemptResolver resolver, QueueHandlerPolicy? policy)
 {
     private const int CandidatesPerConsumerMax = 8;
 
-    // Leases without a key, which are kept while consumers wait, so that a new item needs no grant.
+    // The leases for the next transaction. Those of consumers that get no item are kept for another try.
     private readonly List<HeldLease> _spareLeases = [];
     private readonly string _replicaName = policy?.ReplicaName ?? (StoreEnvironment.EmbeddedStoreOf(context.Store) is { } member
         ? $"member {member.Status.NodeId.Value}"
@@ -43,15 +44,25 @@ internal sealed class QueueItemClaimer(QueueContext context, QueueKeyLayout keyL
         _spareLeases.Clear();
     }
 
-    /// <summary>Makes an item a dead letter, because a consumer has lost it in its last attempt.</summary>
-    public async ValueTask DeadLetterAsync(ReadyQueueItem item)
+    /// <summary>Whether an item must not be delivered as it is, but passed to <see cref="SetAsideAsync"/>.</summary>
+    public bool MustSetAside(ReadyQueueItem item, int? attemptsMax) => IsCrashSuspected(item) || item.Attempts?.Count >= attemptsMax;
+
+    /// <summary>Delays an item whose attempt may have crashed a process, or makes an item that has no attempt left a dead letter.</summary>
+    /// <remarks>The last attempt is followed by a delay too, in which a consumer that has only lost contact can take the attempt back.</remarks>
+    public async Task SetAsideAsync(ReadyQueueItem item, int? attemptsMax)
     {
         DeliveryAttemptRecord record = new(item.Attempts!.Value.Count, item.Attempts.Value.Reason ?? DeliveryAttemptRecord.UnfinishedAttemptReason);
-        Transaction deadLetterTransaction = new(
-            ItemStillReadyConditions(item), keyLayout.OperationsToDeadLetterItem(item.Id, record, context.Now), []);
-        if (await context.Store.TryCommitAsync(deadLetterTransaction).InPlace() is null or { Succeeded: true })
-            policy?.OnDeadLettered(item.Id, record);
-        view.ItemIndex.AddOrReplace(new ReadyQueueItem(item.Id, Attempts: null));
+        bool isExhausted = record.Count >= attemptsMax;
+        TimeSpan? delay = IsCrashSuspected(item) ? policy!.DelayAfterCrash(isExhausted ? 1 : record.Count) : null;
+        Operation[] writes = delay is null
+            ? keyLayout.OperationsToDeadLetterItem(item.Id, record, context.Now)
+            : [keyLayout.OperationToStoreAttempts(item.Id, record), keyLayout.OperationToDelayItem(item.Id, context.Now, delay.Value)];
+        if (await context.Store.TryCommitAsync(new Transaction(ItemStillReadyConditions(item), writes, [])).InPlace() is { Succeeded: false })
+            return;
+        if (delay is null)
+            policy?.Observer.OnDeadLettered(item.Id, record);
+        else if (!isExhausted)
+            policy!.Observer.OnDelayedAfterCrash(item.Id, record.Count, delay.Value);
     }
 
     /// <param name="items">The items to try, at least one for each consumer.</param>
@@ -72,6 +83,7 @@ internal sealed class QueueItemClaimer(QueueContext context, QueueKeyLayout keyL
                     : []);
         }
         (int Index, long Revision)[] outcomes;
+        bool isApplied = false;
         try
         {
             // The transaction cannot be canceled, because that could count an attempt that nobody makes.
@@ -79,21 +91,28 @@ internal sealed class QueueItemClaimer(QueueContext context, QueueKeyLayout keyL
             TransactionResult? result = await context.Store.TryCommitAsync(claimTransaction).InPlace();
             if (result is { Succeeded: false })
                 return null;
+            isApplied = true;
             outcomes = result is null ? await RecoverClaimOutcomesAsync(items, consumerCount).InPlace() : ClaimOutcomesOf(result, consumerCount);
         }
         catch (Exception error) when (error is not (InvalidRequestException or RaftKvException { Error: RaftKvError.NoSpace }))
         {
-            // Revoking the leases releases the items, even if the transaction is applied later.
+            // Revoking the leases releases the items, even if the transaction is applied later. Its attempts must then be taken back.
+            long[] leaseIds = [.. _spareLeases.Select(static lease => lease.Id)];
             Task revokeTask = Task.WhenAll(_spareLeases.Select(lease => context.LeasePool.DiscardAndRevokeAsync(lease).AsTask()));
             _spareLeases.Clear();
             await revokeTask.InPlace();
+            if (isApplied || error is not RaftKvException { Outcome: WriteOutcome.NotApplied })
+            {
+                _ = resolver.ResolveAsync(leaseIds, [.. items.Select(static item => (item, item.Attempts!.Value))]);
+                presenceKeyToDelete?.ReleaseLease(mayHaveKey: true);
+            }
             _needsNewLeases = true;
             if (error is RaftKvException { Error: RaftKvError.LeaseNotFound })
                 return [];
             throw;
         }
         if (presenceKeyToDelete is not null && outcomes[^1].Index < items.Count)
-            _ = presenceKeyToDelete.ReturnLeaseToPoolAsync().AsTask();
+            presenceKeyToDelete.ReleaseLease(mayHaveKey: false);
         return CollectClaims(items, outcomes);
 
         // The attempt is counted together with the claim, so it counts even if the consumer crashes.
@@ -109,6 +128,8 @@ internal sealed class QueueItemClaimer(QueueContext context, QueueKeyLayout keyL
                     : []));
         }
     }
+
+    private bool IsCrashSuspected(ReadyQueueItem item) => policy is not null && item.Attempts is { IsUnfinished: true };
 
     // For each consumer, the index of its item. The index is past the last item if the consumer has got none.
     private static (int Index, long Revision)[] ClaimOutcomesOf(TransactionResult result, int consumerCount) =>

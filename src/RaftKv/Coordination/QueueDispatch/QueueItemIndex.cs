@@ -18,6 +18,8 @@ internal sealed class QueueItemIndex
     /// <summary>Whether a dropped delay is the next to end, so that the queue must be read again.</summary>
     public bool IsNextDelayedItemEvicted => _earliestEvictedCheckAt < (DelayedItems.Min?.DueCheckTime ?? DateTimeOffset.MaxValue);
 
+    public ReadyQueueItem? FindReady(string id) => _readyItemsById.GetValueOrDefault(id);
+
     public void AddOrReplace(ReadyQueueItem item)
     {
         Remove(item.Id);

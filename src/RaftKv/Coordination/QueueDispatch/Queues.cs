@@ -13,15 +13,22 @@ namespace RaftKv.Coordination;
 /// </remarks>
 public sealed class Queues
 {
-    private const int DeadLettersPerPage = 100;
+    // Behind a decorator, each execution context has its own dispatcher. Only this many of a queue's are kept while they are idle.
+    private const int IdleDispatchersMax = 8;
 
     private readonly IKeyValueStore _store;
     private readonly QueueContext _context;
+    private readonly PerSharingScope<QueueContext> _consumerContexts;
     private readonly OldestReadyItemFinder _oldestReadyFinder;
-    private readonly ConcurrentDictionary<string, QueueConsumer> _consumers = new();
+    private readonly DueItemFinder _dueItemFinder = new();
+    private readonly ConcurrentDictionary<(string Name, object SharingScope), QueueConsumer> _consumers = new();
 
-    internal Queues(IKeyValueStore store, TimeProvider timeProvider, LeasePool leasePool) =>
-        (_store, _context, _oldestReadyFinder) = (store, new QueueContext(store, timeProvider, leasePool), new OldestReadyItemFinder(store));
+    internal Queues(IKeyValueStore store, TimeProvider timeProvider, LeasePool leasePool, PerSharingScope<StoreProbe> probes)
+    {
+        QueueItemIdGenerator idGenerator = new(store);
+        _consumerContexts = new(store, () => new QueueContext(store, timeProvider, leasePool, idGenerator, probes.Current));
+        (_store, _context, _oldestReadyFinder) = (store, _consumerContexts.Current, new OldestReadyItemFinder(store));
+    }
 
     /// <summary>Adds an item to the end of a queue.</summary>
     /// <param name="name">The queue's name.</param>
@@ -219,17 +226,18 @@ public sealed class Queues
         CoordinationRules.ValidateOptions(waitOptions);
         CoordinationRules.ValidatePositiveCount(attemptsMax ?? 1, nameof(TakeOptions.AttemptsMax));
         WaitDeadline deadline = new(_context.TimeProvider, waitOptions.WaitTimeout);
+        (string, object) consumerKey = (name, StoreEnvironment.SharingScopeOf(_store));
         while (true)
         {
-            if (!_consumers.TryGetValue(name, out QueueConsumer? consumer))
+            if (!_consumers.TryGetValue(consumerKey, out QueueConsumer? consumer))
             {
-                if (!_consumers.TryAdd(name, consumer = CreateConsumer(name, policy: null)))
+                if (!_consumers.TryAdd(consumerKey, consumer = CreateConsumer(name, policy: null)))
                     continue;
-                _ = RunDispatcherAsync(name, consumer);
+                _ = RunDispatcherAsync(consumerKey, consumer);
             }
             if (await consumer.TakeAsync(waitOptions, deadline, cancellationToken).InPlace() is (var item, IsClosed: false))
                 return item;
-            _consumers.TryRemove(new(name, consumer));
+            _consumers.TryRemove(new(consumerKey, consumer));
         }
     }
 
@@ -238,13 +246,13 @@ public sealed class Queues
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public async ValueTask<QueueStatus> GetStatusAsync(string name, CancellationToken cancellationToken = default) =>
-        await CreateInspector(name).GetStatusAsync(_oldestReadyFinder, cancellationToken).InPlace();
+        await CreateInspector(name).GetStatusAsync(_oldestReadyFinder, _dueItemFinder, cancellationToken).InPlace();
 
     /// <summary>Lists one page of the running, delayed or dead items, with their times and reasons.</summary>
     /// <param name="name">The queue's name.</param>
     /// <param name="state">The state of the items to list.</param>
     /// <param name="after">The previous page's <see cref="QueueItemPage.Next"/>, or null for the first page.</param>
-    /// <param name="limit">The most items on the page, from 1 to 1,000.</param>
+    /// <param name="limit">The most items on the page, from 1 to 1,000. A page also ends when its values have reached 16 MiB.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public ValueTask<QueueItemPage> ListItemsAsync(
@@ -277,7 +285,7 @@ public sealed class Queues
     /// <returns>False if the queue has no such item, or the item is already ready.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     public ValueTask<bool> RetryNowAsync(string name, string id, CancellationToken cancellationToken = default) =>
-        EditAndInvalidateViewAsync(name, editor => editor.RetryNowAsync(id, cancellationToken));
+        MakeReadyAsync(name, id, editor => editor.RetryNowAsync(id, claimRevision: null, cancellationToken));
 
     /// <summary>Lists a queue's dead letters in queue order. You can requeue or delete them while you enumerate.</summary>
     /// <param name="name">The queue's name.</param>
@@ -287,21 +295,15 @@ public sealed class Queues
         string name, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         QueueKeyLayout keyLayout = new(name);
-        // Later dead letters are ignored, so that the enumeration ends even while items keep failing.
-        long startRevision = 0;
-        for (KeyRange? remainingRange = keyLayout.DeadLetters.AllKeys; remainingRange is not null;)
+        DeadLetterPager pager = new(_store, keyLayout, keysOnly: false);
+        while (await pager.ReadNextAsync(cancellationToken).ConfigureAwait(false) is { } records)
         {
-            RangeOptions pageOptions = new() { Limit = DeadLettersPerPage, ModRevisionMax = startRevision };
-            RangeResult page = await _store.RangeAsync(remainingRange, pageOptions, cancellationToken).ConfigureAwait(false);
-            startRevision = startRevision == 0 ? page.Revision : startRevision;
-            foreach (KeyValue record in page.Items)
+            foreach (KeyValue record in records)
             {
                 string id = keyLayout.DeadLetters.IdOf(record);
-                if (QueueItemIdCodec.IsValid(id)
-                    && await _store.GetAsync(keyLayout.Items.Key(id), null, cancellationToken).ConfigureAwait(false) is { } item)
+                if (await _store.GetAsync(keyLayout.Items.Key(id), null, cancellationToken).ConfigureAwait(false) is { } item)
                     yield return new DeadLetter(id, item.Value, DeliveryAttemptRecord.Decode(record));
             }
-            remainingRange = page.More ? remainingRange.RemainderAfter(page.Items[^1].Key) : null;
         }
     }
 
@@ -312,7 +314,7 @@ public sealed class Queues
     /// <returns>False if the queue has no such dead letter.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was requeued.</exception>
     public ValueTask<bool> RequeueDeadLetterAsync(string name, string id, CancellationToken cancellationToken = default) =>
-        EditAndInvalidateViewAsync(name, editor => editor.RequeueDeadLetterAsync(id, cancellationToken));
+        MakeReadyAsync(name, id, editor => editor.RequeueDeadLetterAsync(id, cancellationToken));
 
     /// <summary>Deletes a dead letter permanently.</summary>
     /// <param name="name">The queue's name.</param>
@@ -329,14 +331,23 @@ public sealed class Queues
     /// <returns>The number of requeued items.</returns>
     /// <exception cref="RaftKvException">The call failed. Some items may have been requeued, and you can call it again.</exception>
     public ValueTask<long> RequeueDeadLettersAsync(string name, CancellationToken cancellationToken = default) =>
-        EditAndInvalidateViewAsync(name, editor => editor.RequeueAllDeadLettersAsync(cancellationToken));
+        MakeReadyAsync(name, id: null, editor => editor.RequeueAllDeadLettersAsync(cancellationToken));
+
+    /// <summary>Cancels the attempts that are running now, as <see cref="RetryNowAsync"/> does, and returns their number.</summary>
+    internal async ValueTask<long> RetryRunningAsync(string name, CancellationToken cancellationToken)
+    {
+        Dictionary<string, long> claimRevisions = await CreateInspector(name).FindRunningAsync(cancellationToken).InPlace();
+        return await MakeReadyAsync(name, id: null, editor => QueueEditor.ChangeEachAsync(
+            claimRevisions.Keys, id => editor.RetryNowAsync(id, claimRevisions[id], cancellationToken))).InPlace();
+    }
 
     /// <summary>Describes a queue's consumers and running items. It reads the claims of all running, delayed and dead items.</summary>
     internal ValueTask<QueueConsumerActivity> GetActivityAsync(string name, CancellationToken cancellationToken = default) =>
         CreateInspector(name).GetActivityAsync(cancellationToken);
 
     /// <summary>Creates a consumer, whose dispatcher the caller must run.</summary>
-    internal QueueConsumer CreateConsumer(string name, QueueHandlerPolicy? policy) => new(_context, new QueueKeyLayout(name), policy);
+    internal QueueConsumer CreateConsumer(string name, QueueHandlerPolicy? policy) =>
+        new(_consumerContexts.Current, new QueueKeyLayout(name), policy);
 
     private QueueProducer CreateProducer(string name) => new(_context, new QueueKeyLayout(name));
 
@@ -344,16 +355,28 @@ public sealed class Queues
 
     private QueueEditor CreateEditor(string name) => new(_store, new QueueKeyLayout(name));
 
-    private async Task RunDispatcherAsync(string name, QueueConsumer consumer)
+    private async Task RunDispatcherAsync((string Name, object SharingScope) consumerKey, QueueConsumer consumer)
     {
+        if (consumerKey.SharingScope != _store)
+        {
+            IEnumerable<QueueConsumer> others = _consumers.Where(entry => entry.Key.Name == consumerKey.Name && entry.Value != consumer)
+                .Select(static entry => entry.Value);
+            foreach (QueueConsumer older in others.OrderByDescending(static other => other.CreatedAt).Skip(IdleDispatchersMax))
+                older.Dispatcher.StopWhenIdle();
+        }
         await consumer.Dispatcher.RunAsync().InPlace();
-        _consumers.TryRemove(new(name, consumer));
+        _consumers.TryRemove(new(consumerKey, consumer));
     }
 
-    private async ValueTask<T> EditAndInvalidateViewAsync<T>(string name, Func<QueueEditor, ValueTask<T>> edit)
+    // Tells the caller's own dispatcher, so that the caller's next take does not depend on a watch. A null ID means many items.
+    private async ValueTask<T> MakeReadyAsync<T>(string name, string? id, Func<QueueEditor, ValueTask<T>> edit)
     {
         T result = await edit(CreateEditor(name)).InPlace();
-        _consumers.GetValueOrDefault(name)?.Dispatcher.InvalidateView();
+        QueueDispatcher? dispatcher = _consumers.GetValueOrDefault((name, StoreEnvironment.SharingScopeOf(_store)))?.Dispatcher;
+        if (id is null)
+            dispatcher?.InvalidateView();
+        else if (result is true)
+            dispatcher?.OnItemReturned(id);
         return result;
     }
 }

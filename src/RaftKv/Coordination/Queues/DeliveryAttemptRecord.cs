@@ -2,22 +2,36 @@ using System.Globalization;
 
 namespace RaftKv.Coordination;
 
-/// <summary>How often an item was delivered, and the reason for which the last consumer abandoned it, if any.</summary>
-internal readonly record struct DeliveryAttemptRecord(int Count, string? Reason)
+/// <summary>How often an item was delivered, and how the last attempt ended.</summary>
+/// <param name="Count">The number of attempts.</param>
+/// <param name="Reason">Why the last attempt failed, if that is known.</param>
+/// <param name="EndedWithoutReason">Whether the consumer has given the item back without a reason. That proves that it has not crashed.</param>
+internal readonly record struct DeliveryAttemptRecord(int Count, string? Reason, bool EndedWithoutReason = false)
 {
-    /// <summary>The reason that is stored for an attempt that has ended without one.</summary>
+    /// <summary>The reason that the next consumer stores for an attempt that nobody has ended.</summary>
     public const string UnfinishedAttemptReason = "The last attempt did not finish: its consumer crashed, was shut down or released the item.";
 
+    public const string ShutdownReason = "The last attempt did not finish: its replica was shut down.";
+
+    public const string CanceledForRetryReason = "The attempt was canceled, because an immediate retry was requested.";
+
     private const int ReasonLengthMax = 500;
+
+    /// <summary>Whether the record is still as the claim has written it. Once the claim is gone, its consumer may have crashed.</summary>
+    public bool IsUnfinished => this is { Count: > 0, Reason: null, EndedWithoutReason: false };
+
+    /// <summary>The reason, if the application has given it.</summary>
+    public string? ApplicationReason => Reason is UnfinishedAttemptReason or ShutdownReason or CanceledForRetryReason ? null : Reason;
 
     /// <summary>Treats a missing record as never delivered. A damaged record is treated the same way, so that it does not block the queue.</summary>
     public static DeliveryAttemptRecord Decode(KeyValue? pair) =>
         pair?.ValueText.Split('\n', 2) is { } lines && int.TryParse(lines[0], NumberStyles.None, CultureInfo.InvariantCulture, out int count)
-            ? new DeliveryAttemptRecord(count, lines.ElementAtOrDefault(1))
+            ? new DeliveryAttemptRecord(count, lines.ElementAtOrDefault(1), EndedWithoutReason: lines is [['0', _, ..]])
             : default;
 
     public DeliveryAttemptRecord ForNextAttempt() => new(Count == int.MaxValue ? Count : Count + 1, Reason: null);
 
-    public byte[] Encode() => KeyRange.ToUtf8(
-        Count.ToString(CultureInfo.InvariantCulture) + (Reason is null ? "" : "\n" + string.Concat(Reason.EnumerateRunes().Take(ReasonLengthMax))));
+    // The mark is a leading zero, because earlier releases ignore it.
+    public byte[] Encode() => KeyRange.ToUtf8((EndedWithoutReason ? "0" : "") + Count.ToString(CultureInfo.InvariantCulture)
+        + (Reason is null ? "" : "\n" + string.Concat(Reason.EnumerateRunes().Take(ReasonLengthMax))));
 }

@@ -5,7 +5,7 @@ namespace RaftKv.Coordination;
 /// <param name="HasLegacyConsumers">Whether a consumer of an earlier release waits or holds an item. Such a consumer ignores a pause.</param>
 /// <param name="RunningCount">The items that consumers hold.</param>
 /// <param name="OverdueCount">The running items for which <see cref="QueueItemInfo.IsOverdue"/> is true.</param>
-/// <param name="OldestStartTime">When the oldest running attempt began.</param>
+/// <param name="YoungestAttemptAge">For how long the most recent of the running attempts has run.</param>
 /// <param name="FailingCount">The items that are still retried after five or more attempts. Only the head of a long queue is read.</param>
 internal sealed record QueueConsumerActivity(
-    int ConsumerCount, bool HasLegacyConsumers, long RunningCount, long OverdueCount, DateTimeOffset? OldestStartTime, int FailingCount);
+    int ConsumerCount, bool HasLegacyConsumers, long RunningCount, long OverdueCount, TimeSpan? YoungestAttemptAge, int FailingCount);

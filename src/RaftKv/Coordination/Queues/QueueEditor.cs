@@ -7,8 +7,7 @@ namespace RaftKv.Coordination;
 /// <summary>Pauses one queue, and retries or deletes its items, for callers that do not hold those items.</summary>
 internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keyLayout)
 {
-    private const string CanceledForRetryReason = "The attempt was canceled, because an immediate retry was requested.";
-    private const int RequeueBatchSize = 64;
+    private const int ConcurrentChangesMax = 64;
 
     public async ValueTask SetPausedAsync(bool isPaused, CancellationToken cancellationToken)
     {
@@ -52,22 +51,28 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keyLayout
 
     public async ValueTask<long> RequeueAllDeadLettersAsync(CancellationToken cancellationToken)
     {
-        (long requeuedCount, long startRevision) = (0, 0);
-        for (KeyRange? remainingRange = keyLayout.DeadLetters.AllKeys; remainingRange is not null;)
+        long requeuedCount = 0;
+        for (DeadLetterPager pager = new(store, keyLayout, keysOnly: true); await pager.ReadNextAsync(cancellationToken).InPlace() is { } records;)
         {
-            // Later dead letters are ignored, so that the call ends even while items keep failing.
-            RangeOptions pageOptions = new() { KeysOnly = true, Limit = RequeueBatchSize, ModRevisionMax = startRevision };
-            RangeResult page = await store.RangeAsync(remainingRange, pageOptions, cancellationToken).InPlace();
-            startRevision = startRevision == 0 ? page.Revision : startRevision;
-            IEnumerable<Task<bool>> requeueTasks = page.Items.Select(
-                pair => RequeueDeadLetterAsync(keyLayout.DeadLetters.IdOf(pair), cancellationToken).AsTask());
-            requeuedCount += (await Task.WhenAll(requeueTasks).InPlace()).Count(static isRequeued => isRequeued);
-            remainingRange = page.More ? remainingRange.RemainderAfter(page.Items[^1].Key) : null;
+            requeuedCount += await ChangeEachAsync(
+                records.Select(keyLayout.DeadLetters.IdOf), id => RequeueDeadLetterAsync(id, cancellationToken)).InPlace();
         }
         return requeuedCount;
     }
 
-    public async ValueTask<bool> RetryNowAsync(string id, CancellationToken cancellationToken)
+    /// <summary>Changes several items at a time, and returns for how many the change has returned true.</summary>
+    public static async ValueTask<long> ChangeEachAsync(IEnumerable<string> ids, Func<string, ValueTask<bool>> change)
+    {
+        long changedCount = 0;
+        foreach (string[] batch in ids.Chunk(ConcurrentChangesMax))
+            changedCount += (await Task.WhenAll(batch.Select(id => change(id).AsTask())).InPlace()).Count(static isChanged => isChanged);
+        return changedCount;
+    }
+
+    /// <param name="id">The item's ID.</param>
+    /// <param name="claimRevision">The revision of the only claim to end, or null for any.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    public async ValueTask<bool> RetryNowAsync(string id, long? claimRevision, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(id);
         if (!QueueItemIdCodec.IsValid(id))
@@ -76,11 +81,13 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keyLayout
         Transaction readTransaction = Transaction.Always(
             Operation.Range(keyLayout.Claims.SingleKeyRange(id)), Operation.Range(keyLayout.Attempts.SingleKeyRange(id)));
         while ((await store.TransactAsync(readTransaction, cancellationToken).InPlace())
-            .Results is [RangeResult { Items: [var claim] }, RangeResult attemptRecordResult])
+            .Results is [RangeResult { Items: [var claim] }, RangeResult attemptRecordResult]
+            && claim.ModRevision == (claimRevision ?? claim.ModRevision))
         {
             // A canceled attempt is not counted. Otherwise retrying the last attempt would make the item a dead letter.
             DeliveryAttemptRecord decrementedAttempts = new(
-                Math.Max(0, DeliveryAttemptRecord.Decode(attemptRecordResult.Items.SingleOrDefault()).Count - 1), CanceledForRetryReason);
+                Math.Max(0, DeliveryAttemptRecord.Decode(attemptRecordResult.Items.SingleOrDefault()).Count - 1),
+                DeliveryAttemptRecord.CanceledForRetryReason);
             Operation[] retryOperations = QueueItemClaimRecord.Decode(claim).State switch
             {
                 QueueItemState.Running =>

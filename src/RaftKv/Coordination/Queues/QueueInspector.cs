@@ -6,39 +6,52 @@ namespace RaftKv.Coordination;
 internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLayout)
 {
     private const int PageSizeMax = 1000;
+    private const int PageValueBytesMax = 16 << 20;
     private const int ParallelReadsMax = 16;
     private const int FailingItemAttemptThreshold = 5;
 
     private static readonly RangeOptions FirstPageOptions = new() { KeysOnly = true, Limit = 100 };
+    private static readonly RangeOptions CountOnlyOptions = new() { CountOnly = true };
     private static readonly RangeOptions PageOptions = new() { Limit = 1000 };
 
     private IKeyValueStore Store => context.Store;
 
-    public async ValueTask<QueueStatus> GetStatusAsync(OldestReadyItemFinder oldestReadyFinder, CancellationToken cancellationToken)
+    public async ValueTask<QueueStatus> GetStatusAsync(
+        OldestReadyItemFinder oldestReadyFinder, DueItemFinder dueItemFinder, CancellationToken cancellationToken)
     {
         QueueKeyLayout.KeyFolder[] folders = [keyLayout.Items, keyLayout.Claims, keyLayout.DeadLetters];
         Operation[] reads =
-            [.. folders.Select(static folder => Operation.Range(folder.AllKeys, FirstPageOptions)), Operation.Range(keyLayout.PausedKey)];
+        [
+            .. folders.Select(static folder => Operation.Range(folder.AllKeys, FirstPageOptions)),
+            Operation.Range(keyLayout.ConsumersRange, CountOnlyOptions), Operation.Range(keyLayout.PausedKey),
+        ];
         TransactionResult result = await Store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
         long[] counts = [.. folders.Zip(result.Results, CountQueueOwnedKeys)];
-        (long itemCount, long claimCount, long deadLetterCount) = (counts[0], counts[1], counts[2]);
-        string? oldestReadyId = await oldestReadyFinder.FindAsync(keyLayout, cancellationToken).InPlace();
+        (long depth, long ready, long deadLetterCount) = (Math.Max(0, counts[0] - counts[2]), Math.Max(0, counts[0] - counts[1]), counts[2]);
+        (long dueCount, string? firstDueId) = counts[1] > deadLetterCount && result.Results[^2] is RangeResult { Count: 0 }
+            ? await dueItemFinder.FindAsync(context, keyLayout, cancellationToken).InPlace()
+            : default;
+        string? oldestReadyId = new[] { await oldestReadyFinder.FindAsync(keyLayout, cancellationToken).InPlace(), firstDueId }
+            .Min(StringComparer.Ordinal);
         TimeSpan? oldestReadyAge = oldestReadyId is null ? TimeSpan.Zero : context.Now - QueueItemIdCodec.DueTimeOf(oldestReadyId);
         return new QueueStatus(
-            Math.Max(0, itemCount - deadLetterCount), Math.Max(0, itemCount - claimCount), deadLetterCount, oldestReadyAge < TimeSpan.Zero
-                ? TimeSpan.Zero
-                : oldestReadyAge)
+            depth, Math.Min(depth, ready + dueCount), deadLetterCount, oldestReadyAge < TimeSpan.Zero ? TimeSpan.Zero : oldestReadyAge)
         {
             IsPaused = ((RangeResult)result.Results[^1]).Count > 0,
+            Revision = result.Revision,
         };
     }
 
+    /// <summary>Returns the IDs of the running items, each with the revision of its claim.</summary>
+    public async ValueTask<Dictionary<string, long>> FindRunningAsync(CancellationToken cancellationToken) =>
+        (await FindClaimsAsync(QueueItemState.Running, null, int.MaxValue, cancellationToken).InPlace())
+            .ToDictionary(static entry => entry.Id, static entry => entry.Claim.Revision);
+
     public async ValueTask<QueueConsumerActivity> GetActivityAsync(CancellationToken cancellationToken)
     {
-        RangeOptions countOnlyOptions = new() { CountOnly = true };
         Transaction readTransaction = Transaction.Always(
-            Operation.Range(keyLayout.HandlerPresenceKeys.AllKeys, countOnlyOptions),
-            Operation.Range(keyLayout.WaitingProcessKeys.AllKeys, countOnlyOptions),
+            Operation.Range(keyLayout.HandlerPresenceKeys.AllKeys, CountOnlyOptions),
+            Operation.Range(keyLayout.WaitingProcessKeys.AllKeys, CountOnlyOptions),
             Operation.Range(keyLayout.LegacyConsumersRange, PageOptions),
             Operation.Range(keyLayout.Attempts.AllKeys, PageOptions));
         RangeResult[] rangeResults = [.. (await Store.TransactAsync(readTransaction, cancellationToken).InPlace()).Results.Cast<RangeResult>()];
@@ -49,7 +62,7 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
         return new QueueConsumerActivity(
             (int)Math.Max(rangeResults[0].Count, rangeResults[1].Count) + legacyConsumerCount, legacyConsumerCount > 0
                 || runningClaims.Any(static entry => entry.Claim.StateEnteredAt is null), runningClaims.Count,
-            runningClaims.Count(entry => now > entry.Claim.DueOrOverdueAt), runningClaims.Min(static entry => entry.Claim.StateEnteredAt),
+            runningClaims.Count(entry => now > entry.Claim.DueOrOverdueAt), now - runningClaims.Max(static entry => entry.Claim.StateEnteredAt),
             rangeResults[3].Items.Count(
                 pair => QueueItemIdCodec.IsValid(keyLayout.Attempts.IdOf(pair))
                     && DeliveryAttemptRecord.Decode(pair).Count >= FailingItemAttemptThreshold));
@@ -64,8 +77,12 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
         List<(string Id, QueueItemClaimRecord Claim)> matchingClaims = await FindClaimsAsync(state, after, limit + 1, cancellationToken).InPlace();
         List<QueueItemInfo?> items = [];
         foreach ((string Id, QueueItemClaimRecord Claim)[] group in matchingClaims.Take(limit).Chunk(ParallelReadsMax))
+        {
             items.AddRange(await Task.WhenAll(group.Select(entry => ReadItemInfoAsync(entry.Id, entry.Claim, cancellationToken))).InPlace());
-        return new QueueItemPage([.. items.OfType<QueueItemInfo>()], matchingClaims.Count > limit ? matchingClaims[limit - 1].Id : null);
+            if (items.Sum(static item => (long?)item?.Value.Length) >= PageValueBytesMax)
+                break;
+        }
+        return new QueueItemPage([.. items.OfType<QueueItemInfo>()], matchingClaims.Count > items.Count ? matchingClaims[items.Count - 1].Id : null);
     }
 
     // Subtracts the application's own keys that are on the first page. The count is therefore exact if the whole folder fits on that page.

@@ -10,16 +10,17 @@ public sealed class QueueItem : Hold
 {
     private readonly QueueContext _context;
     private readonly QueueKeyLayout _keyLayout;
-    private readonly DeliveryAttemptRecord _previousAttempts;
+    private readonly UnfinishedAttemptResolver _resolver;
+    private readonly ClaimedItem _claimedItem;
 
-    internal QueueItem(QueueContext context, QueueKeyLayout keyLayout, ClaimedItem claimedItem, ReadOnlyMemory<byte> value, int? attemptsMax)
+    internal QueueItem(
+        QueueContext context, QueueKeyLayout keyLayout, UnfinishedAttemptResolver resolver, ClaimedItem claimedItem, ReadOnlyMemory<byte> value,
+        int? attemptsMax)
         : base(claimedItem.Claim)
     {
-        (_context, _keyLayout, _previousAttempts, Id, Value) = (context, keyLayout, claimedItem.Item.Attempts!.Value, claimedItem.Item.Id, value);
-        (Attempt, PreviousReason) = (_previousAttempts.ForNextAttempt()
-            .Count, _previousAttempts.Reason == DeliveryAttemptRecord.UnfinishedAttemptReason
-            ? null
-            : _previousAttempts.Reason);
+        (_context, _keyLayout, _resolver, _claimedItem, Id, Value) = (context, keyLayout, resolver, claimedItem, claimedItem.Item.Id, value);
+        DeliveryAttemptRecord previousAttempts = claimedItem.Item.Attempts!.Value;
+        (Attempt, PreviousReason) = (previousAttempts.ForNextAttempt().Count, previousAttempts.ApplicationReason);
         IsLastAttempt = Attempt >= attemptsMax;
     }
 
@@ -41,15 +42,10 @@ public sealed class QueueItem : Hold
     /// <summary>The reason that the previous attempt passed to <see cref="AbandonAsync"/>, or null.</summary>
     public string? PreviousReason { get; }
 
-    /// <summary>Whether the previous attempt has ended without a result, and no handler has delayed the item for that yet.</summary>
-    internal bool FollowsUnfinishedAttempt => _previousAttempts is { Count: > 0, Reason: null };
-
-    internal bool IsCompleted { get; private set; }
-
     internal string? TraceContext { get; init; }
 
-    /// <summary>A write that is committed when the item is given back.</summary>
-    internal Operation? ExtraWriteOnRequeue { get; set; }
+    /// <summary>Writes that are committed when the item is given back.</summary>
+    internal Operation[] ExtraWritesOnRequeue { get; set; } = [];
 
     /// <summary>Marks the item as processed, and removes it from the queue.</summary>
     /// <param name="results">Operations that run in the same transaction as the removal, so that they take effect exactly once.</param>
@@ -84,8 +80,7 @@ public sealed class QueueItem : Hold
         Transaction completionTransaction = new(transaction.Compares, [.. deleteOperations, .. transaction.Success], []);
         bool freesSpace = completionTransaction.PutBytesMax < _keyLayout.Items.Key(Id).Length + Value.Length;
         return EndClaimAsync(
-            completionTransaction, freesSpace ? ReservedSpaceAccessReason.FreesSpace : ReservedSpaceAccessReason.CleanupStep,
-            completesItem: true, cancellationToken);
+            completionTransaction, freesSpace ? ReservedSpaceAccessReason.FreesSpace : ReservedSpaceAccessReason.CleanupStep, cancellationToken);
     }
 
     /// <summary>Gives the item back, so that it is delivered again after a delay. After its last attempt, it becomes a dead letter instead.</summary>
@@ -100,34 +95,30 @@ public sealed class QueueItem : Hold
     public async ValueTask AbandonAsync(TimeSpan delay = default, string? reason = null, CancellationToken cancellationToken = default)
     {
         QueueKeyLayout.ValidateDelay(delay);
-        DeliveryAttemptRecord attemptRecord = new(Attempt, reason);
-        await (IsLastAttempt
-            ? EndClaimAsync(
-                Transaction.Always(_keyLayout.OperationsToDeadLetterItem(Id, attemptRecord, _context.Now)), ReservedSpaceAccessReason.CleanupStep,
-                completesItem: false,
-                cancellationToken)
-            : RequeueAsync(attemptRecord, delay, cancellationToken)).InPlace();
+        Operation[] writes = IsLastAttempt
+            ? _keyLayout.OperationsToDeadLetterItem(Id, new DeliveryAttemptRecord(Attempt, reason), _context.Now)
+            :
+            [
+                _keyLayout.OperationToStoreAttempts(Id, new DeliveryAttemptRecord(Attempt, reason, EndedWithoutReason: reason is null)),
+                delay > TimeSpan.Zero ? _keyLayout.OperationToDelayItem(Id, _context.Now, delay) : _keyLayout.Claims.CreateDeleteOperation(Id),
+                .. ExtraWritesOnRequeue,
+            ];
+        await EndClaimAsync(Transaction.Always(writes), ReservedSpaceAccessReason.CleanupStep, cancellationToken).InPlace();
+        if (!IsLastAttempt && delay == TimeSpan.Zero)
+            _resolver.OnReady(Id);
     }
 
-    /// <summary>Gives back an item that was not processed, without counting the attempt.</summary>
-    internal async ValueTask RequeueUnprocessedAsync(TimeSpan delay = default, string? reason = null) =>
-        await RequeueAsync(_previousAttempts with { Reason = reason ?? _previousAttempts.Reason }, delay, CancellationToken.None).InPlace();
+    /// <summary>Gives the item back without counting the attempt, even if it is lost. It does nothing if the attempt has an outcome.</summary>
+    /// <returns>A task that completes when the attempt is taken back. During an outage, that is when the store is available again.</returns>
+    internal async ValueTask<Task> ReleaseUncountedAsync() =>
+        (await _resolver.ReleaseAsync(_claimedItem, _claimedItem.Item.Attempts!.Value, ExtraWritesOnRequeue).InPlace()).Resolved;
 
-    private ValueTask<bool> RequeueAsync(DeliveryAttemptRecord attemptRecord, TimeSpan delay, CancellationToken cancellationToken)
-    {
-        Transaction requeueTransaction = Transaction.Always(
-            attemptRecord == default
-                ? _keyLayout.Attempts.CreateDeleteOperation(Id)
-                : Operation.Put(_keyLayout.Attempts.Key(Id), attemptRecord.Encode()),
-            delay > TimeSpan.Zero ? _keyLayout.OperationToDelayItem(Id, _context.Now, delay) : _keyLayout.Claims.CreateDeleteOperation(Id));
-        return EndClaimAsync(
-            ExtraWriteOnRequeue is null ? requeueTransaction : requeueTransaction.Then(ExtraWriteOnRequeue),
-            ReservedSpaceAccessReason.CleanupStep, completesItem: false, cancellationToken);
-    }
+    private protected override async ValueTask<ReleaseOutcome> EndHoldAsync(bool needsOutcome) =>
+        (await _resolver.ReleaseAsync(_claimedItem, new DeliveryAttemptRecord(Attempt, null, EndedWithoutReason: true)).InPlace()).Outcome;
 
     // Commits a transaction that deletes the claim or detaches it from this consumer's lease.
     private async ValueTask<bool> EndClaimAsync(
-        Transaction transaction, ReservedSpaceAccessReason reservedSpaceReason, bool completesItem, CancellationToken cancellationToken)
+        Transaction transaction, ReservedSpaceAccessReason reservedSpaceReason, CancellationToken cancellationToken)
     {
         using ReservedSpaceAccessScope reserveScope = new(reservedSpaceReason);
         KeyLossMonitor monitor = WaitEntry.Lease.Monitor!;
@@ -143,7 +134,6 @@ public sealed class QueueItem : Hold
                 await TransactAsync(Transaction.Always(), cancellationToken).InPlace();
                 return false;
             }
-            IsCompleted = completesItem;
             await WaitEntry.OnKeyDeletedAsync().InPlace();
             return true;
         }

@@ -7,16 +7,24 @@ namespace RaftKv.Coordination;
 /// <param name="State">The item's state.</param>
 /// <param name="StateEnteredAt">When the item entered the state, by the writer's clock.</param>
 /// <param name="DueOrOverdueAt">When a delayed item is due, or when a running attempt is overdue.</param>
-/// <param name="ReplicaOrDateMarker">The replica that runs the item, or <see cref="AbsoluteDateMarker"/>.</param>
+/// <param name="ReplicaOrDateMarker">The replica that runs the item, or a marker for the kind of delay.</param>
 internal readonly record struct QueueItemClaimRecord(
     QueueItemState State, DateTimeOffset? StateEnteredAt, DateTimeOffset? DueOrOverdueAt = null, string? ReplicaOrDateMarker = null)
 {
     /// <summary>Marks a delay for which the producer has given a date instead of a duration.</summary>
     public const string AbsoluteDateMarker = "date";
 
+    /// <summary>Marks a duration that counts from the commit of the producer's transaction, so that the stored due time may be too early.</summary>
+    public const string FromCommitMarker = "commit";
+
     private static readonly string[] StateNames = ["running", "delayed", "dead"];
 
-    public static QueueItemClaimRecord Decode(KeyValue claim) =>
+    /// <summary>The revision at which a stored claim was written.</summary>
+    public long Revision { get; init; }
+
+    public static QueueItemClaimRecord Decode(KeyValue claim) => DecodeValue(claim) with { Revision = claim.ModRevision };
+
+    private static QueueItemClaimRecord DecodeValue(KeyValue claim) =>
         claim.ValueText.Split(' ', 4) is [var stateName, var sinceText, var untilText, var detail]
             && Array.IndexOf(StateNames, stateName) is >= 0 and var stateIndex
             ? new((QueueItemState)stateIndex, ParseUnixMillis(sinceText), ParseUnixMillis(untilText), detail)

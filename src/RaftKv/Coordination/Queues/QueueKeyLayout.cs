@@ -10,9 +10,6 @@ namespace RaftKv.Coordination;
 /// </remarks>
 internal sealed class QueueKeyLayout
 {
-    /// <summary>The prefix under which each queue has an empty key, so that operators can list queues. A queue's own keys may be anywhere.</summary>
-    public const string QueueListPrefix = "raftkv/queues/";
-
     /// <summary>The note that keeps an item from being delivered before the date in its ID, even if its claim has expired.</summary>
     public const string DueDateKeySuffix = ".date";
 
@@ -58,6 +55,9 @@ internal sealed class QueueKeyLayout
     /// <summary>The key that exists while the queue is paused.</summary>
     public KeyRange PausedKey => field ??= KeyRange.Single($"{QueueName}/queue-paused");
 
+    /// <summary>The key that exists once three replicas have had a handler at the same time, until a replica trusts its own clock alone.</summary>
+    public KeyRange HasPeersKey => KeyRange.Single($"{QueueName}/queue-has-peers");
+
     /// <summary>The items and the claims. The consumers' keys and the pause key sort between them, so one watch covers all.</summary>
     public KeyRange WatchedRange => KeyRange.Between(Items.AllKeys.Start, Claims.AllKeys.End!.Value);
 
@@ -79,9 +79,15 @@ internal sealed class QueueKeyLayout
     }
 
     /// <summary>Hides an item from all consumers until the delay has passed. This replaces a consumer's claim.</summary>
-    public Operation OperationToDelayItem(string id, DateTimeOffset now, TimeSpan delay) =>
-        Operation.Put(
-            Claims.Key(id), new QueueItemClaimRecord(QueueItemState.Delayed, now, now + delay).Encode(), new PutOptions { TimeToLive = delay });
+    public Operation OperationToDelayItem(string id, DateTimeOffset now, TimeSpan delay, bool isCommittedLater = false)
+    {
+        QueueItemClaimRecord claim = new(QueueItemState.Delayed, now, now + delay, isCommittedLater ? QueueItemClaimRecord.FromCommitMarker : null);
+        return Operation.Put(Claims.Key(id), claim.Encode(), new PutOptions { TimeToLive = delay });
+    }
+
+    /// <summary>Stores an item's attempts. An item that has had none has no record.</summary>
+    public Operation OperationToStoreAttempts(string id, DeliveryAttemptRecord record) =>
+        record == default ? Attempts.CreateDeleteOperation(id) : Operation.Put(Attempts.Key(id), record.Encode());
 
     public Operation[] OperationsToEndDelay(string id) => [Claims.CreateDeleteOperation(id), Attempts.CreateDeleteOperation(id + DueDateKeySuffix)];
 

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Text;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -17,18 +16,16 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         using Activity? span = QueueTracing.StartSendSpan(keyLayout.QueueName);
         try
         {
-            NewItemWrites itemWrites = await BuildItemWritesAsync(value, dueTime, span, cancellationToken).InPlace();
-            try
-            {
-                await WriteAsync(itemWrites.AllWrites, cancellationToken).InPlace();
-            }
-            catch (InvalidRequestException tooLargeError) when (tooLargeError.Error == RequestError.RequestTooLarge
-                && itemWrites.TraceContextPut is not null)
-            {
-                // Tracing must not lower the maximum size of an item.
-                await WriteAsync(itemWrites.RequiredWrites, cancellationToken).InPlace();
-            }
-            return itemWrites.Id;
+            (string id, Operation[] writes) = await BuildWritesAsync(value, dueTime, span, isCommittedLater: false, cancellationToken).InPlace();
+            // The trace context is added here, so that it also passes through a decorator that rewrites keys.
+            if (span is not null)
+                await CommitExtensions.NullIfResponseLostAsync(
+                    OptionalPutSender.SendAsync(context.Store, Transaction.Always(writes), cancellationToken)).InPlace();
+            else if (writes is [PutOperation singleWrite])
+                await context.Store.PutAsync(singleWrite.Key, singleWrite.Value, cancellationToken: cancellationToken).InPlace();
+            else
+                await context.Store.TryCommitAsync(Transaction.Always(writes), cancellationToken).InPlace();
+            return id;
         }
         catch (Exception failure)
         {
@@ -42,53 +39,38 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
     {
         ArgumentNullException.ThrowIfNull(transaction);
         using Activity? span = QueueTracing.StartCreateSpan(keyLayout.QueueName);
-        NewItemWrites itemWrites = await BuildItemWritesAsync(value, dueTime, span, cancellationToken).InPlace();
-        foreach (PutOperation put in itemWrites.RequiredWrites.Cast<PutOperation>())
-            transaction.BufferWrite(Encoding.UTF8.GetString(put.Key.Span), put.Value.ToArray(), new PutOptions { TimeToLive = put.TimeToLive });
-        if (itemWrites.TraceContextPut is PutOperation tracePut)
-            transaction.AddBestEffortPut(tracePut);
-        return itemWrites.Id;
+        (string id, Operation[] writes) = await BuildWritesAsync(value, dueTime, span, isCommittedLater: true, cancellationToken).InPlace();
+        foreach (PutOperation put in writes.Cast<PutOperation>())
+            transaction.BufferPreparedPut(put);
+        return id;
     }
 
     public async ValueTask<(string Id, Operation Operation)> PrepareAsync(
         ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
     {
         using Activity? span = QueueTracing.StartCreateSpan(keyLayout.QueueName);
-        NewItemWrites itemWrites = await BuildItemWritesAsync(value, dueTime, span, cancellationToken).InPlace();
-        Operation untracedWrite = itemWrites.RequiredWrites is [var singleWrite]
-            ? singleWrite
-            : Operation.Nested(Transaction.Always(itemWrites.RequiredWrites));
-        return (itemWrites.Id, itemWrites.TraceContextPut is null
-            ? untracedWrite
-            : new TransactionOperation(Transaction.Always(itemWrites.AllWrites)) { WithoutOptionalWrites = untracedWrite });
+        (string id, Operation[] writes) = await BuildWritesAsync(value, dueTime, span, isCommittedLater: true, cancellationToken).InPlace();
+        return (id, writes is [var singleWrite] ? singleWrite : Operation.Nested(Transaction.Always(writes)));
     }
 
-    private async ValueTask WriteAsync(Operation[] writes, CancellationToken cancellationToken)
-    {
-        if (writes is [PutOperation singleWrite])
-            await context.Store.PutAsync(singleWrite.Key, singleWrite.Value, cancellationToken: cancellationToken).InPlace();
-        else
-            await context.Store.TryCommitAsync(Transaction.Always(writes), cancellationToken).InPlace();
-    }
-
-    private async ValueTask<NewItemWrites> BuildItemWritesAsync(
-        ReadOnlyMemory<byte> value, QueueDueTime? dueTime, Activity? span, CancellationToken cancellationToken)
+    private async ValueTask<(string Id, Operation[] Writes)> BuildWritesAsync(
+        ReadOnlyMemory<byte> value, QueueDueTime? dueTime, Activity? span, bool isCommittedLater, CancellationToken cancellationToken)
     {
         TimeSpan delay = dueTime?.Date - context.Now is { Ticks: > 0 } untilDue ? untilDue : dueTime?.Delay ?? TimeSpan.Zero;
         QueueKeyLayout.ValidateDelay(delay);
-        RangeResult revisionProbe = await context.Store.RangeAsync(
-            KeyRange.Single(keyLayout.QueueName), CountOnlyOptions, cancellationToken).InPlace();
+        // Any key gives the revision. This one is within the prefix that the producer needs permission for.
+        RangeResult revisionProbe = await context.Store.RangeAsync(keyLayout.Items.SingleKeyRange(""), CountOnlyOptions, cancellationToken).InPlace();
         DateTimeOffset now = context.Now;
         // A date is rounded up to a whole millisecond.
         string id = context.IdGenerator.NextId(revisionProbe.Revision, dueTime?.Date?.AddTicks(TimeSpan.TicksPerMillisecond - 1) ?? now + delay);
         Operation[] delayWrites = dueTime?.Date is not null
             ? DelayUntilDateOperations(id, now, delay)
-            : delay > TimeSpan.Zero ? [keyLayout.OperationToDelayItem(id, now, delay)] : [];
+            : delay > TimeSpan.Zero ? [keyLayout.OperationToDelayItem(id, now, delay, isCommittedLater)] : [];
         span?.SetTag(QueueTracing.MessageIdTag, id);
         Operation? tracePut = span is null
             ? null
             : Operation.Put(keyLayout.Attempts.Key(id + QueueKeyLayout.TraceContextKeySuffix), QueueTracing.EncodeTraceContext(span));
-        return new NewItemWrites(id, [Operation.Put(keyLayout.Items.Key(id), value), .. delayWrites], tracePut);
+        return (id, [new PutOperation(keyLayout.Items.Key(id), value, PutOptions.Default) { OptionalPut = tracePut }, .. delayWrites]);
     }
 
     private Operation[] DelayUntilDateOperations(string id, DateTimeOffset now, TimeSpan delay) =>
@@ -99,9 +81,4 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
             new PutOptions { TimeToLive = delay + ClockSkewMargin }),
         Operation.Put(keyLayout.Attempts.Key(id + QueueKeyLayout.DueDateKeySuffix), default),
     ];
-
-    private sealed record NewItemWrites(string Id, Operation[] RequiredWrites, Operation? TraceContextPut)
-    {
-        public Operation[] AllWrites => TraceContextPut is null ? RequiredWrites : [.. RequiredWrites, TraceContextPut];
-    }
 }

@@ -22,6 +22,9 @@ public sealed class QueueStatus
     /// <summary>Whether <see cref="Queues.PauseAsync"/> has stopped the deliveries.</summary>
     public bool IsPaused { get; internal init; }
 
+    /// <summary>The revision at which the items were counted.</summary>
+    internal long Revision { get; init; }
+
     /// <summary>Returns all four figures as text, for logs.</summary>
     public override string ToString() =>
         $"Depth = {Depth}, Ready = {Ready}, DeadLetters = {DeadLetters}, OldestAge = {OldestAge?.ToString() ?? "unknown"}";

@@ -8,6 +8,7 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
 {
     private readonly CancellationTokenSource _internalLostSource = new();
     private readonly CancellationTokenSource _holderLostSource = new();
+    private readonly ExecutionContext? _holderContext = ExecutionContext.Capture();
     private long _renewalSentAt = sentAt;
 
     public long Id => id;
@@ -40,6 +41,15 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
     private TimeSpan TimeSinceRenewal => timeProvider.GetElapsedTime(RenewalSentAt);
 
     public void RecordRenewal(long renewalSentAt) => Volatile.Write(ref _renewalSentAt, Math.Max(renewalSentAt, _renewalSentAt));
+
+    /// <summary>Starts work for the lease in its holder's execution context, by which a decorator may route requests.</summary>
+    public void RunInHolderContext(Action work)
+    {
+        if (_holderContext is null)
+            work();
+        else
+            ExecutionContext.Run(_holderContext, static work => ((Action)work!)(), work);
+    }
 
     /// <summary>Notifies the holder that the hold has ended.</summary>
     public void CancelLostTokens()

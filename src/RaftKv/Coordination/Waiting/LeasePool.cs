@@ -154,7 +154,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
     {
         List<HeldLease> lostLeases = [];
         List<HeldLease> leasesToRenew = [];
-        List<KeyLossMonitor> monitorsToStart = [];
+        List<HeldLease> leasesToMonitor = [];
         lock (_lock)
         {
             foreach (HeldLease lease in _heldLeases)
@@ -163,8 +163,8 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
                     lostLeases.Add(lease);
                 else if (lease.IsRenewalDue)
                     leasesToRenew.Add(lease);
-                if (lease.Monitor is { ShouldStartWatch: true } monitor)
-                    monitorsToStart.Add(monitor);
+                if (lease.Monitor is { ShouldStartWatch: true })
+                    leasesToMonitor.Add(lease);
             }
             foreach (HeldLease lease in leasesToRenew)
                 lease.IsRenewing = true;
@@ -176,9 +176,9 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         foreach (HeldLease lease in lostLeases)
             lease.CancelLostTokens();
         foreach (HeldLease lease in leasesToRenew)
-            _ = KeepAliveAsync(lease);
-        foreach (KeyLossMonitor monitor in monitorsToStart)
-            monitor.StartWatching();
+            lease.RunInHolderContext(() => _ = KeepAliveAsync(lease));
+        foreach (HeldLease lease in leasesToMonitor)
+            lease.RunInHolderContext(lease.Monitor!.StartWatching);
     }
 
     private async Task KeepAliveAsync(HeldLease lease)

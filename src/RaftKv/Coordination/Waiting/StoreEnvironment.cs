@@ -31,6 +31,14 @@ internal static class StoreEnvironment
     /// <summary>Whether a member in this process serves the store's requests.</summary>
     public static bool IsEmbedded(IKeyValueStore store) => EmbeddedStoreOf(store) is not null;
 
+    /// <summary>Returns an object that is the same for all callers that may share a request, a watch or a lease.</summary>
+    /// <remarks>
+    /// A decorator can route or authorize a request by an <see cref="AsyncLocal{T}"/>. Behind one, only callers with the same execution context are
+    /// known to reach the same data. Otherwise the result is the store itself.
+    /// </remarks>
+    public static object SharingScopeOf(IKeyValueStore store) =>
+        store is KeyValueStore or IRemoteStore ? store : ExecutionContext.Capture() ?? new object();
+
     /// <summary>The clock that times holds. It continues while the machine is suspended.</summary>
     public static TimeProvider TimeProviderOf(IKeyValueStore store) =>
         EmbeddedStoreOf(store)?.TimeProvider ?? (UnwrapDecorators(store) as IRemoteStore)?.TimeProvider ?? ContinuousClock.Instance;

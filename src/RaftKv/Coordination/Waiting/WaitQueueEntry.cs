@@ -80,7 +80,8 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
 
     /// <summary>Notifies the holder, and then deletes the key so that the next waiter proceeds.</summary>
     /// <param name="needsOutcome">Whether the caller needs the outcome. If false, a lost hold may be reported as released.</param>
-    public async ValueTask<ReleaseOutcome> ReleaseAsync(bool needsOutcome = true)
+    /// <param name="commitDeletion">Commits the deletion together with other writes, and returns whether its conditions were true.</param>
+    public async ValueTask<ReleaseOutcome> ReleaseAsync(bool needsOutcome = true, Func<Transaction, ValueTask<bool>>? commitDeletion = null)
     {
         if (Interlocked.Exchange(ref _isReleased, 1) != 0)
             return ReleaseOutcome.ReleasedBefore;
@@ -88,7 +89,7 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
         ReleaseOutcome outcome = ReleaseOutcome.Lost;
         try
         {
-            if (lease.IsSurelyUnexpired && await DeleteKeyAsync(needsOutcome).InPlace() is (IsDeleted: true, var successor))
+            if (lease.IsSurelyUnexpired && await DeleteKeyAsync(needsOutcome, commitDeletion).InPlace() is (IsDeleted: true, var successor))
             {
                 SignalReleased(successor);
                 await leasePool.ReturnAsync(lease).InPlace();
@@ -104,10 +105,13 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
         return outcome;
     }
 
-    private async ValueTask<(bool IsDeleted, WaitQueueEntry? Next)> DeleteKeyAsync(bool needsOutcome)
+    private async ValueTask<(bool IsDeleted, WaitQueueEntry? Next)> DeleteKeyAsync(
+        bool needsOutcome, Func<Transaction, ValueTask<bool>>? commitDeletion)
     {
         // The conditions keep a delayed deletion from removing a later hold's key with the same lease, or application data under this key.
         Transaction deleteTransaction = Transaction.When(CreateRevisionGuard, KeyHasLeaseCondition).Then(Operation.Delete(KeyRange.Single(key)));
+        if (commitDeletion is not null)
+            return (await commitDeletion(deleteTransaction).InPlace(), null);
         if (!IsExclusiveHolder || NextLocalWaiter is not { } successor)
             return (await (needsOutcome ? TryDeleteAsync(deleteTransaction) : DeleteWithoutResultAsync(deleteTransaction)).InPlace(), null);
 

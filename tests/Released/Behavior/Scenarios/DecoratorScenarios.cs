@@ -14,7 +14,6 @@ internal static class DecoratorScenarios
         AsyncLocal<int> tenant = new();
         InterceptingStore store = new(first.Store) { Route = () => tenants[tenant.Value].Store };
 
-        // Additions to one name can share a write loop, even across tenants. Whether they do is a race, so each tenant has its own name.
         see.Note("counters", await ForEachTenantAsync(async () => await store.Counters.AddAsync($"count{tenant.Value}", 10 + tenant.Value)));
         await ForEachTenantAsync(async () => await store.PutAsync("name", $"tenant {tenant.Value}"));
         see.Note("optimistic reads", await ForEachTenantAsync(async () => await store.TransactAsync(async read => await read.GetAsync("name"))));
@@ -31,6 +30,27 @@ internal static class DecoratorScenarios
                 results.Add(await call());
             return results;
         }
+    }
+
+    /// <summary>Three tenants add to the same counter at once. No request is sent until all have called.</summary>
+    public static async Task TenantCountersAsync(Observer see)
+    {
+        await using TestStore first = await TestStore.OpenAsync(see);
+        await using TestStore second = await TestStore.OpenAsync(see);
+        await using TestStore third = await TestStore.OpenAsync(see);
+        TestStore[] tenants = [first, second, third];
+        AsyncLocal<int> tenant = new();
+        TaskCompletionSource allHaveCalled = Wait.Signal();
+        InterceptingStore store = new(first.Store) { Route = () => tenants[tenant.Value].Store, BeforeRequest = () => allHaveCalled.Task };
+
+        Task additions = Task.WhenAll(Enumerable.Range(0, tenants.Length).Select(async own =>
+        {
+            tenant.Value = own;
+            await store.Counters.AddAsync("count", own + 1);
+        }));
+        allHaveCalled.SetResult();
+        await additions;
+        see.Note("stored counters", await Task.WhenAll(tenants.Select(own => own.Store.Counters.GetAsync("count").AsTask())));
     }
 
     /// <summary>Two tenants update the same key at once. No request is sent until both have called, and no timer of the library fires.</summary>

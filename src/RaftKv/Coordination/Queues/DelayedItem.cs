@@ -18,6 +18,9 @@ internal sealed record DelayedItem(string Id, DateTimeOffset DueAt, TimeSpan? De
     /// <summary>When this process checks whether the item is due, by its own clock.</summary>
     public DateTimeOffset DueCheckTime { get; init; } = DelayDuration is null ? DueAt : DueAt + ClaimExpiryGracePeriod;
 
+    /// <inheritdoc cref="QueueItemClaimRecord.FromCommitMarker"/>
+    public bool CountsFromCommit { get; init; }
+
     /// <summary>Returns null unless the claim is a delay with a due time.</summary>
     public static DelayedItem? FromClaim(string id, KeyValue claim) =>
         !QueueConsumerKeyMatcher.IsRunningClaim(claim.Value.Span)
@@ -25,5 +28,13 @@ internal sealed record DelayedItem(string Id, DateTimeOffset DueAt, TimeSpan? De
             ? new(id, dueAt, claimRecord.ReplicaOrDateMarker == QueueItemClaimRecord.AbsoluteDateMarker
                 ? null
                 : dueAt - claimRecord.StateEnteredAt, claim.ModRevision, claim.Lease)
+            {
+                CountsFromCommit = claimRecord.ReplicaOrDateMarker == QueueItemClaimRecord.FromCommitMarker,
+            }
             : null;
+
+    /// <summary>The part of a duration that has not passed, by the age of the claim's lease. Null if all of it has passed, and for a date.</summary>
+    /// <remarks>A later item can have renewed the lease, by up to a 400th of the duration (SharedLeasePool).</remarks>
+    public TimeSpan? TimeLeftAtLeaseAge(TimeSpan leaseAge) =>
+        DelayDuration - leaseAge is { } timeLeft && timeLeft > DelayDuration / 400 ? timeLeft : null;
 }
