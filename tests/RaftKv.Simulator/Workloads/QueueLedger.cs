@@ -48,9 +48,12 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
         if (!item.IsRetriedNow && long.TryParse(delivery.PreviousReason?.Split(' ')[^1], CultureInfo.InvariantCulture, out long failedAt))
             app.Require(HasPassed(failedAt, options.DelayAfterFailure(delivery.Attempt - 1)), $"Item {item.Number} is retried during its backoff.");
         item.Attempts.Add(delivery.FencingToken, delivery.Attempt);
+        item.LastDeliveryMicros = app.Now;
         app.Require(delivery.Attempt <= options.AttemptsMax, $"Item {item.Number} gets attempt {delivery.Attempt}.");
         int restarts = item.Attempts.Values.Zip(item.Attempts.Values.Skip(1)).Count(static pair => pair.Second <= pair.First);
-        app.Require(restarts <= item.Requeues, $"An attempt of item {item.Number} was not counted: {string.Join(", ", item.Attempts.Values)}.");
+        app.Require(
+            restarts <= item.Requeues + item.Interruptions,
+            $"An attempt of item {item.Number} was not counted: {string.Join(", ", item.Attempts.Values)}.");
     }
 
     /// <summary>Whether only dead letters and parked items are left.</summary>
@@ -103,6 +106,17 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
 
         /// <summary>How often an operator may have lowered the number of attempts.</summary>
         public int Requeues { get; set; }
+
+        /// <summary>How often a replica has logged that it takes an attempt back.</summary>
+        public int Interruptions { get; set; }
+
+        /// <summary>How often its handler has failed because of the store.</summary>
+        public int StoreErrors { get; set; }
+
+        public long? LastDeliveryMicros { get; set; }
+
+        /// <summary>Whether each of its attempts takes more than a second.</summary>
+        public bool IsSlow { get; set; }
 
         public bool IsRetriedNow { get; set; }
 

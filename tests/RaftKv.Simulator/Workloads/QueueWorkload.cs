@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Microsoft.Extensions.Logging;
 using RaftKv.Coordination;
 using RaftKv.Hosting;
 using RaftKv.Hosting.Queues;
@@ -13,7 +14,8 @@ namespace RaftKv.Simulator.Workloads;
 
 /// <summary>
 /// Every replica runs the production queue worker. Producers enqueue items together with other writes, some with a delay. Handlers take time and
-/// throw. An operator requeues, retries and cancels items, and pauses the queue. <see cref="QueueLedger"/> has the checks.
+/// throw. An operator requeues, retries and cancels items, and pauses the queue. <see cref="QueueLedger"/> and
+/// <see cref="QueueRecoveryChecker"/> have the checks.
 /// </summary>
 internal sealed class QueueWorkload : FeatureWorkload
 {
@@ -24,18 +26,20 @@ internal sealed class QueueWorkload : FeatureWorkload
     private readonly SplittableRandom _random;
     private readonly QueueHandlerOptions _options;
     private readonly QueueLedger _ledger;
+    private readonly QueueRecoveryChecker _recovery;
 
     public QueueWorkload(SimulatedApplication app)
     {
         (_app, _random) = (app, app.Cluster.Random.Fork("queues"));
         _options = new QueueHandlerOptions
         {
-            ConcurrencyMax = 1 + _random.Next(3),
+            ConcurrencyMax = _random.Chance(0.25) ? 8 : 1 + _random.Next(3),
             AttemptsMax = 1 + _random.Next(3),
             RetryDelay = TimeSpan.FromMilliseconds(_random.Chance(0.2) ? 0 : 300),
             TimeToLive = TimeSpan.FromSeconds(2),
         };
         _ledger = new QueueLedger(app, _options);
+        _recovery = new QueueRecoveryChecker(app, _ledger, _options);
     }
 
     public static void Draw(WorkloadPlan plan)
@@ -49,11 +53,19 @@ internal sealed class QueueWorkload : FeatureWorkload
         plan.Repeat(plan.Random.Next(2), "pause");
         plan.Repeat(plan.Random.Next(3), "cancel");
         plan.Repeat(plan.Random.Next(3), "retry");
+        if (plan.Random.Chance(0.2))
+            plan.Repeat(1, "surge");
     }
 
-    public override void Start(Replica replica) => replica.Services.Add(
-        new QueueWorker<int>(replica.Store, Queue, IntType, _options, (item, _) => HandleAsync(replica, item), new ServiceLogger(_app, replica))
+    public override void Start(Replica replica)
+    {
+        InterruptionCounter logger = new(_ledger, new ServiceLogger(_app, replica));
+        _recovery.Add(replica);
+        replica.Services.Add(new QueueWorker<int>(replica.Store, Queue, IntType, _options, (item, _) => HandleAsync(replica, item), logger)
             .RunAsync(replica.Stopping, replica.Aborting));
+    }
+
+    public override void Poll() => _recovery.Poll();
 
     public override Task ActAsync(string[] words, Replica replica, SplittableRandom random) => words switch
     {
@@ -62,6 +74,9 @@ internal sealed class QueueWorkload : FeatureWorkload
         ["enqueue"] => EnqueueAsync(replica.Store, TimeSpan.FromMilliseconds(random.Chance(0.3) ? 1 + random.Next(2000) : 0), random),
         ["requeue"] => RequeueAsync(replica.Store),
         ["burst"] => Task.WhenAll(Enumerable.Range(0, 8).Select(_ => EnqueueAsync(replica.Store, TimeSpan.Zero, random))),
+        // Healthy items that keep all handlers of three replicas busy.
+        ["surge"] => Task.WhenAll(
+            Enumerable.Range(0, 3 * _options.ConcurrencyMax).Select(_ => EnqueueAsync(replica.Store, TimeSpan.Zero, random, isSlow: true))),
         ["pause"] => PauseAsync(replica, random),
         ["cancel"] => ChangeListedAsync(replica.Store, random, item => CancelAsync(replica.Store, item, inTransaction: random.Chance(0.5))),
         ["retry"] => ChangeListedAsync(replica.Store, random, item => RetryNowAsync(replica.Store, item)),
@@ -74,9 +89,12 @@ internal sealed class QueueWorkload : FeatureWorkload
         foreach (Item item in _ledger.Items.Where(item => item is { HasDate: true, Id: not null } && !_ledger.AreClocksCorrect).ToList())
             await _app.RetryAsync(leader => CancelAsync(leader.Store, item, inTransaction: false));
         IReadOnlyList<KeyValue> stored;
-        for (long end = _app.Now + (60 * Second); !_ledger.IsDrained(stored = await _app.ReadAsync(Queue));)
+        for (long end = _app.Now + (60 * Second);
+            !_ledger.IsDrained(stored = await _app.ReadAsync(Queue)) || _recovery.FindBlamelessDeadLetter(stored) is not null;)
         {
-            _app.Require(_app.Now < end, "The queue is not drained a minute after the last fault.");
+            _app.Require(_app.Now < end, _recovery.FindBlamelessDeadLetter(stored) is { } blameless
+                ? $"Item {blameless.Number} is a dead letter only because of faults of the cluster."
+                : "The queue is not drained a minute after the last fault.");
             if (stored.Any(static pair => PauseKey.Contains(pair.Key.Span)))
                 await _app.RetryAsync(static leader => leader.Store.Queues.ResumeAsync(Queue).AsTask());
             await _app.Workload.PauseAsync(Second / 2);
@@ -123,10 +141,11 @@ internal sealed class QueueWorkload : FeatureWorkload
         await replica.Store.Queues.ResumeAsync(Queue);
     }
 
-    private async Task EnqueueAsync(KeyValueStore store, TimeSpan delay, SplittableRandom random)
+    private async Task EnqueueAsync(KeyValueStore store, TimeSpan delay, SplittableRandom random, bool isSlow = false)
     {
-        Item item = _ledger.Add(delay, failures: random.Chance(0.5) ? 0 : random.Next(5));
-        item.HasDate = delay != ParkedDelay && random.Chance(delay > TimeSpan.Zero ? 0.4 : 0.05);
+        Item item = _ledger.Add(delay, failures: isSlow || random.Chance(0.5) ? 0 : random.Next(5));
+        item.IsSlow = isSlow;
+        item.HasDate = !isSlow && delay != ParkedDelay && random.Chance(delay > TimeSpan.Zero ? 0.4 : 0.05);
         QueueDueTime due = item.HasDate ? store.TimeProvider.GetUtcNow() + delay : delay;
         if (random.Chance(0.5))
         {
@@ -161,8 +180,44 @@ internal sealed class QueueWorkload : FeatureWorkload
         Item item = _ledger.Items[delivery.Value];
         bool fails = item.Attempts.Count <= item.Failures;
         delivery.CommitOnCompletion(Transaction.Always(Operation.Put($"{DonePrefix}{item.Number}/{delivery.FencingToken}", "")));
-        await replica.DelayAsync(1 + _random.Next(_random.Chance(0.4) ? 1500 : 50));
+        await replica.DelayAsync(item.IsSlow ? 1400 : 1 + _random.Next(_random.Chance(0.4) ? 1500 : 50));
+        if (!item.IsSlow && _random.Chance(0.3))
+            await WriteDirectlyAsync(replica.Store, item);
         if (fails)
             throw new IOException($"It failed at {_app.Now}");
+    }
+
+    // A full store or a lost quorum then reaches the handler as an exception.
+    private async Task WriteDirectlyAsync(KeyValueStore store, Item item)
+    {
+        try
+        {
+            await store.PutAsync("~queue-touched", "");
+        }
+        catch (RaftKvException failure)
+        {
+            item.StoreErrors++;
+            if (StoreProbe.IsOutage(store, failure))
+                throw;
+            throw new IOException($"It failed at {_app.Now}");
+        }
+    }
+
+    private sealed class InterruptionCounter(QueueLedger ledger, ILogger inner) : ILogger
+    {
+        public IDisposable? BeginScope<TState>(TState state)
+            where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => true;
+
+        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        {
+            if (eventId.Id is 332 or 339 && state is IReadOnlyList<KeyValuePair<string, object?>> fields)
+            {
+                foreach (Item item in ledger.Items.Where(item => fields.Any(entry => entry.Key == "Item" && Equals(entry.Value, item.Id))))
+                    item.Interruptions++;
+            }
+            inner.Log(logLevel, eventId, state, exception, formatter);
+        }
     }
 }
