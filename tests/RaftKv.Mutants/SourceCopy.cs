@@ -8,8 +8,7 @@ internal static class SourceCopy
         "src/Shared", "src/RaftKv.Raft", "src/RaftKv.Storage", "src/RaftKv.Node", "src/RaftKv", "src/RaftKv.Testing",
         "src/RaftKv.Client", "src/RaftKv.Etcd", "src/RaftKv.EtcdFiles", "src/RaftKv.Hosting",
         "tests/RaftKv.Etcd.Tests/Simulation", "tests/RaftKv.Simulator",
-        "tests/RaftKv.Raft.Tests", "tests/RaftKv.Node.Tests/Discovery", "tests/RaftKv.Mutants", "tests/RaftKv.Mutants.Tests",
-        "tests/RaftKv.Tests/Objects/Upgrades",
+        "tests/RaftKv.Raft.Tests", "tests/RaftKv.Mutants", "tests/RaftKv.Mutants.Tests", "tests/RaftKv.Tests/Objects/Upgrades",
     ];
 
     private static readonly string[] Settings =
