@@ -1,10 +1,14 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using RaftKv.Client.Administration;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
 using RaftKv.Etcd.Tests.Security;
 using RaftKv.Etcd.Tests.Support;
+using RaftKv.Hosting;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Transactions;
 using RaftKv.Watch;
@@ -15,6 +19,8 @@ namespace RaftKv.Client.Tests;
 [Long]
 public sealed class SharedServerTests
 {
+    private static readonly JsonTypeInfo<int> Number = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
+
     [Theory]
     [InlineData("direct")]
     [InlineData("TCP balancer")]
@@ -35,7 +41,8 @@ public sealed class SharedServerTests
         string url = proxy?.Url ?? (route == "direct" ? server.Url : balancer.Url);
         await using RaftKvClient client = TestClient.Connect(url, static options => (options.User, options.Password) = ("app", Accounts.Password));
 
-        foreach (Func<RaftKvClient, Task> use in (Func<RaftKvClient, Task>[])[UseKeysAsync, UseWatchesAsync, UseLeasesAsync, UseCoordinationAsync])
+        Func<RaftKvClient, Task>[] uses = [UseKeysAsync, UseWatchesAsync, UseLeasesAsync, UseCoordinationAsync, UseBackgroundWorkAsync];
+        foreach (Func<RaftKvClient, Task> use in uses)
             await use(client).WaitAsync(Until.WaitLimit);
 
         Assert.Equal(RaftKvError.AccessDenied, (await Assert.ThrowsAsync<RaftKvException>(async () => await client.GetAsync("other/secret"))).Error);
@@ -96,8 +103,7 @@ public sealed class SharedServerTests
         Assert.True((await client.TransactAsync(change)).Succeeded);
         Assert.Equal(["one", "two"], await client.EnumerateAsync(KeyRange.Prefix("app/keys/")).Select(static pair => pair.ValueText).ToListAsync());
         Assert.All(await Task.WhenAll(Enumerable.Range(0, 50).Select(async _ => await client.GetAsync("app/keys/1"))), Assert.NotNull);
-        JsonTypeInfo<int> number = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
-        Assert.Equal(1, await client.UpdateAsync("app/number", number, static old => old + 1));
+        Assert.Equal(1, await client.UpdateAsync("app/number", Number, static old => old + 1));
         await client.DeleteAsync(KeyRange.Prefix("app/keys/"));
         Assert.Empty((await client.RangeAsync(KeyRange.Prefix("app/keys/"))).Items);
     }
@@ -134,6 +140,29 @@ public sealed class SharedServerTests
         Assert.NotEqual(0, (await client.GetAsync("app/expiring/2"))!.Lease);
     }
 
+    private static async Task UseBackgroundWorkAsync(RaftKvClient client)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        new RaftKvBuilder(builder.Services.AddSingleton<IKeyValueStore>(client))
+            .UseWorkPrefix("app/")
+            .AddDistributedCache("app/cache/")
+            .AddView("app/view/", Number)
+            .AddJob<Work>("tick", TimeSpan.FromSeconds(1))
+            .AddQueueHandler<int, Work>("app/mails", Number, new() { TimeToLive = Homes.LeaseTime });
+        using IHost host = builder.Build();
+        await host.StartAsync();
+
+        await client.Queues.EnqueueAsync("app/mails", 1, Number);
+        await client.Queues.ScheduleAsync("app/mails", 2, Number, DateTimeOffset.UnixEpoch);
+        PrefixView<int> view = host.Services.GetRequiredService<PrefixView<int>>();
+        await view.WaitAsync(0);
+        await Until.True(() => view.Current.Items.Keys.SequenceEqual(["item-1", "item-2", "job"]), "the items and the job are completed");
+        IDistributedCache cache = host.Services.GetRequiredService<IDistributedCache>();
+        await cache.SetStringAsync("page", "cached", new DistributedCacheEntryOptions { SlidingExpiration = Homes.LeaseTime });
+        Assert.Equal("cached", await cache.GetStringAsync("page"));
+        await host.StopAsync();
+    }
+
     private static async Task UseCoordinationAsync(RaftKvClient client)
     {
         LockHandle first = await client.Locks.AcquireAsync("app/lock");
@@ -149,6 +178,21 @@ public sealed class SharedServerTests
         {
             Assert.Equal("me", (await client.Elections.GetLeaderAsync("app/election"))!.ValueText);
             break;
+        }
+    }
+
+    internal sealed class Work : IQueueHandler<int>, IScheduledJob
+    {
+        public Task HandleAsync(QueueDelivery<int> delivery, CancellationToken cancellationToken)
+        {
+            delivery.CommitOnCompletion(Transaction.Always(Operation.Put($"app/view/item-{delivery.Value}", "1")));
+            return Task.CompletedTask;
+        }
+
+        public Task RunAsync(JobRun run, CancellationToken cancellationToken)
+        {
+            run.CommitOnCompletion(Transaction.Always(Operation.Put("app/view/job", "1")));
+            return Task.CompletedTask;
         }
     }
 }

@@ -70,9 +70,9 @@ internal sealed record JobState
         catch (JsonException jsonError)
         {
             throw new InvalidDataException(
-                $"The value of '{statePair.KeyText}' is not the state of a job. Restore the value, or delete the key to restart the schedule. "
-                    + $"{jsonError.Message}",
-                jsonError);
+                $"The value of '{statePair.KeyText}' is not the state of a job: "
+                    + $"{JsonValueDeserializer.DescribeFault(jsonError, JobJson.Default.JobState)} "
+                    + "Restore the value, or delete the key to restart the schedule.");
         }
     }
 

@@ -10,29 +10,34 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Stores;
 
 /// <summary>
-/// Replaces gRPC between a client and one member. When the connection breaks, the request may be lost, be served at once, or be served after later
-/// attempts. Failures have the statuses and exceptions that gRPC for .NET reports.
+/// Replaces gRPC between a client and one address. When the connection breaks, the request may be lost, be served at once, or be served after later
+/// attempts. Failures have the statuses and exceptions that gRPC for .NET reports. Each new connection leads to the member that
+/// <c>selectNode</c> returns.
 /// </summary>
 internal sealed class SimulatedGrpcChannel(
-    KeyValueWorkload workload, SimulatedEtcdServer server, SimulatedNode node, SplittableRandom random, Action onClosed)
+    KeyValueWorkload workload, SimulatedEtcdServer server, Func<SimulatedNode> selectNode, SplittableRandom random, Action onClosed)
     : CallInvoker, IGrpcChannel
 {
     private const long LatencyMicrosMax = 500;
     private const long LateDeliveryMicrosMax = 500_000;
     private const double DisconnectChance = 0.25;
 
-    public CallInvoker Invoker => this;
+    private SimulatedNode? _connectedNode;
 
-    private bool IsListening => node.IsWorking;
+    public CallInvoker Invoker => this;
 
     public async Task ProbeAsync(CancellationToken cancellationToken)
     {
         await workload.PauseAsync(random.Next(LatencyMicrosMax)).ConfigureAwait(false);
-        if (!node.IsWorking)
+        if (!Connect().IsWorking)
             throw ConnectionRefusedError();
     }
 
-    public void Reconnect() => onClosed();
+    public void Reconnect()
+    {
+        _connectedNode = null;
+        onClosed();
+    }
 
     public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(
         Method<TRequest, TResponse> method, string? host, CallOptions options, TRequest request) => new(
@@ -65,6 +70,8 @@ internal sealed class SimulatedGrpcChannel(
 
     private static RpcException UnavailableError(Exception cause) => new(new Status(StatusCode.Unavailable, cause.Message, cause));
 
+    private SimulatedNode Connect() => _connectedNode is { IsWorking: true } ? _connectedNode : _connectedNode = selectNode();
+
     private async Task<TResponse> CallAsync<TResponse>(IMessage request, CallOptions options)
     {
         TaskCompletionSource<IMessage> pendingResponse = new();
@@ -72,8 +79,8 @@ internal sealed class SimulatedGrpcChannel(
             options.CancellationToken.Register(
                 () => pendingResponse.TrySetException(new RpcException(new Status(StatusCode.Cancelled, "Call canceled"))));
         void Fail(RpcException error) => pendingResponse.TrySetException(error);
-        if (node.IsWorking)
-            Send([request], options.Headers, (_, response) => pendingResponse.TrySetResult(response), (_, error) =>
+        if (Connect() is { IsWorking: true } node)
+            Send(node, [request], options.Headers, (_, response) => pendingResponse.TrySetResult(response), (_, error) =>
                 Fail(new RpcException(error)), Fail);
         else
             ScheduleAfterRandomDelay(LatencyMicrosMax, () => Fail(UnavailableError(ConnectionRefusedError())));
@@ -82,7 +89,8 @@ internal sealed class SimulatedGrpcChannel(
 
     // Sends requests in one message over an established connection.
     private void Send<T>(
-        T[] requests, Metadata? headers, Action<T, IMessage> onResponse, Action<T, Status> onError, Action<RpcException> onDisconnect)
+        SimulatedNode node, T[] requests, Metadata? headers, Action<T, IMessage> onResponse, Action<T, Status> onError,
+        Action<RpcException> onDisconnect)
         where T : IMessage
     {
         bool willDisconnect = random.Chance(DisconnectChance);
@@ -97,7 +105,7 @@ internal sealed class SimulatedGrpcChannel(
 
         void Disconnect() => ScheduleAfterRandomDelay(LatencyMicrosMax, () =>
         {
-            onClosed();
+            Reconnect();
             onDisconnect(UnavailableError(new IOException("Connection reset by peer")));
         });
 
@@ -131,14 +139,15 @@ internal sealed class SimulatedGrpcChannel(
     {
         private readonly Channel<ResultBatch> _results = Channel.CreateUnbounded<ResultBatch>(new() { AllowSynchronousContinuations = true });
         private readonly SimulatedGrpcChannel _channel;
+        private readonly SimulatedNode _node;
         private readonly Metadata? _headers;
 
         public WriteBatchStream(SimulatedGrpcChannel channel, Metadata? headers)
         {
-            (_channel, _headers) = (channel, headers);
+            (_channel, _node, _headers) = (channel, channel.Connect(), headers);
             channel.ScheduleAfterRandomDelay(LatencyMicrosMax, () =>
             {
-                if (channel.IsListening)
+                if (_node.IsWorking)
                     _results.Writer.TryWrite(new ResultBatch());
                 else
                     FailStream(UnavailableError(ConnectionRefusedError()));
@@ -160,6 +169,7 @@ internal sealed class SimulatedGrpcChannel(
         public Task WriteAsync(WriteBatch message)
         {
             _channel.Send<SessionWrite>(
+                _node,
                 [.. message.Clone().Writes],
                 _headers,
                 (_, result) => Deliver((SessionResult)result),
