@@ -15,7 +15,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>An application whose store reaches its quota. Source: docs/operating/operations.md, "When the store is full".</summary>
+/// <summary>An application whose store reaches its quota. Source: docs/operating/troubleshooting.md, "When the store is full".</summary>
 public sealed class QuotaTests
 {
     private const string Queue = "orders";

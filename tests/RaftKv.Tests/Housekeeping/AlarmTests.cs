@@ -6,7 +6,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Tests.Housekeeping;
 
-/// <summary>Source: docs/operating/operations.md, "When the store is full".</summary>
+/// <summary>Source: docs/operating/troubleshooting.md, "When the store is full".</summary>
 public sealed class AlarmTests
 {
     private const long BytesMax = 4 * 1024 * 1024;
