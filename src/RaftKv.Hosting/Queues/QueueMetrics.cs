@@ -50,9 +50,9 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
             catch (Exception failure)
             {
                 Volatile.Write(ref _status, null);
-                LogFailure(failure);
                 for (bool isAvailable = false; !isAvailable && !stoppingToken.IsCancellationRequested;)
                 {
+                    LogFailure(failure);
                     Task<bool> probeTask = probe.JoinNextAsync(keyLayout.PausedKey, PollInterval);
                     await ((Task)probeTask).WaitAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                     isAvailable = probeTask.IsCompleted && await probeTask.ConfigureAwait(false);

@@ -8,6 +8,7 @@ namespace RaftKv.Hosting.Tests.Queues;
 /// <summary>What empty queues cost a process, in virtual time.</summary>
 public sealed class IdleQueueTests
 {
+    private const int StartupGraceSeconds = 60;
     private const int QueueCount = 30;
 
     [Fact]
@@ -20,6 +21,7 @@ public sealed class IdleQueueTests
 
         Assert.Single(await member.Store.Leases.ListAsync());
         Assert.Equal(Enumerable.Repeat("KeepAlive", 4), await RecordCallsAsync(member, store, seconds: 11));
+        await PassAsync(member, StartupGraceSeconds);
         store.Before = Interposed.NoLeader;
         await PassAsync(member, seconds: 12);
         Assert.InRange((await RecordCallsAsync(member, store, seconds: 10)).Length, 1, 10);
@@ -45,6 +47,7 @@ public sealed class IdleQueueTests
         await member.Store.Queues.EnqueueAsync("q7", 1, TypeOf<int>());
         await member.SettleAsync();
         Assert.Equal(1, metrics[7].Status?.Depth);
+        await PassAsync(member, StartupGraceSeconds);
         store.Before = Interposed.NoLeader;
         await PassAsync(member, seconds: 12);
         Assert.All(metrics, static one => Assert.Null(one.Status));

@@ -118,8 +118,7 @@ internal sealed class QueueDispatcher
             catch (Exception failure) when (_policy is not null && !IsStopping)
             {
                 hasFailed = true;
-                _policy.Observer.OnStoreFailure(failure);
-                await WaitForStoreAsync().InPlace();
+                await WaitForStoreAsync(_policy.Observer, failure).InPlace();
             }
             catch (Exception failure)
             {
@@ -149,10 +148,12 @@ internal sealed class QueueDispatcher
             _policy?.OnHandlerLeft();
     }
 
-    private async ValueTask WaitForStoreAsync()
+    private async ValueTask WaitForStoreAsync(IQueueDispatchObserver observer, Exception failure)
     {
         for (bool isAvailable = false; !isAvailable && !IsStopping;)
         {
+            // It is repeated, because the observer warns only about a failure that outlasts the startup.
+            observer.OnStoreFailure(failure);
             Task<bool> probe = _context.Probe.JoinNextAsync(_keyLayout.PausedKey, StoreProbe.RetryInterval);
             isAvailable = await Task.WhenAny(probe, _stopSignal.Task).InPlace() == probe && await probe.InPlace();
         }
