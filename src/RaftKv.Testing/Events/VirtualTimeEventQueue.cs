@@ -8,13 +8,23 @@ internal sealed class VirtualTimeEventQueue
 
     private ScheduledEvent[] _heap = new ScheduledEvent[256];
     private long _tieBreakSequence;
+    private int? _ownerThreadId;
+    private volatile string? _foreignCallStack;
 
     public long NowMicros { get; private set; }
 
     public int Count { get; private set; }
 
+    /// <summary>Fails the run if any other thread schedules an event from now on, because the seed could not repeat that.</summary>
+    public void BindToCurrentThread() => _ownerThreadId = Environment.CurrentManagedThreadId;
+
     public void ScheduleAfter(long delayMicros, Action action)
     {
+        if (_ownerThreadId is { } owner && owner != Environment.CurrentManagedThreadId)
+        {
+            _foreignCallStack ??= Environment.StackTrace;
+            return;
+        }
         if (Count == _heap.Length)
             Array.Resize(ref _heap, Count * 2);
         ScheduledEvent entry = new(NowMicros + delayMicros, _tieBreakSequence++, action);
@@ -27,6 +37,8 @@ internal sealed class VirtualTimeEventQueue
     /// <summary>Advances the time to the next event and runs it. Returns false if there is none.</summary>
     public bool RunNext()
     {
+        if (_foreignCallStack is { } stack)
+            throw new InvalidOperationException($"An event was scheduled from another thread than the simulation's:\n{stack}");
         if (Count == 0)
             return false;
         ScheduledEvent nextEvent = _heap[0];

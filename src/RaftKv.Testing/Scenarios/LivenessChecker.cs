@@ -47,7 +47,7 @@ internal sealed class LivenessChecker(
         foreach (SimulatedNode node in runner.Cluster.Nodes)
             faultInjector.HealAndUpgrade(node);
         runner.Cluster.TraceLine?.Invoke($"{runner.Cluster.NowMicros,10} healed all");
-        _ = runner.FailRunOnErrorAsync(KeepWritingAsync());
+        runner.FailRunOnError(KeepWritingAsync());
         RequireProgress(
             runner.Cluster.Nodes, MembersRequiredToServe, () =>
                 IsClusterSettled() && workload.IsSettled() && StateFingerprints().Distinct().Count() == 1,
@@ -176,7 +176,7 @@ internal sealed class LivenessChecker(
             for (; probedCount < probedNodes.Count; probedCount++)
             {
                 if (!probedNodes[probedCount].IsWitness)
-                    _ = runner.FailRunOnErrorAsync(ProbeAsync(probedNodes[probedCount], respondingMembers, deadlineMicros));
+                    runner.FailRunOnError(ProbeAsync(probedNodes[probedCount], respondingMembers, deadlineMicros));
             }
         }
     }

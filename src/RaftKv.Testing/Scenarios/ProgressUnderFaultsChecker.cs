@@ -57,7 +57,7 @@ internal sealed class ProgressUnderFaultsChecker(ScenarioRunner runner, Scenario
     public void StartClients()
     {
         foreach (SimulatedNode node in _cluster.Nodes)
-            _ = runner.FailRunOnErrorAsync(RunClientAsync(node));
+            runner.FailRunOnError(RunClientAsync(node));
     }
 
     /// <summary>Records which members a fault affects, and whether the fault slows a snapshot transfer.</summary>

@@ -111,6 +111,8 @@ internal sealed class ScenarioRunner : IDisposable
         SynchronizationContext? previousContext = SynchronizationContext.Current;
         // Without a synchronization context, continuations run inline on this thread, which keeps the run deterministic.
         SynchronizationContext.SetSynchronizationContext(null);
+        if (_workload is Stores.KeyValueWorkload)
+            Cluster.Events.BindToCurrentThread();
         try
         {
             RunSafetyPhase();
@@ -213,7 +215,7 @@ internal sealed class ScenarioRunner : IDisposable
         SimulatedNode node = Cluster.NodeOrSuccessor(long.Parse(ReplaceLeaderPlaceholder(words[2]), CultureInfo.InvariantCulture));
         _progressChecker?.RecordStep(node, words[3]);
         if (node.IsWorking && _busyClients.Add(words[1]))
-            _ = FailRunOnErrorAsync(RunClientActionAsync(words[1], node, words[3], new SplittableRandom(_scenario.Seed).Fork(step.Words)));
+            FailRunOnError(RunClientActionAsync(words[1], node, words[3], new SplittableRandom(_scenario.Seed).Fork(step.Words)));
     }
 
     private string ReplaceLeaderPlaceholder(string stepText) =>
@@ -229,17 +231,20 @@ internal sealed class ScenarioRunner : IDisposable
     }
 
     /// <summary>Fails the run if the task throws.</summary>
-    public async Task FailRunOnErrorAsync(Task task)
-    {
-        try
+    /// <remarks>This must not await the task. .NET runs only a task's first await inline, and sends later ones to the real thread pool.</remarks>
+    public void FailRunOnError(Task task) => _ = task.ContinueWith(
+        completed =>
         {
-            await task.ConfigureAwait(false);
-        }
-        catch (Exception e)
-        {
-            _firstTaskFailure ??= e;
-        }
-    }
+            try
+            {
+                completed.GetAwaiter().GetResult();
+            }
+            catch (Exception e)
+            {
+                _firstTaskFailure ??= e;
+            }
+        },
+        CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
 
     // A diverged member's state may violate the invariants until it is rebuilt.
     private void CheckNodeState(SimulatedNode node)

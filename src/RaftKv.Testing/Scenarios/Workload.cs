@@ -99,7 +99,7 @@ public abstract class Workload
     internal SimulatedCluster Cluster => Runner.Cluster;
 
     /// <summary>Fails the run if a task that nobody awaits throws.</summary>
-    internal void FailRunOnError(Task task) => _ = Runner.FailRunOnErrorAsync(task);
+    internal void FailRunOnError(Task task) => Runner.FailRunOnError(task);
 
     /// <summary>
     /// Whether some seeds use <see cref="ProgressScenarioGenerator"/>. The workload must then support the actions <c>bulk</c> and <c>verify</c>.
