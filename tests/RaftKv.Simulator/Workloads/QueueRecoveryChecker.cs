@@ -63,6 +63,8 @@ internal sealed class QueueRecoveryChecker(SimulatedApplication app, QueueLedger
         if (stored.ContainsKey($"{Queue}/queue-paused")
             || stored.Values.Count(static value => QueueConsumerKeyMatcher.IsRunningClaim(value)) >= options.ConcurrencyMax)
             return [];
+        if (ledger.Items.Count > 0)
+            app.Cluster.ActiveCheckers.Add(typeof(QueueRecoveryChecker));
         return [.. ledger.Items.Where(item => item is { Id: not null, Failures: 0, HasDate: false, Delay.Ticks: 0 }
             && item.SentMicros > _lastProcessEnd && stored.ContainsKey(Keys.Items.KeyText(item.Id))
             && (!stored.TryGetValue(Keys.Claims.KeyText(item.Id), out byte[]? claim) || claim.AsSpan().StartsWith("delayed "u8)))];
