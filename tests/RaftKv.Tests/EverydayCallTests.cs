@@ -1,4 +1,5 @@
 using RaftKv.Tests.Support;
+using RaftKv.Transactions;
 using RaftKv.Watch;
 using static RaftKv.Tests.JsonTests;
 
@@ -44,6 +45,35 @@ public sealed class EverydayCallTests
         }
         await using IAsyncEnumerator<WatchBatch> watch = store.WatchAsync(KeyRange.All, canceled).GetAsyncEnumerator();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await watch.MoveNextAsync());
+    });
+
+    [Fact]
+    public void Coordination_calls_accept_a_token_without_options() => SimulatedMember.Run(async member =>
+    {
+        (KeyValueStore store, Order order, byte[] bytes) = (member.Store, new("tea", 1), "1"u8.ToArray());
+        Func<CancellationToken, Task>[] calls =
+        [
+            async token => await (await store.Locks.AcquireAsync("lock", token)).DisposeAsync(),
+            async token => await (await store.Locks.TryAcquireAsync("lock", token))!.DisposeAsync(),
+            async token => await (await store.Semaphores.AcquireAsync("semaphore", 2, token)).DisposeAsync(),
+            async token => await store.Barriers.SignalAndWaitAsync("barrier", 1, token),
+            async token => await (await store.Services.RegisterAsync("service", bytes, token)).DisposeAsync(),
+            async token => await store.Queues.EnqueueAsync("queue", order, OrderContext.Default.Order, token),
+            async token => await store.Queues.ScheduleAsync("queue", bytes, token),
+            async token => await store.Queues.ScheduleAsync("queue", order, OrderContext.Default.Order, token),
+            async token => await store.TransactAsync(Transaction.Always(await store.Queues.PrepareEnqueueAsync("queue", bytes, token)), token),
+            async token => await store.TransactAsync(
+                Transaction.Always(await store.Queues.PrepareEnqueueAsync("queue", order, OrderContext.Default.Order, token)), token),
+            async token => await (await store.Queues.TakeAsync("queue", token))!.CompleteAsync(),
+        ];
+
+        foreach (Func<CancellationToken, Task> call in calls)
+        {
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => call(new CancellationToken(canceled: true)));
+            await call(CancellationToken.None);
+        }
+
+        Assert.Equal(4, (await store.Queues.GetStatusAsync("queue")).Depth);
     });
 
     [Fact]
