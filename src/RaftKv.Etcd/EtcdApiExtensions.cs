@@ -183,7 +183,7 @@ public static class EtcdApiExtensions
         IServiceProvider services = endpoints.ServiceProvider;
         RegisterMethods(services.GetRequiredService<RpcMethodRegistry>(), services);
         RouteGroupBuilder apiRoutes = endpoints.MapGroup("").WithMetadata(services.GetRequiredService<ApplicationUrlIsolationPolicy>());
-        IEndpointConventionBuilder grpcMethods =
+        GrpcServiceEndpointConventionBuilder grpcMethods =
             apiRoutes.MapGrpcService<RpcMethodRegistry>().WithMetadata(services.GetRequiredService<UnprotectedApiWarningService>());
         grpcMethods.Add(GrpcDeadline.UseEtcdDeadlineText);
         grpcMethods.Add(services.GetRequiredService<RequestMemoryLimiter>().AddToEndpoint);

@@ -51,6 +51,13 @@ public static class CoordinationCallExtensions
         return queues.TakeAsync(name, options: null, cancellationToken);
     }
 
+    /// <summary>Completes an item without further writes.</summary>
+    public static ValueTask CompleteAsync(this QueueItem item, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(item);
+        return item.CompleteAsync(results: null, cancellationToken);
+    }
+
     /// <summary>Enqueues a value as JSON, without a delay.</summary>
     public static ValueTask EnqueueAsync<T>(this Queues queues, string name, T value, JsonTypeInfo<T> type, CancellationToken cancellationToken)
     {

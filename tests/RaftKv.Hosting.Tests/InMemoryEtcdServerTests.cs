@@ -11,7 +11,7 @@ using RaftKv.Tests.Support;
 namespace RaftKv.Hosting.Tests;
 
 /// <summary>Source: docs/using/testing-your-application.md. Parallel tests start several copies of an application that serves the etcd API.</summary>
-public sealed class InMemoryEtcdServerTests
+public sealed class InMemoryEtcdServerTests : IDisposable
 {
     private readonly IReadOnlyList<IPEndPoint> _addresses = FreePorts.Pick(2);
     private readonly LineLogger _log = new();
@@ -48,6 +48,8 @@ public sealed class InMemoryEtcdServerTests
         Assert.Contains("in use", failure.Message, StringComparison.Ordinal);
         await first.StopAsync();
     }
+
+    public void Dispose() => _log.Dispose();
 
     private WebApplication Build(bool isInMemory, params IPEndPoint[] addresses)
     {

@@ -34,7 +34,7 @@ public sealed class EverydayCallTests
             async token => Assert.Equal(1, (await store.DeleteAsync("c"u8, token)).Deleted),
             async token => Assert.Equal(1, (await store.DeleteAsync(memory, token)).Deleted),
             async token => Assert.Equal(1, (await store.DeleteAsync(Orders, token)).Deleted),
-            async token => Assert.Equal("b", Assert.Single(await store.EnumerateAsync(KeyRange.All, token).ToListAsync()).KeyText),
+            async token => Assert.Equal("b", Assert.Single(await store.EnumerateAsync(KeyRange.All, token).ToListAsync(CancellationToken.None)).KeyText),
         ];
         CancellationToken canceled = new(canceled: true);
 
@@ -64,7 +64,7 @@ public sealed class EverydayCallTests
             async token => await store.TransactAsync(Transaction.Always(await store.Queues.PrepareEnqueueAsync("queue", bytes, token)), token),
             async token => await store.TransactAsync(
                 Transaction.Always(await store.Queues.PrepareEnqueueAsync("queue", order, OrderContext.Default.Order, token)), token),
-            async token => await (await store.Queues.TakeAsync("queue", token))!.CompleteAsync(),
+            async token => await (await store.Queues.TakeAsync("queue", token))!.CompleteAsync(token),
         ];
 
         foreach (Func<CancellationToken, Task> call in calls)

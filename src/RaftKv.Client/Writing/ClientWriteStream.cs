@@ -73,7 +73,9 @@ internal sealed class ClientWriteStream
     public void Retire()
     {
         Close();
+#pragma warning disable RS0030 // This source was created with the client's clock.
         _abortSource.CancelAfter(IsStalled ? 0 : _timeoutMs);
+#pragma warning restore RS0030
     }
 
     private void Close()

@@ -141,7 +141,7 @@ internal sealed class QueueWorker<T>(
         }
     }
 
-    private Exception? DeserializeOrGetError(QueueItem item, out T value)
+    private JsonException? DeserializeOrGetError(QueueItem item, out T value)
     {
         string cause = "it is null";
         try

@@ -30,6 +30,8 @@ internal sealed class SimulationNodeTestHooks(SimulatedCluster cluster, Simulate
         cluster.InvariantChecker.OnCrashed(node.Id);
         (Core, _isNewDriver) = (core, true);
         (node.DiskIncarnation, node.IsAwaitingRebuild) = (options.Incarnation, options.IsDistrusted);
+        if (options.IsDistrusted)
+            RunCheck(() => cluster.OnStateEvent?.Invoke(node, StateMachineEventKind.StartedDistrusted));
         return new CheckingNodeObserver(cluster, node, this, observer);
     }
 

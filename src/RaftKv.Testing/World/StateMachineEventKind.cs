@@ -20,4 +20,7 @@ internal enum StateMachineEventKind
 
     /// <summary>The log has recorded the replacement, and the member has discarded its digests of the old state.</summary>
     ReplacementCompleted,
+
+    /// <summary>The member starts with a state that it does not trust.</summary>
+    StartedDistrusted,
 }

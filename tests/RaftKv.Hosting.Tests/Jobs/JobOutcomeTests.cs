@@ -52,7 +52,7 @@ public sealed class JobOutcomeTests
     public void A_job_that_puts_waits_for_space_without_failing_or_repeating(bool putsDirectly, int attempts)
     {
         using SimulatedJobFleet fleet = new(members: 1);
-        fleet.Work = (_, _) => putsDirectly ? fleet.Store.PutAsync("direct", "").AsTask() : Task.CompletedTask;
+        fleet.Work = (_, token) => putsDirectly ? fleet.Store.PutAsync("direct", "", token).AsTask() : Task.CompletedTask;
         fleet.Start();
         SetFull(fleet, true);
 

@@ -61,6 +61,9 @@ internal sealed class UnexpectedFailureChecker(SimulatedCluster cluster, FaultTr
             case StateMachineEventKind.Damaged when !faultTracker.IsDamaged(node.Id):
                 throw new SimulationException($"Member {node.Id} reported corrupt state that the simulation did not cause. Look for a bug in how the "
                     + "state is stored or verified.");
+            // The other members would replace the state, and so hide the bug that has lost it.
+            case StateMachineEventKind.StartedDistrusted when !faultTracker.IsDamaged(node.Id) && faultTracker.DivergenceChangeCount(node.Id) == 0:
+                throw new SimulationException($"Member {node.Id} has lost its state, or a part of it, although the simulation did not damage it.");
             case StateMachineEventKind.Disputed when !faultTracker.MayLackDigestMajority:
                 throw new SimulationException($"Leader {node.Id} of {node.Driver!.Status.Configuration} found no majority with identical state, "
                     + $"although a majority of the members is undamaged. Members with injected damage: {faultTracker.DamageDescription}.");

@@ -181,9 +181,9 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         UpdateBatch batch = updateQueue.LatestBatch = new(updateQueue) { ExpectedPair = storedPair };
         List<Task<AttemptOutcome>> attemptTasks = [ComputeAndSendUpdateAsync(firstUpdate, batch, isFirstInBatch: true)];
         // An update that has already conflicted is the oldest, and ends the batch. Otherwise it would be computed from its own failed result.
-        for (PendingUpdate? update = firstUpdate; attemptTasks.Count < updateQueue.BatchSize
+        for (long lastInBatch = firstUpdate.SequenceNumber; attemptTasks.Count < updateQueue.BatchSize
             && batch.ExpectedPair is not { Value.Length: > ValueConditionBytesMax }
-            && (update = Dequeue(updateQueue, afterSequenceNumber: update.SequenceNumber)) is not null;)
+            && Dequeue(updateQueue, afterSequenceNumber: lastInBatch) is { } update; lastInBatch = update.SequenceNumber)
             attemptTasks.Add(ComputeAndSendUpdateAsync(update, batch, isFirstInBatch: false));
         AttemptOutcome[] outcomes = await Task.WhenAll(attemptTasks).InPlace();
 
