@@ -240,7 +240,9 @@ internal sealed class RestoreChecker(SimulatedBackupEnvironment environment, Spl
                 && (options.Time < environment.TrueWallTime
                     || files.Any(file => !file.WasWriterClockCorrect && file.Name!.CapturedAt < environment.TrueWallTime));
             // Pruning deletes the newest file of an expired chain first. Without the next file, the product cannot tell the state at that time.
-            bool isPruned = savedFiles.FirstOrDefault(file => file.UploadStartTime > options.Time) is { WasDeletionAttempted: true };
+            bool isPruned = Target.AllWrittenFiles.FirstOrDefault(
+                file => file.UploadStartTime > options.Time && (file.WasDeletionAttempted || savedFiles.Contains(file)))
+                is { WasDeletionAttempted: true };
             Require(
                 lastEligibleFile is null or { WasDeletionAttempted: true } || isPruned || isCausedByClock || IsCausedByBadFile(restoreError),
                 $"Restoring to {BackupFileName.ToDisplayString(options.Time!.Value)} failed: {restoreError.Message}");
