@@ -295,7 +295,8 @@ internal sealed class PeerFinder
         RaftStatus status = _host.Status;
         bool hasNoCluster = !HasCluster(status);
         _addressTracker.ForgetForeignAddress(contact.Address);
-        if (report.Node == status.Leader)
+        // A leader behind a published port needs several probes before it advertises an address that works.
+        if (report.Node == status.Leader && (report.AdvertisedAddress == contact.Address || _contacts.IsAdvertisedAddressReachable(report)))
             _probedLeaderAddress = contact.Address;
         if (contact.IsFoundByOwnDiscovery || (hasNoCluster && !report.HasCluster))
         {
@@ -461,8 +462,9 @@ internal sealed class PeerFinder
         PeerDiscoveryReport? request = null;
         foreach (PeerContact contact in _contacts.All)
         {
+            bool isLeaderAddress = contact == movedLeader || contact.Address == movedLeader?.LastProbeResponse?.AdvertisedAddress;
             if (contact.IsProbeInFlight
-                || !(needsLeader || contact == movedLeader ? ShouldProbe(contact) : ShouldProbeWhileLeaderKnown(contact, status)))
+                || !(needsLeader || isLeaderAddress ? ShouldProbe(contact) : ShouldProbeWhileLeaderKnown(contact, status)))
                 continue;
             (contact.IsProbeInFlight, contact.IsProbeDue, contact.ProbedAtTick, contact.BindingCountAtProbe) =
                 (true, false, _nowTick, _bootstrapper.ProposalBindingCount);
