@@ -142,6 +142,9 @@ internal sealed class BackupWorkload
         {
             using MvccReadTransaction view = ((KeyValueStateMachine)leader.Machine!).Store.BeginRead();
             BackupState state = BackupState.Read(view);
+            // A leader with a distorted state can record a key ID that does not exist. The backups then fail and say so.
+            if (_workload.HasAnyMemberEverDiverged && !Environment.Target.EncryptionKeys.CreateRestoreKeys().CanRead(state.EncryptionKeyId))
+                return _activeFaultCount == 0;
             Environment.Target.EncryptionKeys.RequireOnlyCurrentKey(state, Environment.Target);
             return _activeFaultCount == 0 && state is { LastFullBackup: { } fullBackup, Failure: null, HasKeyChangedSinceFullBackup: false }
                 && state.LastSuccessRevision == view.Revision

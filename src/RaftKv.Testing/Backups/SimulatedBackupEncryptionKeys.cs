@@ -39,7 +39,8 @@ internal sealed class SimulatedBackupEncryptionKeys(string? mode)
             if (content.KeyId != state.EncryptionKeyId)
             {
                 throw new SimulationException(
-                    $"Restore: backup file {name} is part of the latest backup chain, but is not encrypted with the current encryption key.");
+                    $"Restore: backup file {name} is part of the latest backup chain, but its key {content.KeyId:x16} is not the current "
+                    + $"encryption key {state.EncryptionKeyId:x16}.");
             }
         }
     }

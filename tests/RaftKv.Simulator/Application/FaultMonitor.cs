@@ -101,6 +101,9 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
     {
         if (_voters.Length < 3 || !ClockRatesAgree || incident is not { IsOnlyDowntime: true, IsAbrupt: false, Elections: 0, Steps: [var step] })
             return;
+        // After a restart, two followers that discovery has not shown to each other connect only when they search for a leader.
+        if (_cluster.PeerDirectory is { } directory && directory.Faults != default)
+            return;
         long? microsMax = step switch
         {
             "crash" => 5_000_000,
