@@ -6,6 +6,7 @@ using RaftKv.Client;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 
@@ -17,6 +18,8 @@ public sealed class CallEndingTests : IDisposable
     private const string Library = "application/grpc+other";
     private const string RefusedStream = "reset 7";
     private const string Cancel = "reset 8";
+    private const string EnhanceYourCalm = "reset 11";
+    private const string Success = "0";
 
     private static readonly RangeRequest Everything = new() { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
 
@@ -40,7 +43,7 @@ public sealed class CallEndingTests : IDisposable
         {
             foreach (string type in (string[])[FastPath, Library])
             {
-                using HttpResponseMessage response = await StartAsync(survivor, method, type, request, "100m");
+                using HttpResponseMessage response = await StartAsync(survivor.Url, method, type, request, "100m");
                 Assert.Equal((method, type, "4 context deadline exceeded"), (method, type, await EndingOfAsync(response)));
             }
         }
@@ -57,7 +60,7 @@ public sealed class CallEndingTests : IDisposable
         string ending = "";
         for (int calls = 1; calls <= 20 && !ending.StartsWith("reset", StringComparison.Ordinal); calls++)
         {
-            using HttpResponseMessage response = await StartAsync(server, "KV/Range", type, Everything, $"{calls * 300}m");
+            using HttpResponseMessage response = await StartAsync(server.Url, "KV/Range", type, Everything, $"{calls * 300}m");
             await Until.True(async () => await CountRunningRangesAsync(server) == 0, "the server has ended the call");
             ending = await EndingOfAsync(response);
         }
@@ -70,7 +73,7 @@ public sealed class CallEndingTests : IDisposable
     {
         await using TestServer server = await StartWithLargeValuesAsync();
         WatchRequest watch = new() { CreateRequest = new() { Key = Everything.Key, RangeEnd = Everything.RangeEnd, StartRevision = 1 } };
-        using HttpResponseMessage response = await StartAsync(server, "Watch/Watch", Library, watch, "1H");
+        using HttpResponseMessage response = await StartAsync(server.Url, "Watch/Watch", Library, watch, "1H");
         // More than the response to the create request, so the server has begun to write a value that exceeds the window.
         await (await response.Content.ReadAsStreamAsync()).ReadExactlyAsync(new byte[1000]);
 
@@ -79,15 +82,57 @@ public sealed class CallEndingTests : IDisposable
         Assert.Equal(RefusedStream, await EndingOfAsync(response));
     }
 
+    [Theory]
+    [InlineData(FastPath)]
+    [InlineData(Library)]
+    public async Task A_compaction_in_the_middle_of_a_response_does_not_end_it(string type)
+    {
+        await using TestServer server = await StartWithLargeValuesAsync();
+        await using RaftKvClient client = Connect(server.Url);
+        using HttpResponseMessage response = await StartAsync(server.Url, "KV/Range", type, Everything, "1H");
+
+        await client.DeleteAsync(KeyRange.All);
+        await client.CompactAsync((await client.PutAsync("later", "")).Revision);
+
+        Assert.Equal(Success, await EndingOfAsync(response));
+    }
+
+    [Theory]
+    [InlineData(FastPath)]
+    [InlineData(Library)]
+    public async Task Stalled_readers_that_exhaust_the_memory_budget_are_ended_as_resource_exhausted(string type)
+    {
+        using TemporaryFolder folder = new();
+        Seat seat = new(folder.Path, "a");
+        Dictionary<string, string> heapLimit = new() { ["DOTNET_GCHeapHardLimit"] = $"{192 << 20:X}" };
+        await using ServerRun run = await ServerRun.Apart([.. ServerRun.Own, .. seat.Flags()], folder.Path, heapLimit).ServesAsync();
+        await PutLargeValuesAsync(seat.ClientUrl);
+
+        HttpResponseMessage[] responses =
+            await Task.WhenAll(Enumerable.Range(0, 20).Select(_ => StartAsync(seat.ClientUrl, "KV/Range", type, Everything, "1H")));
+        string[] endings = await Task.WhenAll(responses.Select(EndingOfAsync));
+
+        Assert.Contains(EnhanceYourCalm, endings);
+        Assert.Empty(endings.Except([Success, EnhanceYourCalm, "8 etcdserver: too many requests"]));
+        Array.ForEach(responses, static response => response.Dispose());
+    }
+
     public void Dispose() => _http.Dispose();
 
     private static async Task<TestServer> StartWithLargeValuesAsync()
     {
         TestServer server = await TestServer.StartAsync();
-        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = server.Url, RequestTimeout = Until.WaitLimit });
+        await PutLargeValuesAsync(server.Url);
+        return server;
+    }
+
+    private static RaftKvClient Connect(string url) => new(new RaftKvClientOptions { EndPoints = url, RequestTimeout = Until.WaitLimit });
+
+    private static async Task PutLargeValuesAsync(string url)
+    {
+        await using RaftKvClient client = Connect(url);
         for (int key = 0; key < 4; key++)
             await client.PutAsync(new[] { (byte)key }, new byte[1_000_000]);
-        return server;
     }
 
     private static async Task<string> EndingOfAsync(HttpResponseMessage response)
@@ -115,7 +160,7 @@ public sealed class CallEndingTests : IDisposable
             _ => 0,
         });
 
-    private async Task<HttpResponseMessage> StartAsync(TestServer server, string method, string type, IMessage message, string timeout)
+    private async Task<HttpResponseMessage> StartAsync(string url, string method, string type, IMessage message, string timeout)
     {
         byte[] frame = [0, 0, 0, 0, 0, .. message.ToByteArray()];
         BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(1), frame.Length - 5);
@@ -123,7 +168,7 @@ public sealed class CallEndingTests : IDisposable
         await Until.True(
             async () =>
             {
-                using HttpRequestMessage request = new(HttpMethod.Post, $"{server.Url}/etcdserverpb.{method}")
+                using HttpRequestMessage request = new(HttpMethod.Post, $"{url}/etcdserverpb.{method}")
                 {
                     Version = HttpVersion.Version20,
                     VersionPolicy = HttpVersionPolicy.RequestVersionExact,
