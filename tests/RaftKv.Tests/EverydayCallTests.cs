@@ -34,7 +34,8 @@ public sealed class EverydayCallTests
             async token => Assert.Equal(1, (await store.DeleteAsync("c"u8, token)).Deleted),
             async token => Assert.Equal(1, (await store.DeleteAsync(memory, token)).Deleted),
             async token => Assert.Equal(1, (await store.DeleteAsync(Orders, token)).Deleted),
-            async token => Assert.Equal("b", Assert.Single(await store.EnumerateAsync(KeyRange.All, token).ToListAsync(CancellationToken.None)).KeyText),
+            async token => Assert.Equal(
+                "b", Assert.Single(await store.EnumerateAsync(KeyRange.All, token).ToListAsync(CancellationToken.None)).KeyText),
         ];
         CancellationToken canceled = new(canceled: true);
 

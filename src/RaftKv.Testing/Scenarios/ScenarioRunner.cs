@@ -111,7 +111,7 @@ internal sealed class ScenarioRunner : IDisposable
         SynchronizationContext? previousContext = SynchronizationContext.Current;
         // Without a synchronization context, continuations run inline on this thread, which keeps the run deterministic.
         SynchronizationContext.SetSynchronizationContext(null);
-        if (_workload is Stores.KeyValueWorkload)
+        if (_workload.RunsOnOneThread)
             Cluster.Events.BindToCurrentThread();
         try
         {

@@ -106,6 +106,9 @@ public abstract class Workload
     /// </summary>
     internal virtual bool UsesProgressScenarios => false;
 
+    /// <summary>Whether a run fails if another thread schedules an event. A user's workload may do that while the run waits for it.</summary>
+    internal virtual bool RunsOnOneThread => false;
+
     /// <inheritdoc cref="ScenarioRunner.SlowDiskTimeoutMicros"/>
     internal long SlowDiskTimeoutMicros => Runner.SlowDiskTimeoutMicros;
 

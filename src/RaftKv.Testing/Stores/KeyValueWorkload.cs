@@ -53,6 +53,8 @@ public sealed class KeyValueWorkload : Workload
 
     internal override bool UsesProgressScenarios => true;
 
+    internal override bool RunsOnOneThread => true;
+
     internal override bool IsFinishingAfterFaults => _applicationFinishTask is { IsCompleted: false };
 
     internal IApplicationWorkload? Application { get; set; }
