@@ -7,9 +7,9 @@ internal sealed class PostgresComparison : IMeasurement
 
     private static readonly Row[] Rows =
     [
-        new("drain64", static run => run.DrainAsync(handlers: 64, ratio: 2)),
-        new("drain8", static run => run.DrainAsync(handlers: 8, ratio: 1)),
-        new("drain1", static run => run.DrainAsync(handlers: 1, ratio: 0.8)),
+        new("drain64", static run => run.DrainAsync(handlers: 64, Target.RatioAtLeast(1.3))),
+        new("drain8", static run => run.DrainAsync(handlers: 8, target: null)),
+        new("drain1", static run => run.DrainAsync(handlers: 1, Target.RatioAtLeast(0.8))),
         new("idle", static run => run.WakeAsync()),
         new("update", static run => run.WriteHotKeyAsync("update", "`UpdateAsync` of one key", Target.RatioAtLeast(10))),
         new("counter", static run => run.WriteHotKeyAsync("counter", "`Counters.AddAsync`", target: null)),

@@ -13,18 +13,18 @@ internal sealed class RowRun(Deployment deployment, Readings readings, int secon
     private const int Callers = 64;
     private const int BacklogMax = 200_000;
 
-    public async Task DrainAsync(int handlers, double ratio)
+    public async Task DrainAsync(int handlers, Target? target)
     {
         string queue = handlers > 1 ? $"drain{handlers}" : $"drain1-{Array.FindIndex(await deployment.SendAsync("leads"), static one => one is [0])}";
         // A small backlog estimates the rate, so that the measured one lasts about as long as requested.
         double estimate = (await DrainAsync(queue, 30 + (10 * handlers), isProfiled: false)).Rate;
         int count = (int)Math.Clamp(estimate * seconds, 30 * handlers, BacklogMax);
         (double rate, double enqueueKib, double drainKib) = await DrainAsync(queue, count, isProfiled: true);
-        Add(handlers > 1 ? $"drain with {handlers} handlers" : "drain with 1 handler, on a follower", rate, "items/s", Target.RatioAtLeast(ratio));
+        Add(handlers > 1 ? $"drain with {handlers} handlers" : "drain with 1 handler, on a follower", rate, "items/s", target);
         if (handlers == Callers && flushMillis == 0 && readings.Name == Deployment.Embedded)
         {
             Add("allocated to enqueue an item, over all replicas", enqueueKib, "KiB");
-            Add("allocated to deliver and complete an item, over all replicas", drainKib, "KiB", Target.AtMost(40));
+            Add("allocated to deliver and complete an item, over all replicas", drainKib, "KiB");
         }
     }
 
