@@ -61,11 +61,15 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
     };
 
     /// <summary>Finds the stuck work of all jobs and registered queues. Reading a queue needs a quorum.</summary>
-    public async Task<IReadOnlyList<Finding>> FindStuckWorkAsync(CancellationToken cancellationToken) =>
-    [
-        .. StuckJobAndQueueDetector.GetFindings(await _jobAdministrator.ListAsync(null, cancellationToken).ConfigureAwait(false)),
-        .. StuckJobAndQueueDetector.GetFindings(await ListQueuesAsync(ListedQueuesMax, static _ => true, cancellationToken).ConfigureAwait(false)),
-    ];
+    public async Task<IReadOnlyList<Finding>> FindStuckWorkAsync(CancellationToken cancellationToken)
+    {
+        JobList jobs = await _jobAdministrator.ListAsync(null, cancellationToken).ConfigureAwait(false);
+        QueueList queues = await ListQueuesAsync(ListedQueuesMax, static _ => true, cancellationToken).ConfigureAwait(false);
+        // Without the option, a suggested command could change another application's job of the same name.
+        string prefixAdvice = prefix == WorkPrefix.Default ? "" : $" With `--endpoints`, add `--work-prefix {prefix.Value}` to each command.";
+        return [.. StuckJobAndQueueDetector.GetFindings(jobs).Concat(StuckJobAndQueueDetector.GetFindings(queues))
+            .Select(finding => finding with { NextStep = finding.NextStep + prefixAdvice })];
+    }
 
     public async Task<QueueList> ListQueuesAsync(int limit, Func<string, bool> isVisible, CancellationToken cancellationToken)
     {

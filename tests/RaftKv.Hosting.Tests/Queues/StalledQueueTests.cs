@@ -106,6 +106,16 @@ public sealed class StalledQueueTests
         });
     }
 
+    [Fact]
+    public void The_advice_for_an_application_with_its_own_prefix_names_that_prefix() => SimulatedMember.Run(async member =>
+    {
+        await member.Store.PutAsync("shop/jobs/cleanup/state", "not a job");
+
+        JobAndQueueAdminHandler operations = new(member.Store, member.Store.TimeProvider, new WorkPrefix("shop/"));
+
+        Assert.Matches("jobs remove cleanup.*--work-prefix shop/", Assert.Single(await operations.FindStuckWorkAsync(default)).NextStep);
+    });
+
     [Fact, Long]
     public void A_page_of_large_items_is_bounded_and_the_listing_of_previews_is_complete() => SimulatedMember.Run(async member =>
     {
