@@ -114,7 +114,7 @@ internal sealed class StoreProposer(
             WriteDeduplicationStamp stamp = hasCallerStamp || node.Status.ActiveFormat.Machine < MachineFormat.Second
                 ? callerStamp
                 : _session.AcquireSlot() ?? default;
-            (bool hasResult, bool shouldPause) = (false, false);
+            bool hasResult = false;
 
             // This call owns the buffer and can return it to the pool, because the node copies the payload on each proposal.
             FieldWriter writer = _writerPool.Rent();
@@ -142,7 +142,7 @@ internal sealed class StoreProposer(
                 }
                 hasResult = result.Status != StoreCommandStatus.SessionEvicted;
                 if (!hasResult && !hasCallerStamp)
-                    shouldPause = !_session.ReplaceUnknownSession(stamp.SessionId);
+                    _session.ReplaceUnknownSession(stamp.SessionId, isRetry: attempt > 0);
                 if (IsFinalResult(result, payload, hasCallerStamp, mayHaveRun, deadline))
                 {
                     command.OnCompleted();
@@ -160,8 +160,6 @@ internal sealed class StoreProposer(
                 if (stamp.SessionId != 0 && !hasCallerStamp)
                     _session.ReleaseSlot(stamp, hasResult);
             }
-            if (shouldPause && attempt > 0)
-                await PauseAsync(_retryPauseMin, cancellationToken).InPlace();
         }
     }
 

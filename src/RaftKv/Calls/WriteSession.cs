@@ -58,17 +58,18 @@ internal sealed class WriteSession(Func<long> generateRandomId)
     }
 
     /// <summary>Starts a new session after the state machine reported the given one as unknown. Does nothing if it was already replaced.</summary>
-    /// <returns>False if the session is unknown only because the write that creates it is still in flight.</returns>
-    public bool ReplaceUnknownSession(long unknownSessionId)
+    /// <param name="unknownSessionId">The session.</param>
+    /// <param name="isRetry">Whether the write has been rejected before.</param>
+    /// <remarks>
+    /// A write can overtake the one that creates the session, and its retry then usually succeeds. A second rejection means that the creating write
+    /// is waiting, for example for space or for expired keys to be deleted. Other writes must not wait for it, so they get a new session.
+    /// </remarks>
+    public void ReplaceUnknownSession(long unknownSessionId, bool isRetry)
     {
         lock (_lock)
         {
-            if (_id != unknownSessionId)
-                return true;
-            if (_creationState == SessionCreationState.Creating)
-                return false;
-            (_id, _creationState) = (generateRandomId() | 1, SessionCreationState.Unused);
-            return true;
+            if (_id == unknownSessionId && (isRetry || _creationState != SessionCreationState.Creating))
+                (_id, _creationState) = (generateRandomId() | 1, SessionCreationState.Unused);
         }
     }
 }

@@ -54,6 +54,22 @@ public sealed class MassExpiryTests
         Assert.InRange(deletedAtOnceMax, KeysPerLease, 1024);
     }
 
+    // A member's first write also creates the session that all its writes use.
+    [Fact, Long]
+    public void A_first_write_that_waits_for_the_expiry_does_not_delay_the_next()
+    {
+        StoreWorld world = new(
+            seed: 1, members: 1, format: MachineFormat.Newest, options: new KeyValueStoreOptions { TransactionOperationsMax = KeysPerLease });
+        Fill(world);
+        SimulatedNode node = CauseOutage(world, isPause: false);
+
+        Task<DeleteResult> first = world.Store(node).DeleteAsync(KeyRange.Prefix("cache/")).AsTask();
+        world.Run(world.Store(node).PutAsync("plain", "new"));
+
+        Assert.False(first.IsCompleted);
+        Assert.Equal(0, world.Run(new ValueTask<DeleteResult>(first)).Deleted);
+    }
+
     private static string KeyOf(int lease, int number) => $"cache/{number:D3}/{lease:D2}";
 
     private static long OverdueKeys(SimulatedNode node)
