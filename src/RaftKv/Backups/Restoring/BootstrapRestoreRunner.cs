@@ -20,10 +20,14 @@ internal sealed class BootstrapRestoreRunner(
     IRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options, CancellationToken cancellationToken)
 {
     private const string ScratchFolder = "restore";
-    private const int PieceBytesMax = 1 << 20;
 
-    // Pieces are read, logged and applied by different threads. A few in flight keep each thread busy while another one pauses.
-    private const int PiecesInFlightMax = 4;
+    // Larger pieces would go to the large object heap, whose garbage is collected too late for a small container.
+    private const int PieceBytesMax = 64 << 10;
+
+    // Pieces are read, logged and applied by different threads. Those in flight share a flush, and keep each thread busy while another one pauses.
+    private const int PiecesInFlightMax = 64;
+
+    private const int ScanCacheBytes = 4 << 20;
 
     // Room for the command's source, offset and length fields.
     private const int CommandOverheadBytes = 256;
@@ -172,14 +176,9 @@ internal sealed class BootstrapRestoreRunner(
         StoreMemory memoryBudget = options.DivideMemoryBudget();
         // Every attempt builds this store again, and the log makes its content durable.
         using NonFlushingDirectory scratchDirectory = new(machine.Directory.OpenDirectory(ScratchFolder));
-        using MvccStore store = new RestoredStoreBuilder(
-            reader, plan, new MvccOptions { CacheBytes = memoryBudget.CacheBytes }, null).Build(scratchDirectory, false);
-        using (MvccWriteTransaction batch = store.BeginWrite())
-        {
-            RestoredStateCleaner.RemoveOldClusterState(batch);
-            batch.Compact(batch.Revision);
-            batch.Commit(store.Applied);
-        }
+        BuildScratchStore(reader, plan, scratchDirectory, memoryBudget.CacheBytes);
+        // From here on the member's own cache fills, and this store is only scanned.
+        using MvccStore store = MvccStore.Open(scratchDirectory, new MvccOptions { CacheBytes = ScanCacheBytes });
         // A resumed restore must send the same bytes, even if the format was raised meanwhile.
         RestoreStreamPosition startPosition = resumePosition
             ?? new(
@@ -191,6 +190,18 @@ internal sealed class BootstrapRestoreRunner(
             SplitIntoCommands(EncodeRestoredState(view, initialRevision, startPosition.HasLeaseTimes, memoryBudget.AnswerBytes), startPosition,
                 reporter)).InPlace();
         LogStep($"has restored the backup; the cluster begins at revision {initialRevision}");
+    }
+
+    private static void BuildScratchStore(BackupReader reader, RestorePlan plan, IStorageDirectory directory, long cacheBytes)
+    {
+        using MvccStore store = new RestoredStoreBuilder(reader, plan, new MvccOptions { CacheBytes = cacheBytes }, null).Build(directory, false);
+        using (MvccWriteTransaction batch = store.BeginWrite())
+        {
+            RestoredStateCleaner.RemoveOldClusterState(batch);
+            batch.Compact(batch.Revision);
+            batch.Commit(store.Applied);
+        }
+        store.Checkpoint();
     }
 
     private async Task ProposePiecesAsync(IEnumerable<EncodedLoadCommand> pieces)
