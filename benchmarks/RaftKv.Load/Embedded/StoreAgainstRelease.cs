@@ -10,7 +10,7 @@ namespace RaftKv.Load.Embedded;
 /// An uncached store has a page cache of a tenth of its data. Its file is still in the system's cache. The turns are short, because the speed of a
 /// shared machine changes from second to second.
 /// </remarks>
-internal static class StoreAgainstRelease
+internal sealed class StoreAgainstRelease : IMeasurement
 {
     private const int DataBytes = 20_000_000;
     private const int DistinctValues = 1000;
@@ -23,6 +23,8 @@ internal static class StoreAgainstRelease
     private static readonly int[] Sizes = [256, 1024, 4096];
     private static readonly string[] Operations = ["point reads", $"ranges of {RangeKeys} keys", "puts"];
 
+    public string Name => "store-release";
+
     public static byte[] Value(Random random, int size, bool isJson)
     {
         if (isJson)
@@ -32,11 +34,13 @@ internal static class StoreAgainstRelease
         return value;
     }
 
-    public static async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
+    public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
+        if (options.Release is not { } clone)
+            return [Figure.Failure(Name, "it needs a built clone of a release: name it with --release")];
         Type type = typeof(StoreAgainstRelease);
         string configuration = type.Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!.Configuration;
-        LibraryContext release = new(Path.Combine(options.Release!, "src", "RaftKv", "bin", configuration, "net10.0"));
+        LibraryContext release = new(Path.Combine(clone, "src", "RaftKv", "bin", configuration, "net10.0"));
         Readings[] readings = [new("this build"), new("release")];
         for (int run = 0; run < WarmUps; run++)
             await CompareAsync(release, directory, Values(Sizes[1], isJson: true), isCached: run == 0);
@@ -49,7 +53,7 @@ internal static class StoreAgainstRelease
             foreach ((Readings side, double[] rates) in readings.Zip(await CompareAsync(release, directory, Values(size, isJson), isCached)))
             {
                 foreach ((string operation, double rate) in Operations.Zip(rates))
-                    side.Add($"{operation}, {what}", rate, "/s", Target.RatioAtLeast(0.85));
+                    side.Add($"{operation}, {what}", rate, "/s", Target.RatioAtLeast(0.9));
             }
         }
         return readings[0].Beside(readings[1]);

@@ -7,7 +7,7 @@ namespace RaftKv.Load.Server;
 
 /// <summary>
 /// The bytes in use for each byte of live data, beside etcd: after one put of each key, and after ten more in random order and a compaction. It also
-/// takes over a nearly full etcd, and with <c>--release</c> compares the store's speed and its backups with that release.
+/// takes over a nearly full etcd, and with <c>--release</c> compares its backups with that release.
 /// </summary>
 internal sealed class Space : IMeasurement
 {
@@ -28,10 +28,7 @@ internal sealed class Space : IMeasurement
         IReadOnlyList<Figure> figures = options.Etcd is { } etcd
             ? await CompareAsync(options, etcd, directory)
             : [Figure.Failure(Name, "etcd is not on the PATH: name it with --etcd")];
-        if (options.Release is null)
-            return figures;
-        IReadOnlyList<Figure> speeds = await StoreAgainstRelease.RunAsync(options, directory);
-        return [.. figures, .. speeds, .. await new BackupAgainstRelease().RunAsync(options, directory)];
+        return options.Release is null ? figures : [.. figures, .. await new BackupAgainstRelease().RunAsync(options, directory)];
     }
 
     private static async Task<IReadOnlyList<Figure>> CompareAsync(LoadOptions options, ServerProgram etcd, string directory)
