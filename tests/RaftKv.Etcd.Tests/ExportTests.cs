@@ -1,7 +1,11 @@
 using Etcdserverpb;
+using Google.Protobuf;
 using Grpc.Net.Client;
+using RaftKv.Cli;
+using RaftKv.Client.Tests.Support;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.EtcdSamples;
+using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 
@@ -50,6 +54,31 @@ public sealed class ExportTests
         Assert.Contains("database space exceeded", await Etcdctl.RunAsync(back, "put a 1"), StringComparison.Ordinal);
         Assert.Contains("alarm:NOSPACE", await Etcdctl.RunAsync(back, "alarm disarm"), StringComparison.Ordinal);
         Assert.Equal("OK\n", await Etcdctl.RunAsync(back, "put a 1"));
+    }
+
+    [Fact, Long]
+    public async Task The_download_of_an_export_has_no_name_that_could_outlast_a_kill()
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows lists the file until its handle is closed, which a kill does too.");
+        using TemporaryFolder folder = new();
+        await using TestServer server = await TestServer.StartAsync();
+        using GrpcChannel channel = GrpcChannel.ForAddress(server.Url);
+        await new KV.KVClient(channel).PutAsync(
+            new PutRequest { Key = ByteString.CopyFromUtf8("large"), Value = ByteString.CopyFrom(Incompressible.Bytes(1 << 20)) });
+        await using TcpRelay relay = new(server.Port);
+        Task downloadIsStalled = relay.FreezeAfterAsync(100_000);
+        using CancellationTokenSource stop = new();
+
+        Task export = CommandLine.RunAsync(
+            "raftkv", ["export", $"--output={Path.Combine(folder.Path, "out")}", $"--endpoints={relay.Url}"],
+            new Surroundings(TextWriter.Null, TextWriter.Null, new Dictionary<string, string>(), stop.Token));
+        await Task.WhenAny(downloadIsStalled, export);
+        string[] files = Directory.GetFileSystemEntries(folder.Path);
+        await stop.CancelAsync();
+        await export;
+
+        Assert.True(downloadIsStalled.IsCompleted);
+        Assert.Empty(files);
     }
 
     private static string[] Root(EtcdSample sample) => sample.Expected.GetProperty("auth").GetProperty("enabled").GetBoolean()

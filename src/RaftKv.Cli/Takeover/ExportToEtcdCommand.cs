@@ -81,17 +81,11 @@ internal static class ExportToEtcdCommand
         using EtcdConnection connection = memberConnection;
         ulong clusterId = (await connection.GetStatusAsync(cancellationToken).ConfigureAwait(false)).ClusterId;
         IReadOnlyList<EtcdMemberInfo> members = await connection.ListMembersAsync(cancellationToken).ConfigureAwait(false);
-        string snapshotPath = $"{Path.TrimEndingDirectorySeparator(outputFolder)}.{Guid.NewGuid():N}.snapshot";
-        try
-        {
-            await using (FileStream file = OwnerOnlyFiles.Create(snapshotPath))
-                await connection.SaveSnapshotAsync(file, null, cancellationToken).ConfigureAwait(false);
-            using EtcdSnapshotFile snapshotFile = EtcdSnapshotFile.Open(snapshotPath, requiresDigest: true);
-            return (EtcdFolders.Write(outputFolder, clusterId, members, snapshotFile, progress), snapshotFile.Examine().Revision);
-        }
-        finally
-        {
-            RetryingFileOperations.Delete(snapshotPath);
-        }
+        // The download lies beside the output folder, which must be empty, because the system's temporary folder is often small.
+        string outputPath = Path.TrimEndingDirectorySeparator(Path.GetFullPath(outputFolder));
+        await using FileStream download = OwnerOnlyFiles.CreateTemporary(Path.GetDirectoryName(outputPath) ?? outputPath, "snapshot");
+        await connection.SaveSnapshotAsync(download, null, cancellationToken).ConfigureAwait(false);
+        using EtcdSnapshotFile snapshotFile = EtcdSnapshotFile.Open(download);
+        return (EtcdFolders.Write(outputFolder, clusterId, members, snapshotFile, progress), snapshotFile.Examine().Revision);
     }
 }

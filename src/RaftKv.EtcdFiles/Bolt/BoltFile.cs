@@ -37,12 +37,16 @@ public sealed class BoltFile : IDisposable
 
     /// <summary>Opens a database.</summary>
     /// <exception cref="EtcdFileException">The file is in use, is unreadable, or is not a bbolt database.</exception>
-    public static BoltFile Open(string path)
+    public static BoltFile Open(string path) => Open(path, handle: null);
+
+    /// <param name="path">The file's path.</param>
+    /// <param name="handle">The file's handle if it is open already. The database then owns the handle.</param>
+    internal static BoltFile Open(string path, SafeFileHandle? handle)
     {
         BoltFile? file = null;
         try
         {
-            file = new BoltFile(path, System.IO.File.OpenHandle(path));
+            file = new BoltFile(path, handle ?? System.IO.File.OpenHandle(path));
             file.ReadMetaPages();
             return file;
         }

@@ -49,17 +49,19 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
         if (!File.Exists(path))
             throw new EtcdFileException(path, $"is {(Directory.Exists(path) ? "a directory" : "not there")}; specify a snapshot file.");
         if (requiresDigest)
-            CheckDigest(path, progress);
-        BoltFile database = BoltFile.Open(path);
-        try
         {
-            return new EtcdSnapshotFile(database, revisionsSkipped);
+            using FileStream file = new(path, FileMode.Open, FileAccess.Read, FileShare.Read, 1);
+            CheckDigest(file, path, progress);
         }
-        catch
-        {
-            database.Dispose();
-            throw;
-        }
+        return OpenOrClose(BoltFile.Open(path), revisionsSkipped);
+    }
+
+    /// <summary>Verifies and opens a snapshot in an open file, which need not have a name. Disposing the snapshot closes the file.</summary>
+    internal static EtcdSnapshotFile Open(FileStream file)
+    {
+        file.Position = 0;
+        CheckDigest(file, file.Name, progress: null);
+        return OpenOrClose(BoltFile.Open(file.Name, file.SafeFileHandle), revisionsSkipped: 0);
     }
 
     /// <summary>Reads and summarizes the whole snapshot.</summary>
@@ -109,9 +111,21 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
         return newestRevision;
     }
 
-    private static void CheckDigest(string path, Action<long, long>? progress)
+    private static EtcdSnapshotFile OpenOrClose(BoltFile database, long revisionsSkipped)
     {
-        using FileStream file = new(path, FileMode.Open, FileAccess.Read, FileShare.Read, 1);
+        try
+        {
+            return new EtcdSnapshotFile(database, revisionsSkipped);
+        }
+        catch
+        {
+            database.Dispose();
+            throw;
+        }
+    }
+
+    private static void CheckDigest(FileStream file, string path, Action<long, long>? progress)
+    {
         long databaseBytes = file.Length - DigestBytes;
         if (databaseBytes < 0 || file.Length % SectorBytes != DigestBytes)
         {

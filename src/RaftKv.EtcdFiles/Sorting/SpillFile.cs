@@ -14,7 +14,7 @@ internal sealed class SpillFile(string folder) : IDisposable
     private FileStream? _file;
     private long _length;
 
-    private SafeFileHandle Handle => (_file ??= CreateTemporaryFile()).SafeFileHandle;
+    private SafeFileHandle Handle => (_file ??= OwnerOnlyFiles.CreateTemporary(folder, "sorting")).SafeFileHandle;
 
     /// <summary>Appends a sorted run.</summary>
     /// <returns>The offsets of its heads, its records and its end.</returns>
@@ -73,23 +73,5 @@ internal sealed class SpillFile(string folder) : IDisposable
         RandomAccess.Write(Handle, _buffer.AsSpan(0, _bufferedBytes), _length);
         _length += _bufferedBytes;
         _bufferedBytes = 0;
-    }
-
-    private FileStream CreateTemporaryFile()
-    {
-        string path = Path.Combine(folder, $".sorting-{Guid.NewGuid():N}");
-        FileStreamOptions options = new()
-        {
-            Mode = FileMode.CreateNew,
-            Access = FileAccess.ReadWrite,
-            Share = FileShare.Delete,
-            BufferSize = 0,
-            Options = OperatingSystem.IsWindows() ? FileOptions.DeleteOnClose : FileOptions.None,
-        };
-        FileStream file = OwnerOnlyFiles.Open(path, options);
-        // On Unix, an open file can be unlinked, and then disappears when it is closed.
-        if (!OperatingSystem.IsWindows())
-            RetryingFileOperations.Delete(path);
-        return file;
     }
 }

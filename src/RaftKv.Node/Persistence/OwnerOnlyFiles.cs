@@ -42,6 +42,24 @@ internal static class OwnerOnlyFiles
         return Open(path, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, BufferSize = BufferBytes });
     }
 
+    /// <summary>Creates an unbuffered file in a folder. The file disappears when it is closed, even if the process is killed.</summary>
+    public static FileStream CreateTemporary(string folder, string purpose)
+    {
+        string path = Path.Combine(folder, $".{purpose}-{Guid.NewGuid():N}");
+        FileStream file = Open(path, new FileStreamOptions
+        {
+            Mode = FileMode.CreateNew,
+            Access = FileAccess.ReadWrite,
+            Share = FileShare.Delete,
+            BufferSize = 0,
+            Options = OperatingSystem.IsWindows() ? FileOptions.DeleteOnClose : FileOptions.None,
+        });
+        // On Unix, an open file can be unlinked, and then disappears when it is closed.
+        if (!OperatingSystem.IsWindows())
+            RetryingFileOperations.Delete(path);
+        return file;
+    }
+
     /// <summary>Writes a small file atomically and durably.</summary>
     public static void WriteAtomically(string path, ReadOnlySpan<byte> content)
     {

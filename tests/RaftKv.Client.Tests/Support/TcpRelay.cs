@@ -11,6 +11,8 @@ internal sealed class TcpRelay : IAsyncDisposable
     private readonly Task _accepting;
     private volatile int _targetPort;
     private volatile bool _isFrozen;
+    private readonly TaskCompletionSource _limitReached = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private long _bytesLeft = long.MaxValue;
 
     public TcpRelay(int targetPort)
     {
@@ -30,6 +32,13 @@ internal sealed class TcpRelay : IAsyncDisposable
 
     /// <summary>Passes no more bytes on, but keeps accepting and acknowledging them, as the system of a frozen process does.</summary>
     public void Freeze() => _isFrozen = true;
+
+    /// <summary>Freezes after about so many more bytes. The task completes then.</summary>
+    public Task FreezeAfterAsync(long bytes)
+    {
+        Interlocked.Exchange(ref _bytesLeft, bytes);
+        return _limitReached.Task;
+    }
 
     public async ValueTask DisposeAsync()
     {
@@ -67,7 +76,9 @@ internal sealed class TcpRelay : IAsyncDisposable
         byte[] bytes = new byte[16 * 1024];
         for (int count; (count = await from.ReceiveAsync(bytes, _stop.Token)) > 0;)
         {
-            if (!_isFrozen)
+            if (Interlocked.Add(ref _bytesLeft, -count) < 0)
+                _limitReached.TrySetResult();
+            else if (!_isFrozen)
                 await to.SendAsync(bytes.AsMemory(0, count), _stop.Token);
         }
     }
