@@ -113,6 +113,7 @@ public static class HostingExtensions
             ? DataDirectoryReservation.ReserveFirstFree(converter.CreateOptions(null).DataDirectory!, defaultDirectoryCount)
             : null;
         options.DataDirectory ??= reservation?.Path;
+        options.SuspendBackgroundWork |= BackgroundWorkGate.IsSuspendedInConfiguration(provider);
         KeyValueStore store = KeyValueStore.Prepare(converter.CreateOptions(loggerFactory), opensOnDemand: true);
         store.Operations.JobAndQueueHandler = new JobAndQueueAdminHandler(
             store, provider.GetService<TimeProvider>() ?? TimeProvider.System,

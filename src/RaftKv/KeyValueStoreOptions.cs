@@ -401,6 +401,9 @@ public sealed class KeyValueStoreOptions
     /// <summary>Describes the copies of old data that the host keeps for a rollback. An erasure reports them, and does not delete them.</summary>
     internal Func<IEnumerable<string>>? DescribeRollbackCopies { get; init; }
 
+    /// <summary>Whether the host runs this cluster like a restore drill. Its backups then do not replace those of the original cluster.</summary>
+    internal bool MayBeRestoreDrill { get; init; }
+
     internal BackupKeyRing CreateBackupKeyRing() => new(BackupEncryptionKey, PreviousBackupEncryptionKey);
 
     /// <summary>Divides the memory budget among the components.</summary>

@@ -18,11 +18,15 @@ internal sealed record BackgroundWorkGate(bool IsSuspended, ILogger Logger, Canc
     private const string SuspendSettingName = nameof(RaftKvOptions.SuspendBackgroundWork);
 
     /// <exception cref="RaftKvException">The setting is invalid.</exception>
-    public static BackgroundWorkGate Of(IServiceProvider provider, string? storeKey) => new(
-        IsSuspendedInConfiguration(provider) || provider.GetService<IOptionsMonitor<RaftKvOptions>>() is { } options
-            && provider.GetKeyedService<KeyValueStore>(storeKey) is not null && options.Get(storeKey).SuspendBackgroundWork,
-        provider.GetService<ILogger<KeyValueStore>>() ?? NullLogger<KeyValueStore>.Instance,
-        provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default);
+    public static BackgroundWorkGate Of(IServiceProvider provider, string? storeKey)
+    {
+        ValidateConfiguration(provider);
+        return new(
+            IsSuspendedInConfiguration(provider) || provider.GetService<IOptionsMonitor<RaftKvOptions>>() is { } options
+                && provider.GetKeyedService<KeyValueStore>(storeKey) is not null && options.Get(storeKey).SuspendBackgroundWork,
+            provider.GetService<ILogger<KeyValueStore>>() ?? NullLogger<KeyValueStore>.Instance,
+            provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default);
+    }
 
     /// <summary>Returns the gate for a service that receives only the store. No setting applies if the application created the store.</summary>
     public static BackgroundWorkGate Of(IKeyValueStore store) =>
@@ -41,16 +45,21 @@ internal sealed record BackgroundWorkGate(bool IsSuspended, ILogger Logger, Canc
         return !IsSuspended;
     }
 
-    // The top-level setting also covers clients and keyed stores, so that a restore drill cannot miss one.
-    private static bool IsSuspendedInConfiguration(IServiceProvider provider)
+    /// <summary>Reads the top-level setting. It also covers clients and keyed stores, so that a restore drill cannot miss one.</summary>
+    public static bool IsSuspendedInConfiguration(IServiceProvider provider) =>
+        FindSection(provider)?[SuspendSettingName] is { Length: > 0 } text && SettingValueParser.ParseBool(text) == true;
+
+    private static IConfigurationSection? FindSection(IServiceProvider provider) => provider.GetService<IConfiguration>()?.GetSection("RaftKv");
+
+    // Without a default store, nothing else checks this section, and a misspelling would let the work run.
+    private static void ValidateConfiguration(IServiceProvider provider)
     {
-        if (provider.GetService<IConfiguration>()?.GetSection("RaftKv") is not { } section)
-            return false;
-        // Without a default store, nothing else checks this section, and a misspelling would let the work run.
+        if (FindSection(provider) is not { } section)
+            return;
         if (OptionsReader.FindMisspellingError(section, SuspendSettingName) is { } error)
             throw InvalidSetting(error);
-        return section[SuspendSettingName] is { Length: > 0 } text && (SettingValueParser.ParseBool(text)
-            ?? throw InvalidSetting($"{section.Path}:{SuspendSettingName} is '{SecretRedactor.Redact(text)}', but must be true or false."));
+        if (section[SuspendSettingName] is { Length: > 0 } text && SettingValueParser.ParseBool(text) is null)
+            throw InvalidSetting($"{section.Path}:{SuspendSettingName} is '{SecretRedactor.Redact(text)}', but must be true or false.");
     }
 
     private static RaftKvException InvalidSetting(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };

@@ -49,6 +49,7 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
             Backup = options.Backup is { } backup ? backup with { Folder = ResolvePathOrUrl(backup.Folder) } : null,
             Restore = options.Restore is { } restore ? restore with { Folder = ResolvePathOrUrl(restore.Folder) } : null,
             LoggerFactory = loggerFactory,
+            MayBeRestoreDrill = options.SuspendBackgroundWork,
         }, nameof(options.DataDirectory), nameof(options.LogDirectory), nameof(options.ClusterId), nameof(options.Certificates),
             nameof(options.Backup), nameof(options.Restore));
     }

@@ -21,6 +21,9 @@ internal sealed class BackupSettings(KeyValueStoreOptions storeOptions, BackupOp
 
     public string ClusterId { get; } = storeOptions.ClusterId;
 
+    /// <inheritdoc cref="KeyValueStoreOptions.MayBeRestoreDrill"/>
+    public bool MayBeRestoreDrill { get; } = storeOptions.MayBeRestoreDrill;
+
     public ILogger Logger { get; } = StoreLogMessages.CreateLogger(storeOptions);
 
     /// <summary>The wall-clock time, truncated to milliseconds as in file names.</summary>

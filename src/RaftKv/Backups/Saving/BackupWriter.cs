@@ -245,9 +245,13 @@ internal sealed class BackupWriter
         }
         foreach (string name in auditor.AbandonedPartialFiles(_fullBackupUpload?.Name))
             Pruner.RecordFailure(await job.TryDeleteAsync(name).InPlace());
-        foreach (HistoryReplacementMarker marker in auditor.MissingReplacementMarkers)
-            await job.WriteAndVerifyFileAsync(marker.ToString(), []).InPlace();
-        state = state with { ReplacedHistoryId = 0, LastRevisionBeforeFork = 0 };
+        // Without the markers, a restore asks which history to use. The state keeps the origin, in case the cluster is put into service later.
+        if (!_settings.MayBeRestoreDrill)
+        {
+            foreach (HistoryReplacementMarker marker in auditor.MissingReplacementMarkers)
+                await job.WriteAndVerifyFileAsync(marker.ToString(), []).InPlace();
+            state = state with { ReplacedHistoryId = 0, LastRevisionBeforeFork = 0 };
+        }
         if (!auditor.IsChainComplete)
         {
             if (state.LastFullBackup is not null)
