@@ -30,10 +30,17 @@ public sealed class BackupStatus
     /// <summary>Why old backup files cannot be deleted, or null. Only the leader reports it. Saving and restoring are not affected.</summary>
     public string? PruningFailure { get; init; }
 
+    /// <summary>
+    /// Describes the last revisions that the backups have skipped, for example while their folder was missing, or null. The newest state can still be
+    /// restored. Only the member that resumed the backups reports it, until it restarts.
+    /// </summary>
+    public string? LastGap { get; init; }
+
     /// <summary>Describes the status in a sentence.</summary>
     public override string ToString() => (LastGood is null
         ? "There is no backup yet."
         : string.Create(CultureInfo.InvariantCulture, $"The last good backup, of revision {Revision}, is {Age.TotalSeconds:F0} s old."))
         + (Failure is null ? "" : $" Saving fails: {Failure}")
+        + (LastGap is null ? "" : $" {LastGap}")
         + (PruningFailure is null ? "" : $" Deleting old files fails: {PruningFailure}");
 }

@@ -1,6 +1,7 @@
 using RaftKv.Backups;
 using RaftKv.Commands;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Raft;
 using RaftKv.Testing.World;
 using RaftKv.Tests.Support;
 
@@ -43,6 +44,7 @@ public sealed class MissingFolderTests : IDisposable
         Directory.Move(MovedFolder, Folder);
         RunSeconds(10);
         Assert.Equal((true, true), (ReadErasure().IsComplete, CanRestore(unsaved)));
+        Assert.Null(Store.BackupStatus!.LastGap);
     }
 
     [Long]
@@ -59,6 +61,22 @@ public sealed class MissingFolderTests : IDisposable
 
         Assert.Null(Store.BackupStatus!.Failure);
         Assert.True(CanRestore(unsaved + 1));
+    }
+
+    [Long]
+    [Fact]
+    public void The_revisions_that_a_missing_folder_has_cost_stay_in_the_status_after_the_backups_have_resumed()
+    {
+        long unsaved = OpenAndMoveFolder();
+        KeyValueStore formerLeader = Store;
+
+        RunSeconds(40);
+        _world.Run(new ValueTask<NodeId>(_world.Cluster.Leader!.Requests!.TransferLeadershipAsync()));
+        RunSeconds(3);
+
+        Assert.False(CanRestore(unsaved));
+        Assert.Null(formerLeader.BackupStatus!.Failure);
+        Assert.Contains($"Revisions {unsaved} to {unsaved} may not be restorable", $"{formerLeader.BackupStatus}", StringComparison.Ordinal);
     }
 
     [Long]

@@ -51,6 +51,9 @@ internal sealed class BackupScheduler : IDisposable
     private (long Revision, long Since)? _compactionDelay;
     private volatile BackupState _lastKnownState = new();
 
+    // The last gap of an earlier writer. A writer lasts only for one term.
+    private volatile string? _earlierGap;
+
     public BackupScheduler(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
     {
         (_node, _machine, _reader, _settings, _lastObservedSuccess) = (node, machine, reader, settings, (null, settings.MonotonicTimestamp));
@@ -82,6 +85,7 @@ internal sealed class BackupScheduler : IDisposable
                         ?? _keyMismatchMonitor.FindMismatch(state)
                         ?? (state is { LastFullBackup: null, LastSuccessTime: not null } ? GapMessage : null),
                 FailedAt = state.FailedAt,
+                LastGap = Volatile.Read(ref _writer)?.LastGap ?? _earlierGap,
                 PruningFailure = Volatile.Read(ref _writer)?.Pruner.Failure,
             };
         }
@@ -330,7 +334,7 @@ internal sealed class BackupScheduler : IDisposable
         try
         {
             _lastKnownState = await writer.RunRoundAsync(job, isFinalRound).InPlace();
-            isStoreDamaged = writer.HasFoundStoreDamage;
+            (isStoreDamaged, _earlierGap) = (writer.HasFoundStoreDamage, writer.LastGap ?? _earlierGap);
         }
         catch (Exception e)
         {

@@ -77,6 +77,9 @@ internal sealed class BackupWriter
     /// <summary>The newest revision that this leader knows to be restorable, even if that could not be recorded.</summary>
     public long NewestRestorableRevision { get; private set; }
 
+    /// <summary>The <see cref="BackupStatus.LastGap"/> of this term.</summary>
+    public string? LastGap { get; private set; }
+
     private NodeId LocalNodeId => _node.Status.NodeId;
 
     private bool IsCompressionEnabled => MachineFormat.CompressesSnapshots(_node.Status.ActiveFormat.Machine);
@@ -196,6 +199,11 @@ internal sealed class BackupWriter
         }
         if (_verifiedFullBackup is not { Name: var name } || name.HistoryId != state.HistoryId)
             return state;
+        if (state is { LastFullBackup: null, LastSuccessRevision: > 0 and var savedRevision } && savedRevision + 1 < name.Revision)
+        {
+            LastGap = $"Revisions {savedRevision + 1} to {name.Revision - 1} may not be restorable, because the backups resumed with a full backup "
+                + $"at {BackupFileName.ToDisplayString(name.CapturedAt)}.";
+        }
         if (_verifiedFullBackup.ErasedRevision != state.ErasedRevision)
             state = state with { ErasedRevision = _verifiedFullBackup.ErasedRevision, LastGenerationBeforeErasure = state.FullBackupGeneration };
         if (name.FullBackupGeneration != 0)
