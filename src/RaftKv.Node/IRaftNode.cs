@@ -35,6 +35,9 @@ public interface IRaftNode
     /// <inheritdoc cref="DiskStatus.IsShortOfSpace"/>
     internal bool IsShortOfSpace => false;
 
+    /// <summary>Whether the node rejects every request immediately. A node that has yet to open makes requests wait instead.</summary>
+    internal bool HasStopped => Status.StopReason is not null;
+
     /// <inheritdoc cref="RaftNode.ProposeAsync"/>
     ValueTask<CommandResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default);
 

@@ -73,6 +73,8 @@ internal sealed class LazyRaftNode : IRaftNode
 
     bool IRaftNode.IsShortOfSpace => _node is { IsShortOfSpace: true };
 
+    bool IRaftNode.HasStopped => _node?.HasStopped ?? _openedSignal.Task.IsFaulted;
+
     public Task<RaftKvException?> Stopped => _node?.Stopped ?? WaitForStopAsync();
 
     public ClusterMembers Members =>

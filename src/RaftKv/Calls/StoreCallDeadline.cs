@@ -35,8 +35,7 @@ internal readonly struct StoreCallDeadline(CallTimeout? timeout, long startTimes
     // An abandoned proposal has an unknown outcome. Waiting for a leader first keeps the outcome NotApplied if there is none.
     private async ValueTask<CommandResult> ProposeWithDeadlineAsync(IRaftNode node, ReadOnlyMemory<byte> payload, CancellationToken cancellationToken)
     {
-        // A stopped node rejects the proposal immediately. A node that is not open yet has a stop reason too, but makes the proposal wait.
-        if (node.Leader is null && node.Status.StopReason is null or { Error: RaftKvError.NotOpen })
+        if (node is { Leader: null, HasStopped: false })
             await WaitAsync(node.WaitForLeaderAsync(cancellationToken), WriteOutcome.NotApplied).InPlace();
         if (RemainingTime <= TimeSpan.Zero)
             throw timeout!.CreateTimeoutError(WriteOutcome.NotApplied);
