@@ -2,7 +2,6 @@ using Microsoft.Extensions.Logging;
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Coordination;
-using RaftKv.Hosting.Running;
 using RaftKv.Node.Telemetry;
 using RaftKv.Transactions;
 

@@ -44,7 +44,7 @@ internal sealed class QueueHandlerMonitor(IKeyValueStore store, string queueName
     {
         if (_startupGrace.Excuses(failure))
             return;
-        if (StoreProbe.IsOutage(store, failure)
+        if (TransientFailureClassifier.IsOutage(store, failure)
             ? Probe!.RecordFailure()
             : Interlocked.Exchange(ref _lastLoggedError, failure.Message) != failure.Message)
             LogOutage(failure.Message);

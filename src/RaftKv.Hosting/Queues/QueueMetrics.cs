@@ -64,7 +64,7 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
         {
             if (_startupGrace.Excuses(failure))
                 return;
-            if (StoreProbe.IsOutage(store, failure) ? probe.RecordFailure() : failure.Message != lastLoggedError)
+            if (TransientFailureClassifier.IsOutage(store, failure) ? probe.RecordFailure() : failure.Message != lastLoggedError)
                 QueueLog.NotMeasured(logger, queueName, failure.Message);
             lastLoggedError = failure.Message;
         }

@@ -103,7 +103,7 @@ internal sealed class QueueWorker<T>(
             else if (outcome.Failure is not null)
                 LogInterruption(item, outcome.FailureToLog, abortToken);
         }
-        catch (Exception failure) when (!item.IsHeld || StoreProbe.IsOutage(store, failure))
+        catch (Exception failure) when (!item.IsHeld || TransientFailureClassifier.IsOutage(store, failure))
         {
             LogInterruption(item, failure, abortToken);
         }

@@ -64,7 +64,7 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
                 return new AttemptOutcome(failure);
             if (ending == CallEnding.TimedOut)
                 return await RespondsAsync(probe).ConfigureAwait(false) ? AttemptOutcome.Failed(failure, null, addsRootCause: false) : new(failure);
-            if (AttemptOutcome.CausesOf(failure).FirstOrDefault(cause => StoreProbe.IsOutage(store, cause)) is not { } storeFailure)
+            if (AttemptOutcome.CausesOf(failure).FirstOrDefault(cause => TransientFailureClassifier.IsOutage(store, cause)) is not { } storeFailure)
                 return AttemptOutcome.Failed(failure, attempt.Span);
             ReportOutage(storeFailure);
             if (await WaitForStoreAsync(attempt, probe, unconfirmedOutages, drainingToken).ConfigureAwait(false))
@@ -163,8 +163,8 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
                 await attempt.Writes.CommitAsync(store, attempt.TryComplete).ConfigureAwait(false);
                 return;
             }
-            catch (RaftKvException failure)
-                when (StoreProbe.IsOutage(store, failure) && attempt.Hold.IsHeld && (tries < CommitTriesMax || IsNeverCausedByWork(failure)))
+            catch (RaftKvException failure) when (TransientFailureClassifier.IsOutage(store, failure) && attempt.Hold.IsHeld
+                && (tries < CommitTriesMax || IsNeverCausedByWork(failure)))
             {
                 reportOutage(failure);
                 await Task.Delay(StoreProbe.RetryInterval, _storeClock, CancellationToken.None).WaitAsync(attempt.Hold.Lease.InternalLostToken)

@@ -8,7 +8,6 @@ using Orleans.Runtime;
 using RaftKv.Coordination;
 using RaftKv.Hosting;
 using RaftKv.Hosting.HttpPort;
-using RaftKv.Hosting.Running;
 using RaftKv.Transactions;
 
 namespace RaftKv.Orleans.Providers;

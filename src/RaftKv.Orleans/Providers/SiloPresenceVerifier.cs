@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Runtime;
-using RaftKv.Hosting.Running;
+using RaftKv.Coordination;
 using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
 using RaftKv.Watch;

@@ -198,7 +198,7 @@ internal sealed class QueueWorkload : FeatureWorkload
         catch (RaftKvException failure)
         {
             item.StoreErrors++;
-            if (StoreProbe.IsOutage(store, failure))
+            if (TransientFailureClassifier.IsOutage(store, failure))
                 throw;
             throw new IOException($"It failed at {_app.Now}");
         }

@@ -18,11 +18,6 @@ internal sealed class StoreProbe(IKeyValueStore store, TimeProvider timeProvider
 
     private bool IsInOutage => _lastFailureAt is { } lastFailureAt && timeProvider.GetElapsedTime(lastFailureAt) <= OutageGapMax;
 
-    /// <summary>Whether a retry may succeed. For a client, <see cref="RaftKvError.Stopped"/> also occurs while its servers restart.</summary>
-    public static bool IsOutage(IKeyValueStore store, Exception failure) => failure is RaftKvException { Error: var error }
-        && error != RaftKvError.LeaseNotFound
-        && (TransientErrors.Contains(error) || (error == RaftKvError.Stopped && !StoreEnvironment.IsEmbedded(store)));
-
     /// <summary>Records a failure, and returns whether it is the first of an outage. Only that one should be logged.</summary>
     public bool RecordFailure()
     {
@@ -80,7 +75,7 @@ internal sealed class StoreProbe(IKeyValueStore store, TimeProvider timeProvider
         }
         catch (Exception failure)
         {
-            return !IsOutage(store, failure);
+            return !TransientFailureClassifier.IsOutage(store, failure);
         }
     }
 }

@@ -1,8 +1,6 @@
-using RaftKv.Coordination;
+namespace RaftKv.Coordination;
 
-namespace RaftKv.Hosting.Running;
-
-/// <summary>Distinguishes transient failures, which a hosted service retries, from permanent ones.</summary>
+/// <summary>Distinguishes transient failures, which background work retries, from permanent ones.</summary>
 internal static class TransientFailureClassifier
 {
     /// <summary>
@@ -11,4 +9,8 @@ internal static class TransientFailureClassifier
     public static bool IsTransient(IKeyValueStore store, Exception failure) => failure is CompactedException
         || (failure is RaftKvException { Error: var error }
             && (TransientErrors.Contains(error) || (error == RaftKvError.Stopped && !StoreEnvironment.IsEmbedded(store))));
+
+    /// <summary>Whether a transient failure concerns the whole store. A compacted revision or an expired lease concerns only its caller.</summary>
+    public static bool IsOutage(IKeyValueStore store, Exception failure) =>
+        failure is RaftKvException { Error: not RaftKvError.LeaseNotFound } && IsTransient(store, failure);
 }
