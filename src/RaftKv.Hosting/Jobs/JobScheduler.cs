@@ -29,10 +29,9 @@ internal sealed class JobScheduler(
     private readonly TimeProvider _storeClock = StoreEnvironment.TimeProviderOf(store);
     private readonly JobExecutor _executor = new(store, job, runJob, clock, logger);
     private readonly Lock _lock = new();
+    private readonly StoreFailureLogFilter _logFilter = new(store);
     private volatile JobKeysSnapshot? _keysSnapshot;
-    private readonly StartupGracePeriod _startupGrace = new(StoreEnvironment.TimeProviderOf(store));
     private volatile string? _unavailableReason;
-    private bool _wasLastFailureExcused;
     private volatile string? _scheduleCollision;
     private long? _scheduleDiffersSince;
 
@@ -121,13 +120,19 @@ internal sealed class JobScheduler(
 
     private void ReportFailure(Exception failure)
     {
-        bool isOutage = TransientFailureClassifier.IsTransient(store, failure);
-        bool isExcused = _startupGrace.Excuses(failure);
-        if (isOutage && !isExcused && (_unavailableReason is null || _wasLastFailureExcused))
+        _unavailableReason = failure.Message;
+        if (!_logFilter.ShouldLog(failure))
+            return;
+        if (TransientFailureClassifier.IsTransient(store, failure))
             JobLog.Unavailable(logger, job.Name, failure.Message);
-        else if (!isOutage && _unavailableReason != failure.Message)
+        else
             JobLog.Blocked(logger, job.Name, failure);
-        (_unavailableReason, _wasLastFailureExcused) = (failure.Message, isExcused);
+    }
+
+    private void ReportAvailable()
+    {
+        _unavailableReason = null;
+        _logFilter.Reset();
     }
 
     private async Task RunWhileRegisteredAsync(WaitQueueEntry registration, CancellationToken drainingToken, CancellationToken stoppingToken)
@@ -201,7 +206,7 @@ internal sealed class JobScheduler(
                 && await _executor.RunAttemptAsync(nextState, revision, registration, UpdateKeysSnapshotIfNewer, drainingToken, stoppingToken)
                     .ConfigureAwait(false);
         }
-        _unavailableReason = null;
+        ReportAvailable();
         await WaitForChangeAsync(snapshot, now, planner, leaseLostToken, drainingToken).ConfigureAwait(false);
         return true;
     }
@@ -222,7 +227,7 @@ internal sealed class JobScheduler(
         if (!result.Succeeded)
             return null;
         UpdateKeysSnapshotIfNewer(snapshot with { State = nextState, StateModRevision = result.Revision, Revision = result.Revision });
-        _unavailableReason = null;
+        ReportAvailable();
         if (nextState.Cursor < snapshot.State?.Cursor)
             JobLog.Rewound(logger, job.Name, snapshot.State.Cursor, nextState.Cursor);
         return result.Revision;

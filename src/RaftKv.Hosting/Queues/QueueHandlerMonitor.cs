@@ -8,8 +8,7 @@ namespace RaftKv.Hosting.Queues;
 internal sealed class QueueHandlerMonitor(IKeyValueStore store, string queueName, QueueHandlerOptions options, TimeProvider clock, ILogger logger)
     : IQueueDispatchObserver
 {
-    private readonly StartupGracePeriod _startupGrace = new(StoreEnvironment.TimeProviderOf(store));
-    private string? _lastLoggedError;
+    private readonly StoreFailureLogFilter _logFilter = new(store);
     private volatile string? _storeError;
 
     public QueueHandlerOptions Options => options;
@@ -34,7 +33,7 @@ internal sealed class QueueHandlerMonitor(IKeyValueStore store, string queueName
     {
         _storeError = failure?.Message;
         if (failure is null)
-            Volatile.Write(ref _lastLoggedError, null);
+            _logFilter.Reset();
         else
             LogStoreFailure(failure);
     }
@@ -42,11 +41,7 @@ internal sealed class QueueHandlerMonitor(IKeyValueStore store, string queueName
     /// <summary>Logs an outage once for the process, and any other reason once for the queue.</summary>
     public void LogStoreFailure(Exception failure)
     {
-        if (_startupGrace.Excuses(failure))
-            return;
-        if (TransientFailureClassifier.IsOutage(store, failure)
-            ? Probe!.RecordFailure()
-            : Interlocked.Exchange(ref _lastLoggedError, failure.Message) != failure.Message)
+        if (_logFilter.ShouldLog(failure, Probe))
             LogOutage(failure.Message);
     }
 

@@ -13,7 +13,7 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
-    private readonly StartupGracePeriod _startupGrace = new(StoreEnvironment.TimeProviderOf(store));
+    private readonly StoreFailureLogFilter _logFilter = new(store);
     private QueueStatus? _status;
 
     /// <summary>The last status, or null while it cannot be read.</summary>
@@ -30,7 +30,6 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
         meter.CreateObservableGauge("raftkv.queue.ready", () => Observe(static status => status.Ready), "{item}");
         meter.CreateObservableGauge("raftkv.queue.oldest.age", () => Observe(static status => status.OldestAge?.TotalSeconds), "s");
         meter.CreateObservableGauge("raftkv.queue.dead_letters", () => Observe(static status => status.DeadLetters), "{item}");
-        string? lastLoggedError = null;
         for (bool isRegistered = false; !stoppingToken.IsCancellationRequested;)
         {
             try
@@ -38,7 +37,8 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
                 QueueStatus status = await store.Queues.GetStatusAsync(queueName, stoppingToken).ConfigureAwait(false);
                 Volatile.Write(ref _status, status);
                 isRegistered = isRegistered || await TryRegisterQueueNameAsync(LogFailure, stoppingToken).ConfigureAwait(false);
-                lastLoggedError = isRegistered ? null : lastLoggedError;
+                if (isRegistered)
+                    _logFilter.Reset();
                 await Task.Delay(PollInterval, time, CancellationToken.None).WaitAsync(stoppingToken).ConfigureAwait(false);
                 if (status.Depth == 0 && isRegistered)
                     await WaitForChangeOrOutageAsync(keyLayout, status.Revision, probe, stoppingToken).ConfigureAwait(false);
@@ -62,11 +62,8 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
 
         void LogFailure(Exception failure)
         {
-            if (_startupGrace.Excuses(failure))
-                return;
-            if (TransientFailureClassifier.IsOutage(store, failure) ? probe.RecordFailure() : failure.Message != lastLoggedError)
+            if (_logFilter.ShouldLog(failure, probe))
                 QueueLog.NotMeasured(logger, queueName, failure.Message);
-            lastLoggedError = failure.Message;
         }
     }
 
