@@ -30,6 +30,7 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
         meter.CreateObservableGauge("raftkv.queue.ready", () => Observe(static status => status.Ready), "{item}");
         meter.CreateObservableGauge("raftkv.queue.oldest.age", () => Observe(static status => status.OldestAge?.TotalSeconds), "s");
         meter.CreateObservableGauge("raftkv.queue.dead_letters", () => Observe(static status => status.DeadLetters), "{item}");
+        Task stopTask = Task.Delay(Timeout.InfiniteTimeSpan, time, stoppingToken);
         for (bool isRegistered = false; !stoppingToken.IsCancellationRequested;)
         {
             try
@@ -50,13 +51,7 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
             catch (Exception failure)
             {
                 Volatile.Write(ref _status, null);
-                for (bool isAvailable = false; !isAvailable && !stoppingToken.IsCancellationRequested;)
-                {
-                    LogFailure(failure);
-                    Task<bool> probeTask = probe.JoinNextAsync(keyLayout.PausedKey, PollInterval);
-                    await ((Task)probeTask).WaitAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                    isAvailable = probeTask.IsCompleted && await probeTask.ConfigureAwait(false);
-                }
+                await probe.WaitUntilAvailableAsync(keyLayout.PausedKey, PollInterval, () => LogFailure(failure), stopTask).ConfigureAwait(false);
             }
         }
 

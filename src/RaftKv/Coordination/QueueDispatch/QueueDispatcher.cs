@@ -118,7 +118,8 @@ internal sealed class QueueDispatcher
             catch (Exception failure) when (_policy is not null && !IsStopping)
             {
                 hasFailed = true;
-                await WaitForStoreAsync(_policy.Observer, failure).InPlace();
+                await _context.Probe.WaitUntilAvailableAsync(
+                    _keyLayout.PausedKey, StoreProbe.RetryInterval, () => _policy.Observer.OnStoreFailure(failure), _stopSignal.Task).InPlace();
             }
             catch (Exception failure)
             {
@@ -146,17 +147,6 @@ internal sealed class QueueDispatcher
         _clocks.OnConsumerChanged(change);
         if (change.Current is null && _keyLayout.HandlerPresenceKeys.FindId(change.Key.Span) is not null)
             _policy?.OnHandlerLeft();
-    }
-
-    private async ValueTask WaitForStoreAsync(IQueueDispatchObserver observer, Exception failure)
-    {
-        for (bool isAvailable = false; !isAvailable && !IsStopping;)
-        {
-            // It is repeated, because the observer warns only about a failure that outlasts the startup.
-            observer.OnStoreFailure(failure);
-            Task<bool> probe = _context.Probe.JoinNextAsync(_keyLayout.PausedKey, StoreProbe.RetryInterval);
-            isAvailable = await Task.WhenAny(probe, _stopSignal.Task).InPlace() == probe && await probe.InPlace();
-        }
     }
 
     // Only a new consumer ends the pause early, because the failure itself may have set the signal.

@@ -74,9 +74,7 @@ internal sealed class UnfinishedAttemptResolver(QueueContext context, QueueKeyLa
                 if (!TransientFailureClassifier.IsOutage(context.Store, failure))
                     return;
             }
-            bool isAvailable = false;
-            while (!isAvailable && !deadline.IsExpired)
-                isAvailable = await context.Probe.JoinNextAsync(keyLayout.PausedKey, StoreProbe.RetryInterval).InPlace();
+            await context.Probe.WaitUntilAvailableAsync(keyLayout.PausedKey, StoreProbe.RetryInterval, deadline: deadline).InPlace();
         }
     }
 

@@ -61,6 +61,23 @@ internal sealed class StoreProbe(IKeyValueStore store, TimeProvider timeProvider
         }
     }
 
+    /// <summary>Joins one probe after another, until the store is available or the caller gives up. The task does not fail.</summary>
+    /// <param name="key">A single key.</param>
+    /// <param name="delay">The time between two probes.</param>
+    /// <param name="beforeEachProbe">Reports the caller's failure again, because only a failure that outlasts the startup is logged.</param>
+    /// <param name="stopTask">Ends the wait immediately.</param>
+    /// <param name="deadline">Ends the wait after the current probe.</param>
+    public async Task WaitUntilAvailableAsync(
+        KeyRange key, TimeSpan delay, Action? beforeEachProbe = null, Task? stopTask = null, WaitDeadline? deadline = null)
+    {
+        for (bool isAvailable = false; !isAvailable && stopTask is not { IsCompleted: true } && deadline is not { IsExpired: true };)
+        {
+            beforeEachProbe?.Invoke();
+            Task<bool> probe = JoinNextAsync(key, delay);
+            isAvailable = (stopTask is null || await Task.WhenAny(probe, stopTask).InPlace() == probe) && await probe.InPlace();
+        }
+    }
+
     /// <summary>Sends a probe now. Any other failure than an outage counts as a response, which the caller's next request reports.</summary>
     public async Task<bool> SendAsync(KeyRange key, bool needsSpace = false)
     {
