@@ -143,7 +143,7 @@ internal sealed class QueueWorker<T>(
 
     private JsonException? DeserializeOrGetError(QueueItem item, out T value)
     {
-        string cause = "it is null";
+        string fault = "it is null.";
         try
         {
             if ((value = JsonSerializer.Deserialize(item.Value.Span, itemTypeInfo)!) is not null)
@@ -152,12 +152,12 @@ internal sealed class QueueWorker<T>(
         catch (Exception failure)
         {
             // The exception is not passed on, because its message and its JSON path can quote the item.
-            cause = failure is JsonException { LineNumber: { } line, BytePositionInLine: { } position }
-                ? $"line {line + 1}, byte {position}"
-                : failure.GetType().Name;
+            fault = failure is JsonException error
+                ? JsonValueDeserializer.DescribeFault(error, itemTypeInfo)
+                : $"deserializing it throws {failure.GetType().Name}.";
         }
         value = default!;
-        return new JsonException($"The item cannot be read as {typeof(T).Name} ({cause}). Compare its value with that type.");
+        return new JsonException($"The item cannot be read as {typeof(T).Name}: {fault} Compare its value with that type.");
     }
 
     private async Task<AttemptOutcome> RunAttemptAsync(QueueItem item, T value, Action startTakingNextItem, CancellationToken stoppingToken)
