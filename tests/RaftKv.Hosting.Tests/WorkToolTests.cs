@@ -50,7 +50,9 @@ public sealed class WorkToolTests
         await Until.True(async () => await StuckAsync() is [], "the doctor finds no stuck work");
         await Until.True(() => work.Handled.Count == StuckWork.DeadLetters + 3, "all ready items are handled");
         string[] trail = [.. host.Log.Lines.Where(static line => line.Contains(" via=tool ", StringComparison.Ordinal))];
-        Assert.All(JobAndQueueAdminHandler.WriteOperations.Append(JobAndQueueAdminHandler.ListQueueItemsOperation), operation => Assert.Matches(
+        IEnumerable<string> usedOperations = JobAndQueueAdminHandler.WriteOperations.Append(JobAndQueueAdminHandler.ListQueueItemsOperation)
+            .Except([JobAndQueueAdminHandler.SkipJobOperation, JobAndQueueAdminHandler.RetryRunningOperation]);
+        Assert.All(usedOperations, operation => Assert.Matches(
             usesEtcdApi ? $"Succeeded: .* command=\"{operation}\" .*key=" : $"{operation} Succeeded: .* name=\"", string.Join('\n', trail)));
         Assert.DoesNotMatch("receipt|-status", string.Join('\n', trail));
     }

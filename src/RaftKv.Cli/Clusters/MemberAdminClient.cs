@@ -140,7 +140,7 @@ internal sealed class MemberAdminClient(EndPoint address, OperatorAccess access)
     public async Task<WorkResponse> RunJobOrQueueOperationAsync(OperatorRequest request, CancellationToken cancellationToken)
     {
         Task<OperatorResponse> responseTask =
-            JobAndQueueAdminHandler.IsWrite(request.Operation)
+            JobAndQueueAdminHandler.WriteOperations.Contains(request.Operation)
                 ? SendWriteRequestAsync(request, cancellationToken)
                 : ReadAsync(request, cancellationToken);
         return JsonSerializer.Deserialize((await responseTask.ConfigureAwait(false)).Work!, WorkJson.Default.WorkResponse)!;

@@ -9,7 +9,7 @@ namespace RaftKv.Cli.Live;
 
 /// <summary>A subcommand of <c>raftkv jobs</c> or <c>raftkv queues</c> that changes a job, a queue or an item.</summary>
 /// <param name="Name">The subcommand's name.</param>
-/// <param name="Operation">An operation for which <see cref="JobAndQueueAdminHandler.IsWrite"/> is true.</param>
+/// <param name="Operation">One of the <see cref="JobAndQueueAdminHandler.WriteOperations"/>.</param>
 /// <param name="Description">The help text.</param>
 /// <param name="ConfirmationWarning">What the user must confirm, or null.</param>
 internal sealed record JobOrQueueControlCommand(string Name, string Operation, string Description, string? ConfirmationWarning = null)

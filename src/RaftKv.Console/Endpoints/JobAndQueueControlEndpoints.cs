@@ -13,7 +13,8 @@ internal sealed class JobAndQueueControlEndpoints(JobAndQueueAdminHandler adminH
 {
     public void Map(RouteGroupBuilder console)
     {
-        foreach (string operation in JobAndQueueAdminHandler.WriteOperations)
+        string[] operationsWithoutButton = [JobAndQueueAdminHandler.SkipJobOperation, JobAndQueueAdminHandler.RetryRunningOperation];
+        foreach (string operation in JobAndQueueAdminHandler.WriteOperations.Except(operationsWithoutButton))
             console.MapPost($"api/{operation}", guard.WrapWriteHandler(context => RunControlOperationAsync(context, operation)));
     }
 

@@ -35,12 +35,12 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
 
     private readonly JobAdministrator _jobAdministrator = new(store, clock, prefix.Jobs);
 
-    /// <summary>The operations that write, and that both the tool and the console offer.</summary>
+    /// <summary>The operations that write.</summary>
     public static IReadOnlyList<string> WriteOperations { get; } =
-        [PauseJobOperation, ResumeJobOperation, RunJobOperation, CancelJobOperation, RemoveJobOperation, PauseQueueOperation, ResumeQueueOperation,
-            RequeueDeadLettersOperation, RetryItemOperation, DeleteItemOperation];
-
-    public static bool IsWrite(string operation) => operation is SkipJobOperation or RetryRunningOperation || WriteOperations.Contains(operation);
+    [
+        PauseJobOperation, ResumeJobOperation, RunJobOperation, CancelJobOperation, SkipJobOperation, RemoveJobOperation, PauseQueueOperation,
+        ResumeQueueOperation, RequeueDeadLettersOperation, RetryRunningOperation, RetryItemOperation, DeleteItemOperation,
+    ];
 
     /// <summary>Like <see cref="RunAsync"/>, but returns JSON.</summary>
     public async Task<string> RunAndSerializeAsync(OperatorRequest request, CancellationToken cancellationToken) =>
@@ -107,7 +107,7 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
         return new QueueItemListing(items, next);
     }
 
-    /// <summary>Runs an operation for which <see cref="IsWrite"/> is true.</summary>
+    /// <summary>Runs one of the <see cref="WriteOperations"/>.</summary>
     public Task<WorkChange> RunControlCommandAsync(OperatorRequest request, CancellationToken cancellationToken) => request.Operation switch
     {
         PauseJobOperation => ToChangeResultAsync(_jobAdministrator.PauseAsync(RequireName(request), cancellationToken)),
