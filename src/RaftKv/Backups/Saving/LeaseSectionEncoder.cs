@@ -65,7 +65,8 @@ internal sealed class LeaseSectionEncoder
             return !IsEmpty;
         if (_previous.LeaseClock is { } savedClock)
             return !IsEmpty || LeaseAndRecordBackupCodec.HasRemainingTimeChanged(_listBlobs, savedClock, now);
-        // The new format is no reason by itself.
+        // The previous file predates machine format 9, so its digest is of the old encoding. Compare in that encoding, or activating the format
+        // would make an idle cluster write a file although no lease has changed.
         return _previous.LeaseAndRecordDigests.Leases
             != LeaseAndRecordBackupCodec.ComputeDigest(LeaseAndRecordBackupCodec.EncodeLeases(_listBlobs, _clusterTime));
     }
