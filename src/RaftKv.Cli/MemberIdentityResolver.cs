@@ -124,8 +124,9 @@ internal static class MemberIdentityResolver
             try
             {
                 string clusterName = CandidateClusterNames[index];
-                return (clusterName, await MemberLookup.FindAsync(
-                    clusterName, peerAddress, ownAddress, certificates, cancellationToken).ConfigureAwait(false));
+                return (
+                    clusterName,
+                    await MemberLookup.FindAsync(clusterName, peerAddress, ownAddress, certificates, cancellationToken).ConfigureAwait(false));
             }
             catch (RaftKvException e) when (index < ForceNewClusterCountMax && e.Error == RaftKvError.InvalidOptions)
             {

@@ -65,8 +65,9 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         ILogger log = (ILogger?)resolvedOptions.LoggerFactory?.CreateLogger<RaftKvClient>() ?? NullLogger.Instance;
         TimeProvider time = scheduler ?? TimeProvider.System;
         _leaseClock = scheduler ?? Node.ContinuousClock.Instance;
-        _balancer = new EndpointBalancer(resolvedOptions.ValidateAndGetAddresses(), resolvedOptions, channelFactory
-            ?? ((address, onClosed) => new HttpGrpcChannel(address, resolvedOptions, onClosed)), time, log);
+        _balancer = new EndpointBalancer(
+            resolvedOptions.ValidateAndGetAddresses(), resolvedOptions,
+            channelFactory ?? ((address, onClosed) => new HttpGrpcChannel(address, resolvedOptions, onClosed)), time, log);
         _requestTimeout = resolvedOptions.RequestTimeout;
         _metrics = metrics ?? new ClientMetrics();
         _authenticator = new ClientAuthenticator(resolvedOptions.User, resolvedOptions.Password, resolvedOptions.CertificateFile is not null, time);

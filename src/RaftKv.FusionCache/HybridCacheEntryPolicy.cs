@@ -69,8 +69,9 @@ internal sealed partial class HybridCacheEntryPolicy(IServiceProvider services, 
             || LogOnceAndRefuseCaching<T>("it is larger than MaximumPayloadBytes");
     }
 
-    private IHybridCacheSerializer<T> SerializerOf<T>() =>
-        (IHybridCacheSerializer<T>?)_serializers.GetOrAdd(typeof(T), _ => services.GetService<IHybridCacheSerializer<T>>()
+    private IHybridCacheSerializer<T> SerializerOf<T>() => (IHybridCacheSerializer<T>?)_serializers.GetOrAdd(
+        typeof(T),
+        _ => services.GetService<IHybridCacheSerializer<T>>()
             ?? services.GetServices<IHybridCacheSerializerFactory>().Reverse()
                 .Select(static factory => factory.TryCreateSerializer(out IHybridCacheSerializer<T>? createdSerializer) ? createdSerializer : null)
                 .FirstOrDefault(static createdSerializer => createdSerializer is not null))

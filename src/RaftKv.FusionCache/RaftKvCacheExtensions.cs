@@ -73,10 +73,13 @@ public static class RaftKvCacheExtensions
                     ? keyTrackingCache = new KeyTrackingMemoryCache(memoryCache, isolatesKeys: false)
                     : null!;
         };
-        return builder.WithPostSetup((provider, cache) => attachBackplane(provider, cache, options!, keyTrackingCache
-            ?? throw new InvalidOperationException(
-                $"The backplane of the cache '{cache.CacheName}' cannot be set up, because SetupOptionsAction was replaced after "
-                + "WithRaftKvBackplane. Call WithRaftKvBackplane last.")));
+        return builder.WithPostSetup(
+            (provider, cache) => attachBackplane(
+                provider, cache, options!,
+                keyTrackingCache
+                    ?? throw new InvalidOperationException(
+                        $"The backplane of the cache '{cache.CacheName}' cannot be set up, because SetupOptionsAction was replaced after "
+                            + "WithRaftKvBackplane. Call WithRaftKvBackplane last.")));
     }
 
     private static Func<IServiceProvider, IMemoryCache?> GetMemoryCacheFactory(IFusionCacheBuilder builder)

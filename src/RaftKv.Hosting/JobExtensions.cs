@@ -77,11 +77,13 @@ public static class JobExtensions
         if (services.Any(service => service.ServiceType == typeof(JobScheduler) && service.ServiceKey as string == healthCheckName))
             throw new ArgumentException($"The application already has a job named '{name}'. Give each job a unique name.", nameof(name));
         services.AddLogging().TryAddScoped<TJob>();
-        services.AddKeyedSingleton(healthCheckName, (provider, _) => new JobScheduler(
-            builder.GetStoreOrClient(provider), job with { Keys = new JobKeys(name, WorkPrefix.Of(provider, builder.Key).Jobs) },
-            $"{Environment.MachineName}/{Environment.ProcessId}",
-            (run, cancellationToken) => RunInScopeAsync<TJob>(provider, run, cancellationToken),
-            provider.GetService<TimeProvider>() ?? TimeProvider.System, provider.GetRequiredService<ILogger<IScheduledJob>>()));
+        services.AddKeyedSingleton(
+            healthCheckName,
+            (provider, _) => new JobScheduler(
+                builder.GetStoreOrClient(provider), job with { Keys = new JobKeys(name, WorkPrefix.Of(provider, builder.Key).Jobs) },
+                $"{Environment.MachineName}/{Environment.ProcessId}",
+                (run, cancellationToken) => RunInScopeAsync<TJob>(provider, run, cancellationToken),
+                provider.GetService<TimeProvider>() ?? TimeProvider.System, provider.GetRequiredService<ILogger<IScheduledJob>>()));
         services.AddSingleton<IHostedService>(provider => new JobHostedService(GetScheduler(provider), BackgroundWorkGate.Of(provider, builder.Key)));
         services.Configure<HealthCheckServiceOptions>(checks => checks.Registrations.Add(new HealthCheckRegistration(
             healthCheckName, provider => new JobHealthCheck(GetScheduler(provider), BackgroundWorkGate.Of(provider, builder.Key).IsSuspended),

@@ -73,7 +73,8 @@ public static class QueueExtensions
         if (TryRegister(builder, serviceKey))
         {
             builder.Services.AddLogging().AddKeyedSingleton(
-                serviceKey, (provider, _) => new QueueMetrics(
+                serviceKey,
+                (provider, _) => new QueueMetrics(
                     builder.GetStoreOrClient(provider), builder.Key, name, WorkPrefix.Of(provider, builder.Key), ClockOf(provider),
                     LoggerOf(provider)));
             builder.Services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<QueueMetrics>(serviceKey));

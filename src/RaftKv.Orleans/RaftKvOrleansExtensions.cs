@@ -76,9 +76,11 @@ public static class RaftKvOrleansExtensions
         Func<IServiceProvider, OrleansStoreAdapter> createStoreAdapter = AddProvider(builder.Services, name, configure);
         builder.Services.TryAddEnumerable(ServiceDescriptor.Transient<
             IPostConfigureOptions<RaftKvGrainStorageOptions>, DefaultStorageProviderSerializerOptionsConfigurator<RaftKvGrainStorageOptions>>());
-        builder.Services.AddGrainStorage(name, (provider, _) => new GrainStorage(
-            createStoreAdapter(provider), OptionsOf<RaftKvGrainStorageOptions>(provider, name).GrainStorageSerializer,
-            provider.GetRequiredService<IActivatorProvider>()));
+        builder.Services.AddGrainStorage(
+            name,
+            (provider, _) => new GrainStorage(
+                createStoreAdapter(provider), OptionsOf<RaftKvGrainStorageOptions>(provider, name).GrainStorageSerializer,
+                provider.GetRequiredService<IActivatorProvider>()));
         return builder;
     }
 

@@ -157,8 +157,9 @@ public sealed class KeyTests(Homes homes)
         await RefuseAsync(RequestError.KeyEmpty, async () => await store.GetAsync(""));
         await RefuseAsync(RequestError.LimitOutOfRange, async () => await store.RangeAsync(KeyRange.All, new RangeOptions { Limit = -1 }));
         await RefuseAsync(RequestError.DuplicateKey, async () => await store.TransactAsync(Transaction.Always(put, put)));
-        await RefuseAsync(RequestError.TooManyOperations, async () => await store.TransactAsync(
-            Transaction.Always([.. Enumerable.Range(0, 1000).Select(i => Operation.Put($"wrong/{i}", ""))])));
+        await RefuseAsync(
+            RequestError.TooManyOperations,
+            async () => await store.TransactAsync(Transaction.Always([.. Enumerable.Range(0, 1000).Select(i => Operation.Put($"wrong/{i}", ""))])));
         await RefuseAsync(RequestError.Contradiction, async () => await store.PutAsync("wrong/a", "1", new PutOptions { KeepsValue = true }));
         await RefuseAsync(RequestError.RequestTooLarge, async () => await store.PutAsync("wrong/a"u8.ToArray(), new byte[1_900_000]));
         await RefuseAsync(RequestError.TimeToLiveOutOfRange, async () => await store.Leases.GrantAsync(TimeSpan.Zero));

@@ -30,8 +30,8 @@ public sealed class LeaseTests(Homes homes)
         Assert.Null(await store.Leases.GetAsync(grant.Id));
         Assert.Equal(RaftKvError.LeaseNotFound, await ErrorAsync(async () => await store.Leases.KeepAliveAsync(grant.Id)));
         Assert.Equal(RaftKvError.LeaseNotFound, await ErrorAsync(async () => await store.Leases.RevokeAsync(grant.Id)));
-        Assert.Equal(RaftKvError.LeaseNotFound, await ErrorAsync(
-            async () => await store.PutAsync("lease/a", "", new PutOptions { Lease = grant.Id })));
+        Assert.Equal(
+            RaftKvError.LeaseNotFound, await ErrorAsync(async () => await store.PutAsync("lease/a", "", new PutOptions { Lease = grant.Id })));
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]

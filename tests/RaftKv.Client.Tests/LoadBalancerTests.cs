@@ -80,8 +80,10 @@ public sealed class LoadBalancerTests(ITestOutputHelper output)
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => watching);
         Assert.Equal(watched.Distinct(), watched);
-        Assert.All(writes, write => Assert.True(
-            write.Outcome == WriteOutcome.Unknown || watched.Contains(write.Value) == (write.Outcome == WriteOutcome.Applied), $"{write}"));
+        Assert.All(
+            writes,
+            write => Assert.True(
+                write.Outcome == WriteOutcome.Unknown || watched.Contains(write.Value) == (write.Outcome == WriteOutcome.Applied), $"{write}"));
 
         async Task WatchAsync()
         {

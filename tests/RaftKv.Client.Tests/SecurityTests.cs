@@ -132,8 +132,9 @@ public sealed class SecurityTests
 
         await using RaftKvClient guest = new(new RaftKvClientOptions { EndPoints = $"etcd://guest:secret@127.0.0.1:{server.Port}" });
         await RefuseAsync("permission denied", async () => await guest.PutAsync("a", "3"));
-        await RefuseAsync("permission denied", async () => await guest.WatchAsync(
-            KeyRange.Prefix("a"), new WatchOptions { FromRevision = 2 }).GetAsyncEnumerator().MoveNextAsync());
+        await RefuseAsync(
+            "permission denied",
+            async () => await guest.WatchAsync(KeyRange.Prefix("a"), new WatchOptions { FromRevision = 2 }).GetAsyncEnumerator().MoveNextAsync());
         await using RaftKvClient wrong = new(new RaftKvClientOptions { EndPoints = server.Url, User = "root", Password = "wrong" });
         await RefuseAsync("invalid user ID or password", async () => await wrong.PutAsync("a", "4"));
         await using RaftKvClient nobody = new(server.Url);

@@ -23,10 +23,14 @@ public sealed class WatchTests(Homes homes)
             $"{first} Put watch/a=1", $"{first + 1} Put watch/b=2", $"{first + 1} Delete watch/a was 1", $"{first + 3} Put watch/b=3 was 2",
         ];
         Assert.Equal(expected, await TakeAsync(requested, 4));
-        Assert.Equal(expected, await TakeAsync(store.WatchAsync(
-            KeyRange.Prefix("watch/"), new WatchOptions { FromRevision = first, IncludePrevious = true }), 4));
-        Assert.Equal(expected[2..3], await TakeAsync(store.WatchAsync(
-            KeyRange.Prefix("watch/"), new WatchOptions { FromRevision = first, IncludePrevious = true, ExcludePuts = true }), 1));
+        Assert.Equal(
+            expected,
+            await TakeAsync(store.WatchAsync(KeyRange.Prefix("watch/"), new WatchOptions { FromRevision = first, IncludePrevious = true }), 4));
+        Assert.Equal(
+            expected[2..3],
+            await TakeAsync(
+                store.WatchAsync(KeyRange.Prefix("watch/"), new WatchOptions { FromRevision = first, IncludePrevious = true, ExcludePuts = true }),
+                1));
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]

@@ -40,17 +40,14 @@ internal sealed class ShopFleet : IDisposable
     public Task StartAsync(string[] volumes) => Task.WhenAll(volumes.Select(async volume =>
     {
         IReadOnlyList<IPEndPoint> ports = FreePorts.Pick(2);
-        Replica replica = new(volume, ports[0].Port, ports[1], ShopProcess.Start(
-            $"--Port={ports[0].Port}",
-            $"--PeersFile={PeersPath}",
-            $"--RaftKv:Listen={ports[1]}",
-            $"--RaftKv:DataDirectory={Path.Combine(_folder.Path, volume)}",
-            "--Logging:LogLevel:RaftKv=Information",
-            "--Logging:LogLevel:Microsoft.Extensions.Diagnostics.HealthChecks=None",
-            "--Logging:Console:FormatterOptions:SingleLine=true",
-            "--Logging:Console:FormatterOptions:TimestampFormat=HH:mm:ss.fff ",
-            "--Logging:Console:FormatterName=simple",
-            "--StopsWithInput=true"));
+        Replica replica = new(
+            volume, ports[0].Port, ports[1],
+            ShopProcess.Start(
+                $"--Port={ports[0].Port}", $"--PeersFile={PeersPath}", $"--RaftKv:Listen={ports[1]}",
+                $"--RaftKv:DataDirectory={Path.Combine(_folder.Path, volume)}", "--Logging:LogLevel:RaftKv=Information",
+                "--Logging:LogLevel:Microsoft.Extensions.Diagnostics.HealthChecks=None", "--Logging:Console:FormatterOptions:SingleLine=true",
+                "--Logging:Console:FormatterOptions:TimestampFormat=HH:mm:ss.fff ", "--Logging:Console:FormatterName=simple",
+                "--StopsWithInput=true"));
         _all.Enqueue(replica);
         Show(running => running.Add(replica));
         await UntilAsync(() => ShopProcess.IsReadyAsync(Client, replica.Port), $"{volume} is ready");

@@ -10,9 +10,11 @@ public sealed class ErrorMapTests
     {
         RaftKvError[] ambiguous = [RaftKvError.NoLeader, RaftKvError.Stopped, RaftKvError.AnswerTooLarge];
 
-        Assert.All(Enum.GetValues<RaftKvError>().Except(ambiguous), static error => Assert.Equal(
-            (error, EtcdErrorStatus.TimedOut),
-            (error, EtcdErrorMapper.Translate(new RaftKvException("In doubt.", WriteOutcome.Unknown) { Error = error }, isRead: false))));
+        Assert.All(
+            Enum.GetValues<RaftKvError>().Except(ambiguous),
+            static error => Assert.Equal(
+                (error, EtcdErrorStatus.TimedOut),
+                (error, EtcdErrorMapper.Translate(new RaftKvException("In doubt.", WriteOutcome.Unknown) { Error = error }, isRead: false))));
     }
 
     [Fact]

@@ -203,10 +203,11 @@ public sealed class QuietLogTests : IDisposable
         CancellationTokenSource stopping = new();
         QueueWorker<int> worker = new(
             store, QueueReplicas.Name, ViewJson.Default.Int32, new(), (_, _) => Task.FromResult(_handledItems++), _log);
-        _replicas[node] = new Replica(store, stopping, Task.WhenAll(
-            provider.GetRequiredKeyedService<JobScheduler>("raftkv-job-idle").RunAsync(stopping.Token, stopping.Token),
-            worker.RunAsync(stopping.Token, CancellationToken.None),
-            EnqueueWhenReadyAsync()));
+        _replicas[node] = new Replica(
+            store, stopping,
+            Task.WhenAll(
+                provider.GetRequiredKeyedService<JobScheduler>("raftkv-job-idle").RunAsync(stopping.Token, stopping.Token),
+                worker.RunAsync(stopping.Token, CancellationToken.None), EnqueueWhenReadyAsync()));
 
         async Task EnqueueWhenReadyAsync()
         {

@@ -52,8 +52,10 @@ public sealed class WorkToolTests
         string[] trail = [.. host.Log.Lines.Where(static line => line.Contains(" via=tool ", StringComparison.Ordinal))];
         IEnumerable<string> usedOperations = JobAndQueueAdminHandler.WriteOperations.Append(JobAndQueueAdminHandler.ListQueueItemsOperation)
             .Except([JobAndQueueAdminHandler.SkipJobOperation, JobAndQueueAdminHandler.RetryRunningOperation]);
-        Assert.All(usedOperations, operation => Assert.Matches(
-            usesEtcdApi ? $"Succeeded: .* command=\"{operation}\" .*key=" : $"{operation} Succeeded: .* name=\"", string.Join('\n', trail)));
+        Assert.All(
+            usedOperations,
+            operation => Assert.Matches(
+                usesEtcdApi ? $"Succeeded: .* command=\"{operation}\" .*key=" : $"{operation} Succeeded: .* name=\"", string.Join('\n', trail)));
         Assert.DoesNotMatch("receipt|-status", string.Join('\n', trail));
     }
 

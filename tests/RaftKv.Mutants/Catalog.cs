@@ -27,8 +27,8 @@ public static partial class Catalog
     public static void Record(Mutant mutant, ulong seed)
     {
         string path = Path.Combine(Folder, mutant.Project + ".txt");
-        File.WriteAllText(path, Regex.Replace(
-            File.ReadAllText(path), $@"(?m)(?<=^{mutant.Name}: .*\n  seed )\d+", seed.ToString(CultureInfo.InvariantCulture)));
+        File.WriteAllText(
+            path, Regex.Replace(File.ReadAllText(path), $@"(?m)(?<=^{mutant.Name}: .*\n  seed )\d+", seed.ToString(CultureInfo.InvariantCulture)));
     }
 
     internal static IEnumerable<Mutant> Parse(string path, string content)

@@ -60,8 +60,10 @@ public sealed class OrdersManifestTests
 
         Assert.Equal($"{set["template"]["spec"]["containers"]}", $"{deployment["template"]["spec"]["containers"]}");
         Assert.Equal("0", $"{deployment["strategy"]["rollingUpdate"]["maxUnavailable"]}");
-        Assert.All([set, deployment], spec => Assert.True(
-            int.TryParse($"{spec["template"]["spec"]["terminationGracePeriodSeconds"]}", out int seconds) && seconds > needed.TotalSeconds));
+        Assert.All(
+            [set, deployment],
+            spec => Assert.True(
+                int.TryParse($"{spec["template"]["spec"]["terminationGracePeriodSeconds"]}", out int seconds) && seconds > needed.TotalSeconds));
     }
 
     private static YamlNode Read(string file, string kind)

@@ -60,8 +60,11 @@ internal sealed partial class TypedCommands : IMeasurement
         foreach ((int run, int callers) in options.ClientsOr(1000, 100, 1).SelectMany(callers => Enumerable.Repeat(callers, options.Runs)).Index())
         {
             await using DotNextCluster cluster = await DotNextCluster.StartAsync(Path.Combine(directory, $"dotnext{run}"), NewReplica);
-            Add(readings, callers, await ClosedLoop.RunAsync(
-                callers, Math.Min(options.Seconds, DotNextSecondsMax), caller => cluster.ReplicateAsync(Write(TransferOf(caller))), isWarm: run > 0));
+            Add(
+                readings, callers,
+                await ClosedLoop.RunAsync(
+                    callers, Math.Min(options.Seconds, DotNextSecondsMax), caller => cluster.ReplicateAsync(Write(TransferOf(caller))),
+                    isWarm: run > 0));
         }
     }
 

@@ -51,9 +51,10 @@ internal sealed class Manual
     {
         string?[] peers =
         [
-            .. heads.Zip(cells, (head, cell) => cell == NotCompared
-                ? cell
-                : figure.Peers.Where(peer => peer.Name == head).Select(figure.TextOf).FirstOrDefault()).Skip(2),
+            .. heads.Zip(
+                cells,
+                (head, cell) => cell == NotCompared ? cell : figure.Peers.Where(peer => peer.Name == head).Select(figure.TextOf).FirstOrDefault())
+                .Skip(2),
         ];
         return peers.Contains(null) ? null : $"| {string.Join(" | ", [figure.What, figure.Measured, .. peers])} |";
     }

@@ -82,11 +82,13 @@ internal sealed class LimitsWorkload(ServerCluster cluster, long valueBytes) : I
         }
         CallInvoker requested = _members[round % _members.Length].Channel.CreateCallInvoker();
         CallOptions patient = new(deadline: DateTime.UtcNow + WaitLimit);
-        await WriteAsync(Writers / 8, Task.WhenAll(
-            Task.Delay(Turn),
-            DrainAsync(
-                requested.AsyncServerStreamingCall(RangeStream, null, patient, new RangeRequest { Key = KeySet.First, RangeEnd = KeySet.End })),
-            DrainAsync(requested.AsyncServerStreamingCall(Snapshot, null, patient, new SnapshotRequest()))));
+        await WriteAsync(
+            Writers / 8,
+            Task.WhenAll(
+                Task.Delay(Turn),
+                DrainAsync(
+                    requested.AsyncServerStreamingCall(RangeStream, null, patient, new RangeRequest { Key = KeySet.First, RangeEnd = KeySet.End })),
+                DrainAsync(requested.AsyncServerStreamingCall(Snapshot, null, patient, new SnapshotRequest()))));
         Array.ForEach(stalled, static channel => channel.Dispose());
         await CompactAsync();
     }
@@ -135,8 +137,10 @@ internal sealed class LimitsWorkload(ServerCluster cluster, long valueBytes) : I
             await call.ResponseStream.ReadAllAsync().LongCountAsync();
     });
 
-    private Task CompactAsync() => CountAsync("compaction", async () => await _members[0].Kv.CompactAsync(
-        new CompactionRequest { Revision = await _members[0].RevisionAsync() }, deadline: DateTime.UtcNow + Deadline));
+    private Task CompactAsync() => CountAsync(
+        "compaction",
+        async () => await _members[0].Kv.CompactAsync(
+            new CompactionRequest { Revision = await _members[0].RevisionAsync() }, deadline: DateTime.UtcNow + Deadline));
 
     private async Task CountAsync(string what, Func<Task> call)
     {

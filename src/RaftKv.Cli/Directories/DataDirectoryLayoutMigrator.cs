@@ -46,8 +46,9 @@ internal static class DataDirectoryLayoutMigrator
         string? moveError = legacyStorePath is null ? null : MoveStoreOrGetError(legacyStorePath, dataDirectory);
         if (moveError is null)
             ReplaceWithLink(Path.Combine(dataDirectory, DataDirectoryLayout.StoreFolderName), DataDirectoryLayout.RelativeStorePath);
-        ReplaceWithLink(Path.Combine(dataDirectory, DataDirectoryLayout.IdentityFileName), Path.Combine(
-            DataDirectoryLayout.StoreFolderName, DataDirectoryLayout.IdentityFileName));
+        ReplaceWithLink(
+            Path.Combine(dataDirectory, DataDirectoryLayout.IdentityFileName),
+            Path.Combine(DataDirectoryLayout.StoreFolderName, DataDirectoryLayout.IdentityFileName));
         OwnerOnlyFiles.FlushDirectory(dataDirectory);
         return moveError;
     }

@@ -37,7 +37,8 @@ internal static class WalDirectoryLocator
     /// <param name="logPath">A server's <c>--wal-dir</c> or an application's log directory. Null for the location that the member last used.</param>
     /// <exception cref="RaftKvException">The log is missing, or belongs to another member.</exception>
     public static string? FindForStoppedMember(string storePath, string? logPath) => ClusterRecovery.FindLogDirectory(
-        storePath, logPath is not null && Path.Combine(logPath, DataDirectoryLayout.StoreFolderName) is var folder && Directory.Exists(folder)
+        storePath,
+        logPath is not null && Path.Combine(logPath, DataDirectoryLayout.StoreFolderName) is var folder && Directory.Exists(folder)
             ? folder
             : logPath);
 

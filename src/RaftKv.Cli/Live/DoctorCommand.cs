@@ -41,8 +41,9 @@ internal static class DoctorCommand
             (IReadOnlyList<Finding> jobAndQueueFindings, string? jobAndQueueError) =
                 await CheckJobsAndQueuesAsync(cluster, facts, workRequest, cancellationToken).ConfigureAwait(false);
             findings = [.. findings, .. jobAndQueueFindings];
-            output.WriteJsonOrLines(format, ToJsonReport(facts, findings, factsWithHashes, jobAndQueueError), FormatReport(
-                facts, findings, factsWithHashes, jobAndQueueError));
+            output.WriteJsonOrLines(
+                format, ToJsonReport(facts, findings, factsWithHashes, jobAndQueueError),
+                FormatReport(facts, findings, factsWithHashes, jobAndQueueError));
             return ExitCodeFor(findings);
         });
     }

@@ -123,8 +123,10 @@ internal static class ReplicatedObjectCommands
             [.. members.Where(static member => member.QueryFailure is null).OrderByDescending(static member => member.IsLeader)];
         if (reachableMembers.Length == 0)
             throw MemberErrorAggregator.Combine(members.Select(static member => member.QueryFailure!));
-        return (reachableMembers, ClusterFacts.Parse(
-            await cluster.GetDiagnosticsJsonAsync(reachableMembers[0], withHashes: false, cancellationToken).ConfigureAwait(false)));
+        return (
+            reachableMembers,
+            ClusterFacts.Parse(
+                await cluster.GetDiagnosticsJsonAsync(reachableMembers[0], withHashes: false, cancellationToken).ConfigureAwait(false)));
     }
 
     // Prefers a member whose replica is running, and then any member that has the object open.

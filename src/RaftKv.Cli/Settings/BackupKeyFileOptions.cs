@@ -15,9 +15,9 @@ internal sealed class BackupKeyFileOptions(IDictionary environmentVariables)
 
     /// <summary>Reads the server's keys.</summary>
     /// <exception cref="SettingsException">A file cannot be read, or holds no valid key.</exception>
-    public static (string? Current, string? Previous) ReadKeys(FlagValues flags) =>
-        (ReadKeyFile($"--{CurrentKeyFlag}", flags.GetTextOrNull(CurrentKeyFlag)), ReadKeyFile(
-            $"--{PreviousKeyFlag}", flags.GetTextOrNull(PreviousKeyFlag)));
+    public static (string? Current, string? Previous) ReadKeys(FlagValues flags) => (
+        ReadKeyFile($"--{CurrentKeyFlag}", flags.GetTextOrNull(CurrentKeyFlag)),
+        ReadKeyFile($"--{PreviousKeyFlag}", flags.GetTextOrNull(PreviousKeyFlag)));
 
     public Command AddTo(Command command)
     {

@@ -173,10 +173,8 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
         return (directories, revision);
     }
 
-    private long RestoreStoreFromBackupFolder(ParseResult parsed, RestorePoint restorePoint, KeyValueStoreOptions options) =>
-        restorePoint.Restore(
-            options, parsed.GetValue(_revisionBumpOption)
-                ?? StoreRecovery.RevisionBump, (done, total) => output.ShowProgress("restoring", done, total));
+    private long RestoreStoreFromBackupFolder(ParseResult parsed, RestorePoint restorePoint, KeyValueStoreOptions options) => restorePoint.Restore(
+        options, parsed.GetValue(_revisionBumpOption) ?? StoreRecovery.RevisionBump, (done, total) => output.ShowProgress("restoring", done, total));
 
     private async Task<IReadOnlyList<string>> RestoreServersFromFileAsync(ParseResult parsed, string file, CancellationToken cancellationToken)
     {

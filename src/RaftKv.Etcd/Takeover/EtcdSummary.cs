@@ -46,7 +46,7 @@ public sealed class EtcdSummary
     {
         ArgumentNullException.ThrowIfNull(image);
         return new EtcdSummary(
-            image.Revision, image.GetRecord(AuthStore.RecordName)?.Value ?? default, image.GetRecord(EtcdMemberRegistry.RecordName)?.Value
-                ?? default);
+            image.Revision, image.GetRecord(AuthStore.RecordName)?.Value ?? default,
+            image.GetRecord(EtcdMemberRegistry.RecordName)?.Value ?? default);
     }
 }

@@ -107,10 +107,11 @@ internal static class SnapFileMemberReader
         else if (path.Length >= V2StoreKeyTracker.RootPrefix.Length)
         {
             keys.Add(
-                path, GetPropertyOrDefault(node, "ExpireTime") is { ValueKind: JsonValueKind.String } time
+                path,
+                GetPropertyOrDefault(node, "ExpireTime") is { ValueKind: JsonValueKind.String } time
                     && time.TryGetDateTimeOffset(out DateTimeOffset expiresAt)
-                ? Math.Max(0, (expiresAt - DateTimeOffset.UnixEpoch).Ticks) * TimeSpan.NanosecondsPerTick
-                : 0);
+                    ? Math.Max(0, (expiresAt - DateTimeOffset.UnixEpoch).Ticks) * TimeSpan.NanosecondsPerTick
+                    : 0);
         }
     }
 

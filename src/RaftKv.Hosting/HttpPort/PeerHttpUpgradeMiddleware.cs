@@ -87,8 +87,9 @@ internal sealed class PeerHttpUpgradeMiddleware(IServiceProvider services) : ISt
             ? await connectFeature.AcceptAsync().ConfigureAwait(false)
             : await UpgradeAsync(context).ConfigureAwait(false);
         ConnectionInfo connection = context.Connection;
-        await provider.ServeAsync(stream, ToEndPoint(connection.RemoteIpAddress, connection.RemotePort), ToEndPoint(
-            connection.LocalIpAddress, connection.LocalPort)).ConfigureAwait(false);
+        await provider.ServeAsync(
+            stream, ToEndPoint(connection.RemoteIpAddress, connection.RemotePort),
+            ToEndPoint(connection.LocalIpAddress, connection.LocalPort)).ConfigureAwait(false);
     }
 
     private static Task<Stream> UpgradeAsync(HttpContext context)

@@ -249,9 +249,8 @@ internal sealed class JobScheduler(
         Task changeTask = KeyChangeWaiter.WaitForChangeAsync(
             store, job.Keys.AllKeys, snapshot.Revision, onlyDeletes: false, waitCancellation.Token).AsTask();
         Task wakeTask = Task.WhenAny(
-            changeTask, _executor.RetryBackoffTask ?? changeTask, planner.IsWaitingForPeers
-                ? Task.Delay(RetryInterval, _storeClock, CancellationToken.None)
-                : changeTask);
+            changeTask, _executor.RetryBackoffTask ?? changeTask,
+            planner.IsWaitingForPeers ? Task.Delay(RetryInterval, _storeClock, CancellationToken.None) : changeTask);
         try
         {
             JobSchedule schedule = state is null ? job.Schedule : job.EffectiveSchedule(state);

@@ -164,9 +164,8 @@ internal sealed class JobAndQueueAdminHandler(IKeyValueStore store, TimeProvider
             case PauseQueueOperation:
                 bool isPauseSupported = await store.Queues.PauseAsync(name, cancellationToken).ConfigureAwait(false);
                 return new WorkChange(
-                    $"The queue '{name}' is paused. Running handlers continue.", isPauseSupported
-                        ? null
-                        : StuckJobAndQueueDetector.PauseIgnoredWarning);
+                    $"The queue '{name}' is paused. Running handlers continue.",
+                    isPauseSupported ? null : StuckJobAndQueueDetector.PauseIgnoredWarning);
             case ResumeQueueOperation:
                 await store.Queues.ResumeAsync(name, cancellationToken).ConfigureAwait(false);
                 return new WorkChange($"The queue '{name}' is resumed.");

@@ -419,8 +419,9 @@ internal sealed class PeerFinder
         if (localReport.HasCluster)
         {
             return string.Join(
-                ' ', TroubleshootingHints(sameClusterReports).Prepend(
-                    _waitReasonReporter.DescribeNoLeader(status.Configuration, [localReport, .. sameClusterReports], _nowTick)));
+                ' ',
+                TroubleshootingHints(sameClusterReports)
+                    .Prepend(_waitReasonReporter.DescribeNoLeader(status.Configuration, [localReport, .. sameClusterReports], _nowTick)));
         }
         return leaderReport is not null
             ? $"It waits to be added by the leader, {DiscoveryLogFormatter.FormatMember(leaderReport.Node, leaderReport.AdvertisedAddress)}. "

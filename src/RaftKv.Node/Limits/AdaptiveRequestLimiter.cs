@@ -49,8 +49,9 @@ internal sealed class AdaptiveRequestLimiter(long countMax, MemoryQuota memoryQu
     }
 
     /// <summary>Called once per tick. Shrinks the limits by a quarter while requests wait too long, and otherwise grows them again.</summary>
-    public void AdjustLimits(bool isBacklogged) =>
-        Volatile.Write(ref _limitFractionNumerator, isBacklogged
+    public void AdjustLimits(bool isBacklogged) => Volatile.Write(
+        ref _limitFractionNumerator,
+        isBacklogged
             ? Math.Max(1, _limitFractionNumerator * 3 / 4)
             : Math.Min(LimitFractionDenominator, _limitFractionNumerator + LimitFractionGrowthPerTick));
 

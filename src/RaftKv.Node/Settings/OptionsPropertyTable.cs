@@ -37,11 +37,11 @@ internal static class OptionsPropertyTable<[DynamicallyAccessedMembers(Dynamical
         T options, TLower target, params string[] excludedNames)
         where TLower : class
     {
-        foreach ((SettingDescriptor sourceSetting, SettingDescriptor targetSetting) in Descriptors.Where(
-            descriptor => !excludedNames.Contains(descriptor.Name))
+        foreach ((SettingDescriptor sourceSetting, SettingDescriptor targetSetting) in Descriptors
+            .Where(descriptor => !excludedNames.Contains(descriptor.Name))
             .Join(
-                OptionsPropertyTable<TLower>.Descriptors, static descriptor => (descriptor.Name, descriptor.Type), static descriptor =>
-                    (descriptor.Name, descriptor.Type), ValueTuple.Create))
+                OptionsPropertyTable<TLower>.Descriptors, static descriptor => (descriptor.Name, descriptor.Type),
+                static descriptor => (descriptor.Name, descriptor.Type), ValueTuple.Create))
         {
             targetSetting.Property.SetValue(target, sourceSetting.Property.GetValue(options));
         }

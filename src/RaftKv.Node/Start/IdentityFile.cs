@@ -141,8 +141,7 @@ internal static class IdentityFile
         return bytes;
     }
 
-    private static LogLocation DecodeLocation(ReadOnlySpan<byte> bytes) =>
-        new(Encoding.UTF8.GetString(bytes[LogLocationHeaderBytes..]), bytes[0] == BuiltInLogKind
-            ? null
-            : BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]));
+    private static LogLocation DecodeLocation(ReadOnlySpan<byte> bytes) => new(
+        Encoding.UTF8.GetString(bytes[LogLocationHeaderBytes..]),
+        bytes[0] == BuiltInLogKind ? null : BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]));
 }

@@ -144,11 +144,12 @@ internal sealed class RestoreChecker(SimulatedBackupEnvironment environment, Spl
         if (isLastRevisionOfFile || HasSameWriterAsParent(file))
         {
             Require(
-                expectedStates.Any(state => (!isLastRevisionOfFile || state == expectedStates[^1])
-                    && (state.Leases
-                        ?? actualState.Leases, state.Records, state.Settings) == (actualState.Leases, actualState.Records, actualState.Settings)),
+                expectedStates.Any(
+                    state => (!isLastRevisionOfFile || state == expectedStates[^1])
+                        && (state.Leases ?? actualState.Leases, state.Records, state.Settings)
+                            == (actualState.Leases, actualState.Records, actualState.Settings)),
                 $"{restoreDescription} has leases [{actualState.Leases}] and records [{actualState.Records} {actualState.Settings}], "
-                + $"but the cluster had [{expectedStates[^1].Leases}] and [{expectedStates[^1].Records} {expectedStates[^1].Settings}].");
+                    + $"but the cluster had [{expectedStates[^1].Leases}] and [{expectedStates[^1].Records} {expectedStates[^1].Settings}].");
             return;
         }
         // Also accept the file's final records: a restarted leader cannot know that a record was changed and changed back between two files.
@@ -212,8 +213,9 @@ internal sealed class RestoreChecker(SimulatedBackupEnvironment environment, Spl
             bool isCausedByWriterChange = point is not null && !HasSameWriterAsParent(GetLastChangeFile(point))
                 && restoreError.Message.Contains("records", StringComparison.Ordinal);
             bool isFileUnusable = (point is not null || Target.WasAnyFileDamaged) && IsCausedByBadFile(restoreError);
-            Require(isCausedByWriterChange
-                || isFileUnusable, $"Revision {options.Revision} is listed as restorable, but restoring it failed: {restoreError.Message}");
+            Require(
+                isCausedByWriterChange || isFileUnusable,
+                $"Revision {options.Revision} is listed as restorable, but restoring it failed: {restoreError.Message}");
         }
     }
 

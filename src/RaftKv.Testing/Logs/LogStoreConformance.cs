@@ -175,8 +175,8 @@ public static class LogStoreConformance
 
     private static void TestThreadHandoff(LogStoreModelTester tester)
     {
-        foreach (Action step in (Action[])[() => ReplaceLastEntry(tester), tester.FlushAndCompare, () =>
-            ReplaceLastEntry(tester), tester.FlushAndCompare, tester.ReopenAndCompare])
+        foreach (Action step in (Action[])
+            [() => ReplaceLastEntry(tester), tester.FlushAndCompare, () => ReplaceLastEntry(tester), tester.FlushAndCompare, tester.ReopenAndCompare])
         {
             ExceptionDispatchInfo? failure = null;
             Thread thread = new(() =>

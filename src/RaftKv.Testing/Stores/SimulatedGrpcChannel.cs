@@ -80,8 +80,9 @@ internal sealed class SimulatedGrpcChannel(
                 () => pendingResponse.TrySetException(new RpcException(new Status(StatusCode.Cancelled, "Call canceled"))));
         void Fail(RpcException error) => pendingResponse.TrySetException(error);
         if (Connect() is { IsWorking: true } node)
-            Send(node, [request], options.Headers, (_, response) => pendingResponse.TrySetResult(response), (_, error) =>
-                Fail(new RpcException(error)), Fail);
+            Send(
+                node, [request], options.Headers, (_, response) => pendingResponse.TrySetResult(response),
+                (_, error) => Fail(new RpcException(error)), Fail);
         else
             ScheduleAfterRandomDelay(LatencyMicrosMax, () => Fail(UnavailableError(ConnectionRefusedError())));
         return (TResponse)await pendingResponse.Task.ConfigureAwait(false);

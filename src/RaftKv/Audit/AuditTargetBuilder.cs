@@ -75,9 +75,11 @@ internal sealed class AuditTargetBuilder
     public void AddTextOrBase64Key(string fieldPath, string text)
     {
         string base64Url = text.Replace('+', '-').Replace('/', '_');
-        AddTextIfLoggable(fieldPath, StoreKeyFieldNames.Contains(LastPathSegment(fieldPath)) && Base64Url.IsValid(base64Url)
-            ? Base64Url.DecodeFromChars(base64Url)
-            : Encoding.UTF8.GetBytes(text));
+        AddTextIfLoggable(
+            fieldPath,
+            StoreKeyFieldNames.Contains(LastPathSegment(fieldPath)) && Base64Url.IsValid(base64Url)
+                ? Base64Url.DecodeFromChars(base64Url)
+                : Encoding.UTF8.GetBytes(text));
     }
 
     public override string ToString() => _isTruncated ? $"{_fieldsText} truncated=true" : _fieldsText.ToString();

@@ -55,10 +55,9 @@ internal static class CertificateAndBackupChecks
             ? $"The last good backup is {FormatDuration(TimeSpan.FromSeconds(ageSeconds))} old."
             : "There is no good backup.";
         yield return new Finding(
-            CheckNames.Backup, backup.IsOverdue, [], backup.Failure is null
-                ? lastBackupText
-                : $"{lastBackupText} The last attempt failed: {backup.Failure}",
+            CheckNames.Backup, backup.IsOverdue, [],
+            backup.Failure is null ? lastBackupText : $"{lastBackupText} The last attempt failed: {backup.Failure}",
             "Check that every member can write to the folder of `Backup` (server: `--backup-folder`), and that it has space. Meanwhile, back up with "
-            + "`raftkv snapshot save`.");
+                + "`raftkv snapshot save`.");
     }
 }

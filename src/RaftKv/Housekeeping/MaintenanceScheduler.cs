@@ -186,9 +186,8 @@ internal sealed class MaintenanceScheduler : IDisposable
         // Until writers have to wait, drop only the older half, so that watches that are slightly behind continue.
         if (shouldDropHistory && !_machine.Store.CompactionPending)
             targetRevision = Math.Max(
-                targetRevision, _spaceMonitor.MustShrink
-                    ? _machine.RevisionSignal.Revision
-                    : (compactedRevision + _machine.RevisionSignal.Revision + 1) / 2);
+                targetRevision,
+                _spaceMonitor.MustShrink ? _machine.RevisionSignal.Revision : (compactedRevision + _machine.RevisionSignal.Revision + 1) / 2);
         if (targetRevision > compactedRevision && LimitCompactionRevision is not null)
             targetRevision = LimitCompactionRevision(targetRevision);
         return targetRevision > compactedRevision ? new CompactCommand(targetRevision) : null;

@@ -125,8 +125,11 @@ public sealed class StoreLoad : IDisposable
         ArgumentNullException.ThrowIfNull(leases);
         Run(at, new WriteBlobsCommand(
         [
-            .. leases.Select(lease => new BlobChange(BlobNames.ForLease(lease.Id), new LeaseRecord(
-                (long)lease.TimeToLive.TotalMilliseconds, LeaseAndRecordVersion, (long)lease.Remaining.TotalMilliseconds).Encode())),
+            .. leases.Select(
+                lease => new BlobChange(
+                    BlobNames.ForLease(lease.Id),
+                    new LeaseRecord((long)lease.TimeToLive.TotalMilliseconds, LeaseAndRecordVersion, (long)lease.Remaining.TotalMilliseconds)
+                        .Encode())),
         ]));
     }
 

@@ -180,8 +180,9 @@ internal sealed class LeaderLeaseTracker
     }
 
     public LeaderLeaseResponse CreateResponse(long leaseId) => _table.Find(leaseId) is { } entry
-        ? new LeaderLeaseResponse(LeaseRequestOutcome.Alive, entry.TimeToLiveMillis, Math.Max(
-            0, entry.DeadlineLocalMillis - _localClock.Now().MillisOnClockOfLease(leaseId)))
+        ? new LeaderLeaseResponse(
+            LeaseRequestOutcome.Alive, entry.TimeToLiveMillis,
+            Math.Max(0, entry.DeadlineLocalMillis - _localClock.Now().MillisOnClockOfLease(leaseId)))
         : new LeaderLeaseResponse(LeaseRequestOutcome.NotFound, 0, 0);
 
     /// <summary>
@@ -200,9 +201,9 @@ internal sealed class LeaderLeaseTracker
     }
 
     /// <summary>Ends the term. Returns the renewals that were not logged, and the leases whose deadlines the log may lack.</summary>
-    public (List<LeaseCall> Unlogged, LeaderLeaseEntry[] Held) EndTerm() =>
-        (_unloggedRenewals, [.. _table.Entries.Where(
-            entry => entry.LoggedDeadlineLocalMillis == LeaderLeaseEntry.NoDeadline || entry.MustLogDeadline || _isStopping)]);
+    public (List<LeaseCall> Unlogged, LeaderLeaseEntry[] Held) EndTerm() => (
+        _unloggedRenewals,
+        [.. _table.Entries.Where(entry => entry.LoggedDeadlineLocalMillis == LeaderLeaseEntry.NoDeadline || entry.MustLogDeadline || _isStopping)]);
 
     /// <summary>Applies the previous leader's remaining times, as of a local time. They are final unless this leader has renewed the lease.</summary>
     public void ApplyHandover(List<LeaseRemainingTime> remainingTimes, ClusterTime receivedAt)

@@ -126,8 +126,9 @@ internal sealed class LeaseManager
             lock (_lock)
                 _clockEstimator.ObserveClusterTime(wallClockRequest.ReadingLogIndex, wallClockRequest.LeaderClusterTime, _localClock.Now());
             _node.SendDatagram(
-                from, new LeaseClockMessage.WallClockResponse(
-                    wallClockRequest.Term, wallClockRequest.RequestedAt, _localClock.WallClockUnixMillis).Encode());
+                from,
+                new LeaseClockMessage.WallClockResponse(wallClockRequest.Term, wallClockRequest.RequestedAt, _localClock.WallClockUnixMillis)
+                    .Encode());
             return;
         }
         if (HasLeadingTermChanged())

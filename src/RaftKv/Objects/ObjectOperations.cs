@@ -60,9 +60,8 @@ public sealed class ObjectOperations
                     jsonWriter.WriteStartObject();
                     jsonWriter.WriteString("position", position.ToString());
                     jsonWriter.WriteString(
-                        "name", entry.MigrationTargetVersion > 0
-                            ? "migration"
-                            : runner?.GetCommandName(entry.Commands[position.Index].Span) ?? "command");
+                        "name",
+                        entry.MigrationTargetVersion > 0 ? "migration" : runner?.GetCommandName(entry.Commands[position.Index].Span) ?? "command");
                     jsonWriter.WriteBoolean("failed", failedPositions.Contains(position));
                     jsonWriter.WriteEndObject();
                 }

@@ -49,8 +49,8 @@ public sealed class CrashedConsumerTests(Homes homes)
     private static async Task AddCrashedAsync(IKeyValueStore store, string name)
     {
         long lease = (await store.Leases.GrantAsync(Homes.LeaseTime)).Id;
-        foreach (string key in (string[])[$"{name}/takers/{lease:x}", new QueueKeyLayout(name).WaitingProcessKeys.KeyText(
-            QueueItemIdCodec.Create((ulong)lease, dueAt: null))])
+        foreach (string key in (string[])
+            [$"{name}/takers/{lease:x}", new QueueKeyLayout(name).WaitingProcessKeys.KeyText(QueueItemIdCodec.Create((ulong)lease, dueAt: null))])
             await store.PutAsync(key, "", new PutOptions { Lease = lease });
     }
 }

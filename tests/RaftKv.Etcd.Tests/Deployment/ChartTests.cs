@@ -92,11 +92,16 @@ public sealed class ChartTests
         Assert.Contains("hello", await QueryAsync(3, "get", "greeting"), StringComparison.Ordinal);
 
         // Only the paths of volumes are others than in a pod.
-        void Start(int number, YamlNode container) => pods[number].Start("dotnet", [Server, .. ((YamlSequenceNode)container["args"]).Select(
-            argument => argument.ToString().Replace("$(POD_NAME)", $"shop-{number}", StringComparison.Ordinal)
-                .Replace("/var/lib/raftkv", Path.Combine(network.Folder, $"volume-{number}"), StringComparison.Ordinal)
-                .Replace("/etc/raftkv/client", certificates.Path, StringComparison.Ordinal)
-                .Replace("/etc/raftkv/peer", certificates.Path, StringComparison.Ordinal))]);
+        void Start(int number, YamlNode container) => pods[number].Start(
+            "dotnet",
+            [
+                Server,
+                .. ((YamlSequenceNode)container["args"]).Select(
+                    argument => argument.ToString().Replace("$(POD_NAME)", $"shop-{number}", StringComparison.Ordinal)
+                        .Replace("/var/lib/raftkv", Path.Combine(network.Folder, $"volume-{number}"), StringComparison.Ordinal)
+                        .Replace("/etc/raftkv/client", certificates.Path, StringComparison.Ordinal)
+                        .Replace("/etc/raftkv/peer", certificates.Path, StringComparison.Ordinal)),
+            ]);
 
         Task ProbeAsync(int number, YamlNode container, string probe)
         {

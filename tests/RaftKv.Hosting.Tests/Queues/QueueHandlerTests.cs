@@ -195,10 +195,13 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
         await Store.TransactAsync(transaction => Store.Queues.EnqueueAsync(transaction, "traced", value).AsTask());
 
         await Until.True(() => attempts.Count == 6, "each item has had two attempts");
-        Assert.All(attempts, one => Assert.Equal(
-            ("process traced", ActivityKind.Consumer, request.TraceId, one.Span.ParentSpanId, one.Id),
-            (one.Span.DisplayName, one.Span.Kind, one.Span.TraceId, one.Span.Links.Single()
-                .Context.SpanId, one.Span.GetTagItem(QueueTracing.MessageIdTag))));
+        Assert.All(
+            attempts,
+            one => Assert.Equal(
+                ("process traced", ActivityKind.Consumer, request.TraceId, one.Span.ParentSpanId, one.Id),
+                (
+                    one.Span.DisplayName, one.Span.Kind, one.Span.TraceId, one.Span.Links.Single().Context.SpanId,
+                    one.Span.GetTagItem(QueueTracing.MessageIdTag))));
         // Tracing does not lower the number of items that fit in a transaction.
         IEnumerable<int> many = Enumerable.Range(0, 128);
         await Store.TransactAsync(
@@ -236,10 +239,12 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
             ("already has a handler", null),
         ];
 
-        Assert.All(cases, one => Assert.Contains(
-            one.Word,
-            Assert.Throws<ArgumentException>(() => store.AddQueueHandler<Mail, Handler>("mails", MailJson.Default.Mail, one.Options)).Message,
-            StringComparison.Ordinal));
+        Assert.All(
+            cases,
+            one => Assert.Contains(
+                one.Word,
+                Assert.Throws<ArgumentException>(() => store.AddQueueHandler<Mail, Handler>("mails", MailJson.Default.Mail, one.Options)).Message,
+                StringComparison.Ordinal));
     }
 
     private Task UntilDegradedAsync(TestHost host, string text) => Until.True(

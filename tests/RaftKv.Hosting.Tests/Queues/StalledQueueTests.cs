@@ -129,8 +129,10 @@ public sealed class StalledQueueTests
 
         Assert.Equal((16, page.Items[^1].Id), (page.Items.Count, page.Next));
         Assert.Equal((39, listing.Items[^1].Id), (listing.Items.DistinctBy(static item => item.Id).Count(), listing.Next));
-        Assert.All(listing.Items, static item => Assert.Equal(
-            1024, System.Runtime.InteropServices.MemoryMarshal.TryGetArray(item.Value, out ArraySegment<byte> kept) ? kept.Array!.Length : 0));
+        Assert.All(
+            listing.Items,
+            static item => Assert.Equal(
+                1024, System.Runtime.InteropServices.MemoryMarshal.TryGetArray(item.Value, out ArraySegment<byte> kept) ? kept.Array!.Length : 0));
     });
 
     private static async Task<JobAndQueueAdminHandler> CreateOperationsAsync(SimulatedMember member)

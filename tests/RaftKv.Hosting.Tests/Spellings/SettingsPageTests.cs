@@ -33,9 +33,11 @@ public sealed class SettingsPageTests
         Setting[] settings = [.. AllSettings.Find(scratch: "").Where(setting => setting.Reader == reader)];
 
         Assert.Equal(settings.Select(setting => setting.Name).Order(), listed.Keys.Order());
-        Assert.All(settings, setting => Assert.Equal(
-            (setting.Name, AllSettings.ValueOf(defaults, setting.Name)),
-            (setting.Name, listed[setting.Name] is ['`', .. var text, '`'] ? setting.Read("JSON", text).Value : null)));
+        Assert.All(
+            settings,
+            setting => Assert.Equal(
+                (setting.Name, AllSettings.ValueOf(defaults, setting.Name)),
+                (setting.Name, listed[setting.Name] is ['`', .. var text, '`'] ? setting.Read("JSON", text).Value : null)));
     }
 
     private static string Section(string heading) => Page.Split("\n## ").Single(section => section.StartsWith(heading, StringComparison.Ordinal));

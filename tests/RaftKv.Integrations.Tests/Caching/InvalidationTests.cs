@@ -58,8 +58,11 @@ public sealed class InvalidationTests : IDisposable
     {
         await using TestStore test = await TestStore.StartAsync();
         using PausingMemoryCache memory = new("tag of a");
-        HybridCache cache = Build(test.Store, services => new RaftKvBuilder(
-                services.AddSingleton<IMemoryCache>(memory).Configure<MemoryCacheOptions>(options => options.SizeLimit = 1 << 20)).AddHybridCache())
+        HybridCache cache = Build(
+            test.Store,
+            services => new RaftKvBuilder(
+                services.AddSingleton<IMemoryCache>(memory).Configure<MemoryCacheOptions>(options => options.SizeLimit = 1 << 20))
+                .AddHybridCache())
             .GetRequiredService<HybridCache>();
         await FillAsync(cache, "a");
         Task read = Task.Run(async () => await PeekAsync(cache, "a"));

@@ -61,9 +61,9 @@ public sealed class RecoveryTests : IAsyncLifetime
     {
         (Interposed link, IFusionCache away, IFusionCache other) = await StartAsync(sharesValues: true);
 
-        await DuringOutageAsync(link, isCompacted: true, () => invalidation == "tag"
-            ? other.RemoveByTagAsync("tag")
-            : other.ClearAsync(allowFailSafe: invalidation == "expire"));
+        await DuringOutageAsync(
+            link, isCompacted: true,
+            () => invalidation == "tag" ? other.RemoveByTagAsync("tag") : other.ClearAsync(allowFailSafe: invalidation == "expire"));
 
         await AdvanceUntilAsync(async () => await away.GetOrSetAsync(Keys[0], "new") == "new", "the factory has run");
     }

@@ -61,8 +61,11 @@ public sealed class SiloLifetimeTests
 
         KeyRange states = KeyRange.Prefix("orleans/default/state/");
         Assert.Equal((30, 0), (await original.Member.CountAsync(states), await copy.CountAsync(states)));
-        Assert.All([production, drill], host => Assert.Single(
-            host.Services.GetRequiredService<IClusterMembershipService>().CurrentSnapshot.Members.Values, silo => silo.Status == SiloStatus.Active));
+        Assert.All(
+            [production, drill],
+            host => Assert.Single(
+                host.Services.GetRequiredService<IClusterMembershipService>().CurrentSnapshot.Members.Values,
+                silo => silo.Status == SiloStatus.Active));
         await Task.WhenAll(drill.StopAsync(), production.StopAsync());
     }
 

@@ -99,8 +99,9 @@ public sealed class AutopilotMembershipPolicyTests
                             : decision.MembersToDemote.Contains(member.Id) ? MemberKind.Learner : member.Kind,
                     }),
                 ];
-                Assert.True(FailuresTolerated(next) >= FailuresTolerated(members) && Voters(next) >= Math.Min(wanted, Voters(members))
-                    && steps < 20, $"{wanted}: {words}");
+                Assert.True(
+                    FailuresTolerated(next) >= FailuresTolerated(members) && Voters(next) >= Math.Min(wanted, Voters(members)) && steps < 20,
+                    $"{wanted}: {words}");
                 members = next;
             }
         }

@@ -45,9 +45,11 @@ public sealed class ApplyQueueTests
         // The followers get no requests, so the timer applies their last commands.
         await Until.True(() => cluster.Nodes.All(node => cluster.Machine(node.Status.NodeId.Value).Count == count), "all have applied everything");
         Assert.DoesNotContain(HintingList.Slow, elsewhere);
-        Assert.All(cluster.Nodes, node => Assert.Equal(
-            Enumerable.Range(0, count).Select(static number => (byte)number),
-            cluster.Machine(node.Status.NodeId.Value).Commands.Select(static command => command[1])));
+        Assert.All(
+            cluster.Nodes,
+            node => Assert.Equal(
+                Enumerable.Range(0, count).Select(static number => (byte)number),
+                cluster.Machine(node.Status.NodeId.Value).Commands.Select(static command => command[1])));
     }
 
     // Reports the kind of each command that is applied outside the apply threads.

@@ -85,7 +85,8 @@ public sealed class SharedSecretTests : IAsyncDisposable
     [InlineData("192.0.2.1", Secret, false)]
     public void A_non_loopback_listener_without_a_secret_or_certificates_is_open_to_any_client(string address, string? secret, bool isOpen) =>
         Assert.Equal(
-            isOpen, PeerListenSocketFactory.AllowsUnauthenticated(
+            isOpen,
+            PeerListenSocketFactory.AllowsUnauthenticated(
                 new IPEndPoint(IPAddress.Parse(address), 1), new RaftNodeOptions { SharedSecret = secret }));
 
     public async ValueTask DisposeAsync()

@@ -61,8 +61,10 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
         {
             bool durable = disk.Term > message.Term || (disk.Term == message.Term && disk.VotedFor == message.To);
             Require(durable, "a vote leaves after it is durable");
-            Require(_votes.TryAdd((member.Id, message.Incarnation, message.Term), message.To)
-                || _votes[(member.Id, message.Incarnation, message.Term)] == message.To, "one vote per term");
+            Require(
+                _votes.TryAdd((member.Id, message.Incarnation, message.Term), message.To)
+                    || _votes[(member.Id, message.Incarnation, message.Term)] == message.To,
+                "one vote per term");
         }
         if (message is AppendResponse append)
         {

@@ -47,9 +47,11 @@ internal sealed class ElectionWorkload(SimulatedApplication app) : FeatureWorklo
             $"The leaders with tokens {_lastWrite.Token} and {leadership.FencingToken} wrote in the wrong order.");
         _lastWrite = (leadership.FencingToken, revision);
         Replica reader = app.Pick(replica, random);
-        await app.TryAsync(reader, async () => app.Require(
-            await reader.Store.Elections.GetLeaderAsync(Name) is not { } found || found.FencingToken >= newestToken,
-            $"Member {reader.Node.Id} reports a leader that is older than the one with token {newestToken}."));
+        await app.TryAsync(
+            reader,
+            async () => app.Require(
+                await reader.Store.Elections.GetLeaderAsync(Name) is not { } found || found.FencingToken >= newestToken,
+                $"Member {reader.Node.Id} reports a leader that is older than the one with token {newestToken}."));
         await replica.DelayAsync(random.Next(700));
     });
 }

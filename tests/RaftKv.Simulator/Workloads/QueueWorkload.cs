@@ -93,9 +93,11 @@ internal sealed class QueueWorkload : FeatureWorkload
         for (long end = _app.Now + (60 * Second);
             !_ledger.IsDrained(stored = await _app.ReadAsync(Queue)) || _recovery.FindBlamelessDeadLetter(stored) is not null;)
         {
-            _app.Require(_app.Now < end, _recovery.FindBlamelessDeadLetter(stored) is { } blameless
-                ? $"Item {blameless.Number} is a dead letter only because of faults of the cluster."
-                : "The queue is not drained a minute after the last fault.");
+            _app.Require(
+                _app.Now < end,
+                _recovery.FindBlamelessDeadLetter(stored) is { } blameless
+                    ? $"Item {blameless.Number} is a dead letter only because of faults of the cluster."
+                    : "The queue is not drained a minute after the last fault.");
             if (stored.Any(static pair => PauseKey.Contains(pair.Key.Span)))
                 await _app.RetryAsync(static leader => leader.Store.Queues.ResumeAsync(Queue).AsTask());
             await _app.Workload.PauseAsync(Second / 2);

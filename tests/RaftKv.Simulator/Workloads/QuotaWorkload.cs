@@ -63,9 +63,12 @@ internal sealed class QuotaWorkload : FeatureWorkload
         if (_app.Now < _compactAt || !_app.Cluster.Nodes.Any(_app.Monitor.IsFull) || _app.Leader is not { } leader)
             return;
         _compactAt = _app.Now + Second;
-        _app.Workload.FailRunOnError(_app.TryAsync(leader, () => leader.Store.HistoryMonitor.Policy.ReadLimitBytes() > 0
-            ? Task.CompletedTask
-            : _app.Workload.CompactAsync(leader.Node, leader.Store.Status.Revision)));
+        _app.Workload.FailRunOnError(
+            _app.TryAsync(
+                leader,
+                () => leader.Store.HistoryMonitor.Policy.ReadLimitBytes() > 0
+                    ? Task.CompletedTask
+                    : _app.Workload.CompactAsync(leader.Node, leader.Store.Status.Revision)));
     }
 
     public override Task FinishAsync() => _app.WaitUntilAsync(

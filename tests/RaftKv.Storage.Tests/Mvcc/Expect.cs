@@ -65,8 +65,9 @@ internal static class Expect
         foreach (KeyValue version in expected)
         {
             Assert.True(any);
-            Equal(version, new KeyValue(
-                cursor.Key.ToArray(), cursor.Value.ToArray(), cursor.CreateRevision, cursor.ModRevision, cursor.Version, cursor.Lease));
+            Equal(
+                version,
+                new KeyValue(cursor.Key.ToArray(), cursor.Value.ToArray(), cursor.CreateRevision, cursor.ModRevision, cursor.Version, cursor.Lease));
             any = cursor.MoveNext();
         }
         Assert.False(any);

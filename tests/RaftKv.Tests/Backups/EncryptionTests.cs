@@ -60,8 +60,9 @@ public sealed class EncryptionTests : IAsyncDisposable
         Assert.False(Directory.Exists(options.DataDirectory));
         Assert.Single(
             BackupReport.Examine(_site.Newest with { EncryptionKey = key }).Defects, defect => defect.Contains(message, StringComparison.Ordinal));
-        Assert.Contains("cut off", Assert.Throws<RaftKvException>(
-            () => StoreRecovery.Restore(Empty(Old), new MemoryStream(single.ToArray()[..^30]))).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "cut off", Assert.Throws<RaftKvException>(() => StoreRecovery.Restore(Empty(Old), new MemoryStream(single.ToArray()[..^30]))).Message,
+            StringComparison.Ordinal);
     }
 
     [Theory]

@@ -65,8 +65,10 @@ public sealed class OptimisticTests
         RaftKvException lost = new("No answer.", WriteOutcome.Unknown) { Error = RaftKvError.Timeout };
         Interposed store = new(member.Store) { After = call => call == "Transact" ? Task.FromException(lost) : Task.CompletedTask };
 
-        Assert.Same(lost, await Assert.ThrowsAsync<RaftKvException>(
-            async () => await store.TransactAsync(async keys => keys.Put("k", await keys.GetAsync("k") + "x"))));
+        Assert.Same(
+            lost,
+            await Assert.ThrowsAsync<RaftKvException>(
+                async () => await store.TransactAsync(async keys => keys.Put("k", await keys.GetAsync("k") + "x"))));
 
         Assert.Equal("x", (await member.Store.GetAsync("k"))!.ValueText);
     }

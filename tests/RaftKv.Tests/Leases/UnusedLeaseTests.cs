@@ -82,8 +82,9 @@ public sealed class UnusedLeaseTests
         Assert.All(ids, id => Assert.True(leases.TryGrant(id, timeToLiveMillis: 1000, grantLogIndex: 1)));
         batch.Put("k"u8, "v"u8, ids[0]);
 
-        leases.ApplyRemainingTimes(new RecordLeaseTimesCommand(
-            1, [.. ids.Select(static id => new LeaseRemainingTime(id, 1, LeaseRemainingTime.UnusedLeaseMarker))]), logIndex: 2);
+        leases.ApplyRemainingTimes(
+            new RecordLeaseTimesCommand(1, [.. ids.Select(static id => new LeaseRemainingTime(id, 1, LeaseRemainingTime.UnusedLeaseMarker))]),
+            logIndex: 2);
 
         Assert.Equal([true, false], ids.Select(leases.Exists));
         Assert.NotNull(batch.Get("k"u8));

@@ -51,8 +51,9 @@ public sealed class MemoryBudgetTests
 
         await using KeyValueStore store = await KeyValueStore.OpenAsync(options);
 
-        Assert.Single(logger.Lines, line => line.Contains(
-            "budget of 192 MiB: CacheBytes 48 MiB, WatchCacheBytes 6 MiB, MemoryBytesMax 72 MiB", StringComparison.Ordinal));
+        Assert.Single(
+            logger.Lines,
+            line => line.Contains("budget of 192 MiB: CacheBytes 48 MiB, WatchCacheBytes 6 MiB, MemoryBytesMax 72 MiB", StringComparison.Ordinal));
     }
 
     [Fact]

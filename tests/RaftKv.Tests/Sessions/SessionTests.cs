@@ -95,16 +95,20 @@ public sealed class SessionTests : IDisposable
     {
         const int Large = 7;
         for (int session = 1; session <= Large; session++)
-            Apply(Operation.Put("k", "v"), new WriteDeduplicationStamp(
-                session, WriteDeduplicationStamp.InFlightWritesMax - 1, 2, CreatesSession: true));
+            Apply(
+                Operation.Put("k", "v"),
+                new WriteDeduplicationStamp(session, WriteDeduplicationStamp.InFlightWritesMax - 1, 2, CreatesSession: true));
         Restart();
 
         for (int session = 1; session <= Large; session++)
         {
             StoreCommandStatus expected = session > 2 ? StoreCommandStatus.AbandonedBySender : StoreCommandStatus.SessionEvicted;
             Assert.Equal(
-                expected, Apply(Operation.Put("k", "v"), new WriteDeduplicationStamp(
-                    session, WriteDeduplicationStamp.InFlightWritesMax - 1, 1, CreatesSession: false)).Status);
+                expected,
+                Apply(
+                    Operation.Put("k", "v"),
+                    new WriteDeduplicationStamp(session, WriteDeduplicationStamp.InFlightWritesMax - 1, 1, CreatesSession: false))
+                    .Status);
         }
     }
 

@@ -74,8 +74,9 @@ public sealed class WatchCostTests
             await Task.Yield();
         }
 
-        Assert.All(watches, watch => Assert.Equal(
-            written.Where(change => change.Revision >= watch.From && watch.Keys.Contains(Bytes(change.Key))), watch.Seen));
+        Assert.All(
+            watches,
+            watch => Assert.Equal(written.Where(change => change.Revision >= watch.From && watch.Keys.Contains(Bytes(change.Key))), watch.Seen));
 
         void Take(WatchNews news)
         {

@@ -166,8 +166,10 @@ internal sealed class ConfigFileReader
             }
             else if (FlagPrefixBySection.ContainsKey(name))
             {
-                ApplyToFlags(name, value as Dictionary<string, object> ?? throw new SettingsException(
-                    $"{_path}: {key} must contain nested settings of the form name: value"));
+                ApplyToFlags(
+                    name,
+                    value as Dictionary<string, object>
+                        ?? throw new SettingsException($"{_path}: {key} must contain nested settings of the form name: value"));
             }
             else if (FlagTable.FlagsByName.TryGetValue(name, out FlagDefinition? flag))
             {

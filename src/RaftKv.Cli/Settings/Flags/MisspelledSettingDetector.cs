@@ -45,9 +45,9 @@ internal static class MisspelledSettingDetector
         {
             string expectedName = Normalize(flag);
             if (Array.Find(
-                ignoredNames, name => NormalizeSettingName(name) is var actualName
-                    && (IsWithinOneTypo(actualName, expectedName) || IsWithinOneTypo($"{actualName}FILE", expectedName)))
-                is { } misspelledName)
+                ignoredNames,
+                name => NormalizeSettingName(name) is var actualName
+                    && (IsWithinOneTypo(actualName, expectedName) || IsWithinOneTypo($"{actualName}FILE", expectedName))) is { } misspelledName)
             {
                 throw new SettingsException(
                     $"{misspelledName} would be ignored, because the server reads backup encryption keys only from files that its "

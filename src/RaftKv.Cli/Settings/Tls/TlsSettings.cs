@@ -124,9 +124,8 @@ internal sealed class TlsSettings
             : null;
 
     private (string Certificate, string Key) GetOrCreateSelfSignedFiles(string flagPrefix, string folder) => SelfSignedCertificateFiles.GetOrCreate(
-        Path.Combine(_dataDirectory, "fixtures", folder), flagPrefix == PeerFlagPrefix
-            ? _flags.GetUrls("listen-peer-urls")
-            : SecureListenUrls(flagPrefix),
+        Path.Combine(_dataDirectory, "fixtures", folder),
+        flagPrefix == PeerFlagPrefix ? _flags.GetUrls("listen-peer-urls") : SecureListenUrls(flagPrefix),
         _flags.GetNumber("self-signed-cert-validity"));
 
     private sealed record PeerCertificateSource(

@@ -22,8 +22,9 @@ internal static class ConnectionProviderAdapter
             {
                 MemberConnection providedConnection = await openConnection().ConfigureAwait(false)
                     ?? throw new IOException("The connection provider returned null instead of a stream.");
-                return new PeerConnection(new CustomConnectionStream(providedConnection.Stream), providedConnection.RemoteAddress
-                    ?? dialedAddress, providedConnection.OwnAddress);
+                return new PeerConnection(
+                    new CustomConnectionStream(providedConnection.Stream), providedConnection.RemoteAddress ?? dialedAddress,
+                    providedConnection.OwnAddress);
             },
             CancellationToken.None);
         try

@@ -30,7 +30,11 @@ internal sealed class SharedSecretKeys(string secret)
     {
         if (_derivedKeyCache.Count >= CachedKeysMax)
             _derivedKeyCache.Clear();
-        return _derivedKeyCache.GetOrAdd(secret, static text => new Lazy<byte[]>(() => Rfc2898DeriveBytes.Pbkdf2(
-            Encoding.UTF8.GetBytes(text), "raftkv shared secret"u8, Pbkdf2Iterations, HashAlgorithmName.SHA256, SHA256.HashSizeInBytes))).Value;
+        return _derivedKeyCache.GetOrAdd(
+            secret,
+            static text => new Lazy<byte[]>(
+                () => Rfc2898DeriveBytes.Pbkdf2(
+                    Encoding.UTF8.GetBytes(text), "raftkv shared secret"u8, Pbkdf2Iterations, HashAlgorithmName.SHA256, SHA256.HashSizeInBytes)))
+            .Value;
     }
 }

@@ -47,8 +47,10 @@ internal sealed class DiscoveryProbeProtocol(TcpTransportOptions options, PeerCo
     {
         string localAddress = GetAdvertisedAddress(connection);
         OutgoingFrameBuffer frames = new(connection.Format);
-        frames.AddFrame(FrameKind.DiscoveryReport, PeerDiscoveryReportCodec.Encode(
-            report with { AdvertisedAddress = report.AdvertisedAddress.Length > 0 ? report.AdvertisedAddress : localAddress }));
+        frames.AddFrame(
+            FrameKind.DiscoveryReport,
+            PeerDiscoveryReportCodec.Encode(
+                report with { AdvertisedAddress = report.AdvertisedAddress.Length > 0 ? report.AdvertisedAddress : localAddress }));
         connection.Send(frames.WrittenMemory.Span);
         return localAddress;
     }

@@ -38,8 +38,9 @@ internal sealed class CommitMessageCoalescer : IDisposable
     public CommitMessageCoalescer(TimeProvider clock, Action flushDelayedMessages)
     {
         _clock = clock;
-        _flushTimer = clock.CreateTimer(static flushDelayedMessages =>
-            ((Action)flushDelayedMessages!)(), flushDelayedMessages, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _flushTimer = clock.CreateTimer(
+            static flushDelayedMessages => ((Action)flushDelayedMessages!)(), flushDelayedMessages, Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>Records a message that was just queued, and returns whether it may wait for the next one.</summary>

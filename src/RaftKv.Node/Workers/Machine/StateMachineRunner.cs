@@ -40,9 +40,8 @@ internal sealed class StateMachineRunner
             : null;
         IStateMachine wrappedMachine = options.TestHooks?.Intercept(DiskSpaceGuard ?? machine) ?? DiskSpaceGuard ?? machine;
         Applier = new CommandApplier(
-            wrappedMachine, options.NodeId, session: 0, machine.Applied.Index, options.SupportedLogFormats, _digestWorker is { } digestWorker
-                ? digestWorker.OpenSlice
-                : null);
+            wrappedMachine, options.NodeId, session: 0, machine.Applied.Index, options.SupportedLogFormats,
+            _digestWorker is { } digestWorker ? digestWorker.OpenSlice : null);
         _applyQueue = new ApplyQueue(host, machine, Applier, _digestWorker, DiskSpaceGuard, commitLatencyTracker, postInput, OnStateMachineError)
         {
             IsRepairable = IsRepairable,

@@ -60,8 +60,9 @@ internal sealed class ClusterConflictReporter(
     {
         string mismatchText = IdentityConflictDetector.DescribeClusterMismatch(
             clusterId, (first.Node, first.ClusterIdentity), (other.Node, other.ClusterIdentity));
-        Publish((mismatchText, IsProbed: true, IsIntact: true), FormatComparison(
-            mismatchText, DescribeMemberData(first), DescribeMemberData(other)), NodeLog.Conflict);
+        Publish(
+            (mismatchText, IsProbed: true, IsIntact: true), FormatComparison(mismatchText, DescribeMemberData(first), DescribeMemberData(other)),
+            NodeLog.Conflict);
     }
 
     /// <summary>Reports that another process uses this member's ID.</summary>

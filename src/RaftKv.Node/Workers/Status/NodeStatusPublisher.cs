@@ -168,9 +168,11 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
 
     void INodeObserver.StateDamaged(LogPosition position, string damage) => NodeLog.StateDamaged(logger, self, group, position, damage);
 
-    void INodeObserver.DamageReported(string damage, bool willRebuild) => NodeLog.DamageReported(logger, self, group, damage, willRebuild
-        ? "The member rejects requests until its state is rebuilt from another member"
-        : "No other voter can supply an intact copy, so reads of the damaged part fail. Add a voter, restore a backup, or salvage the file");
+    void INodeObserver.DamageReported(string damage, bool willRebuild) => NodeLog.DamageReported(
+        logger, self, group, damage,
+        willRebuild
+            ? "The member rejects requests until its state is rebuilt from another member"
+            : "No other voter can supply an intact copy, so reads of the damaged part fail. Add a voter, restore a backup, or salvage the file");
 
     void INodeObserver.StateRebuilt(LogPosition position)
     {

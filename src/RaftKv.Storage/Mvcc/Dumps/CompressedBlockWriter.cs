@@ -55,8 +55,10 @@ internal sealed class CompressedBlockWriter
     {
         bool looksCompressible = uncompressed.Length < TargetUncompressedBytes;
         for (int i = 0; i < CompressibilitySampleCount && !looksCompressible; i++)
-            looksCompressible = Compress(uncompressed.Slice(
-                i * (uncompressed.Length - CompressibilitySampleBytes) / (CompressibilitySampleCount - 1), CompressibilitySampleBytes), scratch) > 0;
+            looksCompressible = Compress(
+                uncompressed.Slice(
+                    i * (uncompressed.Length - CompressibilitySampleBytes) / (CompressibilitySampleCount - 1), CompressibilitySampleBytes),
+                scratch) > 0;
         return looksCompressible;
     }
 }

@@ -110,8 +110,9 @@ internal sealed class MetaPage
         for (int i = 0; i < RootCount; i++)
         {
             ReadOnlySpan<byte> rootBytes = source[RootOffset(i)..];
-            trees[i] = new TreeRoot(new PagePointer(BinaryPrimitives.ReadUInt32LittleEndian(rootBytes),
-                BinaryPrimitives.ReadUInt32LittleEndian(rootBytes[4..])), BinaryPrimitives.ReadInt64LittleEndian(rootBytes[8..]));
+            trees[i] = new TreeRoot(
+                new PagePointer(BinaryPrimitives.ReadUInt32LittleEndian(rootBytes), BinaryPrimitives.ReadUInt32LittleEndian(rootBytes[4..])),
+                BinaryPrimitives.ReadInt64LittleEndian(rootBytes[8..]));
         }
         var metaFields = new long[MetaFieldCount];
         for (int i = 0; i < MetaFieldCount; i++)

@@ -58,8 +58,9 @@ internal sealed class LogRecoveryReader : IDisposable
 
     public WalTornTail? TornTail =>
         SegmentScanResults.Count > 0 && SegmentScanResults[^1].HasTornWrite
-            ? new WalTornTail(Segments[^1].Name, SegmentScanResults[^1].NextRecordOffset, Math.Max(
-                SegmentScanResults[^1].TornWriteEnd - SegmentScanResults[^1].NextRecordOffset, WalRecordHeader.SizeBytes))
+            ? new WalTornTail(
+                Segments[^1].Name, SegmentScanResults[^1].NextRecordOffset,
+                Math.Max(SegmentScanResults[^1].TornWriteEnd - SegmentScanResults[^1].NextRecordOffset, WalRecordHeader.SizeBytes))
             : null;
 
     /// <summary>The header checksum of the last record before the last segment; 0 if there is only one segment.</summary>

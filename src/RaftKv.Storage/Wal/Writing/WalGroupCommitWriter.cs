@@ -270,8 +270,9 @@ internal sealed class WalGroupCommitWriter : IDisposable
     private void WriteSingleBatch(WalBatch batch)
     {
         Span<byte> encodedBytes = batch.EncodedWithTerminator;
-        _tail.Commit(encodedBytes, _tail.FinalizeHeaders(
-            encodedBytes[..^WalRecordHeader.SizeBytes], [batch.EncodedBytes], _pendingGroups, 0, _tail.LastHeaderChecksum));
+        _tail.Commit(
+            encodedBytes,
+            _tail.FinalizeHeaders(encodedBytes[..^WalRecordHeader.SizeBytes], [batch.EncodedBytes], _pendingGroups, 0, _tail.LastHeaderChecksum));
     }
 
     private void RecycleFiles(List<string> freedFileNames)

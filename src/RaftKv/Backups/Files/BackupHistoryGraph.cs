@@ -33,8 +33,9 @@ internal sealed class BackupHistoryGraph
     /// <summary>Whether another history has replaced the given one, and the given one has had no new file since.</summary>
     public bool IsReplaced(BackupHistory history) => history.ChangeFiles.Count > 0
         && Array.Exists(
-            _replacementMarkers, marker => (marker.PredecessorHistoryId, marker.PredecessorLastFileId) == (history.Id, history.NewestChangeFile.Id)
-            && GetHistory(marker.HistoryId).ChangeFiles.Count > 0);
+            _replacementMarkers,
+            marker => (marker.PredecessorHistoryId, marker.PredecessorLastFileId) == (history.Id, history.NewestChangeFile.Id)
+                && GetHistory(marker.HistoryId).ChangeFiles.Count > 0);
 
     /// <summary>Returns a history and the histories that it replaces, newest first.</summary>
     public IEnumerable<BackupHistory> SelfAndReplacedHistories(BackupHistory history) =>
@@ -62,8 +63,9 @@ internal sealed class BackupHistoryGraph
     public IEnumerable<HistoryReplacementMarker> MissingReplacementMarkers(ulong successorHistoryId, ulong originHistoryId, long lastSharedRevision)
     {
         HashSet<ulong> relatedHistoryIds = TransitiveClosure(
-            originHistoryId, id => _replacementMarkers.Where(marker => marker.HistoryId == id || marker.PredecessorHistoryId == id)
-            .SelectMany(static marker => (ulong[])[marker.HistoryId, marker.PredecessorHistoryId]).Where(other => other != successorHistoryId));
+            originHistoryId,
+            id => _replacementMarkers.Where(marker => marker.HistoryId == id || marker.PredecessorHistoryId == id)
+                .SelectMany(static marker => (ulong[])[marker.HistoryId, marker.PredecessorHistoryId]).Where(other => other != successorHistoryId));
         BackupHistory[] lineage = [.. Histories.Where(history => relatedHistoryIds.Contains(history.Id))];
         // A restore from an earlier history also replaces the later related histories, unless more than one history may still be in use.
         bool isSingleLineage = lineage.Count(history => !IsReplaced(history)) <= 1;

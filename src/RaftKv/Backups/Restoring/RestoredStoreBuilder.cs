@@ -29,8 +29,10 @@ internal sealed class RestoredStoreBuilder(BackupReader reader, RestorePlan plan
             foreach ((int fileIndex, (BackupFileName file, IEnumerable<ReadOnlyMemory<byte>> content)) in reader.ReadFiles(changeFiles).Index())
             {
                 reportProgress?.Invoke(fileIndex + 1, changeFiles.Count + 1);
-                ApplyChangeFile(replayer, file, WithProgress(
-                    content, sizeText => $"has applied {fileIndex} of {changeFiles.Count} change files, and has read {sizeText} of {file}"));
+                ApplyChangeFile(
+                    replayer, file,
+                    WithProgress(
+                        content, sizeText => $"has applied {fileIndex} of {changeFiles.Count} change files, and has read {sizeText} of {file}"));
             }
             replayer.FinishAndPersist(new BackupState { HistoryId = plan.History.Id, EncryptionKeyId = reader.LastFileEncryptionKeyId });
             Warning = UndoneErasureDetector.BuildWarning(reader, plan) is { } erasureWarning

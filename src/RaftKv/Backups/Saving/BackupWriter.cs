@@ -103,8 +103,9 @@ internal sealed class BackupWriter
             long timestamp = _settings.MonotonicTimestamp;
             BackupState state = CollectFileCheckResult(
                 CollectFullBackupResult(
-                    AdvanceFullBackupAge(await BackupEncryptionKeyValidator.SwitchToCurrentKeyAsync(
-                        stateBefore, _settings.EncryptionKeys, job).InPlace(), timestamp)));
+                    AdvanceFullBackupAge(
+                        await BackupEncryptionKeyValidator.SwitchToCurrentKeyAsync(stateBefore, _settings.EncryptionKeys, job).InPlace(),
+                        timestamp)));
             bool hasRecentWrites = _hasSavedInLastRound || state.LastChangeFile?.Revision != _reader.WithPinnedStore(static store => store.Revision);
             BackupTargetAuditor? auditor = null;
             if (await IsAuditDueAsync(job, state, hasRecentWrites, isFinalRound).InPlace())
@@ -319,8 +320,8 @@ internal sealed class BackupWriter
             // A deposed leader must not save: it may have applied writes that its successor has not saved yet.
             _stateRepository.RequireLeadership();
             BackupFileName name = new(
-                state.HistoryId, NextCaptureTime(state.LastChangeFile), fromRevision, encoder.Revision, fullBackup?.Name.Id
-                    ?? NewFileId(), lastChangeFile?.Id ?? 0);
+                state.HistoryId, NextCaptureTime(state.LastChangeFile), fromRevision, encoder.Revision, fullBackup?.Name.Id ?? NewFileId(),
+                lastChangeFile?.Id ?? 0);
             long afterLogIndex = lastChangeFile is null ? fullBackup!.LastLogIndex : state.LastBackedUpLogIndex;
             IEnumerable<ReadOnlyMemory<byte>> content = encoder.Encode(fromRevision, afterLogIndex);
             await job.WriteAndVerifyFileAsync(name, IsCompressionEnabled ? ChangeFileCompressor.Compress(content) : content).InPlace();

@@ -64,8 +64,9 @@ public sealed class Locks
 
     private ValueTask<(WaitQueueEntry? WaitEntry, bool IsBlockedLocally)> WaitToAcquireAsync(
         string name, LockOptions settings, TimeSpan timeout, CancellationToken cancellationToken) =>
-        _getWaitQueue(name).WaitToAcquireAsync(AcquisitionRuleFor(settings), AcquisitionRuleFor(settings)
-            .WaiterKeyValue, settings.TimeToLive, new WaitDeadline(_timeProvider, timeout), cancellationToken);
+        _getWaitQueue(name).WaitToAcquireAsync(
+            AcquisitionRuleFor(settings), AcquisitionRuleFor(settings).WaiterKeyValue, settings.TimeToLive, new WaitDeadline(_timeProvider, timeout),
+            cancellationToken);
 
     private static AcquisitionRule AcquisitionRuleFor(LockOptions options) => options.Shared ? AcquisitionRule.Shared : AcquisitionRule.Exclusive;
 

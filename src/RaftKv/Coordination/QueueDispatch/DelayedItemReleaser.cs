@@ -59,8 +59,8 @@ internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout k
         TimeSpan leaseAge = lease.TimeToLive - lease.Remaining - TimeSpan.FromSeconds(IsPlainEtcd ? 1 : 0);
         return [.. items.Select(
             item => IsTimedByLease(item) && item.TimeLeftAtLeaseAge(leaseAge) is { } remainingTime
-            ? item with { DueCheckTime = now + remainingTime + CheckInterval }
-            : item)];
+                ? item with { DueCheckTime = now + remainingTime + CheckInterval }
+                : item)];
     }
 
     // A lease does not count the time that it has spent in a backup, and etcd restarts every lease when its leader changes.

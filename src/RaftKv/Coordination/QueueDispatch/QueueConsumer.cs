@@ -59,9 +59,8 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeyLayout keyLayo
                 return null;
             KeyValue? tracePair = policy is not null && QueueTracing.HasListeners
                 ? await store.GetAsync(
-                    keyLayout.Attempts.Key(id + QueueKeyLayout.TraceContextKeySuffix), StoreEnvironment.IsEmbedded(store)
-                        ? LocalReadOptions
-                        : null).InPlace()
+                    keyLayout.Attempts.Key(id + QueueKeyLayout.TraceContextKeySuffix),
+                    StoreEnvironment.IsEmbedded(store) ? LocalReadOptions : null).InPlace()
                 : null;
             item = new QueueItem(context, keyLayout, Dispatcher.Resolver, claimedItem, pair.Value, attemptsMax)
             {

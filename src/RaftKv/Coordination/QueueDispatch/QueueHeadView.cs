@@ -116,9 +116,8 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keyLayo
         else if (keyLayout.Claims.FindId(change.Key.Span) is { } claimedId)
         {
             _changeFlagsByItemId[claimedId] =
-                _changeFlagsByItemId.GetValueOrDefault(claimedId) | (change.Current is null
-                    ? ItemChangeFlags.ClaimDeleted
-                    : ItemChangeFlags.ClaimPut);
+                _changeFlagsByItemId.GetValueOrDefault(claimedId)
+                | (change.Current is null ? ItemChangeFlags.ClaimDeleted : ItemChangeFlags.ClaimPut);
             // This process may have read the item since, after it gave the item back.
             if (change.Current is { } claim && !(ItemIndex.FindReady(claimedId)?.AttemptRecordRevision > change.Revision))
                 RecordClaim(claimedId, claim);
@@ -192,9 +191,9 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keyLayo
         }
         (_firstUnreadId, _pageSize) = (endId, Math.Min(2 * _pageSize, PageSizeMax));
         if (_watch is null)
-            (SyncedRevision, IsQueuePaused, _watch) =
-                (readResult.Revision, pages[3].Count > 0, new BufferedQueueWatcher(
-                    store, keyLayout.WatchedRange, readResult.Revision, wakeDispatcher));
+            (SyncedRevision, IsQueuePaused, _watch) = (
+                readResult.Revision, pages[3].Count > 0,
+                new BufferedQueueWatcher(store, keyLayout.WatchedRange, readResult.Revision, wakeDispatcher));
     }
 
     // Also deletes the keys of items that no longer exist. Earlier releases and manual deletions leave those behind.

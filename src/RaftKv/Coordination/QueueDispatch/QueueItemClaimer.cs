@@ -78,9 +78,8 @@ internal sealed class QueueItemClaimer(
         for (int i = 0; i < consumerCount; i++)
         {
             claimChains[i] = BuildClaimChain(
-                i, new PutOptions { Lease = _spareLeases[i].Id }, i == consumerCount - 1 && presenceKeyToDelete is not null
-                    ? [presenceKeyToDelete.DeleteOperation]
-                    : []);
+                i, new PutOptions { Lease = _spareLeases[i].Id },
+                i == consumerCount - 1 && presenceKeyToDelete is not null ? [presenceKeyToDelete.DeleteOperation] : []);
         }
         (int Index, long Revision)[] outcomes;
         bool isApplied = false;
@@ -120,12 +119,14 @@ internal sealed class QueueItemClaimer(
         {
             (string id, DeliveryAttemptRecord previousAttempts) = (items[itemIndex].Id, items[itemIndex].Attempts!.Value);
             Operation[] claimWrites =
-                [Operation.Put(keyLayout.Claims.Key(id), encodedClaim, putOptions), Operation.Put(
-                    keyLayout.Attempts.Key(id), previousAttempts.ForNextAttempt().Encode()), .. extraOperations];
+            [
+                Operation.Put(keyLayout.Claims.Key(id), encodedClaim, putOptions),
+                Operation.Put(keyLayout.Attempts.Key(id), previousAttempts.ForNextAttempt().Encode()), .. extraOperations,
+            ];
             return Operation.Nested(
-                new(ItemStillReadyConditions(items[itemIndex]), claimWrites, itemIndex + consumerCount < items.Count
-                    ? [BuildClaimChain(itemIndex + consumerCount, putOptions, extraOperations)]
-                    : []));
+                new(
+                    ItemStillReadyConditions(items[itemIndex]), claimWrites,
+                    itemIndex + consumerCount < items.Count ? [BuildClaimChain(itemIndex + consumerCount, putOptions, extraOperations)] : []));
         }
     }
 
@@ -134,12 +135,12 @@ internal sealed class QueueItemClaimer(
     // For each consumer, the index of its item. The index is past the last item if the consumer has got none.
     private static (int Index, long Revision)[] ClaimOutcomesOf(TransactionResult result, int consumerCount) =>
         [.. result.Results.Select((chain, itemIndex) =>
-    {
-        for (OperationResult? attemptResult = chain; attemptResult is TransactionResult { Succeeded: false } lostClaim; attemptResult =
-            lostClaim.Results.SingleOrDefault())
-            itemIndex += consumerCount;
-        return (itemIndex, result.Revision);
-    })];
+        {
+            for (OperationResult? attemptResult = chain; attemptResult is TransactionResult { Succeeded: false } lostClaim;
+                attemptResult = lostClaim.Results.SingleOrDefault())
+                itemIndex += consumerCount;
+            return (itemIndex, result.Revision);
+        })];
 
     // After a lost response, the leases show which claims belong to this process.
     private async ValueTask<(int Index, long Revision)[]> RecoverClaimOutcomesAsync(List<ReadyQueueItem> items, int consumerCount)
@@ -165,8 +166,9 @@ internal sealed class QueueItemClaimer(
                 continue;
             view.ItemIndex.Remove(items[itemIndex].Id);
             claimedItems.Add(
-                new(items[itemIndex], new WaitQueueEntry(
-                    context.Store, context.LeasePool, _spareLeases[i], keyLayout.Claims.Key(items[itemIndex].Id), revision)));
+                new(
+                    items[itemIndex],
+                    new WaitQueueEntry(context.Store, context.LeasePool, _spareLeases[i], keyLayout.Claims.Key(items[itemIndex].Id), revision)));
             _spareLeases.RemoveAt(i);
         }
         (IsHighlyContended, _needsNewLeases) = (claimedItems.Count == 0 && CandidatesPerConsumer == CandidatesPerConsumerMax, false);

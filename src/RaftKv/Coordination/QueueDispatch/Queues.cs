@@ -337,8 +337,10 @@ public sealed class Queues
     internal async ValueTask<long> RetryRunningAsync(string name, CancellationToken cancellationToken)
     {
         Dictionary<string, long> claimRevisions = await CreateInspector(name).FindRunningAsync(cancellationToken).InPlace();
-        return await MakeReadyAsync(name, id: null, editor => QueueEditor.ChangeEachAsync(
-            claimRevisions.Keys, id => editor.RetryNowAsync(id, claimRevisions[id], cancellationToken))).InPlace();
+        return await MakeReadyAsync(
+            name, id: null,
+            editor =>
+                QueueEditor.ChangeEachAsync(claimRevisions.Keys, id => editor.RetryNowAsync(id, claimRevisions[id], cancellationToken))).InPlace();
     }
 
     /// <summary>Describes a queue's consumers and running items. It reads the claims of all running, delayed and dead items.</summary>

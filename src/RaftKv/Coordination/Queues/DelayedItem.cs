@@ -25,9 +25,8 @@ internal sealed record DelayedItem(string Id, DateTimeOffset DueAt, TimeSpan? De
     public static DelayedItem? FromClaim(string id, KeyValue claim) =>
         !QueueConsumerKeyMatcher.IsRunningClaim(claim.Value.Span)
             && QueueItemClaimRecord.Decode(claim) is { State: QueueItemState.Delayed, DueOrOverdueAt: { } dueAt } claimRecord
-            ? new(id, dueAt, claimRecord.ReplicaOrDateMarker == QueueItemClaimRecord.AbsoluteDateMarker
-                ? null
-                : dueAt - claimRecord.StateEnteredAt, claim.ModRevision, claim.Lease)
+            ? new(id, dueAt, claimRecord.ReplicaOrDateMarker == QueueItemClaimRecord.AbsoluteDateMarker ? null : dueAt - claimRecord.StateEnteredAt,
+                claim.ModRevision, claim.Lease)
             {
                 CountsFromCommit = claimRecord.ReplicaOrDateMarker == QueueItemClaimRecord.FromCommitMarker,
             }

@@ -60,8 +60,8 @@ internal sealed class QueueInspector(QueueContext context, QueueKeyLayout keyLay
             QueueItemState.Running, null, int.MaxValue, cancellationToken).InPlace();
         DateTimeOffset now = context.Now;
         return new QueueConsumerActivity(
-            (int)Math.Max(rangeResults[0].Count, rangeResults[1].Count) + legacyConsumerCount, legacyConsumerCount > 0
-                || runningClaims.Any(static entry => entry.Claim.StateEnteredAt is null), runningClaims.Count,
+            (int)Math.Max(rangeResults[0].Count, rangeResults[1].Count) + legacyConsumerCount,
+            legacyConsumerCount > 0 || runningClaims.Any(static entry => entry.Claim.StateEnteredAt is null), runningClaims.Count,
             runningClaims.Count(entry => now > entry.Claim.DueOrOverdueAt), now - runningClaims.Max(static entry => entry.Claim.StateEnteredAt),
             rangeResults[3].Items.Count(
                 pair => QueueItemIdCodec.IsValid(keyLayout.Attempts.IdOf(pair))

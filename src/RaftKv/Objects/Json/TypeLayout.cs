@@ -40,10 +40,15 @@ internal sealed class TypeLayout
                 new FieldAccessor(JsonRoundTripValidator.PropertyNameOf(field.Name), field.GetValue, IsReadOnlyType(field.FieldType, isImmutable)))];
         if (!RuntimeFeature.IsDynamicCodeSupported && !IsFrameworkValue && options.TryGetTypeInfo(type, out JsonTypeInfo? info))
         {
-            Fields = [.. Fields, .. info.Properties.Where(
-                property =>
-                    JsonRoundTripValidator.SurvivesRoundTrip(property, info) && !Fields.Any(accessor => accessor.Name == ClrMemberNameOf(property)))
-                .Select(property => new FieldAccessor(ClrMemberNameOf(property), property.Get!, IsReadOnlyType(property.PropertyType, isImmutable)))];
+            Fields =
+            [
+                .. Fields,
+                .. info.Properties.Where(
+                    property => JsonRoundTripValidator.SurvivesRoundTrip(property, info)
+                        && !Fields.Any(accessor => accessor.Name == ClrMemberNameOf(property)))
+                    .Select(
+                        property => new FieldAccessor(ClrMemberNameOf(property), property.Get!, IsReadOnlyType(property.PropertyType, isImmutable))),
+            ];
             HasReferenceIdentity &= fields.Length > 0 || collectionBaseType is not null || !HasValueEquality(type);
         }
         if (collectionBaseType is null)

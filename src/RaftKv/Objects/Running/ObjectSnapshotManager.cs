@@ -109,9 +109,8 @@ internal sealed class ObjectSnapshotManager<TState>(
 
     /// <inheritdoc cref="StartupReplayVerifier.TryConfirmReplay"/>
     public bool TryConfirmReplay(long appliedRevision) => ReplayVerifier.TryConfirmReplay(
-        appliedRevision, _schedule.LastCommandRevision, LatestSnapshotHeader?.CheckpointRevision ?? 0, !CanStoreSnapshot
-            ? null
-            : LastCheckpointRevision > ReplayVerifier.AwaitedSnapshotRevision ? _checkpointBytes : 0);
+        appliedRevision, _schedule.LastCommandRevision, LatestSnapshotHeader?.CheckpointRevision ?? 0,
+        !CanStoreSnapshot ? null : LastCheckpointRevision > ReplayVerifier.AwaitedSnapshotRevision ? _checkpointBytes : 0);
 
     // Writes an entry without commands. For a checkpoint that takes effect, it completes when the snapshot is stored.
     private Task<bool> WriteControlEntryAsync(long previousCheckpointOrMarker, CancellationToken cancellationToken)
@@ -239,9 +238,8 @@ internal sealed class ObjectSnapshotManager<TState>(
                 StateVersion = state.Version,
             };
         long knownSnapshotRevision = LatestSnapshotHeader?.CheckpointRevision ?? 0;
-        return appliedRevision =>
-            _ = StoreSnapshotAsync(pair, header, serializedState, appliedRevision, currentHeader =>
-                ThrowIfCommitMayLoseData(currentHeader, knownSnapshotRevision), call);
+        return appliedRevision => _ = StoreSnapshotAsync(
+            pair, header, serializedState, appliedRevision, currentHeader => ThrowIfCommitMayLoseData(currentHeader, knownSnapshotRevision), call);
     }
 
     /// <summary>Writes a checkpoint, or deletes old entries and chunks, if that is due.</summary>

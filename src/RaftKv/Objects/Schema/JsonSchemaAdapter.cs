@@ -106,9 +106,9 @@ internal sealed class JsonSchemaAdapter
                 {
                     // A dictionary, or an array that ReferenceHandler.Preserve has wrapped.
                     output.WritePropertyName(property.Name);
-                    Write(property.Value, localShape.Keys is null ? localShape : localShape.Items!, localShape.Keys is null
-                        ? storedShape
-                        : storedShape?.Items);
+                    Write(
+                        property.Value, localShape.Keys is null ? localShape : localShape.Items!,
+                        localShape.Keys is null ? storedShape : storedShape?.Items);
                 }
                 else
                 {

@@ -47,9 +47,10 @@ internal sealed class StoredObjectReader(StoreReader reader, ObjectKeyLayout key
         reader.Read(view => ReadEntriesAfter(view, GetSnapshotHeader(view)?.CheckpointRevision ?? 0)).Any(static entry => !entry.IsCheckpoint);
 
     /// <summary>The schema and the declarations, with the revision at which they were read.</summary>
-    public (KeyValue? Schema, KeyValue[] Declarations, long Revision) ReadDeclarations() => reader.Read(view =>
-        (ReadPairs(view, keyLayout.SchemaKey, RangeOptions.Default).FirstOrDefault(), ReadPairs(
-            view, keyLayout.DeclarationKeys, RangeOptions.Default), view.Revision));
+    public (KeyValue? Schema, KeyValue[] Declarations, long Revision) ReadDeclarations() => reader.Read(
+        view => (
+            ReadPairs(view, keyLayout.SchemaKey, RangeOptions.Default).FirstOrDefault(),
+            ReadPairs(view, keyLayout.DeclarationKeys, RangeOptions.Default), view.Revision));
 
     /// <summary>
     /// Returns a value that changes when a faulted replica may be able to resume: after a snapshot, a skipped command or a deletion.
