@@ -25,7 +25,7 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
     // Requests that a non-leader has rejected. They wait for the next tick, because an immediate retry would spin until there is a leader.
     private List<LocalLeaseCall> _callsToRetryNextTick = [];
 
-    // Numbers begin at random, because a response to this member's previous process may still arrive. See LeaseRouterTests.
+    // Numbers begin at random, because a response to this member's previous process may still arrive. See LeaseRequestRouterTests.
     private long? _lastRequestId;
     private bool _isWatchingLeader;
     private Exception? _closeReason;

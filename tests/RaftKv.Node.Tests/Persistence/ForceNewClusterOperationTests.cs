@@ -10,7 +10,7 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Node.Tests.Persistence;
 
 /// <summary>Source: <see cref="ForceNewClusterOperation"/>: a directory moves to a new cluster atomically, whenever the process dies.</summary>
-public sealed class ForcedStartTests
+public sealed class ForceNewClusterOperationTests
 {
     private static readonly NodeId Self = new(2);
     private static readonly NodeIdentity Old = new("orders", Self, 77);

@@ -6,7 +6,7 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Storage.Tests.Mvcc;
 
 /// <summary>The digests by which members compare their stores, slice by slice.</summary>
-public class SliceHashTests
+public class MvccSliceHasherTests
 {
     [Fact]
     public void Equal_histories_have_equal_slices_regardless_of_page_layout_and_sweep_progress()

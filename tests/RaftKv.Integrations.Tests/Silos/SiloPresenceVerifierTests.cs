@@ -7,7 +7,7 @@ using RaftKv.Tests.Coordination;
 namespace RaftKv.Integrations.Tests.Silos;
 
 /// <summary>Silos and clients trust the membership table only if its silos use the same store.</summary>
-public abstract class RollCallTests(bool isRemote) : ProviderTests(isRemote)
+public abstract class SiloPresenceVerifierTests(bool isRemote) : ProviderTests(isRemote)
 {
     // A test that waited for this long would time out.
     private static readonly TimeSpan Never = TimeSpan.FromHours(1);
@@ -113,7 +113,7 @@ public abstract class RollCallTests(bool isRemote) : ProviderTests(isRemote)
             .Where(silo => silo.Status != SiloStatus.Dead).Select(silo => silo.SiloAddress.Endpoint.Port).Order(),
     ];
 
-    public sealed class Embedded() : RollCallTests(isRemote: false);
+    public sealed class Embedded() : SiloPresenceVerifierTests(isRemote: false);
 
-    public sealed class Remote() : RollCallTests(isRemote: true);
+    public sealed class Remote() : SiloPresenceVerifierTests(isRemote: true);
 }

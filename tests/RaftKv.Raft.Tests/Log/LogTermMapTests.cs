@@ -5,7 +5,7 @@ using RaftKv.Raft.Log;
 namespace RaftKv.Raft.Tests.Log;
 
 /// <summary>Term runs against a plain list of terms.</summary>
-public sealed class TermRunsTests
+public sealed class LogTermMapTests
 {
     [Fact]
     public void Term_runs_match_a_plain_list_after_appends_truncations_and_compactions() =>

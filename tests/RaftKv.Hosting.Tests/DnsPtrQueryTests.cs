@@ -8,7 +8,7 @@ using RaftKv.Samples.Cluster.Processes;
 namespace RaftKv.Hosting.Tests;
 
 /// <summary>The server's reverse lookup, against a DNS server on loopback.</summary>
-public sealed class PointerQueryTests
+public sealed class DnsPtrQueryTests
 {
     // Two PTR records. Their owner is a pointer to the question, and the second name ends in a pointer into the first.
     private static byte[] PtrRecords(int at) =>

@@ -3,7 +3,7 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Node.Tests.Runtime;
 
 /// <summary>Source: <see cref="SerialBatchQueue{T}"/>: items are processed in order, by one thread at a time.</summary>
-public sealed class WorkQueueTests
+public sealed class SerialBatchQueueTests
 {
     private readonly WorkerPool _pool = new("work queue test", 2);
     private readonly List<Exception> _failures = [];

@@ -6,7 +6,7 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Tests.Transport;
 
 /// <summary>Source: <see cref="ConsistencyCheckFrameCodec"/>.</summary>
-public sealed class AttestationFrameCodecTests
+public sealed class ConsistencyCheckFrameCodecTests
 {
     private static readonly LogPosition Position = new(new Term(3), new LogIndex(8));
     private static readonly GroupId Group = new(9);

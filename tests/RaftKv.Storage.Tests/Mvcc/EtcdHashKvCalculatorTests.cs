@@ -7,7 +7,7 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Storage.Tests.Mvcc;
 
 /// <summary>The hash over the history: etcd's HashKV, computed here a second time from the model.</summary>
-public class RevisionHashTests
+public class EtcdHashKvCalculatorTests
 {
     [Fact]
     public void The_hash_matches_etcd_regardless_of_page_layout_and_sweep_progress()

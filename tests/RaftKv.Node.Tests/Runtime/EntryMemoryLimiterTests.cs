@@ -4,7 +4,7 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Tests.Runtime;
 
 /// <summary>Source: <see cref="EntryMemoryLimiter"/>: how a host divides entry memory among its groups.</summary>
-public sealed class EntryMemoryTests
+public sealed class EntryMemoryLimiterTests
 {
     private const long Held = 48L << 20;
     private const long Unwritten = 32L << 20;

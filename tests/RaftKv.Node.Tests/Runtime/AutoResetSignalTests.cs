@@ -3,7 +3,7 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Node.Tests.Runtime;
 
 /// <summary>Source: <see cref="AutoResetSignal"/>: no wakeup is lost, and none is spurious.</summary>
-public sealed class SignalTests
+public sealed class AutoResetSignalTests
 {
     [Fact]
     public async Task Two_threads_that_wake_each_other_take_turns()

@@ -8,7 +8,7 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Storage.Tests.Mvcc;
 
 /// <summary>Tests that deleting a range leaf by leaf has the same result as deleting its keys one by one.</summary>
-public class KeyEraserTests(ITestOutputHelper output)
+public class KeyRangeDeleterTests(ITestOutputHelper output)
 {
     private static readonly byte[] All = [0];
 

@@ -6,7 +6,7 @@ using RaftKv.Tests.Support;
 namespace RaftKv.Tests.Leases;
 
 /// <summary>Source: <see cref="LeaseRequestRouter"/>.</summary>
-public sealed class LeaseRouterTests
+public sealed class LeaseRequestRouterTests
 {
     private const long Second = 1_000_000;
 

@@ -3,7 +3,7 @@ using RaftKv.Diagnostics;
 namespace RaftKv.WebConsole.Tests;
 
 /// <summary>Source: docs/operating/doctor.md, "What can fail".</summary>
-public sealed class HashCoverageTests
+public sealed class HashCheckCoverageTests
 {
     [Fact]
     public void Each_member_that_was_not_compared_has_a_reason()

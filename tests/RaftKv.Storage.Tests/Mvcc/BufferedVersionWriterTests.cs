@@ -6,7 +6,7 @@ namespace RaftKv.Storage.Tests.Mvcc;
 
 /// <summary>Tests that no result depends on whether a key's newest version is in its leaf or is waiting.</summary>
 /// <remarks>RAFTKV_ROUNDS multiplies the number of seeds; default 1.</remarks>
-public class BufferedVersionsTests
+public class BufferedVersionWriterTests
 {
     private static readonly MvccOptions Waiting = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, SettledBytesMax = 0 };
     private static readonly MvccOptions AtOnce = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, SettledBytesMax = long.MaxValue };

@@ -5,7 +5,7 @@ using static RaftKv.Node.Tests.Support.SimulatedList;
 namespace RaftKv.Node.Tests.World;
 
 /// <summary>Source: docs/internals/members.md, the list of members: the leader rejects changes that would lose the quorum.</summary>
-public sealed class MajorityGuardTests
+public sealed class MembershipChangeQuorumGuardTests
 {
     private static readonly NodeId New = new(4);
 

@@ -6,7 +6,7 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Tests.Runtime;
 
 /// <summary>Source: <see cref="RequestCompletionSource{T}"/>: pooled request objects.</summary>
-public sealed class AwaitedTests
+public sealed class RequestCompletionSourceTests
 {
     private const int Clients = 8;
     private const int RequestsEach = 2_000;

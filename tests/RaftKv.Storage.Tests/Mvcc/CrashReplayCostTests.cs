@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Tests.Mvcc;
 /// Checkpoints are scheduled by replay cost, so that recovery is fast. These tests count the pages that a replay reads, because timings depend on the
 /// machine.
 /// </summary>
-public class ReplayWorkTests(ITestOutputHelper output)
+public class CrashReplayCostTests(ITestOutputHelper output)
 {
     private const int PutsPerBatch = 100;
 

@@ -4,7 +4,7 @@ using RaftKv.Node.Workers;
 namespace RaftKv.Node.Tests.Runtime;
 
 /// <summary>Source: <see cref="CatchUpThrottle"/>.</summary>
-public sealed class CatchUpPaceTests
+public sealed class CatchUpThrottleTests
 {
     private readonly ManualTime _time = new();
 

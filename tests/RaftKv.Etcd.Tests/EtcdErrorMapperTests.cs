@@ -3,7 +3,7 @@ using RaftKv.Etcd.Errors;
 namespace RaftKv.Etcd.Tests;
 
 /// <summary>Clients take most of etcd's errors as proof that nothing was written.</summary>
-public sealed class ErrorMapTests
+public sealed class EtcdErrorMapperTests
 {
     [Fact]
     public void A_write_in_doubt_is_never_reported_as_refused()
