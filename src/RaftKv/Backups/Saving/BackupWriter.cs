@@ -77,6 +77,9 @@ internal sealed class BackupWriter
     /// <summary>The newest revision that this leader knows to be restorable, even if that could not be recorded.</summary>
     public long NewestRestorableRevision { get; private set; }
 
+    /// <summary>The <see cref="BackupStatus.LastGap"/> of this term.</summary>
+    public string? LastGap { get; private set; }
+
     private NodeId LocalNodeId => _node.Status.NodeId;
 
     private bool IsCompressionEnabled => MachineFormat.CompressesSnapshots(_node.Status.ActiveFormat.Machine);
@@ -100,8 +103,9 @@ internal sealed class BackupWriter
             long timestamp = _settings.MonotonicTimestamp;
             BackupState state = CollectFileCheckResult(
                 CollectFullBackupResult(
-                    AdvanceFullBackupAge(await BackupEncryptionKeyValidator.SwitchToCurrentKeyAsync(
-                        stateBefore, _settings.EncryptionKeys, job).InPlace(), timestamp)));
+                    AdvanceFullBackupAge(
+                        await BackupEncryptionKeyValidator.SwitchToCurrentKeyAsync(stateBefore, _settings.EncryptionKeys, job).InPlace(),
+                        timestamp)));
             bool hasRecentWrites = _hasSavedInLastRound || state.LastChangeFile?.Revision != _reader.WithPinnedStore(static store => store.Revision);
             BackupTargetAuditor? auditor = null;
             if (await IsAuditDueAsync(job, state, hasRecentWrites, isFinalRound).InPlace())
@@ -196,6 +200,11 @@ internal sealed class BackupWriter
         }
         if (_verifiedFullBackup is not { Name: var name } || name.HistoryId != state.HistoryId)
             return state;
+        if (state is { LastFullBackup: null, LastSuccessRevision: > 0 and var savedRevision } && savedRevision + 1 < name.Revision)
+        {
+            LastGap = $"Revisions {savedRevision + 1} to {name.Revision - 1} may not be restorable, because the backups resumed with a full backup "
+                + $"at {BackupFileName.ToDisplayString(name.CapturedAt)}.";
+        }
         if (_verifiedFullBackup.ErasedRevision != state.ErasedRevision)
             state = state with { ErasedRevision = _verifiedFullBackup.ErasedRevision, LastGenerationBeforeErasure = state.FullBackupGeneration };
         if (name.FullBackupGeneration != 0)
@@ -245,9 +254,13 @@ internal sealed class BackupWriter
         }
         foreach (string name in auditor.AbandonedPartialFiles(_fullBackupUpload?.Name))
             Pruner.RecordFailure(await job.TryDeleteAsync(name).InPlace());
-        foreach (HistoryReplacementMarker marker in auditor.MissingReplacementMarkers)
-            await job.WriteAndVerifyFileAsync(marker.ToString(), []).InPlace();
-        state = state with { ReplacedHistoryId = 0, LastRevisionBeforeFork = 0 };
+        // Without the markers, a restore asks which history to use. The state keeps the origin, in case the cluster is put into service later.
+        if (!_settings.MayBeRestoreDrill)
+        {
+            foreach (HistoryReplacementMarker marker in auditor.MissingReplacementMarkers)
+                await job.WriteAndVerifyFileAsync(marker.ToString(), []).InPlace();
+            state = state with { ReplacedHistoryId = 0, LastRevisionBeforeFork = 0 };
+        }
         if (!auditor.IsChainComplete)
         {
             if (state.LastFullBackup is not null)
@@ -307,8 +320,8 @@ internal sealed class BackupWriter
             // A deposed leader must not save: it may have applied writes that its successor has not saved yet.
             _stateRepository.RequireLeadership();
             BackupFileName name = new(
-                state.HistoryId, NextCaptureTime(state.LastChangeFile), fromRevision, encoder.Revision, fullBackup?.Name.Id
-                    ?? NewFileId(), lastChangeFile?.Id ?? 0);
+                state.HistoryId, NextCaptureTime(state.LastChangeFile), fromRevision, encoder.Revision, fullBackup?.Name.Id ?? NewFileId(),
+                lastChangeFile?.Id ?? 0);
             long afterLogIndex = lastChangeFile is null ? fullBackup!.LastLogIndex : state.LastBackedUpLogIndex;
             IEnumerable<ReadOnlyMemory<byte>> content = encoder.Encode(fromRevision, afterLogIndex);
             await job.WriteAndVerifyFileAsync(name, IsCompressionEnabled ? ChangeFileCompressor.Compress(content) : content).InPlace();

@@ -18,11 +18,6 @@ internal sealed class StoreProbe(IKeyValueStore store, TimeProvider timeProvider
 
     private bool IsInOutage => _lastFailureAt is { } lastFailureAt && timeProvider.GetElapsedTime(lastFailureAt) <= OutageGapMax;
 
-    /// <summary>Whether a retry may succeed. For a client, <see cref="RaftKvError.Stopped"/> also occurs while its servers restart.</summary>
-    public static bool IsOutage(IKeyValueStore store, Exception failure) => failure is RaftKvException { Error: var error }
-        && error != RaftKvError.LeaseNotFound
-        && (TransientErrors.Contains(error) || (error == RaftKvError.Stopped && !StoreEnvironment.IsEmbedded(store)));
-
     /// <summary>Records a failure, and returns whether it is the first of an outage. Only that one should be logged.</summary>
     public bool RecordFailure()
     {
@@ -66,6 +61,23 @@ internal sealed class StoreProbe(IKeyValueStore store, TimeProvider timeProvider
         }
     }
 
+    /// <summary>Joins one probe after another, until the store is available or the caller gives up. The task does not fail.</summary>
+    /// <param name="key">A single key.</param>
+    /// <param name="delay">The time between two probes.</param>
+    /// <param name="beforeEachProbe">Reports the caller's failure again, because only a failure that outlasts the startup is logged.</param>
+    /// <param name="stopTask">Ends the wait immediately.</param>
+    /// <param name="deadline">Ends the wait after the current probe.</param>
+    public async Task WaitUntilAvailableAsync(
+        KeyRange key, TimeSpan delay, Action? beforeEachProbe = null, Task? stopTask = null, WaitDeadline? deadline = null)
+    {
+        for (bool isAvailable = false; !isAvailable && stopTask is not { IsCompleted: true } && deadline is not { IsExpired: true };)
+        {
+            beforeEachProbe?.Invoke();
+            Task<bool> probe = JoinNextAsync(key, delay);
+            isAvailable = (stopTask is null || await Task.WhenAny(probe, stopTask).InPlace() == probe) && await probe.InPlace();
+        }
+    }
+
     /// <summary>Sends a probe now. Any other failure than an outage counts as a response, which the caller's next request reports.</summary>
     public async Task<bool> SendAsync(KeyRange key, bool needsSpace = false)
     {
@@ -80,7 +92,7 @@ internal sealed class StoreProbe(IKeyValueStore store, TimeProvider timeProvider
         }
         catch (Exception failure)
         {
-            return !IsOutage(store, failure);
+            return !TransientFailureClassifier.IsOutage(store, failure);
         }
     }
 }
