@@ -105,10 +105,7 @@ internal static class NodeOptionsValidator
         if (options.OpenTransport is not null && (options.Listen is not null || options.ListenSocket is not null))
             yield return "OpenTransport cannot be combined with Listen or ListenSocket, because a custom transport opens its own sockets.";
         if (options.OpenTransport is not null && options.JoinThrough is not null)
-        {
-            yield return "JoinThrough needs TCP, so it cannot be combined with OpenTransport. Set JoinsExisting instead, and add the member at the "
-                + "leader.";
-        }
+            yield return CustomTransportConflict(nameof(options.JoinThrough), "JoinsExisting and add the member with AddAsync");
         if (options.WaitsToJoin && !acceptsConnections && !options.UsesDiscovery)
             yield return "A node that joins a cluster needs Listen or ListenSocket, so that the members can reach it.";
         if (options.JoinThrough is { } joinAddress && !MemberEndPoint.IsValid(joinAddress))
@@ -164,6 +161,11 @@ internal static class NodeOptionsValidator
         }
 
         string discoveryOptionName = options.Peers is null ? nameof(options.PeerSource) : nameof(options.Peers);
+        if (options.OpenTransport is not null)
+        {
+            yield return CustomTransportConflict(discoveryOptionName, "NodeId and Members");
+            yield break;
+        }
         (bool IsSet, string Name)[] conflictingOptions =
         [
             (options.Peers is not null && options.PeerSource is not null, nameof(options.PeerSource)),
@@ -171,7 +173,6 @@ internal static class NodeOptionsValidator
             (options.NodeId.Value != 1, nameof(options.NodeId)),
             (options.JoinsExisting, nameof(options.JoinsExisting)),
             (options.JoinThrough is not null, nameof(options.JoinThrough)),
-            (options.OpenTransport is not null, nameof(options.OpenTransport)),
             (options.QuiesceTicks != 0, nameof(options.QuiesceTicks)),
         ];
         foreach ((_, string conflictingOption) in conflictingOptions.Where(static conflictingOption => conflictingOption.IsSet))
@@ -194,6 +195,10 @@ internal static class NodeOptionsValidator
                 + "so any client on the network could join and receive all data: set SharedSecret or certificates.";
         }
     }
+
+    private static string CustomTransportConflict(string option, string replacement) =>
+        $"{option} cannot be combined with OpenTransport, because it contacts addresses, and an ITransport reaches only members with known IDs. "
+        + $"Implement IConnectionProvider and set Connections instead of OpenTransport, or replace {option} with {replacement}.";
 
     private static IPEndPoint? ListenSocketEndPoint(RaftNodeOptions options) => options.ListenSocket?.LocalEndPoint as IPEndPoint;
 

@@ -341,7 +341,10 @@ public sealed class RaftNodeOptions
     /// <see cref="IAsyncDisposable"/> or an <see cref="IDisposable"/>.
     /// </summary>
     /// <value>Default null: TCP at <see cref="Listen"/>, and none for a sole member that does not listen.</value>
-    /// <remarks>A custom transport does not forward membership changes, so make them on the leader (<see cref="RaftNode.Members"/>).</remarks>
+    /// <remarks>
+    /// The transport must authenticate the members itself, and cannot be combined with <see cref="Peers"/> or <see cref="JoinThrough"/>.
+    /// <see cref="Connections"/> has neither limit.
+    /// </remarks>
     public Func<TransportSetup, ITransport>? OpenTransport { get; init; }
 
     /// <summary>Provides the streams between members, instead of TCP at <see cref="Listen"/>. Everything else works as over TCP.</summary>

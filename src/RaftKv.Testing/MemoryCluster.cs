@@ -162,7 +162,8 @@ public sealed class MemoryCluster : IAsyncDisposable
             Storage = _directories[index],
             NodeId = new NodeId(index + 1),
             Members = _addresses,
-            OpenTransport = setup => _network.Open(setup.NodeId, setup.Receiver, setup.Snapshots),
+            // With a transport, a sole member would first listen for a cluster that it may have belonged to.
+            OpenTransport = _stores.Length == 1 ? null : setup => _network.Open(setup.NodeId, setup.Receiver, setup.Snapshots),
             TickInterval = TickInterval,
             LeaseTimeProvider = _leaseTimeProvider,
             RequestTimeout = _requestTimeout,

@@ -39,12 +39,17 @@ internal sealed class ByteTransport : ITransport, IAsyncDisposable
         Datagram,
     }
 
+    /// <summary>While this returns true, Raft messages are lost, and everything else is delivered.</summary>
+    public Func<bool> LosesMessages { get; init; } = static () => false;
+
     public bool KeepsMessages => false;
 
     public IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => Volatile.Read(ref _peerFormats);
 
     public void Send(Message message)
     {
+        if (LosesMessages())
+            return;
         ArrayBufferWriter<byte> bytes = new();
         MessageCodec.Write(message, bytes);
         SendPacket(message.To, PacketKind.Message, default, bytes.WrittenSpan);

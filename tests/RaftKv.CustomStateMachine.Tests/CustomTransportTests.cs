@@ -1,5 +1,6 @@
 using System.Net;
 using RaftKv.Coordination;
+using RaftKv.Node;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Testing.Disk;
@@ -49,6 +50,26 @@ public sealed class CustomTransportTests
     {
         foreach (byte[] bytes in (byte[][])[[], [0], [1], [2, 9], [3, 1], [4, 1, 2]])
             Assert.False(NoticeCodec.TryDeliver(bytes, First, new TransportRecorder()));
+    }
+
+    [Theory]
+    [InlineData(nameof(KeyValueStoreOptions.Peers))]
+    [InlineData(nameof(KeyValueStoreOptions.JoinThrough))]
+    public async Task An_option_that_dials_addresses_is_refused_with_one_error_that_names_the_alternative(string option)
+    {
+        KeyValueStoreOptions options = new()
+        {
+            Storage = NewDisk().Root,
+            Peers = option == nameof(options.Peers) ? "orders.invalid:7001" : null,
+            JoinThrough = option == nameof(options.JoinThrough) ? MemoryNetwork.AddressOf(Second) : null,
+            OpenTransport = static _ => throw new InvalidOperationException("The transport must not be opened."),
+        };
+
+        RaftKvException error = await Assert.ThrowsAsync<RaftKvException>(async () => await KeyValueStore.OpenAsync(options));
+
+        Assert.Contains($"{option} cannot be combined with OpenTransport", error.Message, StringComparison.Ordinal);
+        Assert.Contains(nameof(IConnectionProvider), error.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain(nameof(options.SharedSecret), error.Message, StringComparison.Ordinal);
     }
 
     private static async Task<MemoryStream> CreateBackupAsync()

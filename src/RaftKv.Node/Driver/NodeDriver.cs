@@ -284,8 +284,9 @@ public sealed class NodeDriver
         }
         _components.Membership.OnMessageFrom(message.From);
         _components.Requests.CatchUpTracker.OnMessage(message);
+        bool mayLackLeaseReads = _context.Options.MayLackLeaseReads?.Invoke(message.From) == true;
         _core.Receive(message);
-        if (_context.Transport.HasPeerWithoutLeaseReads)
+        if (mayLackLeaseReads || _context.Transport.HasPeerWithoutLeaseReads)
             _core.EndLease();
     }
 

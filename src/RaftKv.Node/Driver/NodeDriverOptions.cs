@@ -165,4 +165,7 @@ public sealed class NodeDriverOptions
 
     /// <summary>Whether the member's settings give it no way to connect to other members.</summary>
     internal bool IsStandalone { get; init; }
+
+    /// <summary>Whether a node's messages may come from a process without <c>LeaseReads</c>. They must then not renew the leader's lease.</summary>
+    internal Func<NodeId, bool>? MayLackLeaseReads { get; init; }
 }

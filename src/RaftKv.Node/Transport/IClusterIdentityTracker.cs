@@ -10,6 +10,9 @@ internal interface IClusterIdentityTracker
     /// </summary>
     string? ExistingClusterMessage { get; }
 
+    /// <summary>Whether a group has a committed identity. Without one, no member is found to belong to a different cluster.</summary>
+    bool HasClusterIdentity { get; }
+
     /// <summary>Returns this member's statement.</summary>
     /// <param name="to">The receiver, or no node if it is unknown.</param>
     MemberIdentityInfo GetOwnIdentityToSend(NodeId to);

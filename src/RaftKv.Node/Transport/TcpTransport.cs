@@ -12,7 +12,7 @@ namespace RaftKv.Node.Transport;
 /// The TCP transport. Messages use one connection for each pair of members and direction, and each snapshot transfer uses another.
 /// docs/internals/wire.md has the format.
 /// </summary>
-public sealed class TcpTransport : ITransport, IAsyncDisposable
+public sealed class TcpTransport : ITransport, IMembershipForwarder, IAsyncDisposable
 {
     private const int IdleThreadsMax = 4;
 
@@ -214,6 +214,12 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
             StartSenders();
         }
     }
+
+    bool IMembershipForwarder.CanForwardTo(NodeId member) => true;
+
+    Task<MembershipCallResult> IMembershipForwarder.SendMembershipRequestAsync(
+        NodeId member, EndPoint address, MembershipRequest request, CancellationToken token) =>
+        SendMembershipRequestAsync(member, address, request, token);
 
     /// <summary>Sends a membership request to a given member, or to any member at an address, and returns the result.</summary>
     internal Task<MembershipCallResult> SendMembershipRequestAsync(

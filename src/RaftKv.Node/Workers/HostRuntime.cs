@@ -240,13 +240,14 @@ internal sealed class HostRuntime : IHostMetricsSource
         (Transport as TcpTransport)?.Start();
         if (Discovery is null)
             Peers.AttachTransport(Transport);
+        (Transport as CustomTransportAdapter)?.Start();
         Loop.Start(Transport, LogWriteWorker);
         _tickTimer = _clock.CreateTimer(static host => ((HostRuntime)host!).Tick(), this, _tickInterval, _tickInterval);
     }
 
     /// <summary>Describes which members are unreachable and why. Empty if all are reachable.</summary>
     public string DescribeUnreachablePeers() => Discovery?.WaitReason is not { Length: > 0 } waitReason
-        ? (Transport as TcpTransport)?.DescribeUnreachablePeers() ?? ""
+        ? (Transport as TcpTransport)?.DescribeUnreachablePeers() ?? (Transport as CustomTransportAdapter)?.DescribeUnreachablePeers() ?? ""
         : ClusterConflictMessage is { } conflict ? $"{waitReason} There is a conflict: {conflict}."
         : waitReason;
 
@@ -323,6 +324,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     private void Tick()
     {
         Loop.PostTick();
+        (Transport as CustomTransportAdapter)?.Tick();
         Discovery?.Tick();
         LogCompactor?.QueueCompactionIfLogChanged();
         StateMachineReadThreads.AddThreadIfBlocked();
@@ -369,21 +371,44 @@ internal sealed class HostRuntime : IHostMetricsSource
         Action<NodeId, EndPoint> onNonPeerConnected = Discovery is { } discovery ? discovery.OnNonPeerConnected : Peers.OnNonPeerConnected;
         TransportToLoopAdapter receiver = new(Loop, onNonPeerConnected, Metrics, FindGroup) { Formats = options.SupportedLogFormats };
         if (options.OpenTransport is { } openTransport)
-        {
-            return openTransport(new TransportSetup
-            {
-                NodeId = options.NodeId,
-                ClusterId = options.ClusterId,
-                Formats = options.SupportedLogFormats,
-                Members = options.Members,
-                Receiver = receiver,
-                Snapshots = new HostSnapshotSource(WorkThreads, FindGroup),
-                Time = _clock,
-            });
-        }
+            return OpenCustomTransport(options, openTransport, receiver);
         return listener is null && options.Connections is null
             ? StandaloneTransport.Instance
             : CreateTcpTransport(options, listener, additionalListeners, receiver);
+    }
+
+    private ITransport OpenCustomTransport(RaftNodeOptions options, Func<TransportSetup, ITransport> openTransport, ITransportReceiver receiver)
+    {
+        // The simulator's network models TCP, including its handshake.
+        if (options.TestHooks is not null)
+            return Open(receiver);
+        if (options.SharedSecret is not null || options.Certificates is not null)
+            NodeLog.CredentialsUnused(Logger, options.NodeId);
+        CustomTransportOptions adapterOptions = new()
+        {
+            Self = options.NodeId,
+            UsesLeaseReads = options.LeaseReads,
+            TickInterval = options.TickInterval,
+            ElectionTicks = options.ElectionTicks,
+            RequestTimeout = options.RequestTimeout,
+            Scheduler = Scheduler,
+            Stamps = new StampClock(_clock, Scheduler.NextRandom()),
+            IdentityTracker = IdentityTracker,
+            MembershipHandler = new HostMembershipHandler(FindGroup),
+            Logger = Logger,
+        };
+        return new CustomTransportAdapter(adapterOptions, receiver, Open);
+
+        ITransport Open(ITransportReceiver transportReceiver) => openTransport(new TransportSetup
+        {
+            NodeId = options.NodeId,
+            ClusterId = options.ClusterId,
+            Formats = options.SupportedLogFormats,
+            Members = options.Members,
+            Receiver = transportReceiver,
+            Snapshots = new HostSnapshotSource(WorkThreads, FindGroup),
+            Time = _clock,
+        });
     }
 
     private TcpTransport CreateTcpTransport(

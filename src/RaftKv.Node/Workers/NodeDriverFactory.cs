@@ -71,6 +71,7 @@ internal sealed class NodeDriverFactory(
             Outages = () => publisher.ExplainNoLeader(host.DescribeUnreachablePeers()),
             TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
             IsAwaitingHasDataReport = host.IdentityTracker.IsHandshakePending,
+            MayLackLeaseReads = options.LeaseReads && host.Transport is Transport.CustomTransportAdapter adapter ? adapter.MayLackLeaseReads : null,
             Session = sessionId,
             RequestTicks = (int)Math.Ceiling(options.RequestTimeout / options.TickInterval),
             StopTicks = (int)Math.Ceiling(options.StopTimeout / options.TickInterval),

@@ -20,7 +20,8 @@ internal static class SoleMemberBootstrapGuard
     /// <summary>Returns the options for the host's only group. To decide whether it bootstraps or joins, this may start the host and block.</summary>
     /// <exception cref="RaftKvException">The directory holds a second cluster.</exception>
     public static RaftNodeOptions DecideHowToStart(HostRuntime host) =>
-        DecideHowToStart(host, mayHaveKnownAddress: host.Transport is TcpTransport && host.Options.Listen is not { Port: 0 });
+        DecideHowToStart(
+            host, mayHaveKnownAddress: host.Transport is TcpTransport or CustomTransportAdapter && host.Options.Listen is not { Port: 0 });
 
     /// <inheritdoc cref="DecideHowToStart(HostRuntime)"/>
     public static RaftNodeOptions DecideHowToStart(HostRuntime host, bool mayHaveKnownAddress)

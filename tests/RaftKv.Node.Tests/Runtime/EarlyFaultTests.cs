@@ -17,6 +17,7 @@ public sealed class EarlyFaultTests
         RaftNodeOptions options = new()
         {
             DataDirectory = directory.Path,
+            JoinsExisting = true,
             TimeProvider = time,
             OpenTransport = setup =>
             {

@@ -37,7 +37,7 @@ public interface ITransport
     /// <summary>
     /// Whether this member has <c>LeaseReads</c> on, and a peer has connected that does not. A leader then confirms every read with a quorum.
     /// </summary>
-    /// <value>Default false: all members are assumed to have the same setting.</value>
+    /// <value>Default false. A custom transport can keep the default, because the members also compare the setting through datagrams.</value>
     bool HasPeerWithoutLeaseReads => false;
 
     /// <summary>Sends everything that is queued. Called after each round of work.</summary>
@@ -69,7 +69,10 @@ public interface ITransport
     void SendAttestation(NodeId to, AttestationNotice notice);
 
     /// <summary>Sends a datagram to one peer. It may be lost.</summary>
-    /// <remarks>Implement it. The default drops every datagram, so followers cannot renew leases, and lose their locks.</remarks>
+    /// <remarks>
+    /// Implement it. The default drops every datagram, so followers cannot renew leases or forward membership changes, and the members cannot
+    /// detect a second cluster.
+    /// </remarks>
     /// <param name="to">The peer.</param>
     /// <param name="group">The group, or a channel of the library. Carry all 64 bits.</param>
     /// <param name="datagram">The bytes, at most <see cref="IRaftNode.DatagramBytesMax"/>; kept until they are sent.</param>

@@ -53,6 +53,15 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
         }
     }
 
+    public bool HasClusterIdentity
+    {
+        get
+        {
+            lock (_lock)
+                return _groups.Values.Any(static group => group.Identity != 0);
+        }
+    }
+
     public Action OnIdentityChanged { private get; set; } = static () => { };
 
     /// <summary>Called when a new configuration takes effect in a group, committed or not.</summary>

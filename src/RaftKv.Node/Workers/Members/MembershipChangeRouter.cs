@@ -31,7 +31,7 @@ internal sealed class MembershipChangeRouter(IHostedGroup group, ITransport tran
             if (mayHaveTakenEffect && failure.Outcome != WriteOutcome.Unknown)
                 failure = CreateError(failure.Error, failure.Message, WriteOutcome.Unknown, failure.LeaderHint);
             bool isTransient = failure.Error is RaftKvError.NotLeader or RaftKvError.Timeout;
-            if (!isTransient || timeoutSource.IsCancellationRequested || transport is not TcpTransport)
+            if (!isTransient || timeoutSource.IsCancellationRequested || FindForwarder(failure.LeaderHint) is null)
                 throw failure;
             await InterruptibleDelay.WaitAsync(backoff.NextDelay(), clock, linkedCancellation.Token).InPlace();
             cancellationToken.ThrowIfCancellationRequested();
@@ -77,17 +77,21 @@ internal sealed class MembershipChangeRouter(IHostedGroup group, ITransport tran
         catch (RaftKvException e)
         {
             return e.Error == RaftKvError.NotLeader && e.LeaderHint is { } leader && AddressOf(leader) is { } address
-                && transport is TcpTransport tcp
-                    ? await ForwardToLeaderAsync(tcp, leader, address, change, token).InPlace()
+                && FindForwarder(leader) is { } forwarder
+                    ? await ForwardToLeaderAsync(forwarder, leader, address, change, token).InPlace()
                     : e;
         }
     }
 
+    // Returns null if no request can reach the leader. The caller then gets the leader's ID at once, and can make the change there.
+    private IMembershipForwarder? FindForwarder(NodeId? leader) =>
+        transport is IMembershipForwarder forwarder && (leader is not { } member || forwarder.CanForwardTo(member)) ? forwarder : null;
+
     private async Task<RaftKvException?> ForwardToLeaderAsync(
-        TcpTransport tcp, NodeId leader, EndPoint address, MembershipChange change, CancellationToken token)
+        IMembershipForwarder forwarder, NodeId leader, EndPoint address, MembershipChange change, CancellationToken token)
     {
         MembershipCallResult callResult =
-            await tcp.SendMembershipRequestAsync(leader, address, new MembershipRequest(group.Id, change), token).InPlace();
+            await forwarder.SendMembershipRequestAsync(leader, address, new MembershipRequest(group.Id, change), token).InPlace();
         if (callResult.Response is not { } response)
         {
             string problem = callResult.MayHaveBeenDelivered ? "received the request but did not respond" : "is the leader but is unreachable";
