@@ -10,7 +10,9 @@ using RaftKv.Cli.Logs;
 using RaftKv.Cli.Settings;
 using RaftKv.Cli.Takeover;
 using RaftKv.Etcd;
+using RaftKv.Node.Start;
 using RaftKv.Node.Transport;
+using RaftKv.Storage.Disk;
 
 namespace RaftKv.Cli;
 
@@ -26,6 +28,8 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
             if (!Directory.Exists(settings.DataDirectory))
                 _ = settings.InitialCluster;
             OwnerOnlyFiles.CreateDirectory(settings.DataDirectory);
+            using (IStorageDirectory dataDirectory = OsDirectory.OpenReadOnly(settings.DataDirectory))
+                ForeignDataDirectoryGuard.ThrowIfLocalStore(dataDirectory);
             using LibraryLoggerProvider loggerProvider = new(log, TimeProvider.System);
             using ILoggerFactory loggerFactory = LoggerFactory.Create(
                 logging => ClientApiHostBuilder.AddLogFilters(logging.AddProvider(loggerProvider)));

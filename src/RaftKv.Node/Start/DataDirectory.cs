@@ -40,6 +40,7 @@ internal sealed class DataDirectory : IDisposable
             options.Storage ?? OsDirectory.Open(options.DataDirectory!), ownsRoot: options.Storage is null);
         try
         {
+            ForeignDataDirectoryGuard.ThrowIfLocalStore(directory.Root);
             DataDirectorySeeder.RequireSeedingFinished(directory.Root);
             bool hasPendingNewCluster = IdentityFile.ReadPending(directory.Root) is not null;
             if (!hasPendingNewCluster)

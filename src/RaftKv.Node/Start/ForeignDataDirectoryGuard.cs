@@ -1,6 +1,9 @@
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Local;
+
 namespace RaftKv.Node.Start;
 
-/// <summary>Keeps a node from starting empty next to the data of a server or of etcd, which the user presumably meant it to use.</summary>
+/// <summary>Keeps a node from starting empty next to the data of a server, etcd or a local store, which the user presumably meant to use.</summary>
 internal static class ForeignDataDirectoryGuard
 {
     private const int FoldersScannedMax = 64;
@@ -19,6 +22,17 @@ internal static class ForeignDataDirectoryGuard
         throw new RaftKvException(
             $"The directory {path} holds the data of raftkv serve or of etcd, which an application cannot open. Use an empty directory, or create "
                 + "the application's directory from a snapshot: raftkv snapshot restore FILE --embedded --data-dir=NEW.", WriteOutcome.NotApplied)
+        { Error = RaftKvError.WrongDirectory };
+    }
+
+    /// <exception cref="RaftKvException">The directory belongs to a <see cref="LocalStore"/>. Nothing in it was changed.</exception>
+    public static void ThrowIfLocalStore(IStorageDirectory directory)
+    {
+        if (!directory.Exists(LocalDirectory.MarkerFileName))
+            return;
+        throw new RaftKvException(
+            $"The directory {directory.Path} holds a LocalStore, which a member cannot open. Use another directory. To move the data, read it with "
+                + "LocalStore and write it to the new store.", WriteOutcome.NotApplied)
         { Error = RaftKvError.WrongDirectory };
     }
 
