@@ -30,7 +30,7 @@ public sealed class LogDirectoryTests : IDisposable
         Directory.Move(At("wal"), At("moved"));
         Assert.Equal(1, (await Tool.RunAsync("check", Data)).ExitCode);
         await Tool.SucceedAsync("check", Data, Wal("moved"));
-        await Tool.SucceedAsync("salvage", Data, $"--output={At("salvaged")}");
+        await Tool.SucceedAsync("salvage", Data, Wal("moved"), $"--output={At("salvaged")}");
         Assert.Equal(2, await PutAsync("b", Wal("moved"), "--force-new-cluster"));
     }
 

@@ -6,6 +6,7 @@ using RaftKv.Etcd.Tests.Lives;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.EtcdSamples;
 using RaftKv.Raft;
+using RaftKv.Storage.Local;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
@@ -52,6 +53,46 @@ public sealed class OfflineToolTests : IDisposable
         Assert.Contains("sound: false", output, StringComparison.Ordinal);
         Assert.Contains(report, output, StringComparison.Ordinal);
         Assert.Contains(report, (await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync("new"))).Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("missing", "The log is missing")]
+    [InlineData("damaged", "The log cannot be read")]
+    [InlineData("ahead", "The log has writes after")]
+    public async Task Salvage_reports_the_writes_after_the_last_checkpoint_as_lost(string log, string loss)
+    {
+        await (await WriteAsync()).DisposeAsync();
+        File.Copy(Named("app/store/store.db"), Named("checkpoint"));
+        await using (KeyValueStore store = await OpenAsync("app"))
+            await store.PutAsync("after", "the checkpoint");
+        File.Copy(Named("checkpoint"), Named("app/store/store.db"), overwrite: true);
+        foreach (string segment in Directory.GetFiles(Named("app/wal"), "*.wal"))
+        {
+            if (log == "missing")
+                File.Delete(segment);
+            else if (log == "damaged")
+                await File.WriteAllBytesAsync(segment, Enumerable.Repeat((byte)7, 1 << 16).ToArray());
+        }
+
+        JsonNode report = JsonNode.Parse(await FailAsync("salvage", $"--data-dir={Named("app")}", $"--output={Named("copy")}", "-o", "json"))!;
+
+        Assert.Equal((false, 2), ((bool)report["complete"]!, (long)report["keys"]!));
+        Assert.Contains(loss, (string?)Assert.Single(report["losses"]!.AsArray()), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Neither_an_application_nor_a_server_starts_in_the_directory_of_a_local_store()
+    {
+        Seat seat = new(_folder.Path, "local");
+        LocalStore.Open(seat.DataDirectory).Dispose();
+        string[] entries = Directory.GetFileSystemEntries(seat.DataDirectory);
+
+        RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync("local"));
+        await using ServerRun server = ServerRun.Here(seat.Flags());
+
+        Assert.Equal((RaftKvError.WrongDirectory, 1), (refusal.Error, await server.SettleAsync()));
+        Assert.All([refusal.Message, server.Log], static text => Assert.Contains("holds a LocalStore", text, StringComparison.Ordinal));
+        Assert.Equal(entries.Order(), Directory.GetFileSystemEntries(seat.DataDirectory).Order());
     }
 
     [Theory]

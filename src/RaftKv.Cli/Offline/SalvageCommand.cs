@@ -1,10 +1,15 @@
 using System.CommandLine;
+using System.Globalization;
 using System.Text.Json.Nodes;
 using System.Web;
+using RaftKv.Cli.Directories;
 using RaftKv.Cli.Settings;
 using RaftKv.Cli.Tools;
+using RaftKv.Node.Start;
+using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
+using RaftKv.Storage.Wal;
 
 namespace RaftKv.Cli.Offline;
 
@@ -14,11 +19,12 @@ internal static class SalvageCommand
     public static Command Create(CommandOutputWriter output, BackupKeyFileOptions keyFileOptions)
     {
         Option<string> dataDirOption = OfflineMemberFiles.DataDirOption();
+        Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
         Option<string> outputOption = new("--output") { Description = "the output folder; restore it with raftkv snapshot restore", Required = true };
         Option<string> formatOption = CommandOutputWriter.CreateFormatOption();
         Command command = new("salvage", "copy the readable data out of a damaged store; a last resort without other members or backups")
         {
-            dataDirOption, outputOption, formatOption,
+            dataDirOption, walDirOption, outputOption, formatOption,
         };
         command.SetAction(parsed =>
         {
@@ -33,6 +39,8 @@ internal static class SalvageCommand
             List<string> losses = [.. report.Losses.Where(loss => !files.IsBackup || !IsUnwrittenMetaPage(storeDirectory, loss)).Select(Describe)];
             if (files.DamageReason is { } damage)
                 losses.Insert(0, $"The rest of {files.Path} was not read: {damage}");
+            if (DescribeLossInLog(files, parsed.GetValue(walDirOption), report) is { } lossInLog)
+                losses.Add(lossInLog);
             output.Write(parsed.GetValue(formatOption)!, new JsonObject
             {
                 ["complete"] = losses.Count == 0,
@@ -44,6 +52,30 @@ internal static class SalvageCommand
             return losses.Count == 0 ? 0 : 1;
         });
         return keyFileOptions.AddTo(command);
+    }
+
+    // The copy ends at a checkpoint. Only the log can show that no acknowledged write came later.
+    private static string? DescribeLossInLog(OfflineMemberFiles files, string? walDirectory, StoreSalvageReport report)
+    {
+        string consequence = $"so any writes after revision {report.Revision} are not in the copy";
+        try
+        {
+            if (files.OpenLog(walDirectory) is not { } logFolder)
+                return null;
+            if (files.DescribeLostLog(logFolder) is not null)
+                return $"The log is missing from {logFolder.Path}, {consequence}.";
+            WalVerification log = WalInspector.Verify(logFolder);
+            if (!log.IsSound)
+                return $"The log cannot be read completely, {consequence}: {log.Damage[0]}";
+            long groupId = long.TryParse(Path.GetFileName(files.Stores[0].Name), CultureInfo.InvariantCulture, out long id) ? id : 0;
+            return StoppedMemberChecker.HasCommandsAfter(logFolder, log, groupId, report.Position.Index)
+                ? $"The log has writes after the store's last checkpoint, at revision {report.Revision}. They are not in the copy."
+                : null;
+        }
+        catch (Exception e) when (e is RaftKvException or StorageException)
+        {
+            return $"The log cannot be read, {consequence}: {e.Message}";
+        }
     }
 
     // A backup has only one checkpoint. Its second meta page is all zeros, which is not damage.

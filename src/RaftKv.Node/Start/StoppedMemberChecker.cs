@@ -19,7 +19,7 @@ internal static class StoppedMemberChecker
         List<string> defects = SecondClusterMarker.Exists(root) ? [SecondClusterMarker.CreateError(root, self).Message] : [];
         foreach (long groupId in log.Groups.Select(group => group.Group).Where(id => id < WalGroupIdMapper.FirstReservedId))
         {
-            long walGroupId = DecodeState(log, groupId) is { MovedToWalGroupId: not 0 and var movedTo } ? movedTo : groupId;
+            long walGroupId = WalGroupIdOf(log, groupId);
             // A state that is being replaced need not fit the log.
             if (DecodeState(log, walGroupId) is not { PendingInstall: null, NeedsStateRebuild: false, MayHaveLostData: false } state)
                 continue;
@@ -37,6 +37,20 @@ internal static class StoppedMemberChecker
         }
         return defects;
     }
+
+    /// <summary>Whether an intact log has commands of a group after an index.</summary>
+    public static bool HasCommandsAfter(IStorageDirectory logFolder, WalVerification log, long groupId, long index)
+    {
+        long walGroupId = WalGroupIdOf(log, groupId);
+        if (log.Groups.FirstOrDefault(group => group.Group == walGroupId) is not { } groupInfo || groupInfo.LastIndex <= index)
+            return false;
+        // A log that begins after the index has released entries that may have been commands.
+        return groupInfo.FirstIndex > index + 1 || log.Segments.SelectMany(segment => WalInspector.Records(logFolder, segment.File)).Any(record =>
+            record is { Type: nameof(WalRecordType.Entry), Kind: (byte)EntryKind.Command } && record.Group == walGroupId && record.Index > index);
+    }
+
+    private static long WalGroupIdOf(WalVerification log, long groupId) =>
+        DecodeState(log, groupId) is { MovedToWalGroupId: not 0 and var movedTo } ? movedTo : groupId;
 
     private static PersistedGroupState? DecodeState(WalVerification log, long walGroupId) =>
         PersistedGroupState.Decode(log.GroupStates.GetValueOrDefault(walGroupId).Span);
