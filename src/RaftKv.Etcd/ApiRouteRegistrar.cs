@@ -55,7 +55,7 @@ internal static class ApiRouteRegistrar
             "/etcdserverpb.Maintenance/MoveLeader", maintenance.MoveLeader, "maintenance/transfer-leadership");
         registry.AddUnary<DowngradeRequest, DowngradeResponse>(
             "/etcdserverpb.Maintenance/Downgrade", maintenance.Downgrade, "maintenance/downgrade");
-        registry.AddUnary<FactsRequest, FactsResponse>("/raftkv.Facts/Collect", maintenance.CollectDiagnosticFacts);
+        registry.AddUnary<FactsRequest, FactsResponse>(CallGate.FactsMethodPath, maintenance.CollectDiagnosticFacts, "raftkv/facts");
         registry.AddUnary<EraseRequest, ErasureResponse>("/raftkv.Erasures/Erase", maintenance.Erase);
         registry.AddUnary<ErasureStatusRequest, ErasureResponse>("/raftkv.Erasures/Status", maintenance.GetErasureStatus);
         registry.AddUnary<DismissRequest, ErasureResponse>("/raftkv.Erasures/Dismiss", maintenance.DismissFormerMembers);

@@ -253,7 +253,13 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     public DiskStatus GetDiskStatus()
     {
         (int flushCount, TimeSpan medianFlushLatency) = _runtime.Host.Metrics.FlushLatency.Summarize();
-        return new DiskStatus { Flushes = flushCount, MedianFlushTime = medianFlushLatency, IsShortOfSpace = ((IRaftNode)this).IsShortOfSpace };
+        return new DiskStatus
+        {
+            Flushes = flushCount,
+            MedianFlushTime = medianFlushLatency,
+            IsShortOfSpace = ((IRaftNode)this).IsShortOfSpace,
+            IsLogFull = _runtime.Host.LogWriteWorker.IsDiskFull,
+        };
     }
 
     bool IRaftNode.IsShortOfSpace => _runtime.IsLowOnDiskSpace || _runtime.Host.LogWriteWorker.IsDiskFull;

@@ -117,6 +117,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     internal StoreReader Reader => _reader;
 
+    /// <inheritdoc cref="DiskStatus.IsLogFull"/>
+    internal bool IsLogFull => _node.ConcreteNode?.GetDiskStatus().IsLogFull == true;
+
     /// <inheritdoc cref="StoreComponents.GetHeldLeaseIds"/>
     internal Func<int, long[]>? GetHeldLeaseIds { get => _components.GetHeldLeaseIds; set => _components.GetHeldLeaseIds = value; }
 

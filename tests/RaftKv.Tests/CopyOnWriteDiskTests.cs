@@ -1,8 +1,6 @@
 using RaftKv.Diagnostics;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
-using RaftKv.Storage;
-using RaftKv.Storage.Disk;
 using RaftKv.Testing.Disk;
 using RaftKv.Tests.Support;
 
@@ -36,7 +34,7 @@ public sealed class CopyOnWriteDiskTests
         (string data, string copy) = (Path.Combine(disk.Path, "data"), Path.Combine(disk.Path, "copy"));
         await PutAsync(new() { DataDirectory = data, LogSegmentBytes = 1 << 20, RequestTimeout = OneMember.RequestTime });
         SmallFileSystem.Reflink(data, copy);
-        string filler = Fill(disk.Path);
+        string filler = disk.Fill();
 
         await using KeyValueStore store = await KeyValueStore.OpenAsync(
             new() { DataDirectory = data, LogSegmentBytes = 1 << 20, RequestTimeout = TimeSpan.FromMilliseconds(200) });
@@ -55,21 +53,5 @@ public sealed class CopyOnWriteDiskTests
     {
         await using KeyValueStore store = await KeyValueStore.OpenAsync(options);
         await store.PutAsync("key", "value");
-    }
-
-    // Takes all free blocks, in ever smaller steps.
-    private static string Fill(string folder)
-    {
-        using IStorageDirectory directory = OsDirectory.Open(folder);
-        using IStorageFile file = directory.Create("filler");
-        for (long stepBytes = 1L << 28; stepBytes >= 4096;)
-        {
-            if (Record.Exception(() => file.SetLength(file.Length + stepBytes)) is { } refusal)
-            {
-                Assert.IsType<StorageFullException>(refusal);
-                stepBytes /= 2;
-            }
-        }
-        return Path.Combine(folder, "filler");
     }
 }

@@ -64,6 +64,10 @@ internal sealed class EtcdApiClusterAdmin(string[] endpoints, EtcdCredentials cr
         return await client.Administration.CollectFactsAsync(withHashes, cancellationToken).ConfigureAwait(false);
     }
 
+    public async Task<string> GetStartupDiagnosticsJsonAsync(MemberStatusRow member, CancellationToken cancellationToken) =>
+        await StartingServerClient.TryCollectFactsAsync(ClientFor(member.Address).Administration.FirstEndpointUrl, credentials, cancellationToken)
+            .ConfigureAwait(false) ?? throw member.QueryFailure!;
+
     public async Task<(string Id, string Next)?> ChangeMembersAsync(MembershipOrder change, CancellationToken cancellationToken)
     {
         ulong memberId = unchecked((ulong)change.Member);

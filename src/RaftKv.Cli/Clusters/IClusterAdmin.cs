@@ -24,6 +24,11 @@ internal interface IClusterAdmin : IAsyncDisposable
     /// <summary>Asks a reachable member to collect diagnostic facts about all members, as JSON.</summary>
     Task<string> GetDiagnosticsJsonAsync(MemberStatusRow member, bool withHashes, CancellationToken cancellationToken);
 
+    /// <summary>Like <see cref="GetDiagnosticsJsonAsync"/>, for a member whose status query failed because it may still be starting.</summary>
+    /// <exception cref="RaftKvException">The member provides no facts either.</exception>
+    Task<string> GetStartupDiagnosticsJsonAsync(MemberStatusRow member, CancellationToken cancellationToken) =>
+        Task.FromException<string>(member.QueryFailure!);
+
     /// <summary>Changes the members.</summary>
     /// <param name="change">The change. Its IDs are <see cref="ListedMember.Id"/> values, or 0 for a new member without a given ID.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>

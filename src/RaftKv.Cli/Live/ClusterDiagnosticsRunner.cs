@@ -17,17 +17,18 @@ internal sealed class ClusterDiagnosticsRunner(IClusterAdmin cluster, CommandOut
         bool withHashes, CancellationToken cancellationToken)
     {
         IReadOnlyList<MemberStatusRow> members = await cluster.GetStatusesAsync(cancellationToken).ConfigureAwait(false);
-        if (members.All(member => member.QueryFailure is not null))
-            throw MemberErrorAggregator.Combine(members.Select(member => member.QueryFailure!));
+        // A server that has had no quorum since its start responds to no status query, but provides facts without hashes.
+        bool mayBeStarting = members.All(member => member.QueryFailure is not null);
+        withHashes &= !mayBeStarting;
         MemberStatusRow[] reachableMembers =
-            [.. members.Where(member => member.QueryFailure is null).OrderByDescending(member => (member.IsLeader, member.Term))];
+            [.. members.Where(member => mayBeStarting || member.QueryFailure is null).OrderByDescending(member => (member.IsLeader, member.Term))];
         ClusterFacts? previousFacts = null;
         ClusterFacts? factsWithHashes = null;
         for (int attempt = 1; ; attempt++)
         {
             ClusterFacts facts = await CollectFactsAsync(reachableMembers, withHashes, cancellationToken).ConfigureAwait(false);
             // Name the cluster as "raftkv status" does. For servers, that is the cluster ID.
-            facts.Cluster = reachableMembers[0].ClusterId;
+            facts.Cluster = mayBeStarting ? facts.Cluster : reachableMembers[0].ClusterId;
             IReadOnlyList<Finding> findings = ClusterDiagnoser.Evaluate(facts, previousFacts);
             if (withHashes)
                 factsWithHashes = facts;
@@ -52,8 +53,9 @@ internal sealed class ClusterDiagnosticsRunner(IClusterAdmin cluster, CommandOut
         {
             try
             {
-                string json = await cluster.GetDiagnosticsJsonAsync(
-                    member, withHashes && mergedFacts is null, cancellationToken).ConfigureAwait(false);
+                string json = await (member.QueryFailure is null
+                    ? cluster.GetDiagnosticsJsonAsync(member, withHashes && mergedFacts is null, cancellationToken)
+                    : cluster.GetStartupDiagnosticsJsonAsync(member, cancellationToken)).ConfigureAwait(false);
                 ClusterFacts reportedFacts = ParseFacts(member, json);
                 mergedFacts ??= reportedFacts;
                 IEnumerable<MemberFacts> listedMemberFacts = reportedFacts.Answers.Where(

@@ -27,6 +27,9 @@ public sealed class ClusterAdministration
     /// <summary>Manages users, roles and permissions.</summary>
     public UserAdministration Users { get; }
 
+    /// <summary>The first endpoint as a URL, with the scheme that the client uses for it.</summary>
+    internal string FirstEndpointUrl => _balancer.Connections[0].Address;
+
     /// <summary>Lists the cluster's members.</summary>
     public async Task<IReadOnlyList<ClusterMember>> ListMembersAsync(CancellationToken cancellationToken = default) =>
         await ListMembersAsync(serializable: false, cancellationToken).ConfigureAwait(false);

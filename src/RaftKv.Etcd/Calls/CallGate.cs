@@ -27,6 +27,9 @@ internal sealed class CallGate(
     /// <summary>The path prefix of the KV service.</summary>
     public const string KvServicePrefix = "/etcdserverpb.KV/";
 
+    /// <summary>The path of the call that collects facts for <c>raftkv doctor</c>.</summary>
+    public const string FactsMethodPath = "/raftkv.Facts/Collect";
+
     // Timers use a coarser clock, so they can cancel a call just before its deadline.
     private static readonly TimeSpan EarlyTimerTolerance = TimeSpan.FromMilliseconds(20);
 
@@ -143,7 +146,10 @@ internal sealed class CallGate(
             throw EtcdErrorStatus.DeadlineExceeded.ToException();
         if (ClientRequiresLeader(context) && store.Leader is null)
             throw EtcdErrorStatus.NoLeader.ToException();
-        return startup.MustCallsWaitForStartup ? startup.ServingStarted.WaitAsync(context.CancellationToken) : Task.CompletedTask;
+        // The doctor's call does not wait, because operators need it most when no leader appears.
+        return startup.MustCallsWaitForStartup && context.Method != FactsMethodPath
+            ? startup.WaitUntilServingAsync(context.CancellationToken)
+            : Task.CompletedTask;
     }
 
     private static bool UsesSpaceReserve(ServerCallContext context, object request) => context is SessionWriteCallContext { UsesSpaceReserve: true }

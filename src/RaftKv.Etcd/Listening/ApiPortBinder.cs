@@ -88,12 +88,12 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
         });
     }
 
-    // gRPC clients send calls to any member that completes the HTTP/2 handshake. So a member delays the handshake until it can serve.
+    // Delays the HTTP/2 handshake, because gRPC clients send calls to any member that completes it.
     private static async Task DelayUntilServingAsync(MemberStartupService startup, ConnectionContext connection, ConnectionDelegate next)
     {
-        if (startup.MustCallsWaitForStartup)
-            await startup.ServingStarted.WaitAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!startup.MustCallsWaitForStartup)
+        Task accepted = startup.WaitUntilGrpcIsAcceptedAsync(connection.ConnectionClosed);
+        await accepted.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (accepted.IsCompletedSuccessfully)
             await next(connection).ConfigureAwait(false);
     }
 
@@ -101,7 +101,7 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
     // which choose it too.
     private SslServerAuthenticationOptions OfferOnlyHttp1UntilServing(SslServerAuthenticationOptions options)
     {
-        if (ServesOnlyProbes || services.GetService<MemberStartupService>() is { MustCallsWaitForStartup: true })
+        if (ServesOnlyProbes || services.GetService<MemberStartupService>() is { AcceptsGrpc: false })
             options.ApplicationProtocols = [SslApplicationProtocol.Http11];
         return options;
     }

@@ -1,3 +1,4 @@
+using Grpc.Core;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Users;
@@ -11,6 +12,7 @@ internal sealed class MemberStartupService(
     KeyValueStore store, EtcdMemberRegistry members, AuthStore authStore, IOptions<EtcdApiOptions> options, TimeProvider time) : BackgroundService
 {
     private static readonly TimeSpan PublishWaitMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan DiskPollInterval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan RetryDelayMin = TimeSpan.FromMilliseconds(5);
     private static readonly TimeSpan RetryDelayMax = TimeSpan.FromMilliseconds(500);
 
@@ -24,6 +26,27 @@ internal sealed class MemberStartupService(
     /// startup.
     /// </summary>
     public bool MustCallsWaitForStartup => options.Value.WaitsForCluster && !ServingStarted.IsCompletedSuccessfully;
+
+    /// <summary>
+    /// Whether to accept gRPC connections. gRPC clients send calls to any member that does, so a member accepts them only once it can serve. The
+    /// exception is a sole voter with a full disk, whose clients have no other member and need to learn the cause.
+    /// </summary>
+    public bool AcceptsGrpc => !MustCallsWaitForStartup
+        || (store.IsLogFull && store.Members.List().All(member => member.NodeId == store.Status.NodeId || member.Kind != Node.MemberKind.Voter));
+
+    /// <summary>Waits until <see cref="AcceptsGrpc"/> is true.</summary>
+    /// <exception cref="OperationCanceledException">The token was canceled, or the member has stopped.</exception>
+    public Task WaitUntilGrpcIsAcceptedAsync(CancellationToken cancellationToken) => WaitUntilAsync(() => AcceptsGrpc, cancellationToken);
+
+    /// <summary>Waits until calls are served.</summary>
+    /// <exception cref="RpcException">The disk is full, so the wait would not end without an operator.</exception>
+    /// <exception cref="OperationCanceledException">The token was canceled, or the member has stopped.</exception>
+    public async Task WaitUntilServingAsync(CancellationToken cancellationToken)
+    {
+        await WaitUntilAsync(() => !MustCallsWaitForStartup || store.IsLogFull, cancellationToken).ConfigureAwait(false);
+        if (MustCallsWaitForStartup)
+            throw new RpcException(new Status(StatusCode.ResourceExhausted, WriteStatusMessages.LogFullAtStart));
+    }
 
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
@@ -53,6 +76,12 @@ internal sealed class MemberStartupService(
         {
             CancelCallsAwaitingStartup();
         }
+    }
+
+    private async Task WaitUntilAsync(Func<bool> condition, CancellationToken cancellationToken)
+    {
+        while (!condition())
+            await Task.WhenAny(ServingStarted, Task.Delay(DiskPollInterval, time, cancellationToken)).Unwrap().ConfigureAwait(false);
     }
 
     private async Task CatchUpAsync(CancellationToken cancellationToken)

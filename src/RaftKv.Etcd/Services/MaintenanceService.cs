@@ -16,7 +16,7 @@ namespace RaftKv.Etcd.Services;
 /// <summary>The Maintenance service: status, alarms, hashes, snapshots and leadership transfer.</summary>
 internal sealed class MaintenanceService(
     KeyValueStore store, EtcdMemberRegistry members, EtcdAlarmAdapter alarms, ResponseHeaderFactory headers, IOptions<EtcdApiOptions> options,
-    ResponseMemoryLimiter memoryLimiter)
+    ResponseMemoryLimiter memoryLimiter, MemberStartupService startup)
     : Maintenance.MaintenanceBase
 {
     // Larger pieces would cost the receiver more in garbage collection.
@@ -72,8 +72,15 @@ internal sealed class MaintenanceService(
         return response;
     }
 
-    public async Task<FactsResponse> CollectDiagnosticFacts(FactsRequest request, ServerCallContext context) =>
-        new() { Json = await store.Diagnostics.CollectAsync(request.WithHashes, context.CancellationToken).ConfigureAwait(false) };
+    public async Task<FactsResponse> CollectDiagnosticFacts(FactsRequest request, ServerCallContext context)
+    {
+        Diagnostics.StoreDiagnostics diagnostics = store.Diagnostics;
+        string? json = startup.MustCallsWaitForStartup
+            ? await diagnostics.CollectWithoutLeaderAsync(context.CancellationToken).ConfigureAwait(false)
+            : await diagnostics.CollectAsync(request.WithHashes, context.CancellationToken).ConfigureAwait(false);
+        return json is not null ? new FactsResponse { Json = json } : throw new RpcException(new Status(
+            StatusCode.Unavailable, "raftkv: the cluster has a leader, but this member has not caught up with it; examine another member"));
+    }
 
     public Task<ErasureResponse> Erase(EraseRequest request, ServerCallContext context) => ToResponseAsync(request.Force
         ? store.ForceErasureAsync(TimeSpan.Zero, context.CancellationToken)

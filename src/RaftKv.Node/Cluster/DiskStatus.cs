@@ -15,4 +15,7 @@ public sealed class DiskStatus
 
     /// <summary>Whether disk space is so low that writes wait or are rejected.</summary>
     public bool IsShortOfSpace { get; internal init; }
+
+    /// <summary>Whether a write to the log is waiting for disk space.</summary>
+    internal bool IsLogFull { get; init; }
 }

@@ -109,6 +109,10 @@ internal sealed class MemberFacts
 
     /// <summary>The storage error that occurred while hashing, if any.</summary>
     public string? Damage { get; set; }
+
+    /// <summary>Returns a copy with only the member's ID, its clock and its position in the log.</summary>
+    public MemberFacts ToLogPosition() =>
+        new() { Id = Id, Time = Time, Term = Term, LastTerm = LastTerm, LastIndex = LastIndex, Committed = Committed, Applied = Applied };
 }
 
 /// <summary>The cluster's health, as assessed by the leader.</summary>

@@ -42,7 +42,24 @@ public sealed class StoreDiagnostics
     /// JSON that contains no keys, values or secrets. Later releases may add fields. A member is omitted if it does not respond within two seconds,
     /// and a hash is omitted if it makes no progress for 30 seconds.
     /// </returns>
-    public async Task<string> CollectAsync(bool withHashes, CancellationToken cancellationToken = default)
+    public async Task<string> CollectAsync(bool withHashes, CancellationToken cancellationToken = default) =>
+        JsonSerializer.Serialize(await CollectFactsAsync(withHashes, cancellationToken).InPlace(), DiagnosticsJsonContext.Default.ClusterFacts);
+
+    /// <summary>
+    /// Collects facts for a server that has not caught up. A member with newer data may have turned authentication on, so only its position in the
+    /// log is reported. Returns null if a member knows a leader, because the cluster cannot be judged without the leader's facts.
+    /// </summary>
+    internal async Task<string?> CollectWithoutLeaderAsync(CancellationToken cancellationToken)
+    {
+        (NodeId self, long applied) = (_node.Status.NodeId, _node.Status.Applied.Value);
+        ClusterFacts facts = await CollectFactsAsync(withHashes: false, cancellationToken).InPlace();
+        if (facts.Answers.Any(static report => report.Leader is not null))
+            return null;
+        facts.Answers = [.. facts.Answers.Select(report => report.Id == self.Value || report.Applied <= applied ? report : report.ToLogPosition())];
+        return JsonSerializer.Serialize(facts, DiagnosticsJsonContext.Default.ClusterFacts);
+    }
+
+    private async Task<ClusterFacts> CollectFactsAsync(bool withHashes, CancellationToken cancellationToken)
     {
         RaftNodeStatus status = _node.Status;
         ListedMember[] members = [.. _node.Members.List().Select(member => ListedMember.FromEntry(MemberEntry.Of(member), NameOf(member.NodeId)))];
@@ -61,14 +78,13 @@ public sealed class StoreDiagnostics
         }
         if (reports.All(report => report.Id != status.NodeId.Value))
             reports.Add(_factsCollector.CollectWithoutDiskAccess());
-        ClusterFacts facts = new()
+        return new ClusterFacts
         {
             Cluster = ClusterId,
             Reporter = status.NodeId.Value,
             Members = members,
             Answers = reports,
         };
-        return JsonSerializer.Serialize(facts, DiagnosticsJsonContext.Default.ClusterFacts);
     }
 
     /// <summary>Adds certificates to monitor for expiry, in addition to <see cref="KeyValueStoreOptions.Certificates"/>.</summary>

@@ -23,6 +23,7 @@ internal static class RetryClassifier
         ["etcdserver: user name is empty"] = NotApplied(RaftKvError.AccessDenied, RetryMode.WithNewToken),
         // The outcome is unknown, because etcd may detect the full store only while applying the write, and then still applies it.
         ["etcdserver: mvcc: database space exceeded"] = new(RaftKvError.NoSpace, RetryMode.Never, WriteOutcome.Unknown),
+        [WriteStatusMessages.LogFullAtStart] = NotApplied(RaftKvError.NoSpace),
         [WriteStatusMessages.UnknownSession] = NotApplied(RaftKvError.Timeout),
         [WriteStatusMessages.ResponseTooLarge] = NotApplied(RaftKvError.AnswerTooLarge) with { OutcomeCoversEarlierAttempts = true },
         [WriteStatusMessages.ResponseLostStoreUnchanged] = NotApplied(RaftKvError.AnswerTooLarge, RetryMode.Later) with

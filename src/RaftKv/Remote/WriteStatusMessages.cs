@@ -29,6 +29,9 @@ internal static class WriteStatusMessages
     /// <summary>etcd's status for an overloaded server.</summary>
     public const string TooManyRequests = "etcdserver: too many requests";
 
+    /// <summary>A server that cannot write its log since its start rejects every request with this status.</summary>
+    public const string LogFullAtStart = "raftkv: the disk has no space for the log, so this member cannot start to serve; free disk space";
+
     /// <summary>A witness rejects every request with this status.</summary>
     public const string UnsupportedOnWitness = "etcdserver: rpc not supported for witness: it stores no data; use another member";
 

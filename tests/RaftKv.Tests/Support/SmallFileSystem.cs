@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using RaftKv.Storage;
+using RaftKv.Storage.Disk;
 
 namespace RaftKv.Tests.Support;
 
@@ -29,6 +31,22 @@ internal sealed class SmallFileSystem : IDisposable
 
     /// <summary>Copies a folder so that both share their blocks.</summary>
     public static void Reflink(string from, string to) => Assert.Equal("", Run("cp", "-a", "--reflink=always", from, to));
+
+    /// <summary>Takes all free blocks, in ever smaller steps. Returns the file that holds them.</summary>
+    public string Fill()
+    {
+        using IStorageDirectory directory = OsDirectory.Open(Path);
+        using IStorageFile file = directory.Create("filler");
+        for (long stepBytes = 1L << 28; stepBytes >= 4096;)
+        {
+            if (Record.Exception(() => file.SetLength(file.Length + stepBytes)) is { } refusal)
+            {
+                Assert.IsType<StorageFullException>(refusal);
+                stepBytes /= 2;
+            }
+        }
+        return System.IO.Path.Combine(Path, "filler");
+    }
 
     public void Dispose()
     {
