@@ -168,8 +168,9 @@ internal sealed class CallGate(
     private async ValueTask<RpcException> HandleFailureAsync(Exception error, ServerCallContext context, CallMetricsRecorder metricsRecorder)
     {
         // Raise the NoSpace alarm only for the quota, because it blocks all members until it is disarmed. One member's full disk recovers
-        // automatically.
-        if (error is RaftKvException { Error: RaftKvError.NoSpace, InnerException: not Storage.StorageFullException })
+        // automatically. A write with an unknown outcome was not rejected for the quota: it timed out, and only its retry found no space.
+        if (error is RaftKvException
+            { Error: RaftKvError.NoSpace, InnerException: not Storage.StorageFullException, Outcome: not WriteOutcome.Unknown })
             await alarms.RaiseNoSpaceAsync(context.CancellationToken).ConfigureAwait(false);
         RpcException rpcError = ToRpcException(error, context);
         metricsRecorder.Code = rpcError.StatusCode;
