@@ -63,6 +63,27 @@ public sealed class ForcedRevisionTests
     }
 
     [Fact]
+    public async Task A_power_failure_during_the_repetition_of_a_failed_call_never_leaves_a_raised_revision_in_the_old_cluster()
+    {
+        SimulatedDisk disk = await WriteSurvivorAsync();
+        // The first call ends after it has renamed identity.next, and before that name is durable.
+        bool isRenamed = false;
+        disk.Faults = operation => (isRenamed |= operation.Kind == DiskOperationKind.Rename) && operation.Kind == DiskOperationKind.FlushDirectory
+            ? DiskFault.Fail
+            : DiskFault.None;
+        Assert.Throws<RaftKvException>(() => StoreRecovery.ForceNewCluster(disk.Root, "new"));
+        disk.Kill();
+        Assert.True(disk.Root.Exists("identity.next"));
+        // The second call loses its power when it is about to replace the identity.
+        disk.Faults = static operation => operation.Kind == DiskOperationKind.Rename ? DiskFault.Crash : DiskFault.None;
+        Assert.Throws<RaftKvException>(() => StoreRecovery.ForceNewCluster(disk.Root, "new"));
+
+        await using KeyValueStore store = await OpenAsync(disk.CopyWithOnlyFlushedData(), "new");
+
+        Assert.InRange(store.Status.Revision, SurvivorRevision + StoreRecovery.RevisionBump, long.MaxValue);
+    }
+
+    [Fact]
     public async Task A_member_that_joins_the_new_cluster_gets_the_raised_revision()
     {
         using TemporaryFolder folder = new();
