@@ -17,12 +17,9 @@ internal sealed class ExpectedStateLedger(byte[]? initialStoreFile, int sessions
     private readonly List<ComparableStoreContents> _states = [];
     private readonly HashSet<BackupFileName> _savedBackups = [];
     private DateTimeOffset? _lastBackupSuccessTime;
-    private (long Erased, long Compacted) _previousRevisions;
+    private long _previousCompactedRevision;
+    private (long Revision, long CompactedBefore) _lastErasure;
     private long? _revisionErasedBeforeBackup;
-
-    // The number of successful backups when the backups last had a gap and were failing, and whether an erasure was pending then.
-    private (bool WasErasurePending, int SuccessCount) _lastExcuse;
-    private int _successCount;
     private int _replayedCommandCount = -1;
 
     /// <summary>The states, oldest first.</summary>
@@ -93,20 +90,14 @@ internal sealed class ExpectedStateLedger(byte[]? initialStoreFile, int sessions
         if (backupState is { LastChangeFile: { } lastChangeFile, LastFullBackup: { } lastFullBackup }
             && backupState.LastSuccessTime != _lastBackupSuccessTime)
             _savedBackups.UnionWith([lastChangeFile, lastFullBackup]);
-        _successCount += backupState.LastSuccessTime == _lastBackupSuccessTime ? 0 : 1;
         _lastBackupSuccessTime = backupState.LastSuccessTime;
-        long erasedRevision = machine.AppliedErasureRecord.Revision;
+        if (machine.AppliedErasureRecord.Revision > _lastErasure.Revision)
+            _lastErasure = (machine.AppliedErasureRecord.Revision, _previousCompactedRevision);
         // A chain of files offers no restore points until its full backup is saved, and none after a gap.
         long? newestSavedRevision = backupState.LastChangeFile is { } file && _savedBackups.Contains(file) ? file.Revision : null;
-        // An erasure does not wait for failing backups that have a gap. The record of their recovery may overtake its command.
-        bool isExcused = _lastExcuse.WasErasurePending && _successCount <= _lastExcuse.SuccessCount + 1;
-        if (erasedRevision > _previousRevisions.Erased && newestSavedRevision >= _previousRevisions.Compacted && newestSavedRevision < erasedRevision
-            && !isExcused)
-        {
+        // This also applies to a file that is recorded only after the erasure.
+        if (newestSavedRevision >= _lastErasure.CompactedBefore && newestSavedRevision < _lastErasure.Revision)
             _revisionErasedBeforeBackup ??= newestSavedRevision + 1;
-        }
-        if (backupState.Failure is not null && !(backupState.LastChangeFile?.Revision >= view.CompactedRevision))
-            _lastExcuse = (machine.AppliedErasureRecord.PendingRequestRevision > 0, _successCount);
-        _previousRevisions = (erasedRevision, view.CompactedRevision);
+        _previousCompactedRevision = view.CompactedRevision;
     }
 }

@@ -72,12 +72,12 @@ internal sealed class ErasureStarter(
     /// <summary>Whether an erasure at a revision must wait, because it would compact revisions that the backups can still save.</summary>
     public bool MustWaitForBackup(MvccReadTransaction view, long revision)
     {
-        if (backupScheduler is null || IsForced(view))
+        if (backupScheduler is null || !IsUnsaved(view, revision))
             return false;
         BackupState state = BackupState.Read(view);
         // After a gap, the backups resume with a new full backup, so waiting for a failing target would save none of these revisions.
         bool hasBackupGap = state.LastChangeFile is null || state.LastChangeFile.Revision < view.CompactedRevision;
-        return (state.LastChangeFile?.Revision ?? 0) < revision && !(hasBackupGap && state.Failure is not null);
+        return !(hasBackupGap && state.Failure is not null);
     }
 
     /// <summary>Starts the work if a request is pending. Does not block.</summary>
@@ -93,6 +93,10 @@ internal sealed class ErasureStarter(
     }
 
     public void Stop() => _isStopped = true;
+
+    // Whether the backups lack a revision, and no caller has accepted that.
+    private static bool IsUnsaved(MvccReadTransaction view, long revision) =>
+        !IsForced(view) && (BackupState.Read(view).LastChangeFile?.Revision ?? 0) < revision;
 
     // The erasure compacts the forced request's revision, and so does a restore. The record then no longer applies.
     private static bool IsForced(MvccReadTransaction view) => view.GetBlob(BlobNames.ForRecord(KeyRange.ToUtf8(ForcedErasureRecordName))) is { } blob
@@ -152,6 +156,20 @@ internal sealed class ErasureStarter(
 
     // Returns false if another member has taken over.
     private async Task<bool> WaitForBackupAsync(long revision)
+    {
+        BackupJob? earlierRound = backupScheduler?.RunningRound;
+        if (!await WaitForBackupStateAsync(revision).InPlace())
+            return false;
+        if (earlierRound is null || !reader.Read(view => IsUnsaved(view, revision)))
+            return true;
+        // The recorded failure and gap may be outdated. A round that began before the request can still close the gap, and the backups can then save
+        // the remaining revisions. Any later round includes them anyway. A round that hangs is a failing target, and is not waited for.
+        while (!earlierRound.Completion!.IsCompleted && earlierRound.TimeSinceProgress < BackupRetryDelay && ShouldStartErasure)
+            await Task.WhenAny(earlierRound.Completion, Task.Delay(RetryPause, _timeProvider)).InPlace();
+        return await WaitForBackupStateAsync(revision).InPlace();
+    }
+
+    private async Task<bool> WaitForBackupStateAsync(long revision)
     {
         bool isBackupReady = false;
         bool CanStopWaiting() => !ShouldStartErasure || (isBackupReady = !reader.Read(view => MustWaitForBackup(view, revision)));

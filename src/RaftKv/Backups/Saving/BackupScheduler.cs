@@ -90,6 +90,16 @@ internal sealed class BackupScheduler : IDisposable
     /// <inheritdoc cref="BackupOptions.Timeout"/>
     public TimeSpan Timeout => _settings.Timeout;
 
+    /// <summary>The round that is running on this member, or null.</summary>
+    public BackupJob? RunningRound
+    {
+        get
+        {
+            lock (_lock)
+                return _roundJob is { Completion.IsCompleted: false } job ? job : null;
+        }
+    }
+
     /// <summary>Makes a round due now, if this member is the leader.</summary>
     public void RequestImmediateBackup()
     {
