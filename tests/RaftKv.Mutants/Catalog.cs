@@ -19,8 +19,9 @@ public static partial class Catalog
     /// <summary>The scenario of a mutant that random scenarios seldom reach, with its seed replaced; null for other mutants.</summary>
     public static string? ScenarioOf(Mutant mutant, ulong seed)
     {
-        string path = Path.Combine(Root, "tests", "RaftKv.Mutants", "Scenarios", mutant.Name + ".txt");
-        return File.Exists(path) ? SeedLine().Replace(File.ReadAllText(path), $"seed {seed}") : null;
+        string path = Path.Combine(Root, "tests", "RaftKv.Mutants", "Scenarios", mutant.ScenarioName + ".txt");
+        // Reading fails for a missing file that the entry names.
+        return File.Exists(path) || mutant.ScenarioName != mutant.Name ? SeedLine().Replace(File.ReadAllText(path), $"seed {seed}") : null;
     }
 
     /// <summary>Records the seed that catches a mutant.</summary>
@@ -40,7 +41,10 @@ public static partial class Catalog
             Replacement[] replacements = [.. parts["file"].Captures.Select(
                 (file, i) => new Replacement(file.Value, parts["old"].Captures[i].Value, parts["new"].Captures[i].Value))];
             ulong seed = ulong.Parse(parts["seed"].Value, CultureInfo.InvariantCulture);
-            yield return new Mutant(Path.GetFileNameWithoutExtension(path), parts["name"].Value, seed, replacements);
+            yield return new Mutant(Path.GetFileNameWithoutExtension(path), parts["name"].Value, seed, replacements)
+            {
+                ScenarioName = parts[parts["scenario"].Success ? "scenario" : "name"].Value,
+            };
         }
     }
 
@@ -54,7 +58,8 @@ public static partial class Catalog
         throw new InvalidOperationException($"No RaftKv.sln above {AppContext.BaseDirectory}.");
     }
 
-    [GeneratedRegex(@"\A(?<name>\w+): .+\n  seed (?<seed>\d+)(\n  in (?<file>\S+)\n  - (?<old>.+)\n  \+ (?<new>.*\$on.*))+\z")]
+    [GeneratedRegex(
+        @"\A(?<name>\w+): .+\n  seed (?<seed>\d+)(\n  scenario (?<scenario>\w+))?(\n  in (?<file>\S+)\n  - (?<old>.+)\n  \+ (?<new>.*\$on.*))+\z")]
     private static partial Regex Entry();
 
     [GeneratedRegex(@"(?m)^seed \d+")]

@@ -24,7 +24,7 @@ public static class ChangedMutants
             || !released.Any(old => old.Name == mutant.Name && old.Replacements.SequenceEqual(mutant.Replacements)));
 
     private static bool Uses(Mutant mutant, string path) =>
-        path == $"tests/RaftKv.Mutants/Scenarios/{mutant.Name}.txt"
+        path == $"tests/RaftKv.Mutants/Scenarios/{mutant.ScenarioName}.txt"
         || (path.StartsWith($"src/{mutant.Project}/", StringComparison.Ordinal)
             && mutant.Replacements.Any(replacement => replacement.File == Path.GetFileName(path)));
 

@@ -5,4 +5,8 @@ namespace RaftKv.Mutants;
 /// <param name="Name">Its name.</param>
 /// <param name="Seed">The seed that catches it.</param>
 /// <param name="Replacements">How it is put into the source.</param>
-public sealed record Mutant(string Project, string Name, ulong Seed, IReadOnlyList<Replacement> Replacements);
+public sealed record Mutant(string Project, string Name, ulong Seed, IReadOnlyList<Replacement> Replacements)
+{
+    /// <summary>The name of its file in the folder Scenarios, which most mutants do not have.</summary>
+    public string ScenarioName { get; init; } = Name;
+}

@@ -20,18 +20,21 @@ internal sealed class LongScenarios
     private readonly List<ScenarioStep> _steps = [];
     private readonly int _memberCount;
     private readonly int? _wrongClockMember;
+    private readonly bool _hasLargeClockError;
     private long _now;
 
-    private LongScenarios(SplittableRandom random)
+    private LongScenarios(SplittableRandom random, bool hasLargeClockError)
     {
-        _random = random;
-        _memberCount = random.NextDouble() switch { < 0.25 => 1, < 0.95 => 3, _ => 5 };
-        _wrongClockMember = random.Chance(0.5) ? RandomMember() : null;
+        (_random, _hasLargeClockError) = (random, hasLargeClockError);
+        _memberCount = hasLargeClockError ? 3 : random.NextDouble() switch { < 0.25 => 1, < 0.95 => 3, _ => 5 };
+        _wrongClockMember = hasLargeClockError || random.Chance(0.5) ? RandomMember() : null;
     }
 
     private IEnumerable<int> Members => Enumerable.Range(1, _memberCount);
 
-    public static Scenario Draw(ulong seed) => new LongScenarios(new SplittableRandom(seed).Fork("long")).Build(seed);
+    /// <summary>Returns a seed's scenario. With <paramref name="hasLargeClockError"/>, one clock of three is wrong by at least a day.</summary>
+    public static Scenario Draw(ulong seed, bool hasLargeClockError = false) =>
+        new LongScenarios(new SplittableRandom(seed).Fork("long"), hasLargeClockError).Build(seed);
 
     private Scenario Build(ulong seed)
     {
@@ -96,7 +99,8 @@ internal sealed class LongScenarios
     {
         if (_wrongClockMember is not { } member || _random.Chance(0.4))
             return;
-        long seconds = _memberCount == 1 ? 70 + _random.Next(30) : ((long[])[3, 100, 100, 86_400, 40_000_000])[_random.Next(5)];
+        long[] errors = _hasLargeClockError ? [86_400, 40_000_000] : [3, 100, 100, 86_400, 40_000_000];
+        long seconds = _memberCount == 1 ? 70 + _random.Next(30) : errors[_random.Next(errors.Length)];
         Add($"wallclock {member} {seconds * Second * (_random.Chance(0.5) ? 1 : -1)}");
     }
 

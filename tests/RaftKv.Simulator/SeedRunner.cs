@@ -57,7 +57,7 @@ internal static class SeedRunner
         {
             yield return options.FaultFreeSeconds is { } seconds
                 ? simulation.Scenario(seed, FaultFreeOptions(seconds, options.FaultFreeLoad))
-                : StoreSimulation.Draw(seed);
+                : options.Combination is { } combination ? StoreSimulation.DrawCombination(seed, combination) : StoreSimulation.Draw(seed);
         }
     }
 
@@ -76,6 +76,7 @@ internal static class SeedRunner
     private static void Report(Scenario scenario, string failure, SimulatorOptions options, Simulation simulation)
     {
         string argument = options.Scenario is null ? $"--seed {scenario.Seed}" : $"--scenario {options.Scenario}";
+        argument += options.Combination is null ? "" : $" --combination {options.Combination}";
         Console.WriteLine($"FAILED seed {scenario.Seed}: {failure}\nREPRODUCE: {Program} {argument}");
         if (options.Shrink)
             Console.WriteLine($"The shortest failing scenario:\n{simulation.Shrink(scenario)}");

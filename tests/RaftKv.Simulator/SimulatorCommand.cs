@@ -15,6 +15,8 @@ internal static class SimulatorCommand
         Option<SeedRange?> seed = new("--seed") { Description = "One seed.", CustomParser = ParseSeeds };
         Option<SeedRange?> seeds = new("--seeds") { Description = "Seeds FROM..TO, both included; default 1..100.", CustomParser = ParseSeeds };
         Option<FileInfo?> scenario = new("--scenario") { Description = "A scenario file in place of seeds." };
+        Option<string?> combination = new("--combination") { Description = "Gives every seed a combination that few seeds have otherwise." };
+        combination.AcceptOnlyFromAmong(["forced", .. RareCombinations.Names]);
         Option<bool> trace = new("--trace") { Description = "Prints a line for every change of a member's state." };
         Option<bool> twice = new("--twice") { Description = "Runs each seed twice and demands the same trace hash." };
         Option<bool> shrink = new("--shrink") { Description = "Prints the shortest failing story that is found." };
@@ -27,11 +29,12 @@ internal static class SimulatorCommand
             if (result.GetValueOrDefault<double>() is not (> 0 and <= 10_000))
                 result.AddError("--load is above 0 and at most 10000.");
         });
-        RootCommand command = new(HelpText) { seed, seeds, scenario, trace, twice, shrink, pairs, calm, load, history };
+        RootCommand command = new(HelpText) { seed, seeds, scenario, combination, trace, twice, shrink, pairs, calm, load, history };
         command.SetAction(parsed => SeedRunner.Run(new SimulatorOptions
         {
             Seeds = parsed.GetValue(seed) ?? parsed.GetValue(seeds) ?? new SeedRange(1, 100),
             Scenario = parsed.GetValue(scenario),
+            Combination = parsed.GetValue(combination),
             Trace = parsed.GetValue(trace),
             RunsTwice = parsed.GetValue(twice),
             Shrink = parsed.GetValue(shrink),

@@ -7,6 +7,9 @@ internal sealed class SimulatorOptions
 
     public FileInfo? Scenario { get; init; }
 
+    /// <summary>The combination that every seed gets, or null.</summary>
+    public string? Combination { get; init; }
+
     public bool Trace { get; init; }
 
     public bool RunsTwice { get; init; }

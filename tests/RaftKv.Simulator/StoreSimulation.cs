@@ -22,6 +22,12 @@ public static class StoreSimulation
     // The share of the remaining scenarios that are replaced by QuotaScenarios, with the quota and many other workloads.
     private const double QuotaShare = 0.2;
 
+    // The share of the plain scenarios, which have only the key-value workload, that are replaced by RareCombinations.
+    private const double CombinationShare = 0.08;
+
+    // The share of the scenarios with a step that forces a new cluster. It takes effect in about a quarter of them.
+    private const double ForcedShare = 0.25;
+
     private static readonly WorkloadKind[] Kinds =
     [
         new("jobs", JobWorkload.Draw, static (app, settings) => new JobWorkload(app, settings)),
@@ -53,15 +59,18 @@ public static class StoreSimulation
     /// <summary>Returns the scenario of a seed.</summary>
     public static Scenario Draw(ulong seed)
     {
-        SplittableRandom random = new SplittableRandom(seed).Fork("settings");
+        SplittableRandom random = new SplittableRandom(seed).Fork("combinations");
         Scenario scenario = DrawFaultsAndWorkloads(seed);
-        // The Progress property demands a stable leader and fixed voters. Those scenarios also have the witnesses and the extra groups.
-        if (scenario.RequiresProgress)
-            return scenario;
-        if (scenario.Peers is null)
-            scenario = random.Chance(PeersShare) ? PeersScenarios.UsePeers(scenario) : GrowSoleMember(scenario, random);
-        return random.Chance(LeaseReadsShare) ? UseLeaseReads(scenario) : scenario;
+        bool isPlain = !IsLong(seed) && !IsOrderly(seed) && !Kinds.Append(PatternKind).Any(kind => HasWorkload(scenario, kind.Name));
+        scenario = isPlain && random.Chance(CombinationShare)
+            ? RareCombinations.Draw(seed, RareCombinations.Names[random.Next(RareCombinations.Names.Length)])
+            : DrawSettings(scenario);
+        return new SplittableRandom(seed).Fork("forced").Chance(ForcedShare) ? AddForcedCluster(scenario) : scenario;
     }
+
+    /// <summary>Returns a seed's scenario for one of the <see cref="RareCombinations"/>, or for <c>forced</c> with a forced new cluster.</summary>
+    internal static Scenario DrawCombination(ulong seed, string name) =>
+        name == "forced" ? AddForcedCluster(DrawSettings(DrawFaultsAndWorkloads(seed))) : RareCombinations.Draw(seed, name);
 
     /// <summary>Whether a seed's scenario is an orderly deployment with <c>Peers</c>.</summary>
     public static bool IsOrderly(ulong seed) => !IsLong(seed) && new SplittableRandom(seed).Fork("order").Chance(OrderlyShare);
@@ -69,12 +78,31 @@ public static class StoreSimulation
     /// <summary>Whether a scenario's replicas find each other with <c>Peers</c>.</summary>
     public static bool UsesPeers(Scenario scenario) => scenario.Peers is not null;
 
+    private static Scenario DrawSettings(Scenario scenario)
+    {
+        SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("settings");
+        // RareCombinations has these settings for the scenarios with lasting conditions.
+        if (scenario.RequiresProgress)
+            return scenario;
+        if (scenario.Peers is null)
+            scenario = random.Chance(PeersShare) ? PeersScenarios.UsePeers(scenario) : GrowSoleMember(scenario, random);
+        return random.Chance(LeaseReadsShare) ? UseLeaseReads(scenario) : scenario;
+    }
+
+    // The step does nothing unless the member that it is sent to works, and the survivor is undamaged.
+    private static Scenario AddForcedCluster(Scenario scenario)
+    {
+        SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("survivor");
+        long atMicros = (scenario.RunMicros / 4) + random.Next(scenario.RunMicros * 3 / 4);
+        return scenario.WithAdded([new(atMicros, $"do f0 {1 + random.Next(scenario.Members)} force {1 + random.Next(scenario.Members)}")]);
+    }
+
     private static Scenario DrawFaultsAndWorkloads(ulong seed)
     {
         SplittableRandom random = new SplittableRandom(seed).Fork("application");
         (bool isLong, bool isOrderly) = (IsLong(seed), IsOrderly(seed));
         Scenario scenario = isLong ? LongScenarios.Draw(seed) : isOrderly ? PeersScenarios.DrawOrderly(seed) : DrawKeyValue(seed);
-        // These workloads run on every member, but a witness refuses requests.
+        // RareCombinations has these workloads for the scenarios with a witness.
         if (scenario.Steps.Any(static step => step.Words == "witness"))
             return scenario;
         // The first build has no leases, which nearly all of these workloads need.
@@ -85,19 +113,24 @@ public static class StoreSimulation
             return !scenario.RequiresProgress && random.Chance(PatternShare) ? AddWritePattern(scenario, random) : scenario;
         if (isForQuota)
             scenario = QuotaScenarios.Draw(seed);
-        double share = !isForQuota && random.Chance(0.6) ? 0.25 : 0.6;
+        return AddWorkloads(scenario, random, share: !isForQuota && random.Chance(0.6) ? 0.25 : 0.6, required: isForQuota ? "quota" : null);
+    }
+
+    /// <summary>Adds the required workload, and each of the others with a probability.</summary>
+    internal static Scenario AddWorkloads(Scenario scenario, SplittableRandom random, double share, string? required = null)
+    {
         List<ScenarioStep> steps = [];
         foreach (WorkloadKind kind in Kinds)
         {
             SplittableRandom workloadRandom = random.Fork(kind.Name);
-            if (workloadRandom.Chance(share) || (isForQuota && kind.Name == "quota"))
+            if (workloadRandom.Chance(share) || kind.Name == required)
                 kind.Draw(new WorkloadPlan(kind.Name, scenario, workloadRandom, steps));
         }
         // The workloads' settings come first, because a store takes its options when the first action opens it.
         return scenario.With([.. steps.Concat(scenario.Steps).OrderBy(static step => step.AtMicros)]);
     }
 
-    private static Scenario AddWritePattern(Scenario scenario, SplittableRandom random)
+    internal static Scenario AddWritePattern(Scenario scenario, SplittableRandom random)
     {
         List<ScenarioStep> steps = [];
         PatternKind.Draw(new WorkloadPlan(PatternKind.Name, scenario, random, steps));
@@ -119,7 +152,7 @@ public static class StoreSimulation
     }
 
     // Reads under a lease are correct only if no clock runs 20 % faster than another. So ticks take 91 to 108 % of their time, and none is skipped.
-    private static Scenario UseLeaseReads(Scenario scenario)
+    internal static Scenario UseLeaseReads(Scenario scenario)
     {
         Scenario changed = scenario.With(
         [

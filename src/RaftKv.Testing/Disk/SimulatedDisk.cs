@@ -175,6 +175,13 @@ public sealed class SimulatedDisk(SplittableRandom random)
     /// <summary>Returns a copy of the disk with only the flushed data. This disk is unchanged.</summary>
     internal SimulatedDisk CopyWithOnlyFlushedData() => CopyAfterCrash(Enumerable.Repeat(0, int.MaxValue));
 
+    /// <summary>Returns a copy of the disk as <see cref="Crash"/> could leave it. This disk and its random numbers are unchanged.</summary>
+    internal SimulatedDisk CopyAfterPowerFailure(SplittableRandom outcomeRandom)
+    {
+        lock (Gate)
+            return CopyAfterCrash(_root.PickCrashOutcomes((CrashWriteLossMode)outcomeRandom.Next(4), outcomeRandom));
+    }
+
     /// <summary>Returns the number of possible crash outcomes for each unflushed item.</summary>
     internal int[] CrashOutcomeCounts()
     {

@@ -42,20 +42,24 @@ internal sealed class ProgressScenarioGenerator
     {
         SplittableRandom random = new SplittableRandom(seed).Fork("progress");
         bool hasWitness = new SplittableRandom(seed).Fork("witness").Chance(0.25);
-        return random.Next(6) == 0 ? new ProgressScenarioGenerator(random, hasWitness).Build(seed, workload) : null;
+        return random.Next(6) == 0 ? Generate(seed, workload, random, hasWitness) : null;
     }
+
+    /// <summary>Returns a scenario with lasting conditions for any seed. Without a build, it draws one.</summary>
+    public static Scenario Generate(ulong seed, Workload workload, SplittableRandom random, bool hasWitness, int? build = null) =>
+        new ProgressScenarioGenerator(random, hasWitness).Build(seed, workload, build);
 
     /// <summary>The maximum number of bytes that the bulk clients write in the given time.</summary>
     public static long MaxBulkBytesWrittenIn(long micros) => BulkWriteBytes * (1 + (micros / BulkWriteIntervalMicros));
 
-    private Scenario Build(ulong seed, Workload workload)
+    private Scenario Build(ulong seed, Workload workload, int? build)
     {
         Scenario faultFreeScenario = workload.ExtendScenario(ScenarioGenerator.Generate(seed, workload, new SwarmOptions
         {
             Members = _memberCount,
             RunMicros = _runDurationMicros,
             ActionsPerSecond = 1 + (3 * _random.NextDouble()),
-            Build = SimulatedBuildCatalog.FirstBuild + _random.Next(SimulatedBuildCatalog.LastBuild),
+            Build = build ?? SimulatedBuildCatalog.FirstBuild + _random.Next(SimulatedBuildCatalog.LastBuild),
             AttestationTicks = _random.Chance(0.7) ? 0 : 20 + _random.Next(40),
             FaultsPerSecond = new Dictionary<string, double>(),
         }));

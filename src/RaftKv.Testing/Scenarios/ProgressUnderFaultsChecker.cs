@@ -21,9 +21,9 @@ internal sealed class ProgressUnderFaultsChecker(ScenarioRunner runner, Scenario
     private const long LeaderTransferMicrosMax = 10_000_000;
     private const long DamageReportMicrosMax = 1_000_000;
 
-    // The extra log segments allowed: the open segment, a partly released one, one for the entries since a checkpoint, and four for a snapshot
-    // transfer. A transfer may retain as much log as it has sent, and a snapshot is at most four segments large.
-    private const int ExtraLogSegmentsMax = 7;
+    // The extra log segments allowed: the open segment, a partly released one, one for the entries since a checkpoint, and five for a snapshot's
+    // receiver. The leader keeps up to 256 KiB of entries for it, which exceed four segments together with the headers of their records.
+    private const int ExtraLogSegmentsMax = 8;
 
     // The extra batches that the log may hold on a slow disk: one awaits its commit, one its checkpoint, and one the flush that releases it.
     private const int SlowDiskExtraBatches = 3;

@@ -7,8 +7,8 @@ namespace RaftKv.Testing.Scenarios;
 /// <summary>A sequence of faults and client actions for a simulated cluster. Together with its seed, it determines the whole run.</summary>
 /// <remarks>
 /// The text form begins with <c>raftkv-scenario 1</c>, followed by <c>seed</c>, <c>members</c> and <c>run</c> (the microseconds until all faults are
-/// healed). <c>build</c>, <c>attests</c>, <c>holds</c>, <c>window</c>, <c>progress</c>, <c>peers</c>, <c>leasereads</c> and
-/// <c>cache</c> are optional. Then there is one line <c>at micros words</c> per step. <c>#</c> begins a comment.
+/// healed). <c>build</c>, <c>attests</c>, <c>holds</c>, <c>window</c>, <c>progress</c>, <c>peers</c>, <c>leasereads</c>,
+/// <c>unsettled</c> and <c>cache</c> are optional. Then there is one line <c>at micros words</c> per step. <c>#</c> begins a comment.
 /// </remarks>
 public sealed class Scenario
 {
@@ -16,7 +16,7 @@ public sealed class Scenario
     public const string Header = "raftkv-scenario 1";
 
     private static readonly string[] SettingNames =
-        ["seed", "members", "run", "layers", "groups", "build", "attests", "holds", "window", "progress", "leasereads", "cache"];
+        ["seed", "members", "run", "layers", "groups", "build", "attests", "holds", "window", "progress", "leasereads", "unsettled", "cache"];
 
     private long? _flushMicrosMax;
 
@@ -65,6 +65,9 @@ public sealed class Scenario
     /// <inheritdoc cref="SimulatedClusterOptions.LeaseReads"/>
     internal bool LeaseReads { get; set; }
 
+    /// <summary>See <see cref="FaultTracker.AllowsUnsettledDamage"/>. As text it is <c>unsettled 1</c>.</summary>
+    internal bool AllowsUnsettledDamage { get; set; }
+
     /// <summary>The size of each store's cache, or 0 for the workload's default. As text it is <c>cache</c>.</summary>
     internal long CacheBytes { get; set; }
 
@@ -88,6 +91,7 @@ public sealed class Scenario
         RequiresProgress = RequiresProgress,
         Peers = Peers,
         LeaseReads = LeaseReads,
+        AllowsUnsettledDamage = AllowsUnsettledDamage,
         CacheBytes = CacheBytes,
         RunMicros = runMicros,
         Build = Build,
@@ -114,6 +118,8 @@ public sealed class Scenario
             text.Append(CultureInfo.InvariantCulture, $"peers {Peers}\n");
         if (LeaseReads)
             text.Append("leasereads 1\n");
+        if (AllowsUnsettledDamage)
+            text.Append("unsettled 1\n");
         if (CacheBytes > 0)
             text.Append(CultureInfo.InvariantCulture, $"cache {CacheBytes}\n");
         if (AttestationTicks > 0)
@@ -165,6 +171,7 @@ public sealed class Scenario
             RequiresProgress = settings.ContainsKey("progress") && ParseSetting<int>(settings, "progress") != 0,
             Peers = peers,
             LeaseReads = settings.ContainsKey("leasereads") && ParseSetting<int>(settings, "leasereads") != 0,
+            AllowsUnsettledDamage = settings.ContainsKey("unsettled") && ParseSetting<int>(settings, "unsettled") != 0,
             CacheBytes = settings.ContainsKey("cache") ? ParseSetting<long>(settings, "cache") : 0,
             RunMicros = ParseSetting<long>(settings, "run"),
             Build = settings.ContainsKey("build") ? ParseSetting<int>(settings, "build") : SimulatedBuildCatalog.FirstBuild,
@@ -176,6 +183,9 @@ public sealed class Scenario
             Steps = [.. steps.OrderBy(step => step.AtMicros)],
         };
     }
+
+    /// <summary>Returns a copy with more steps. They follow the existing steps of the same time.</summary>
+    internal Scenario WithAdded(IEnumerable<ScenarioStep> steps) => With([.. Steps.Concat(steps).OrderBy(static step => step.AtMicros)]);
 
     private static T ParseSetting<T>(Dictionary<string, string> settings, string name)
         where T : IParsable<T> =>

@@ -59,7 +59,7 @@ internal sealed class ScenarioRunner : IDisposable
             TraceLine = traceLine,
             OnBatchApplied = CheckNodeState,
         };
-        _faultTracker = new FaultTracker(Cluster);
+        _faultTracker = new FaultTracker(Cluster) { AllowsUnsettledDamage = scenario.AllowsUnsettledDamage };
         Cluster.Network.MaySendSnapshot = _faultTracker.MaySendSnapshot;
         _faultInjector = new FaultInjector(Cluster, _faultTracker, workload.CreateHooks())
         {

@@ -8,6 +8,7 @@ using RaftKv.Storage.Mvcc;
 using RaftKv.Testing.Backups;
 using RaftKv.Testing.Checkers;
 using RaftKv.Testing.Histories;
+using RaftKv.Testing.Recovery;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.World;
 
@@ -33,6 +34,7 @@ public sealed class KeyValueWorkload : Workload
     private readonly SortedDictionary<string, string?> _lastSeenValues = new(StringComparer.Ordinal);
     private readonly List<SimulatedWatchClient> _watchers = [];
     private readonly List<LongLivedReadChecker> _longLivedReads = [];
+    private readonly List<SurvivorDisk> _survivors = [];
     private readonly Dictionary<string, ILockHolder> _lockHolders = [];
     private readonly SplittableRandom _random = new(0x7761746368);
     private long _highestSeenRevision = 1;
@@ -141,6 +143,7 @@ public sealed class KeyValueWorkload : Workload
             ["erase"] => ErasureWorkload.EraseAsync(node),
             // The condition never holds, so the log grows and the store does not.
             ["bulk", var bytes] => CallAndRecordAsync(client, node, $"txn bulk=set ? put bulk {IncompressibleText(random, ParseLong(bytes))} :"),
+            ["force", var member] => KeepSurvivorAsync(Cluster.NodeOrSuccessor(ParseLong(member)), random),
             ["verify"] => VerifyStoreAsync(node),
             ["hold", var millis] => KeepViewOpenAsync(node, NowMicros + (1000 * ParseLong(millis))),
             _ => throw new FormatException($"'{words}' is not a valid client action."),
@@ -210,9 +213,13 @@ public sealed class KeyValueWorkload : Workload
         IReadOnlyList<string> historyViolations = HistoryCheckers.Check(History, [.. standardCheckers, .. extraCheckers]);
         IsUndecided = standardCheckers.OfType<LinearizableCalls>().Any(linearizabilityChecker => linearizabilityChecker.Undecided > 0);
         Cluster.ActiveCheckers.UnionWith(standardCheckers.Concat(extraCheckers).Where(HasSubjectOf).Select(static checker => checker.GetType()));
-        if (violations.Count + historyViolations.Count == 0)
-            _backupWorkload?.VerifyRestoreProperty();
-        return [.. violations, .. historyViolations];
+        if (violations.Count + historyViolations.Count > 0)
+            return [.. violations, .. historyViolations];
+        _backupWorkload?.VerifyRestoreProperty();
+        long lastRevision = TrustedMembers().Select(static node => MachineOf(node).Store.Revision).Append(_highestSeenRevision).Max();
+        SplittableRandom recoveryRandom = Cluster.Random.Fork("forced clusters");
+        _survivors.ForEach(survivor => ForcedClusterChecker.Verify(survivor, lastRevision, recoveryRandom));
+        return [];
     }
 
     /// <inheritdoc/>
@@ -382,6 +389,15 @@ public sealed class KeyValueWorkload : Workload
                 this, canSeek: streamMode == "seeks", encryptionModeWords.FirstOrDefault(), StoreFeatureConfigurator.SessionsMax(StoreFeatures));
         else
             _backupWorkload?.RunAction(step, node, StoreOf(node), random);
+        return Task.CompletedTask;
+    }
+
+    // StoreRecovery opens the store with the production limit on sessions, and knows neither other groups nor the simulated log store.
+    private Task KeepSurvivorAsync(SimulatedNode node, SplittableRandom random)
+    {
+        bool isSupported = !StoreFeatures.HasFlag(StoreFeatures.FewSessions) && Cluster.Options.ExtraGroupCount == 0 && !node.UsesCustomLogStore;
+        if (isSupported && !node.IsRetired && !IsDamaged(node) && !HasAnyMemberEverDiverged)
+            _survivors.Add(new SurvivorDisk(Cluster, node, random));
         return Task.CompletedTask;
     }
 

@@ -11,7 +11,7 @@ internal sealed class ClusterInvariantChecker
     private readonly Dictionary<long, NodeId> _leaderByTerm = [];
 
     // Indexed by log index. The payload is null if the entry is not a command, or was not applied yet.
-    private readonly List<(Term Term, byte[]? Payload)> _appliedCommands = [];
+    private readonly List<(Term Term, byte[]? Payload, int Format)> _appliedCommands = [];
     private readonly List<(Term Term, LogIndex Commit)> _lastTermAndCommit = [];
     private readonly DoubleBootstrapChecker _doubleBootstrapChecker = new();
     private readonly Dictionary<(GroupId Group, long Disk, long Count), uint> _extraGroupStateHashes = [];
@@ -23,6 +23,12 @@ internal sealed class ClusterInvariantChecker
 
     /// <summary>Commands applied anywhere so far, in the order of the log.</summary>
     public IReadOnlyList<byte[]> CommandPayloads => [.. _appliedCommands.Select(command => command.Payload).OfType<byte[]>()];
+
+    /// <summary>Like <see cref="CommandPayloads"/>, with their positions and formats.</summary>
+    public IEnumerable<Command> CommittedCommands =>
+        from entry in _appliedCommands.Index()
+        where entry.Item.Payload is not null
+        select new Command(new LogPosition(entry.Item.Term, new LogIndex(entry.Index)), entry.Item.Payload, entry.Item.Format);
 
     /// <summary>How many commands were applied anywhere so far.</summary>
     public long AppliedCommandCount { get; private set; }
@@ -36,10 +42,10 @@ internal sealed class ClusterInvariantChecker
         int index = (int)command.Position.Index.Value;
         if (index >= _appliedCommands.Count)
             CollectionsMarshal.SetCount(_appliedCommands, index + 1);
-        (Term Term, byte[]? Payload) recordedCommand = _appliedCommands[index];
+        (Term Term, byte[]? Payload, int Format) recordedCommand = _appliedCommands[index];
         if (recordedCommand.Payload is null)
         {
-            _appliedCommands[index] = (command.Position.Term, command.Payload.ToArray());
+            _appliedCommands[index] = (command.Position.Term, command.Payload.ToArray(), command.Format);
             AppliedCommandCount++;
             OnCommitted?.Invoke(new Command(command.Position, _appliedCommands[index].Payload, command.Format));
             return;

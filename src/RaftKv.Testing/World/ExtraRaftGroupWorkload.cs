@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using RaftKv.Node;
 using RaftKv.Node.Workers;
 using RaftKv.Raft;
+using RaftKv.Storage;
 
 namespace RaftKv.Testing.World;
 
@@ -80,7 +81,10 @@ internal sealed class ExtraRaftGroupWorkload
         if (HasFinishedWriting || !_node.IsWorking)
             return;
         if (_runtime.Status.StopReason is { } reason)
-            ReportViolation(Id, $"has stopped: {reason.Message}");
+        {
+            OnStopped(reason);
+            return;
+        }
         if (_proposal is { Result: null, Failure: null })
             return;
         if (_proposal?.Result is not null)
@@ -93,6 +97,23 @@ internal sealed class ExtraRaftGroupWorkload
         if (!HasFinishedWriting
             && (_proposal is not null || _machine.AppliedCommandCount < _profile.CommandCount || _cluster.ShouldExtraGroupsFinish))
             Propose();
+    }
+
+    // After a failed disk operation the application exits, and its supervisor restarts it. The cluster checks that the failure was injected.
+    private void OnStopped(RaftKvException reason)
+    {
+        if (reason.InnerException is not (StorageException and not StorageCorruptException) || _cluster.OnFaulted is not { } checkFault)
+        {
+            ReportViolation(Id, $"has stopped: {reason.Message}");
+            return;
+        }
+        long bootNumber = _node.BootNumber;
+        _cluster.Events.ScheduleAfter(0, () =>
+        {
+            checkFault(_node, reason);
+            if (_node.BootNumber == bootNumber)
+                _node.Kill();
+        });
     }
 
     private void Propose()

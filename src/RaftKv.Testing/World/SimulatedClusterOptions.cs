@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using RaftKv.Backups;
 using RaftKv.Node;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Limits;
@@ -91,6 +92,12 @@ public sealed class SimulatedClusterOptions
     /// <summary>Whether two members in three keep their log in a <see cref="SimulatedLogStore"/>.</summary>
     internal bool UsesCustomLogStores { get; init; }
 
+    /// <summary>
+    /// The name of a cluster that is forced from a survivor's key-value store, or null. Its members open their directories as in production, which
+    /// completes an interrupted <see cref="StoreRecovery.ForceNewCluster(IStorageDirectory, string)"/>.
+    /// </summary>
+    internal string? ForcedClusterId { get; init; }
+
     /// <summary>Receives the members' log messages.</summary>
     internal ILoggerFactory? LoggerFactory { get; init; }
 
@@ -103,6 +110,8 @@ public sealed class SimulatedClusterOptions
         return new RaftNodeOptions
         {
             NodeId = node.Id,
+            ClusterId = ForcedClusterId ?? NodeDefaults.ClusterId,
+            OpenForcedClusterState = ForcedClusterId is null ? null : ForcedClusterStore.CreateNodeOptions(new()).OpenForcedClusterState,
             Storage = node.Disk.Root,
             Members = Enumerable.Range(1, isInitialMember && Peers is null ? Members : 0).Select(static id => new NodeId(id))
                 .ToDictionary(static id => id, SimulatedCluster.AddressOf),

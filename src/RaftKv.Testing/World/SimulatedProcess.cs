@@ -48,7 +48,9 @@ internal sealed class SimulatedProcess
                 ? new SimulatedTransport(cluster, node, this)
                 : new SimulatedPeersTransport(cluster, node, this, random.Fork("probes"));
         });
-        _host = cluster.Options.Peers is null || node.UsesCustomLogStore ? OpenHostWithoutIdentityFile(options) : HostRuntime.Open(options);
+        _host = cluster.Options is { Peers: null, ForcedClusterId: null } || node.UsesCustomLogStore
+            ? OpenHostWithoutIdentityFile(options)
+            : HostRuntime.Open(options);
 
         // A meter stays registered until it is disposed of, and would keep every simulated process alive.
         _host.Metrics.Dispose();

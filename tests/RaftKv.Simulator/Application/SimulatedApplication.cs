@@ -73,7 +73,8 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
             throw new SimulationException($"The workloads have not finished {FinishMicrosMax / FeatureWorkload.Second} s after the last fault.");
         if (_features.Count == 0 || _isFinished)
             return;
-        foreach (SimulatedNode node in Cluster.Nodes.Where(static node => node is { IsWorking: true, IsPaused: false, IsShuttingDown: false }))
+        foreach (SimulatedNode node in Cluster.Nodes.Where(
+            static node => node is { IsWorking: true, IsPaused: false, IsShuttingDown: false, IsWitness: false }))
         {
             if (_replicas.GetValueOrDefault(node.Id) is not { IsAlive: true })
                 Start(node);

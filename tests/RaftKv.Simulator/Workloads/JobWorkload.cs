@@ -42,7 +42,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
 
     public static void Draw(WorkloadPlan plan)
     {
-        // A replica that is left alone with a clock that is wrong by days would run every due time of those days.
+        // A replica that is left alone with a clock that is wrong by days would run every due time of those days. RareCombinations has RunAll.
         bool hasLargeClockError = plan.Scenario.Steps.Any(static step =>
             step.Words.Split(' ') is ["wallclock", _, var error] && Math.Abs(long.Parse(error, CultureInfo.InvariantCulture)) > 100 * Second);
         MissedRuns missedRuns = hasLargeClockError || plan.Random.Chance(0.4) ? MissedRuns.RunOnce : MissedRuns.RunAll;

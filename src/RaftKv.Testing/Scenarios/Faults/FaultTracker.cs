@@ -11,8 +11,8 @@ namespace RaftKv.Testing.Scenarios;
 /// </summary>
 /// <remarks>
 /// The membership is known only while it is settled: the latest leader has committed its whole log, including an entry of its own term. From a
-/// requested change until the membership settles again, the quorum is unclear, so at most one member is damaged, and only if three
-/// voters remain. With <c>Peers</c>, any replica may become a voter at any time, so damage is limited to what any set of voters tolerates.
+/// requested change until the membership settles again, the quorum is unclear, so damage is limited to what the smaller set of voters
+/// tolerates. With <c>Peers</c>, any replica may become a voter at any time, so damage is limited to what any set of voters tolerates.
 /// </remarks>
 internal sealed class FaultTracker
 {
@@ -52,6 +52,11 @@ internal sealed class FaultTracker
         _pastAndPresentMembers.UnionWith(_settledConfig.Members());
         cluster.OnMembershipDecided = () => _isMembershipChanging = true;
     }
+
+    /// <summary>
+    /// Whether a disk may be lost before every voter has recorded its identity, and more than one member may be damaged during a membership change.
+    /// </summary>
+    public bool AllowsUnsettledDamage { get; init; }
 
     /// <summary>Whether the cluster changes its members automatically.</summary>
     public bool UsesPeers => _cluster.Options.Peers is not null;
@@ -116,7 +121,8 @@ internal sealed class FaultTracker
     /// settings, they could bootstrap a second cluster, so a member that loses its disk now must be set to join.
     /// </summary>
     public bool MayInitialMembersBootstrapAgain => _cluster.Options.Members > 1 && 2 * _cluster.Nodes.Take(_cluster.Options.Members).Count(
-        node => _membersWithLostDisk.Contains(node.Id) || !_membersWithRecordedIncarnation.Contains(node.Id)) > _cluster.Options.Members;
+        node => _membersWithLostDisk.Contains(node.Id) || !(AllowsUnsettledDamage || _membersWithRecordedIncarnation.Contains(node.Id)))
+        > _cluster.Options.Members;
 
     /// <summary>
     /// The quorum that must stay available while all other members are stopped. The state of its members must not be corrupted in the meantime.
@@ -198,14 +204,14 @@ internal sealed class FaultTracker
     }
 
     /// <summary>
-    /// Marks a member's disk as lost. As for damage, an intact quorum must remain. Every voter must also have recorded the member's incarnation, or
-    /// that voter could not detect the new disk (docs/internals/divergence.md). The state machine must support snapshots, because the log may no
-    /// longer begin at its first entry.
+    /// Marks a member's disk as lost. As for damage, an intact quorum must remain. Without <see cref="AllowsUnsettledDamage"/>, every
+    /// voter must also have recorded the member's incarnation. The state machine must support snapshots, because the log may no longer begin at its
+    /// first entry.
     /// </summary>
     public bool TryMarkWiped(SimulatedNode node)
     {
         RefreshFromLeaderStatus();
-        if (!_supportsSnapshots || !_membersWithRecordedIncarnation.Contains(node.Id) || !TryMarkDamaged(node.Id))
+        if (!_supportsSnapshots || !(AllowsUnsettledDamage || _membersWithRecordedIncarnation.Contains(node.Id)) || !TryMarkDamaged(node.Id))
             return false;
         _damagedMembers[node.Id] = true;
         _membersWithLostDisk.Add(node.Id);
@@ -257,7 +263,8 @@ internal sealed class FaultTracker
     public void OnMembershipChangeRequested(SimulatedMembership change, SimulatedNode node, NodeId leavingMember, bool removesVoter = false)
     {
         _isMembershipChanging = true;
-        _voterCountMinDuringChange = VoterCount - (removesVoter ? 1 : 0);
+        // A replacement lacks a voter until the new member has caught up, so five voters then tolerate only one damaged member.
+        _voterCountMinDuringChange = VoterCount - (removesVoter || (AllowsUnsettledDamage && leavingMember != NodeId.None) ? 1 : 0);
         _pendingMembershipChanges.Add((change, node, node.BootNumber));
         if (leavingMember != NodeId.None)
             _membersRequestedForRemoval.Add(leavingMember);
@@ -300,7 +307,8 @@ internal sealed class FaultTracker
         bool isDamaged = IsDamaged(member);
         if (UsesPeers)
             return isDamaged || (VoterCount > 0 && _cluster.Nodes.Count(node => IsDamaged(node.Id)) < (_cluster.Options.Voters - 1) / 2);
-        bool toleratesOneMore = _voterCountMinDuringChange >= 3 && _damagedMembers.Count + _divergenceIndexByMember.Count == 0;
+        int toleratedCount = Math.Min((_voterCountMinDuringChange - 1) / 2, AllowsUnsettledDamage ? int.MaxValue : 1);
+        bool toleratesOneMore = _damagedMembers.Count + _divergenceIndexByMember.Count < toleratedCount;
         return _isMembershipChanging
             ? toleratesOneMore || (isDamaged && (_settledConfig.IsVoter(member) || !_latestConfig.IsVoter(member)))
             : !_settledConfig.IsVoter(member) || HasIntactQuorum(_settledConfig.Voters, isDamaged ? NodeId.None : member);

@@ -1,0 +1,67 @@
+using RaftKv.Raft;
+using RaftKv.Testing.Backups;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Recovery;
+
+/// <summary>Checks that a cluster that is forced from a survivor keeps the survivor's whole log, and never issues an old revision again.</summary>
+/// <remarks>
+/// The action <c>force n</c> copies the disk of member n. The old cluster keeps running, like a quorum that is lost only later, so the survivor lags
+/// by the rest of the run. The new clusters run after the old one has ended, which leaves the other checks of the run unaffected.
+/// </remarks>
+internal static class ForcedClusterChecker
+{
+    private const int RecoveriesPerSurvivor = 3;
+
+    /// <summary>Recovers from a survivor several times, with different interruptions.</summary>
+    /// <param name="survivor">The survivor's disk.</param>
+    /// <param name="lastOldRevision">The last revision of the old cluster, and so the highest fencing token that it may have issued.</param>
+    /// <param name="random">Decides the interruptions and the timing.</param>
+    public static void Verify(SurvivorDisk survivor, long lastOldRevision, SplittableRandom random)
+    {
+        if (survivor.ComputeExpectedState() is not { } expected)
+            return;
+        for (int recovery = 0; recovery < RecoveriesPerSurvivor; recovery++)
+        {
+            using ForcedSimulatedCluster forced = new(survivor, random);
+            forced.ForceAndStart();
+            ComparableStoreContents actual = forced.ReadContents(forced.Survivor);
+            Require(HaveSameData(expected, actual), $"member {survivor.Member} does not have the state after entry {expected.Index} of its log");
+            Require(actual.Revision > lastOldRevision, $"revision {actual.Revision} follows the old cluster's revision {lastOldRevision}");
+            VerifyFencingTokens(forced, lastOldRevision);
+            ComparableStoreContents joined = forced.ReadContents(forced.AddMember());
+            actual = forced.ReadContents(forced.Survivor);
+            Require(
+                joined.Revision == actual.Revision && HaveSameData(joined, actual),
+                $"the state of a new member, at revision {joined.Revision}, differs from the survivor's at revision {actual.Revision}");
+        }
+        survivor.Cluster.ActiveCheckers.Add(typeof(ForcedClusterChecker));
+    }
+
+    private static void VerifyFencingTokens(ForcedSimulatedCluster forced, long lastOldRevision)
+    {
+        forced.WaitUntilSurvivorServes();
+        Task read = forced.Store.GetAsync("forced", new ReadOptions { Revision = lastOldRevision }).AsTask();
+        forced.Cluster.RunUntil(() => read.IsCompleted);
+        Require(read.Exception?.InnerException is CompactedException, $"a read at the old cluster's revision {lastOldRevision} is not refused");
+        long firstToken = TakeToken(forced, "forced/first");
+        Require(firstToken > lastOldRevision, $"fencing token {firstToken} follows the old cluster's revision {lastOldRevision}");
+        forced.CutPowerAndRestart();
+        forced.WaitUntilSurvivorServes();
+        long secondToken = TakeToken(forced, "forced/second");
+        Require(secondToken > firstToken, $"fencing token {secondToken} follows token {firstToken} after a power failure");
+    }
+
+    // The lock is never released, because the power fails next or the run ends.
+    private static long TakeToken(ForcedSimulatedCluster forced, string lockName) =>
+        forced.RunUntilComplete(forced.Store.Locks.AcquireAsync(lockName).AsTask()).FencingToken;
+
+    private static bool HaveSameData(ComparableStoreContents first, ComparableStoreContents second) =>
+        first.Keys.SequenceEqual(second.Keys) && (first.Leases, first.Records, first.Settings) == (second.Leases, second.Records, second.Settings);
+
+    private static void Require(bool condition, string violation)
+    {
+        if (!condition)
+            throw new SimulationException($"Forced cluster: {violation}.");
+    }
+}
