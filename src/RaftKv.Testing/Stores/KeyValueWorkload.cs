@@ -66,6 +66,9 @@ public sealed class KeyValueWorkload : Workload
     // Near its quota, a store may drop all of a history that has the default bound. One value that fills it is also most of a small bound.
     private bool HasQuota => Application?.StoreQuotaBytes > 0;
 
+    // Only a write pattern sets the cache's size. One of its batches exceeds the bound on the history, so compacting that batch may leave nothing.
+    private bool HasWritePattern => CacheBytes > 0;
+
     private WriteOutcomeWorkload OutcomeWorkload => field ??= new WriteOutcomeWorkload(this);
 
     private ErasureWorkload ErasureWorkload => field ??= new ErasureWorkload(this);
@@ -202,7 +205,7 @@ public sealed class KeyValueWorkload : Workload
             violations.AddRange(
                 [.. FindLeftoverLeasedKeys(node, EtcdStyleLockClient.LockKeyPrefix), .. FindLeftoverLeasedKeys(node, ExpiringKeyClient.KeyPrefix)]);
             violations.AddRange(OutcomeWorkload.FindViolations(MachineOf(node).Store));
-            if (!HasAnyMemberEverDiverged && !HasQuota)
+            if (!HasAnyMemberEverDiverged && !HasQuota && !(HasWritePattern && HasHistoryBound))
                 violations.AddRange(StoreFeatureConfigurator.FindExcessiveCompaction(MachineOf(node).Store, HighestExpectedCompactRevision));
             violations.AddRange(MachineOf(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
         }
