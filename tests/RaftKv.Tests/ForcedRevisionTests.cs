@@ -84,6 +84,27 @@ public sealed class ForcedRevisionTests
     }
 
     [Fact]
+    public async Task A_member_that_has_started_after_an_unflushed_move_is_not_forced_again_by_a_power_failure()
+    {
+        SimulatedDisk disk = await WriteSurvivorAsync();
+        // The second rename replaces the identity.
+        int renameCount = 0;
+        disk.Faults = operation =>
+        {
+            renameCount += operation.Kind == DiskOperationKind.Rename ? 1 : 0;
+            return renameCount == 2 && operation.Kind == DiskOperationKind.FlushDirectory ? DiskFault.Fail : DiskFault.None;
+        };
+        Assert.Throws<RaftKvException>(() => StoreRecovery.ForceNewCluster(disk.Root, "new"));
+        disk.Faults = null;
+        disk.Kill();
+        Assert.False(disk.Root.Exists("identity.next"));
+
+        await using KeyValueStore store = await OpenAsync(disk, "new");
+
+        Assert.False(disk.CopyWithOnlyFlushedData().Root.Exists("identity.next"));
+    }
+
+    [Fact]
     public async Task A_member_that_joins_the_new_cluster_gets_the_raised_revision()
     {
         using TemporaryFolder folder = new();

@@ -64,12 +64,17 @@ internal sealed class DataDirectory : IDisposable
     /// <exception cref="RaftKvException">Another process has locked the directory.</exception>
     public static DataDirectory LockWithoutVerifying(IStorageDirectory root, bool ownsRoot)
     {
+        IDisposable? directoryLock = null;
         try
         {
-            return new DataDirectory(root, ownsRoot, DirectoryErrors.LockOrThrow(root));
+            directoryLock = DirectoryErrors.LockOrThrow(root);
+            // The previous process may have ended between a rename and its flush. A power failure must not undo what this one is about to rely on.
+            root.Flush();
+            return new DataDirectory(root, ownsRoot, directoryLock);
         }
         catch
         {
+            directoryLock?.Dispose();
             if (ownsRoot)
                 root.Dispose();
             throw;

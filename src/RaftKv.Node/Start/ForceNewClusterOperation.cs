@@ -22,9 +22,6 @@ internal static class ForceNewClusterOperation
     {
         if (IdentityFile.ReadPending(directory.Root) is not { } nextIdentity)
             return;
-        // The earlier process may have ended before the file's name was durable. A power failure would then undo the commit point, and leave the
-        // changed log and state in the old cluster.
-        directory.Root.Flush();
         using WriteAheadLog log = directory.OpenLogAtCurrentLocation();
         CompleteMove(directory, log, nextIdentity.NodeId, [.. InspectGroups(log, nextIdentity.NodeId, getAppliedPosition: null)], options);
     }
