@@ -623,7 +623,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <inheritdoc cref="RaftNode.PrepareStopAsync"/>
     /// <remarks>A store that was added with <c>AddRaftKv</c> calls this automatically. It does nothing while the store is not open.</remarks>
-    public Task PrepareStopAsync(TimeSpan gracePeriod) => _node.ConcreteNode?.PrepareStopAsync(gracePeriod) ?? Task.CompletedTask;
+    public Task PrepareStopAsync(TimeSpan gracePeriod) => _components.PrepareStopAsync(gracePeriod);
 
     /// <summary>
     /// Stops the member. It rejects new requests, drains those in flight, transfers leadership, flushes and closes its files. The directory can then

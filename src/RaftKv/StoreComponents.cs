@@ -29,6 +29,7 @@ internal sealed class StoreComponents
     private LocalFileEraser? _eraser;
     private StoreMetrics? _metrics;
     private readonly OptionalTimestamp _closeStartedAt = new();
+    private volatile bool _isDraining;
 
     public StoreComponents(LazyRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options)
     {
@@ -185,12 +186,20 @@ internal sealed class StoreComponents
     /// <inheritdoc cref="ObjectReplicaScheduler.SnapshotBeforeStopAsync"/>
     public Task SnapshotObjectsAsync() => ObjectScheduler.SnapshotBeforeStopAsync(_options.StopTimeout / 4);
 
+    /// <inheritdoc cref="KeyValueStore.PrepareStopAsync"/>
+    public Task PrepareStopAsync(TimeSpan gracePeriod)
+    {
+        Task handoverTask = Node.ConcreteNode?.PrepareStopAsync(gracePeriod) ?? Task.CompletedTask;
+        _isDraining = true;
+        return handoverTask;
+    }
+
     /// <inheritdoc cref="KeyValueStore.DisposeAsync"/>
     public async Task CloseAsync()
     {
         _closeStartedAt.SetToNowIfUnset(_options.NodeTimeProvider);
         await Task.WhenAll(SnapshotObjectsAsync(), Leases.SaveDeadlinesAsync(_options.StopTimeout / 4)).InPlace();
-        await (Backups is null ? Node.StopAsync(CloseMachineAsync) : BackUpAndStopAsync(Backups)).InPlace();
+        await (Backups is null && !_isDraining ? Node.StopAsync(CloseMachineAsync) : FinishWorkAndStopAsync()).InPlace();
     }
 
     private CommandApplyOptions CreateCommandApplyOptions() => new()
@@ -275,18 +284,19 @@ internal sealed class StoreComponents
         throw fault;
     }
 
-    private async Task BackUpAndStopAsync(BackupScheduler backups)
+    // A stopping node refuses its own proposals. While other members drain, the leader must still expire keys and back up their writes.
+    private async Task FinishWorkAndStopAsync()
     {
         try
         {
             await (Node.ConcreteNode?.WaitUntilMayCloseAsync() ?? Task.CompletedTask).InPlace();
-            await backups.SaveFinalBackupAsync(_options.StopTimeout / 2).InPlace();
+            await (Backups?.SaveFinalBackupAsync(_options.StopTimeout / 2) ?? Task.CompletedTask).InPlace();
         }
         finally
         {
             await Node.StopAsync(CloseMachineAsync).InPlace();
         }
-        backups.WarnIfUnsaved();
+        Backups?.WarnIfUnsaved();
     }
 
     // Whether closing has exceeded the stop timeout. Never true before the node has stopped, because a caller may still be waiting for a result.

@@ -1,4 +1,6 @@
 using RaftKv.Leases;
+using RaftKv.Node;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Leases;
@@ -30,6 +32,22 @@ public sealed class LeaseMembersTests
             RaftKvException unknown = await Assert.ThrowsAsync<RaftKvException>(() => store.Leases.KeepAliveAsync(6, Cancel).AsTask());
             Assert.Equal(RaftKvError.LeaseNotFound, unknown.Error);
         }
+    }
+
+    [Fact]
+    public async Task Leases_expire_while_the_last_member_of_a_full_shutdown_drains()
+    {
+        await using Trio trio = await Trio.OpenAsync();
+        // A voter that is still draining would take over the leadership.
+        KeyValueStore draining = trio.Stores[(await trio.UntilLeaderAsync() + 1) % 3];
+        await draining.Members.ChangeAsync(MembershipChange.Demote(draining.Status.NodeId), Cancel);
+        await Task.WhenAll(trio.Stores.Select(static store => store.PrepareStopAsync(TimeSpan.FromHours(1))));
+        long lease = (await draining.Leases.GrantAsync(TimeSpan.FromSeconds(1), cancellationToken: Cancel)).Id;
+
+        Task closed = Task.WhenAll(trio.Stores.Where(store => store != draining).Select(static store => store.DisposeAsync().AsTask()));
+
+        await Until.True(async () => !(await draining.Leases.ListAsync(Cancel)).Contains(lease), "the lease has expired");
+        await Task.WhenAll(draining.DisposeAsync().AsTask(), closed);
     }
 
     [Fact]
