@@ -153,6 +153,9 @@ internal sealed class BackupScheduler : IDisposable
         while (_node.Status is { StopReason: null, Raft.Role: Role.Leader } currentStatus && !IsBackupLeader(currentStatus)
             && _node.Time.GetElapsedTime(startTimestamp) < formatWaitMax)
             await Task.Delay(FormatPollInterval, _node.Time).InPlace();
+        // No round may start before the canceled jobs have ended.
+        if (IsBackupLeader(_node.Status) && Volatile.Read(ref _jobCancellationTask) is { IsCompleted: false } cancellationTask)
+            await Task.WhenAny(cancellationTask, Task.Delay(RemainingTime(), _node.Time)).InPlace();
         RaftNodeStatus status = _node.Status;
         TrackLeader(status);
         lock (_lock)
@@ -167,14 +170,15 @@ internal sealed class BackupScheduler : IDisposable
         }
         try
         {
-            TimeSpan remainingTime = TimeSpan.FromTicks(Math.Max(0, (timeout - _node.Time.GetElapsedTime(startTimestamp)).Ticks));
-            await (_finalRoundJob?.Completion ?? Task.CompletedTask).WaitAsync(remainingTime, _node.Time).InPlace();
+            await (_finalRoundJob?.Completion ?? Task.CompletedTask).WaitAsync(RemainingTime(), _node.Time).InPlace();
         }
         catch (TimeoutException)
         {
             // WarnIfUnsaved reports the missing revisions, unless another leader takes over.
         }
         RefreshState();
+
+        TimeSpan RemainingTime() => TimeSpan.FromTicks(Math.Max(0, (timeout - _node.Time.GetElapsedTime(startTimestamp)).Ticks));
     }
 
     /// <summary>Called after the member has stopped. Warns if it was the last leader, and has not saved its newest writes.</summary>
