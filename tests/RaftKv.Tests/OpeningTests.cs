@@ -1,3 +1,4 @@
+using System.Net;
 using RaftKv.Raft;
 using RaftKv.Tests.Support;
 using RaftKv.Watch;
@@ -12,6 +13,21 @@ public sealed class OpeningTests
     private static readonly ReadOptions Own = new() { Serializable = true };
 
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task A_membership_change_waits_until_a_sole_member_without_a_port_has_elected_itself()
+    {
+        using TemporaryFolder folder = new();
+        for (int port = 7001; port <= 7005; port++)
+        {
+            await using KeyValueStore store = await KeyValueStore.OpenAsync(
+                new KeyValueStoreOptions { DataDirectory = folder.Path, LogSegmentBytes = 1 << 20, RequestTimeout = OneMember.RequestTime }, Cancel);
+
+            await store.Members.MoveAsync(store.Status.NodeId, new IPEndPoint(IPAddress.Loopback, port), Cancel);
+
+            Assert.Equal(new IPEndPoint(IPAddress.Loopback, port), Assert.Single(store.Members.List()).Address);
+        }
+    }
 
     [Theory]
     [InlineData(true)]

@@ -31,7 +31,9 @@ internal sealed class MembershipChangeRouter(IHostedGroup group, ITransport tran
             if (mayHaveTakenEffect && failure.Outcome != WriteOutcome.Unknown)
                 failure = CreateError(failure.Error, failure.Message, WriteOutcome.Unknown, failure.LeaderHint);
             bool isTransient = failure.Error is RaftKvError.NotLeader or RaftKvError.Timeout;
-            if (!isTransient || timeoutSource.IsCancellationRequested || FindForwarder(failure.LeaderHint) is null)
+            // A member without a transport is the only one, and becomes the leader shortly after its start.
+            bool canReachLeader = transport is StandaloneTransport || FindForwarder(failure.LeaderHint) is not null;
+            if (!isTransient || timeoutSource.IsCancellationRequested || !canReachLeader)
                 throw failure;
             await InterruptibleDelay.WaitAsync(backoff.NextDelay(), clock, linkedCancellation.Token).InPlace();
             cancellationToken.ThrowIfCancellationRequested();
