@@ -263,8 +263,8 @@ internal sealed class FaultTracker
     public void OnMembershipChangeRequested(SimulatedMembership change, SimulatedNode node, NodeId leavingMember, bool removesVoter = false)
     {
         _isMembershipChanging = true;
-        // A replacement lacks a voter until the new member has caught up, so five voters then tolerate only one damaged member.
-        _voterCountMinDuringChange = VoterCount - (removesVoter || (AllowsUnsettledDamage && leavingMember != NodeId.None) ? 1 : 0);
+        // A replacement lacks a voter until the new member has caught up, so three voters then tolerate no further damage.
+        _voterCountMinDuringChange = VoterCount - (removesVoter || IsVoter(leavingMember) ? 1 : 0);
         _pendingMembershipChanges.Add((change, node, node.BootNumber));
         if (leavingMember != NodeId.None)
             _membersRequestedForRemoval.Add(leavingMember);
