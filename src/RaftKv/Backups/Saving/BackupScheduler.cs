@@ -153,8 +153,15 @@ internal sealed class BackupScheduler : IDisposable
         while (_node.Status is { StopReason: null, Raft.Role: Role.Leader } currentStatus && !IsBackupLeader(currentStatus)
             && _node.Time.GetElapsedTime(startTimestamp) < formatWaitMax)
             await Task.Delay(FormatPollInterval, _node.Time).InPlace();
-        // No round may start before the canceled jobs have ended.
-        if (IsBackupLeader(_node.Status) && Volatile.Read(ref _jobCancellationTask) is { IsCompleted: false } cancellationTask)
+        // The leadership can move away and back between two ticks of the timer. No round may start before the canceled jobs have ended.
+        Task cancellationTask;
+        lock (_lock)
+        {
+            if (!_isClosed && _node.Status is var leaderStatus && IsBackupLeader(leaderStatus))
+                CancelWriterIfDeposed(leaderStatus);
+            cancellationTask = _jobCancellationTask;
+        }
+        if (IsBackupLeader(_node.Status) && !cancellationTask.IsCompleted)
             await Task.WhenAny(cancellationTask, Task.Delay(RemainingTime(), _node.Time)).InPlace();
         RaftNodeStatus status = _node.Status;
         TrackLeader(status);
@@ -257,11 +264,7 @@ internal sealed class BackupScheduler : IDisposable
         {
             if (_isClosed)
                 return;
-            if (_writer is not null && (!isLeader || _writer.Term != status.Raft.Term))
-            {
-                _jobCancellationTask = Task.WhenAll(_jobCancellationTask, CancelJobs(_writer, null));
-                _writer = null;
-            }
+            CancelWriterIfDeposed(status);
             // Start no new job while a canceled one still hangs in the target. Otherwise hung threads would accumulate.
             if (!isLeader || !_jobCancellationTask.IsCompleted)
                 return;
@@ -279,6 +282,15 @@ internal sealed class BackupScheduler : IDisposable
                 job.Start(() => RunRoundAsync(writer, job, isFinalRound: false));
             }
         }
+    }
+
+    // The caller holds the lock.
+    private void CancelWriterIfDeposed(RaftNodeStatus status)
+    {
+        if (_writer is null || (IsBackupLeader(status) && _writer.Term == status.Raft.Term))
+            return;
+        _jobCancellationTask = Task.WhenAll(_jobCancellationTask, CancelJobs(_writer, null));
+        _writer = null;
     }
 
     private void TrackLeader(RaftNodeStatus status)
