@@ -14,6 +14,7 @@ namespace RaftKv.Etcd.Tests;
 public sealed class MemoryLimitTests : IAsyncLifetime
 {
     private const int Megabyte = 1024 * 1024;
+    private const int EnhanceYourCalm = 0xB;
 
     private static readonly ByteString Large = UnsafeByteOperations.UnsafeWrap(System.Security.Cryptography.RandomNumberGenerator.GetBytes(Megabyte));
 
@@ -159,6 +160,11 @@ public sealed class MemoryLimitTests : IAsyncLifetime
         }
         catch (RpcException refusal) when (refusal.Status.Detail == "etcdserver: too many requests")
         {
+            return false;
+        }
+        catch (RpcException reset) when (reset.Status.DebugException?.GetBaseException() is HttpProtocolException { ErrorCode: EnhanceYourCalm })
+        {
+            // On a busy machine, this process can stall for so long that the server takes a call's memory back (docs/operating/limits.md).
             return false;
         }
     }
