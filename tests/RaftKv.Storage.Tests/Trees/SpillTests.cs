@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Storage.Trees;
@@ -35,6 +36,25 @@ public class SpillTests
         Assert.True(store.TreeStore.Cache.AllocatedBytes <= cacheBytes + slackBytes, $"{store.TreeStore.Cache.AllocatedBytes} bytes");
         Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
         Assert.Equal(40_000, store.Count);
+    }
+
+    [Fact]
+    public void Ascending_keys_leave_most_of_a_small_cache_to_reads()
+    {
+        const long cacheBytes = 2 << 20;
+        using BTreeStore store = BTreeStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, 4096, cacheBytes);
+        using BTreeWriteTransaction transaction = store.BeginWrite();
+        var key = new byte[4];
+        long dirtyBytesMax = 0;
+
+        for (int i = 0; i < 10_000; i++)
+        {
+            BinaryPrimitives.WriteInt32BigEndian(key, i);
+            transaction.Put(key, new byte[300]);
+            dirtyBytesMax = Math.Max(dirtyBytesMax, store.TreeStore.Cache.DirtyPages.DirtyBytes);
+        }
+
+        Assert.InRange(dirtyBytesMax, 1, cacheBytes / 4);
     }
 
     [Fact]

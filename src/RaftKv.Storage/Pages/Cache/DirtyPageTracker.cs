@@ -17,6 +17,7 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     // One spill takes only a share of a small cache's dirty pages. Otherwise it would write the pages that every batch changes.
     private const int SpillShareDivisor = 16;
     private const int PagesPerSpillMin = 32;
+    private const int PagesPerSpillMax = 256;
     private const int ExaminedPerSpillMax = 1024;
 
     private Queue<uint> _unwrittenPages = new();     // dirtied since the last freeze, oldest first; writer only
@@ -34,6 +35,9 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     /// <summary>Whether dirty pages are close to their limit, so that background writes should start.</summary>
     public bool IsNearLimit =>
         Volatile.Read(ref _dirtyPageCount) > frameAllocator.DirtyPagesMax - frameAllocator.DirtyPagesMax / NearLimitMarginDivisor;
+
+    /// <summary>The most pages that one spill writes.</summary>
+    public int PagesPerSpill => (int)Math.Clamp(frameAllocator.DirtyPagesMax / SpillShareDivisor, PagesPerSpillMin, PagesPerSpillMax);
 
     /// <summary>Hands pages to <see cref="BackgroundPageWriter"/> for writing. Writer only, between two changes.</summary>
     public void MarkBeingWritten(List<uint> pages)
@@ -126,16 +130,15 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     /// Takes the dirty pages that were not used since the last scan (second chance), oldest first. Writer only, with its reader pinned.
     /// </summary>
     /// <param name="pages">Receives them.</param>
-    /// <param name="pagesMax">The maximum number of pages to take.</param>
     /// <param name="checkpointTransactionId">The newest transaction in the running checkpoint, or 0 if none is running.</param>
-    public void TakePagesToSpill(List<uint> pages, int pagesMax, long checkpointTransactionId)
+    public void TakePagesToSpill(List<uint> pages, long checkpointTransactionId)
     {
         lock (cacheLock)
         {
             while (_requeuedPages.TryDequeue(out uint page))
                 _unwrittenPages.Enqueue(page);
         }
-        pagesMax = (int)Math.Min(pagesMax, Math.Max(PagesPerSpillMin, frameAllocator.DirtyPagesMax / SpillShareDivisor));
+        int pagesMax = PagesPerSpill;
         if (checkpointTransactionId == 0)
             TakePagesToSpill(_dirtyBeforeCheckpoint, pages, pagesMax, checkpointTransactionId);
         TakePagesToSpill(_unwrittenPages, pages, pagesMax, checkpointTransactionId);

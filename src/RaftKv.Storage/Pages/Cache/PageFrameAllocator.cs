@@ -24,6 +24,7 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     private readonly PageTable _table;
     private readonly PageFramePool _framePool;
     private readonly int _spareFramesMin;
+    private readonly int _framesPerEviction;
     private uint _evictionClockHand;
     private int _evictionsToSkip;
     private bool _disposed;
@@ -36,6 +37,8 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
         _table = table;
         _framePool = new PageFramePool(readers, table, file.PageSizeBytes, budgetBytes);
         _spareFramesMin = (int)Math.Min(2 * EvictionBatchSize, _framePool.FrameBudget / 8);
+        // In a small cache, a whole batch would be most of the clean pages.
+        _framesPerEviction = Math.Min(EvictionBatchSize, _spareFramesMin / 2);
     }
 
     /// <summary>The limit on dirty pages, three quarters of the page budget. More would leave too little room for reads.</summary>
@@ -139,7 +142,7 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     {
         uint leafCount = _table.LeafIndexEnd;
         int evictedCount = 0;
-        for (ulong scannedLeafCount = 0; scannedLeafCount < 2UL * leafCount && evictedCount < EvictionBatchSize;)
+        for (ulong scannedLeafCount = 0; scannedLeafCount < 2UL * leafCount && evictedCount < _framesPerEviction;)
         {
             if (_evictionClockHand >= leafCount)
                 _evictionClockHand = 0;

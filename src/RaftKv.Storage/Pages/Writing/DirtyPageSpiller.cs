@@ -6,8 +6,6 @@ namespace RaftKv.Storage.Pages;
 /// </summary>
 internal sealed unsafe class DirtyPageSpiller : IDisposable
 {
-    private const int PagesPerSpillMax = 256;
-
     // The size of one writeback of overflow runs. It is small, because a log flush may have to wait for it.
     private const int OverflowWriteBackBytes = 256 << 10;
 
@@ -56,12 +54,12 @@ internal sealed unsafe class DirtyPageSpiller : IDisposable
             WaitForWrites();
         }
         // Full pages can wait during a checkpoint, because the device is busy and writes to the file would block.
-        if (_filledPages.Count >= PagesPerSpillMax && checkpointTransactionId == 0)
+        if (_filledPages.Count >= _cache.DirtyPages.PagesPerSpill && checkpointTransactionId == 0)
             WriteFilledPages();
         if (_backgroundWriter is null ? !_cache.DirtyPages.IsOverLimit : _backgroundWriter.IsBatchInFlight || !_cache.DirtyPages.IsNearLimit)
             return;
         _pagesToSpill.Clear();
-        _cache.DirtyPages.TakePagesToSpill(_pagesToSpill, PagesPerSpillMax, checkpointTransactionId);
+        _cache.DirtyPages.TakePagesToSpill(_pagesToSpill, checkpointTransactionId);
         SortAndDeduplicatePages();
         // After a failed background write, write synchronously when too many pages are dirty, so that the writer gets the error.
         if (_backgroundWriter is null || (_backgroundWriter.HasLastBatchFailed && _cache.DirtyPages.IsOverLimit))
@@ -136,9 +134,10 @@ internal sealed unsafe class DirtyPageSpiller : IDisposable
 
     private void WriteFilledPages()
     {
+        int pageCount = Math.Min(_filledPages.Count, _cache.DirtyPages.PagesPerSpill);
         _filledPagesBatch.Clear();
-        _filledPagesBatch.AddRange(_filledPages[..PagesPerSpillMax]);
-        _filledPages.RemoveRange(0, PagesPerSpillMax);
+        _filledPagesBatch.AddRange(_filledPages[..pageCount]);
+        _filledPages.RemoveRange(0, pageCount);
         _pagesToSpill.Clear();
         _cache.DirtyPages.CollectDirtyPages(_filledPagesBatch, _pagesToSpill, checkpointTransactionId: 0);
         SortAndDeduplicatePages();
