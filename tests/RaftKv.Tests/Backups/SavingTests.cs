@@ -64,6 +64,28 @@ public sealed class SavingTests
         Assert.Equal(0, Reported(site, "may be missing"));
     }
 
+    [Fact]
+    public void A_leader_that_was_just_reelected_saves_a_last_backup()
+    {
+        MemoryTarget target = new();
+        long revision = 0;
+        SimulatedMember.Run(new BackupOptions { Target = target, Interval = TimeSpan.FromHours(1) }, members: 3, async member =>
+        {
+            KeyValueStore leader = member.Store;
+            KeyValueStore follower = member.Stores.First(store => store != leader);
+            await member.UntilAsync(() => leader.BackupStatus!.LastGood is not null, "the first backup is saved");
+            await member.SettleAsync();
+
+            // Both transfers end before the scheduler's next tick, so it still has the writer of the earlier term.
+            await leader.TransferLeadershipAsync(follower.Status.NodeId);
+            await follower.TransferLeadershipAsync(leader.Status.NodeId);
+            revision = (await leader.PutAsync("key", "value")).Revision;
+            await leader.Backups!.SaveFinalBackupAsync(TimeSpan.FromSeconds(5));
+        });
+
+        Assert.Equal(revision, RestorePoint.Find(new RestoreOptions { Target = target }).Revision);
+    }
+
     [Theory]
     [Long]
     [InlineData(false)]

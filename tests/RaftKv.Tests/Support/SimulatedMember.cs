@@ -58,8 +58,10 @@ internal sealed class SimulatedMember
     public static void Run(int members, TimeProvider? leaseTime, Func<SimulatedMember, Task> test) =>
         new SimulatedMember(members, leaseTime, backup: null).Drive(test);
 
-    public static void Run(BackupOptions backup, Func<SimulatedMember, Task> test) =>
-        new SimulatedMember(members: 1, leaseTime: null, backup).Drive(test);
+    public static void Run(BackupOptions backup, Func<SimulatedMember, Task> test) => Run(backup, members: 1, test);
+
+    public static void Run(BackupOptions backup, int members, Func<SimulatedMember, Task> test) =>
+        new SimulatedMember(members, leaseTime: null, backup).Drive(test);
 
     /// <summary>Lets a second of virtual time pass. Call it before asserting that something did not happen.</summary>
     public Task SettleAsync() => DelayAsync(SettleMicros);
