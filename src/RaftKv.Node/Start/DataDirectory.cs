@@ -201,19 +201,22 @@ internal sealed class DataDirectory : IDisposable
         if (IdentityFile.Read(_root) is not { } storedIdentity)
             return;
         if (storedIdentity.ClusterId != options.ClusterId)
-            throw WrongDirectoryError($"The directory {_root.Path} belongs to cluster {storedIdentity.ClusterId}, not to {options.ClusterId}.");
+        {
+            throw DirectoryErrors.WrongDirectory($"The directory {_root.Path} belongs to cluster {storedIdentity.ClusterId}, "
+                + $"not to {options.ClusterId}. Correct the cluster's name, or use another directory.");
+        }
         if (storedIdentity.NodeId != options.NodeId && !options.UsesDiscovery)
         {
             // Such a large ID was generated, not configured.
-            string advice = storedIdentity.NodeId.Value > int.MaxValue ? " If the directory was used with Peers, set Peers again." : "";
-            throw WrongDirectoryError($"The directory {_root.Path} belongs to node {storedIdentity.NodeId}, not to node {options.NodeId}.{advice}");
+            string advice = storedIdentity.NodeId.Value > int.MaxValue
+                ? "If the directory was used with Peers, set Peers again."
+                : "Correct the node's ID, or use another directory.";
+            throw DirectoryErrors.WrongDirectory(
+                $"The directory {_root.Path} belongs to node {storedIdentity.NodeId}, not to node {options.NodeId}. {advice}");
         }
     }
 
     // Twelve digits are readable, fit a JavaScript number, and collide in about one of 10^8 clusters of 100 members.
     private static NodeId GenerateNodeId() =>
         new((RandomNumberGenerator.GetInt32(100_000, 1_000_000) * 1_000_000L) + RandomNumberGenerator.GetInt32(1_000_000));
-
-    private static RaftKvException WrongDirectoryError(string message) =>
-        new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
 }

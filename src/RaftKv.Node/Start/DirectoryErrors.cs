@@ -9,7 +9,7 @@ internal static class DirectoryErrors
     public static RaftKvException LogMissing(IStorageDirectory root, LogLocation location, string problemText) => WrongDirectory(
         $"The log of the member in {root.Path} is missing: {problemText}. It was last in {location.Path}. Mount that disk, or specify the log's new "
         + "path. If the log is lost permanently, empty the data directory too, and the other members will resend the data. If there are no other "
-        + "members, restore a backup.");
+        + "members, restore a backup. Without a backup, raftkv salvage copies a key-value store's last checkpoint.");
 
     public static RaftKvException WrongDirectory(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
 

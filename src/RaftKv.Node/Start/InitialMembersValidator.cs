@@ -34,7 +34,7 @@ internal static class InitialMembersValidator
         string directory = options.DataDirectory ?? options.Storage!.Path;
         if (options.WaitsToJoin && recordedMembers.Length == 1 && recordedMembers[0] == options.NodeId)
         {
-            throw WrongDirectoryError(
+            throw DirectoryErrors.WrongDirectory(
                 $"The directory {directory} holds a cluster that member {options.NodeId} bootstrapped alone, and cannot join another "
                 + "one. Start the member with an empty directory.");
         }
@@ -48,7 +48,7 @@ internal static class InitialMembersValidator
         }
         bool hasAddress = persistedMembership.LatestConfiguration.AddressOf(recordedMembers[0]) is not null;
         string addressAdvice = hasAddress ? "" : $"give member {recordedMembers[0]} its address with ClusterMembers.MoveAsync, ";
-        throw WrongDirectoryError(
+        throw DirectoryErrors.WrongDirectory(
             $"The directory {directory} holds a cluster bootstrapped with {Describe(recordedMembers)}, "
             + $"but Members also lists {Describe(unknownMembers)}, which would bootstrap a second cluster. To keep the data, "
             + $"leave only {Describe(recordedMembers)} in Members, {addressAdvice}and add the others with ClusterMembers.AddAsync or JoinThrough. "
@@ -56,7 +56,4 @@ internal static class InitialMembersValidator
     }
 
     private static string Describe(NodeId[] members) => MemberListFormatter.Format(members);
-
-    private static RaftKvException WrongDirectoryError(string message) =>
-        new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
 }

@@ -108,8 +108,8 @@ public sealed class LoneNodeTests : IDisposable
     }
 
     [Theory]
-    [InlineData(1, "other", "The directory {0} belongs to cluster raftkv, not to other.")]
-    [InlineData(2, "raftkv", "The directory {0} belongs to node 1, not to node 2.")]
+    [InlineData(1, "other", "The directory {0} belongs to cluster raftkv, not to other. Correct the cluster's name, or use another directory.")]
+    [InlineData(2, "raftkv", "The directory {0} belongs to node 1, not to node 2. Correct the node's ID, or use another directory.")]
     public async Task The_directory_of_another_node_or_cluster_is_refused_and_left_unchanged(long id, string cluster, string sentence)
     {
         await using (await RaftNode.StartAsync(Options(), new ListMachine(), Token))
