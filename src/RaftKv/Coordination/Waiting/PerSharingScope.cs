@@ -6,8 +6,9 @@ namespace RaftKv.Coordination;
 internal sealed class PerSharingScope<T>(IKeyValueStore store, Func<T> create)
     where T : class
 {
-    private readonly ConditionalWeakTable<object, T> _instances = [];
+    // With values of type T, the trimmer would demand a public constructor, and Native AOT would warn.
+    private readonly ConditionalWeakTable<object, object> _instances = [];
 
     /// <summary>The caller's instance. Read it before anything changes the execution context.</summary>
-    public T Current => _instances.GetValue(StoreEnvironment.SharingScopeOf(store), _ => create());
+    public T Current => (T)_instances.GetValue(StoreEnvironment.SharingScopeOf(store), _ => create());
 }
