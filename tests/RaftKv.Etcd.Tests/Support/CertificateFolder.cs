@@ -10,9 +10,11 @@ internal sealed class CertificateFolder : IDisposable
 {
     private static readonly OidCollection BothSides = [new Oid("1.3.6.1.5.5.7.3.1"), new Oid("1.3.6.1.5.5.7.3.2")];
 
-    // Generating an RSA key is slow, so the nth certificates of all folders share one. Each folder has its own root.
+    // Generating an RSA key is slow, so the nth certificates of all folders share one. A root's key is reused only after its folder is gone.
     private static readonly ConcurrentDictionary<int, string> Keys = [];
+    private static readonly ConcurrentQueue<string> UnusedRootKeys = [];
 
+    private readonly string _rootKey = UnusedRootKeys.TryDequeue(out string? key) ? key : NewKey();
     private readonly DirectoryInfo _folder;
     private readonly X509Certificate2 _root;
     private int _issued;
@@ -21,7 +23,8 @@ internal sealed class CertificateFolder : IDisposable
     {
         Requires.Tls();
         _folder = Directory.CreateTempSubdirectory("raftkv-pki-");
-        using RSA rootKey = RSA.Create(2048);
+        using RSA rootKey = RSA.Create();
+        rootKey.ImportFromPem(_rootKey);
         CertificateRequest request = new($"CN={authority}", rootKey, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, true));
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, false));
@@ -53,6 +56,7 @@ internal sealed class CertificateFolder : IDisposable
     {
         _root.Dispose();
         _folder.Delete(recursive: true);
+        UnusedRootKeys.Enqueue(_rootKey);
     }
 
     /// <summary>One of the certificates, with its key. Windows can use the key for TLS only after an import.</summary>
