@@ -16,8 +16,9 @@ namespace RaftKv.Storage.Pages;
 internal sealed unsafe class PendingChecksumTracker(
     Lock cacheLock, PageTable table, PageFrameAllocator frameAllocator, DirtyPageTracker dirtyPages, int pageSizeBytes)
 {
-    // Growing or pruning one shard blocks the writer only briefly.
-    private const int ShardCount = 64;
+    // Growing or pruning one shard blocks the writer only briefly. With more shards, their headers would leave the CPU's cache between
+    // two page reads.
+    private const int ShardCount = 16;
     private const int ChecksumsPrunedPerSlice = 4096;
 
     private readonly Dictionary<uint, PendingChecksum>?[] _shards = new Dictionary<uint, PendingChecksum>?[ShardCount];
