@@ -41,13 +41,16 @@ internal sealed class Healing(RaftTraceWorld world)
     }
 
     // With disk identities, a change can leave the group without a quorum. It may need a disk whose loss was not detected yet. It may also need the
-    // vote of a new voter that has received nothing, and so cannot tell that it has not lost a disk.
+    // vote of a member that was promoted before it caught up, and so has not received the configuration that admits its disk.
     private bool HasQuorum()
     {
         TestMember newest = world.Members.MaxBy(member => member.Core.Protocol.Log.LastPosition)!;
         return world.IncarnationOf(newest.Id) == 0
-            || world.HasIntactQuorum(newest.Core.Protocol.Configuration, voter => voter.HasConfiguration || world.Leader() is not null);
+            || world.HasIntactQuorum(newest.Core.Protocol.Configuration, voter => KnowsItsAdmission(voter) || world.Leader() is not null);
     }
+
+    private bool KnowsItsAdmission(TestMember voter) =>
+        voter.HasConfiguration && voter.Core.Protocol.Configuration.Admits(voter.Id, world.IncarnationOf(voter.Id));
 
     private LogPosition Propose(TestMember leader)
     {
