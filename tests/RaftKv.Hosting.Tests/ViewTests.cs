@@ -9,7 +9,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>Source: docs/using/hosting.md, views.</summary>
+/// <summary>Source: docs/using/shared-services.md, views.</summary>
 public sealed partial class ViewTests
 {
     [Fact]

@@ -7,7 +7,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Objects;
 
-/// <summary>Source: docs/using/own-state.md. Several builds of an application share an object, in virtual time.</summary>
+/// <summary>Source: docs/using/object-versions.md. Several builds of an application share an object, in virtual time.</summary>
 public sealed partial class ObjectUpgradeTests
 {
     private const long Second = 1_000_000;
