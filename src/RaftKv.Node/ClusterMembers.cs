@@ -63,6 +63,7 @@ public sealed class ClusterMembers
         ChangeAsync(MembershipChange.Move(node, address), cancellationToken);
 
     /// <summary>Replaces a member; see <see cref="MembershipChange.Replace"/>.</summary>
+    /// <remarks>The call does not wait until the new member votes. Until then, a cluster of three has two voters, and tolerates no failure.</remarks>
     public Task ReplaceAsync(NodeId replaced, NodeId node, EndPoint address, CancellationToken cancellationToken = default) =>
         ChangeAsync(MembershipChange.Replace(replaced, node, address), cancellationToken);
 
