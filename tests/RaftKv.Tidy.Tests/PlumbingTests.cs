@@ -10,6 +10,8 @@ public sealed class PlumbingTests
     private static readonly HashSet<string> Offered = ["EtcdFileException", "EtcdSnapshotFile", "EtcdSnapshotStatus"];
 
     [Theory]
+    [InlineData("RaftKv", "RaftKv.Diagnostics")]
+    [InlineData("RaftKv", "RaftKv.Images")]
     [InlineData("RaftKv.Node", "RaftKv.Node.Driver")]
     [InlineData("RaftKv.Node", "RaftKv.Node.Persistence")]
     [InlineData("RaftKv.EtcdFiles", "RaftKv.EtcdFiles")]

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using RaftKv.Node;
@@ -7,6 +8,7 @@ using RaftKv.Raft;
 namespace RaftKv.Diagnostics;
 
 /// <summary>Collects the diagnostic data that <c>raftkv doctor</c> and the console evaluate.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StoreDiagnostics
 {
     private static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(2);

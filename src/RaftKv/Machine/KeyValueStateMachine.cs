@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using RaftKv.Commands;
 using RaftKv.Housekeeping;
 using RaftKv.Machine;
@@ -18,6 +19,7 @@ namespace RaftKv;
 /// Readers see each batch of commands atomically. A compaction begins a new batch. A command that this release cannot decode changes nothing and
 /// returns an error; it never stops the member.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class KeyValueStateMachine
     : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IStoreStateMachine, IDisposable
 {
