@@ -1,9 +1,13 @@
 using System.Net;
+using RaftKv.Backups;
 using RaftKv.Cli.Directories;
+using RaftKv.Cli.Logs;
 using RaftKv.Cli.Settings;
 using RaftKv.Node;
+using RaftKv.Node.Start;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
+using RaftKv.Storage.Disk;
 
 namespace RaftKv.Cli;
 
@@ -25,52 +29,75 @@ internal static class MemberIdentityResolver
     public static string InitialClusterName => CandidateClusterNames[0];
 
     /// <exception cref="SettingsException">The member was not added to the cluster, or no member of the cluster was reachable.</exception>
-    public static async Task<MemberIdentity> ResolveAsync(ServerSettings settings, ICertificateSource? certificates)
+    public static async Task<MemberIdentity> ResolveAsync(ServerSettings settings, ICertificateSource? certificates, JsonLogger log)
     {
-        if (MemberIdentityFile.Read(settings.DataDirectory) is { } existingIdentity)
+        string dataDirectory = settings.DataDirectory;
+        MemberIdentity identity = MemberIdentityFile.Read(dataDirectory) ?? await CreateAsync(settings, certificates).ConfigureAwait(false);
+        if (settings.ForcesNewCluster && DataDirectoryLayout.HasStoreFiles(DataDirectoryLayout.StorePath(dataDirectory)))
+            return ForceNewCluster(dataDirectory, settings.WalDirectory, identity, keepsRevisions: true);
+        if (identity.NextStoreName is null)
+            return identity;
+        using (IStorageDirectory store = OsDirectory.Open(DataDirectoryLayout.StorePath(dataDirectory)))
+        using (DirectoryErrors.LockOrThrow(store))
         {
-            return settings.ForcesNewCluster || existingIdentity.NextStoreName is not null
-                ? ForceNewCluster(settings.DataDirectory, settings.WalDirectory, existingIdentity, keepsRevisions: settings.ForcesNewCluster)
-                : existingIdentity;
+            // The store's identity is the commit point. Release 0.5 also left the name behind when it refused to force a cluster.
+            if ((IdentityFile.ReadPending(store) ?? IdentityFile.Read(store)) is not { } storeIdentity)
+                return identity;
+            if (storeIdentity.ClusterId != identity.NextStoreName)
+            {
+                log.Warn("an earlier force-new-cluster did not take effect; the member resumes in its old cluster", ("data-dir", dataDirectory));
+                MemberIdentityFile.Write(dataDirectory, identity = identity with { NextStoreName = null });
+                return identity;
+            }
         }
-        MemberIdentity identity = settings.JoinsExistingCluster
-            ? await QueryPeersForIdentityAsync(settings, certificates).ConfigureAwait(false)
-            : CreateBootstrapIdentity(settings);
-        MemberIdentityFile.Write(settings.DataDirectory, identity);
-        return identity;
+        return ForceNewCluster(dataDirectory, settings.WalDirectory, identity, keepsRevisions: false);
     }
 
-    // Turns this member into a one-member cluster. The cluster gets a new name, so that the old members cannot disturb it. If this is interrupted,
-    // the next start completes it.
-    public static MemberIdentity ForceNewCluster(string dataDirectory, string? logDirectory, MemberIdentity existingIdentity, bool keepsRevisions)
+    // Turns this member into a one-member cluster. The cluster gets a new name, so that the old members cannot disturb it. If this is interrupted
+    // after the store has taken that name, the next start completes it.
+    public static MemberIdentity ForceNewCluster(
+        string dataDirectory, string? logDirectory, MemberIdentity existingIdentity, bool keepsRevisions, bool acceptsDamage = false)
     {
         string nextClusterName = existingIdentity.NextStoreName
             ?? CandidateClusterNames.ElementAtOrDefault(Array.IndexOf(CandidateClusterNames, existingIdentity.StoreName) + 1)
             ?? throw new SettingsException(
                 $"a new cluster was already forced {ForceNewClusterCountMax} times, which is the limit; restore a backup instead");
-        // Check before recording NextStoreName. Otherwise the next start would complete an operation that was refused.
         string storePath = DataDirectoryLayout.StorePath(dataDirectory);
         DataDirectoryLayoutMigrator.RequireMemberStopped(storePath);
-        KeyValueStoreOptions options = new()
+        using IStorageDirectory store = OsDirectory.OpenReadOnly(storePath);
+        if (IdentityFile.Read(store)?.ClusterId != nextClusterName)
         {
-            DataDirectory = storePath,
-            LogDirectory = WalDirectoryLocator.FindForStoppedMember(storePath, logDirectory),
-        };
-        MemberIdentityFile.Write(dataDirectory, existingIdentity with { NextStoreName = nextClusterName });
-        try
-        {
-            if (keepsRevisions)
-                StoreRecovery.ForceNewClusterKeepingRevisions(storePath, options.LogDirectory, nextClusterName);
-            else
-                StoreRecovery.ForceNewCluster(options, nextClusterName);
-        }
-        catch (RaftKvException e) when (existingIdentity.NextStoreName is not null && e.Error == RaftKvError.InvalidOptions)
-        {
-            // An interrupted run already renamed the store, and only the identity file is out of date.
+            KeyValueStoreOptions options = new()
+            {
+                DataDirectory = storePath,
+                LogDirectory = WalDirectoryLocator.FindForStoppedMember(storePath, logDirectory),
+            };
+            ClusterRecovery.ForceNewCluster(
+                ForcedClusterStore.CreateNodeOptions(options, isStatedStore: null, raisesRevision: !keepsRevisions, acceptsDamage),
+                usesRecordedLog: false, nextClusterName,
+                beforeCommit: () => MemberIdentityFile.Write(dataDirectory, existingIdentity with { NextStoreName = nextClusterName }));
         }
         MemberIdentity newIdentity = existingIdentity with { StoreName = nextClusterName, NextStoreName = null };
         MemberIdentityFile.Write(dataDirectory, newIdentity);
         return newIdentity;
+    }
+
+    // The file may also be lost, or a restore may not have written it yet. A file that contradicts the store would block every later start.
+    private static async Task<MemberIdentity> CreateAsync(ServerSettings settings, ICertificateSource? certificates)
+    {
+        using IStorageDirectory store = OsDirectory.OpenReadOnly(DataDirectoryLayout.StorePath(settings.DataDirectory));
+        DataDirectorySeeder.RequireSeedingFinished(store);
+        MemberIdentity identity = settings.JoinsExistingCluster
+            ? await QueryPeersForIdentityAsync(settings, certificates).ConfigureAwait(false)
+            : CreateBootstrapIdentity(settings);
+        if ((IdentityFile.ReadPending(store) ?? IdentityFile.Read(store)) is { } storeIdentity)
+        {
+            identity = storeIdentity.NodeId.Value == identity.NodeId
+                ? identity with { StoreName = storeIdentity.ClusterId }
+                : throw MemberIdentityFile.LostError(settings.DataDirectory);
+        }
+        MemberIdentityFile.Write(settings.DataDirectory, identity);
+        return identity;
     }
 
     private static MemberIdentity CreateBootstrapIdentity(ServerSettings settings) => new(

@@ -6,6 +6,7 @@ using RaftKv.Cli.Settings;
 using RaftKv.Cli.Snapshots;
 using RaftKv.Cli.Takeover;
 using RaftKv.Cli.Tools;
+using RaftKv.Node.Start;
 using RaftKv.Storage;
 
 namespace RaftKv.Cli;
@@ -66,7 +67,7 @@ internal static class OperatorCommandRunner
             bool needsOutcomeNote = e is RaftKvException { Outcome: WriteOutcome.Unknown }
                 && !e.Message.Contains(UnknownOutcomeNote, StringComparison.Ordinal);
             environment.Errors.WriteLine(
-                TerminalEscaper.Escape(needsOutcomeNote ? $"{e.Message} {UnknownOutcomeNote}" : e.Message, keepsLineBreaks: true));
+                TerminalEscaper.Escape(needsOutcomeNote ? $"{e.Message} {UnknownOutcomeNote}" : DirectoryErrors.Describe(e), keepsLineBreaks: true));
             if (e.Message.Contains("user name is empty", StringComparison.Ordinal))
                 environment.Errors.WriteLine("This cluster requires authentication: add --user name:password.");
             return FailureExitCode;

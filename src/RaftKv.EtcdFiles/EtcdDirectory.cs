@@ -56,7 +56,7 @@ public sealed class EtcdDirectory : IDisposable
     /// <summary>Whether a data directory holds files of an etcd.</summary>
     public static bool Exists(string dataDirectory) => ((string[])["snap", "wal"])
         .Select(name => Path.Combine(dataDirectory, MemberFolder, name))
-        .Any(folder => Directory.Exists(folder) && Directory.EnumerateFileSystemEntries(folder).Any());
+        .Any(folder => PathProbe.DirectoryExists(folder) && Directory.EnumerateFileSystemEntries(folder).Any());
 
     /// <summary>Opens a data directory.</summary>
     /// <param name="dataDirectory">The directory: etcd's <c>--data-dir</c>.</param>
@@ -69,7 +69,7 @@ public sealed class EtcdDirectory : IDisposable
         string memberFolder = Path.Combine(dataDirectory, MemberFolder);
         string snapFolder = Path.Combine(memberFolder, "snap");
         string databasePath = Path.Combine(snapFolder, "db");
-        if (!File.Exists(databasePath))
+        if (!PathProbe.FileExists(databasePath))
             throw new EtcdFileException(databasePath, $"is missing, so the keys cannot be read. {MissingFilesAdvice}");
         BoltFile openedDatabase = BoltFile.Open(databasePath);
         try
@@ -104,7 +104,7 @@ public sealed class EtcdDirectory : IDisposable
         {
             // The leader sent a snapshot that etcd had not installed yet. Read that database instead.
             string receivedSnapshotPath = Path.Combine(snapFolder, laterSnapshot.Index.ToString("x16", CultureInfo.InvariantCulture) + ".snap.db");
-            if (!File.Exists(receivedSnapshotPath) || receivedSnapshotPath == database.Path)
+            if (!PathProbe.FileExists(receivedSnapshotPath) || receivedSnapshotPath == database.Path)
             {
                 throw new EtcdFileException(
                     database.Path,

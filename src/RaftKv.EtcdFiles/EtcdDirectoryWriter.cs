@@ -14,6 +14,8 @@ public static class EtcdDirectoryWriter
     private const ulong ConfChangeAddVoter = 0;
     private const ulong ConfChangeAddLearner = 3;
 
+    private const string StagingFolder = EtcdDirectory.MemberFolder + ".new";
+
     /// <summary>Writes the directory. The <c>member</c> folder is renamed into place last, so it is complete if it exists.</summary>
     /// <param name="dataDirectory">The directory; it must not exist, or be empty.</param>
     /// <param name="clusterId">The cluster ID.</param>
@@ -27,12 +29,10 @@ public static class EtcdDirectoryWriter
         Action<long, long>? progress = null)
     {
         ArgumentNullException.ThrowIfNull(members);
-        string temporaryFolder = Path.Combine(dataDirectory, EtcdDirectory.MemberFolder + ".new");
-        if (Directory.Exists(temporaryFolder))
-            RetryingFileOperations.DeleteDirectory(temporaryFolder);
-        if (Directory.Exists(dataDirectory)
-            && Directory.EnumerateFileSystemEntries(dataDirectory).Any(entry => Path.GetFileName(entry) != DataDirectoryNames.LostAndFoundFolder))
-            throw new EtcdFileException(dataDirectory, "is not empty; specify a directory that does not exist yet.");
+        RequireEmpty(dataDirectory);
+        string temporaryFolder = StagingPath(dataDirectory);
+        if (PathProbe.DirectoryExists(temporaryFolder))
+            Array.ForEach(Directory.GetDirectories(temporaryFolder), RetryingFileOperations.DeleteDirectory);
         string snapFolder = Path.Combine(temporaryFolder, "snap");
         string walFolder = Path.Combine(temporaryFolder, "wal");
         OwnerOnlyFiles.CreateDirectory(snapFolder);
@@ -52,6 +52,36 @@ public static class EtcdDirectoryWriter
         OwnerOnlyFiles.FlushDirectory(snapFolder);
         OwnerOnlyFiles.FlushDirectory(walFolder);
         OwnerOnlyFiles.MoveDurably(temporaryFolder, Path.Combine(dataDirectory, EtcdDirectory.MemberFolder));
+    }
+
+    /// <summary>The folder that exists while a directory is being written, and after that was interrupted.</summary>
+    internal static string StagingPath(string dataDirectory) => Path.Combine(dataDirectory, StagingFolder);
+
+    internal static void RequireEmpty(string dataDirectory)
+    {
+        if (UnfinishedDirectories.ListContent(dataDirectory).Any(static name => name != StagingFolder))
+            throw new EtcdFileException(dataDirectory, "is not empty; specify a directory that does not exist yet.");
+    }
+
+    /// <summary>Turns a written directory back into an unfinished one, if neither etcd nor a server has run on it.</summary>
+    /// <param name="dataDirectory">The directory.</param>
+    /// <param name="walDirectory">The folder that its log may have been moved to, or null.</param>
+    internal static void RevertIfUnused(string dataDirectory, string? walDirectory)
+    {
+        string memberFolder = Path.Combine(dataDirectory, EtcdDirectory.MemberFolder);
+        string[] logs = [.. new[] { Path.Combine(memberFolder, "wal"), walDirectory }.OfType<string>().Where(EtcdLog.Exists)];
+        // etcd's first election is in term 2.
+        if (logs.Length == 0 || UnfinishedDirectories.ListContent(memberFolder).Any(static name => name is not ("snap" or "wal"))
+            || logs.Any(static log => EtcdLog.Read(log, static _ => false).State.Term > 1))
+            return;
+        if (PathProbe.DirectoryExists(memberFolder))
+        {
+            // This fails while etcd is running, because etcd locks the file.
+            File.OpenRead(Path.Combine(memberFolder, "snap", "db")).Dispose();
+            OwnerOnlyFiles.MoveDurably(memberFolder, StagingPath(dataDirectory));
+        }
+        if (PathProbe.DirectoryExists(walDirectory))
+            RetryingFileOperations.Delete(Path.Combine(walDirectory, EtcdLogWriter.FirstSegmentName));
     }
 
     private static void WriteLog(EtcdLogWriter logWriter, ulong clusterId, ulong ownMemberId, EtcdMemberInfo[] members)

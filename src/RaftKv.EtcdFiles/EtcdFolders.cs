@@ -23,16 +23,24 @@ public static class EtcdFolders
         string folder, ulong clusterId, IReadOnlyList<EtcdMemberInfo> members, EtcdContent content, Action<long, long>? progress = null)
     {
         ArgumentNullException.ThrowIfNull(members);
-        List<string> directories = [];
-        foreach (EtcdMemberInfo member in members)
+        if (members is [var soleMember])
         {
-            // A member's name can be any text, so fall back to its ID if it is not a valid folder name.
-            bool isValidFolderName = member.Name.Length > 0 && member.Name[0] != '.' && member.Name.IndexOfAny(Path.GetInvalidFileNameChars()) < 0;
-            string name = isValidFolderName ? member.Name : member.Id.ToString("x", CultureInfo.InvariantCulture);
-            string directory = members.Count == 1 ? folder : Path.Combine(folder, name);
-            EtcdDirectoryWriter.Write(directory, clusterId, member.Id, members, content, progress);
-            directories.Add(directory);
+            EtcdDirectoryWriter.Write(folder, clusterId, soleMember.Id, members, content, progress);
+            return [folder];
         }
+        string[] directories = [.. members.Select(member => Path.Combine(folder, FolderName(member)))];
+        UnfinishedDirectories.Write(
+            folder, directories, static directory => EtcdDirectoryWriter.RevertIfUnused(directory, null), EtcdDirectoryWriter.RequireEmpty, () =>
+            {
+                foreach ((EtcdMemberInfo member, string directory) in members.Zip(directories))
+                    EtcdDirectoryWriter.Write(directory, clusterId, member.Id, members, content, progress);
+            });
         return directories;
     }
+
+    // A member's name can be any text, so fall back to its ID if it is not a valid folder name.
+    private static string FolderName(EtcdMemberInfo member) =>
+        member.Name.Length > 0 && member.Name[0] != '.' && member.Name.IndexOfAny(Path.GetInvalidFileNameChars()) < 0
+            ? member.Name
+            : member.Id.ToString("x", CultureInfo.InvariantCulture);
 }

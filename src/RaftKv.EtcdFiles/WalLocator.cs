@@ -38,7 +38,7 @@ internal static class WalLocator
     private static void RequireWalFromThisRestore(string memberFolder, string walDirectory, ulong consistentIndex)
     {
         string snapshotPath = Path.Combine(memberFolder, "snap", string.Create(CultureInfo.InvariantCulture, $"{1:x16}-{consistentIndex:x16}.snap"));
-        if (File.Exists(snapshotPath) && ReadLogIfExists(walDirectory) is { } log && log.LastIndex > consistentIndex
+        if (PathProbe.FileExists(snapshotPath) && ReadLogIfExists(walDirectory) is { } log && log.LastIndex > consistentIndex
             && !log.Snapshots.Contains((consistentIndex, 1UL)))
         {
             throw new EtcdFileException(

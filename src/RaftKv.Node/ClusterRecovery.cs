@@ -20,8 +20,8 @@ public static class ClusterRecovery
     /// out. Start the survivor with it, and never give it to a member of the old cluster.
     /// </param>
     /// <param name="machineApplied">
-    /// Returns the last applied entry of a group's state machine, given its directory, to verify that it fits the log. Null skips the check, which is
-    /// an error only if the member stopped while it was installing a snapshot.
+    /// Returns the last applied entry of a group's state machine, given its directory, to verify that it fits the log. If it is null, only the
+    /// library's own state machines are verified. Any other then fails the call only if it stopped while it was installing a snapshot.
     /// </param>
     /// <remarks>
     /// The whole log takes effect, including entries that this member did not know to be committed. They may contain acknowledged writes, because a
@@ -57,7 +57,7 @@ public static class ClusterRecovery
     /// <summary>Forces a new cluster in the data directory and log that the options specify.</summary>
     /// <param name="options">The member's options. Only the locations of the data and the log are used.</param>
     /// <param name="newClusterId">The new cluster's name, which must differ from the old one.</param>
-    /// <param name="machineApplied">Returns the last applied entry of a group's state machine. Null skips that check.</param>
+    /// <param name="machineApplied">Returns the last applied entry of a group's state machine. May be null.</param>
     /// <inheritdoc cref="ForceNewCluster(string, string, Func{GroupId, IStorageDirectory, LogPosition}?)"/>
     public static ForcedCluster ForceNewCluster(
         RaftNodeOptions options, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied)
@@ -81,10 +81,10 @@ public static class ClusterRecovery
         ArgumentException.ThrowIfNullOrWhiteSpace(dataDirectory);
         return StorageExceptionTranslator.Run(() =>
         {
-            using IStorageDirectory root = Directory.Exists(dataDirectory)
-                ? OsDirectory.OpenReadOnly(dataDirectory)
-                : throw NotMemberDirectoryError(dataDirectory);
+            using IStorageDirectory root = OsDirectory.OpenReadOnly(dataDirectory);
             NodeIdentity? identity = IdentityFile.Read(root);
+            if (!Directory.Exists(dataDirectory))
+                throw NotMemberDirectoryError(dataDirectory);
             if (identity?.ExternalLogLocation?.CustomStoreLogIdentity is not null)
                 return null;
             string? path = identity?.ExternalLogLocation is null ? null : logDirectory ?? LogDirectory.RecordedPath(root, identity);
@@ -144,6 +144,9 @@ public static class ClusterRecovery
             throw InvalidOptionsError("A member that joins a cluster gets its state from that cluster, and cannot bootstrap a new cluster.");
         StorageExceptionTranslator.Run(() =>
         {
+            // Only a takeover, which continues etcd's log, may write beside the files of etcd.
+            if (options.Storage is null)
+                ForeignDataDirectoryGuard.ThrowIfServerData(options.DataDirectory!, allowsEtcdData: groups.All(group => group.Follows is not null));
             IStorageDirectory root = options.Storage ?? OsDirectory.Open(options.DataDirectory!);
             using DataDirectory directory = DataDirectory.LockWithoutVerifying(root, ownsRoot: options.Storage is null);
             DataDirectorySeeder.Seed(directory, options, groups);
@@ -151,21 +154,33 @@ public static class ClusterRecovery
         });
     }
 
-    /// <summary>Forces a new cluster. With <paramref name="usesRecordedLog"/>, the log is where the member last had it.</summary>
+    /// <summary>Forces a new cluster.</summary>
+    /// <param name="options">The member's options.</param>
+    /// <param name="usesRecordedLog">Whether the log is where the member last had it.</param>
+    /// <param name="newClusterId">The new cluster's name.</param>
+    /// <param name="machineApplied">Returns the last applied entry of a group's state machine.</param>
+    /// <param name="beforeCommit">Called once nothing can refuse the operation any longer.</param>
     internal static ForcedCluster ForceNewCluster(
-        RaftNodeOptions options, bool usesRecordedLog, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied) =>
-        StorageExceptionTranslator.Run(() => ForceNewCluster(
-            options.Storage ?? OsDirectory.OpenExisting(options.DataDirectory!) ?? throw NotMemberDirectoryError(options.DataDirectory!),
-            options, usesRecordedLog, newClusterId, machineApplied));
+        RaftNodeOptions options, bool usesRecordedLog, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied = null,
+        Action? beforeCommit = null) => StorageExceptionTranslator.Run(() =>
+    {
+        // Look first, because locking creates a file.
+        if (options.Storage is null && !ForeignDataDirectoryGuard.HasFile(options.DataDirectory!, IdentityFile.FileName))
+            throw NotMemberDirectoryError(options.DataDirectory!);
+        using DataDirectory directory = DataDirectory.LockWithoutVerifying(
+            options.Storage ?? OsDirectory.Open(options.DataDirectory!), ownsRoot: options.Storage is null);
+        return ForceNewCluster(directory, options, usesRecordedLog, newClusterId, machineApplied, beforeCommit);
+    });
 
     private static ForcedCluster ForceNewCluster(
-        IStorageDirectory root,
+        DataDirectory directory,
         RaftNodeOptions options,
         bool usesRecordedLog,
         string newClusterId,
-        Func<GroupId, IStorageDirectory, LogPosition>? machineApplied)
+        Func<GroupId, IStorageDirectory, LogPosition>? machineApplied,
+        Action? beforeCommit)
     {
-        using DataDirectory directory = DataDirectory.LockWithoutVerifying(root, ownsRoot: options.Storage is null);
+        IStorageDirectory root = directory.Root;
         if (!NodeOptionsValidator.IsValidClusterId(newClusterId))
             throw InvalidOptionsError("The new cluster's name must be 1 to 64 printable ASCII characters without spaces.");
         NodeIdentity latestIdentity = IdentityFile.ReadPending(root) ?? IdentityFile.Read(root) ?? throw NotMemberDirectoryError(root.Path);
@@ -179,30 +194,24 @@ public static class ClusterRecovery
         ForceNewClusterOperation.ResumeIfInterrupted(directory, options);
         NodeIdentity currentIdentity = IdentityFile.Read(root)!;
         if (currentIdentity.ClusterId == newClusterId)
-            throw InvalidOptionsError($"The directory {root.Path} already belongs to cluster {newClusterId}. The new cluster needs another name.");
+        {
+            throw InvalidOptionsError(
+                $"The directory {root.Path} already belongs to cluster {newClusterId}. If you have forced that cluster, start the member. Otherwise "
+                + "the new cluster needs another name.");
+        }
         using WriteAheadLog log = directory.OpenLogAtCurrentLocation();
-        List<ForceNewClusterOperation.GroupInspection> inspections =
-            [.. ForceNewClusterOperation.InspectGroups(log, currentIdentity.NodeId, CreateAppliedPositionReader(directory, machineApplied))];
+        ForceNewClusterOperation operation = new(directory, log, currentIdentity.NodeId, options);
+        List<ForceNewClusterOperation.GroupInspection> inspections = operation.InspectGroups(machineApplied);
         if (inspections.TrueForAll(inspection => inspection.SkipReason is not null))
         {
             string reason = inspections.Count == 0 ? "has never run" : inspections[0].SkipReason!;
-            throw new RaftKvException(
-                $"Member {currentIdentity.NodeId} in {root.Path} cannot form a new cluster alone: it {reason}.", WriteOutcome.NotApplied)
-            { Error = RaftKvError.WrongDirectory };
+            throw DirectoryErrors.WrongDirectory($"Member {currentIdentity.NodeId} in {root.Path} cannot form a new cluster alone: it {reason}.");
         }
         NodeIdentity newIdentity = currentIdentity with { ClusterId = newClusterId };
-        ForceNewClusterOperation.MoveToNewCluster(directory, log, newIdentity, inspections, options);
+        beforeCommit?.Invoke();
+        operation.MoveToNewCluster(newIdentity, inspections);
         return CreateResult(currentIdentity.ClusterId, newIdentity, inspections);
     }
-
-    private static Func<GroupId, LogPosition>? CreateAppliedPositionReader(
-        DataDirectory directory, Func<GroupId, IStorageDirectory, LogPosition>? readAppliedPosition) => readAppliedPosition is null
-        ? null
-        : group =>
-        {
-            using IStorageDirectory stateMachineDirectory = directory.OpenStateMachineDirectory(group);
-            return readAppliedPosition(group, stateMachineDirectory);
-        };
 
     private static ForcedCluster CreateResult(
         string oldClusterId, NodeIdentity newIdentity, IReadOnlyList<ForceNewClusterOperation.GroupInspection> inspections) => new()
@@ -212,11 +221,12 @@ public static class ClusterRecovery
         NodeId = newIdentity.NodeId,
         Groups = [.. inspections.Where(inspection => inspection.SkipReason is null)
             .Select(inspection => new ForcedGroup(inspection.Group, inspection.RestoredState.Last, inspection.RestoredState.HardState.Commit))],
+        GroupsWithRaisedRevision = [.. inspections.Where(inspection => inspection.RaisesRevision).Select(inspection => inspection.Group)],
         GroupsLeft = [.. inspections.Where(inspection => inspection.SkipReason is not null).Select(inspection => inspection.Group)],
     };
 
     private static RaftKvException NotMemberDirectoryError(string path) =>
-        new($"The directory {path} is not a member's data directory.", WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
+        DirectoryErrors.WrongDirectory($"The directory {path} is not a member's data directory, or has lost the file {IdentityFile.FileName}.");
 
     private static RaftKvException InvalidOptionsError(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };

@@ -284,7 +284,8 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
             host = StorageExceptionTranslator.Run(() => HostRuntime.Open(options));
             RaftNodeOptions groupOptions = StorageExceptionTranslator.Run(() => SoleMemberBootstrapGuard.DecideHowToStart(host));
             GroupRuntime group = StorageExceptionTranslator.Run(() => new GroupRuntime(
-                default, groupOptions.ConfiguredMembersOrSelf(), groupOptions, host, host.CreateStateMachineFactory(default, openMachine),
+                default, groupOptions.ConfiguredMembersOrSelf(), groupOptions, host,
+                log => SoleMemberBootstrapGuard.RefuseSecondCluster(host, log, host.CreateStateMachineFactory(default, openMachine)(log)),
                 ownsHost: true)).RequireSupportedLogFormat();
             SoleMemberBootstrapGuard.StopWhenClaimed(group);
             return group;

@@ -464,8 +464,8 @@ public sealed class RaftNodeOptions
     /// <summary>The pod ordinal of a simulated member, which has no host name to read it from.</summary>
     internal int? PodOrdinal { get; init; }
 
-    /// <summary>Opens a state machine's directory to complete a forced new cluster. Null if the state needs no change for that.</summary>
-    internal Func<IStorageDirectory, IForcedClusterState>? OpenForcedClusterState { get; set; }
+    /// <summary>Recognizes and opens key-value stores, to force a new cluster. Null if the caller does not know them.</summary>
+    internal Start.IStoreRecovery? StoreRecovery { get; set; }
 
     /// <summary>Returns the configured member IDs, or only this member's if none are configured.</summary>
     internal NodeId[] ConfiguredMembersOrSelf() => Members.Count > 0 ? [.. Members.Keys] : [NodeId];

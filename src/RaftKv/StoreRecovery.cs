@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Backups;
 using RaftKv.Commands;
 using RaftKv.Encryption;
@@ -33,15 +34,19 @@ public static class StoreRecovery
     /// <remarks>
     /// The revision is raised by <see cref="RevisionBump"/>, so that no revision or fencing token of a lost write is issued again. Earlier revisions
     /// count as compacted. If the call is interrupted, repeat it with the same name.
+    /// <para>
+    /// The state of a group with a custom state machine is left as it is. If the files do not show what a group is, only the overload with
+    /// <see cref="KeyValueStoreOptions"/> treats it as a key-value store. The other overloads refuse.
+    /// </para>
     /// </remarks>
     /// <exception cref="RaftKvException">
-    /// The message gives the reason. The directory is unchanged, unless its disk has failed or is full, or its store is damaged.
+    /// The message gives the reason. The member is still in its old cluster with all its data, unless the disk has failed or is full.
     /// </exception>
     public static ForcedCluster ForceNewCluster(string dataDirectory, string newClusterId)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(dataDirectory);
         return ClusterRecovery.ForceNewCluster(
-            ForcedClusterStore.CreateNodeOptions(new() { DataDirectory = dataDirectory }), usesRecordedLog: true, newClusterId, ReadAppliedPosition);
+            ForcedClusterStore.CreateNodeOptions(new() { DataDirectory = dataDirectory }, static _ => null), usesRecordedLog: true, newClusterId);
     }
 
     /// <summary>Turns the surviving member in a storage directory into a new single-member cluster. The caller disposes the directory.</summary>
@@ -50,7 +55,7 @@ public static class StoreRecovery
     {
         ArgumentNullException.ThrowIfNull(storage);
         return ClusterRecovery.ForceNewCluster(
-            ForcedClusterStore.CreateNodeOptions(new() { Storage = storage }), usesRecordedLog: true, newClusterId, ReadAppliedPosition);
+            ForcedClusterStore.CreateNodeOptions(new() { Storage = storage }, static _ => null), usesRecordedLog: true, newClusterId);
     }
 
     /// <summary>Turns a surviving member into a new single-member cluster. Use this overload if the member has a separate log directory.</summary>
@@ -60,7 +65,7 @@ public static class StoreRecovery
     public static ForcedCluster ForceNewCluster(KeyValueStoreOptions options, string newClusterId)
     {
         ArgumentNullException.ThrowIfNull(options);
-        return ClusterRecovery.ForceNewCluster(ForcedClusterStore.CreateNodeOptions(options), newClusterId, ReadAppliedPosition);
+        return ClusterRecovery.ForceNewCluster(ForcedClusterStore.CreateNodeOptions(options), newClusterId, machineApplied: null);
     }
 
     /// <summary>
@@ -139,6 +144,7 @@ public static class StoreRecovery
     /// With <see cref="RaftKvError.WrongDirectory"/>, the directory is not empty, and is unchanged. With <see cref="RaftKvError.Storage"/>, the disk
     /// is full or has failed. Other errors are <see cref="RaftKvError.DirectoryLocked"/> and <see cref="RaftKvError.InvalidOptions"/>.
     /// </exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static void Found(
         KeyValueStoreOptions options, IReadOnlyCollection<NodeId> learners, Func<StoreLoad, (LogPosition Known, Term Term)> fill)
     {
@@ -162,11 +168,6 @@ public static class StoreRecovery
         ClusterRecovery.Found(options.ToNodeOptions(machineFormat), [group]);
     }
 
-    /// <summary>Forces a new cluster that continues from the survivor's revision and keeps its history, as etcd does.</summary>
-    internal static ForcedCluster ForceNewClusterKeepingRevisions(string dataDirectory, string? logDirectory, string newClusterId) =>
-        ClusterRecovery.ForceNewCluster(
-            new RaftNodeOptions { DataDirectory = dataDirectory, LogDirectory = logDirectory }, newClusterId, ReadAppliedPosition);
-
     // The copy is verified as a whole before it becomes the store.
     private static void ImportBackup(Stream backup, IStorageDirectory directory)
     {
@@ -188,12 +189,6 @@ public static class StoreRecovery
             offset += bytesRead;
         }
         importer.FlushAndVerify().Complete();
-    }
-
-    private static LogPosition ReadAppliedPosition(GroupId group, IStorageDirectory directory)
-    {
-        using MvccStore store = MvccStore.Open(directory, SmallCacheOptions);
-        return AppliedPositionOf(store);
     }
 
     private static LogPosition AppliedPositionOf(MvccStore store) =>

@@ -18,7 +18,7 @@ internal sealed class BackupFileDirectoryAdapter(string path, string? extractedP
     /// <summary>Whether a file has the magic number of a store's backup. An etcd snapshot does not.</summary>
     public static bool IsStoreBackup(string path)
     {
-        if (!File.Exists(path))
+        if (!PathProbe.FileExists(path))
             return false;
         using SafeFileHandle file = File.OpenHandle(path);
         byte[] magic = new byte[8];

@@ -1,4 +1,5 @@
 using RaftKv.EtcdFiles;
+using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Cli.Directories;
 
@@ -45,8 +46,14 @@ internal static class DataDirectoryLayout
     public static string EtcdDatabasePath(string dataDirectory) => Path.Combine(MemberFolderPath(dataDirectory), "snap", "db");
 
     /// <summary>Whether the directory holds a member's identity, or etcd files to take over.</summary>
-    public static bool ContainsMemberData(string dataDirectory) => File.Exists(IdentityPath(dataDirectory)) || EtcdDirectory.Exists(dataDirectory);
+    public static bool ContainsMemberData(string dataDirectory) =>
+        PathProbe.FileExists(IdentityPath(dataDirectory)) || EtcdDirectory.Exists(dataDirectory);
 
     /// <summary>Whether a directory is itself a store, as an application's data directory is.</summary>
-    public static bool IsStoreDirectory(string directory) => File.Exists(Path.Combine(directory, "identity"));
+    public static bool IsStoreDirectory(string directory) => PathProbe.FileExists(Path.Combine(directory, "identity"));
+
+    /// <summary>Whether a directory is a store, or was one before it lost its identity.</summary>
+    public static bool HasStoreFiles(string directory) => IsStoreDirectory(directory)
+        || (PathProbe.FileExists(Path.Combine(directory, DataDirectoryNames.StoreFolder, MvccStore.FileName))
+            && !PathProbe.FileExists(Path.Combine(directory, DataDirectoryNames.IncompleteRestoreMarker)));
 }

@@ -13,15 +13,16 @@ internal static class DataDirectoryLayoutMigrator
     {
         string legacyPath = Path.Combine(dataDirectory, DataDirectoryLayout.StoreFolderName);
         string standardPath = DataDirectoryLayout.StandardStorePath(dataDirectory);
-        if (DataDirectoryLayout.FindLegacyStorePath(dataDirectory) is not null && Directory.Exists(standardPath))
+        if (DataDirectoryLayout.FindLegacyStorePath(dataDirectory) is not null && PathProbe.DirectoryExists(standardPath))
         {
             throw new IOException(
                 $"{legacyPath} and {standardPath} both hold a member's data, probably because a copy turned a symbolic link into a folder. Move the "
                 + $"unwanted one out of {dataDirectory}. If you move {legacyPath}, move {DataDirectoryLayout.IdentityFileName} with it.");
         }
-        if (!Directory.Exists(legacyPath + ".new"))
+        if (!PathProbe.DirectoryExists(legacyPath + ".new"))
             return;
-        if (DataDirectoryLayout.FindLegacyIdentityPath(dataDirectory) is not null && !Directory.Exists(DataDirectoryLayout.StorePath(dataDirectory)))
+        if (DataDirectoryLayout.FindLegacyIdentityPath(dataDirectory) is not null
+            && !PathProbe.DirectoryExists(DataDirectoryLayout.StorePath(dataDirectory)))
             OwnerOnlyFiles.MoveDurably(legacyPath + ".new", legacyPath);
         else
             RetryingFileOperations.DeleteDirectory(legacyPath + ".new");
@@ -78,7 +79,7 @@ internal static class DataDirectoryLayoutMigrator
             OwnerOnlyFiles.MoveDurably(storePath, DataDirectoryLayout.StandardStorePath(dataDirectory));
             return null;
         }
-        catch (IOException e) when (Directory.Exists(storePath))
+        catch (IOException e) when (PathProbe.DirectoryExists(storePath))
         {
             return e.Message;       // The two locations are on different volumes.
         }
@@ -93,7 +94,7 @@ internal static class DataDirectoryLayoutMigrator
         try
         {
             // Replace a file atomically, so that an older server never finds a store without its identity.
-            if (File.Exists(path))
+            if (PathProbe.FileExists(path))
                 RetryingFileOperations.Move(File.CreateSymbolicLink(path + ".link", target).FullName, path, overwrite: true);
             else
                 Directory.CreateSymbolicLink(path, target);

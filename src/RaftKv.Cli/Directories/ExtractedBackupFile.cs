@@ -34,7 +34,7 @@ internal sealed class ExtractedBackupFile : IDisposable
     /// <exception cref="RaftKvException">The file needs another key.</exception>
     public static ExtractedBackupFile? ExtractIfNeeded(string path, string displayName, BackupKeyRing keyRing, bool allowPartial = false)
     {
-        if (!File.Exists(path))
+        if (!PathProbe.FileExists(path))
             return null;
         BackupFileName? chainFileName = BackupFileName.Parse(System.IO.Path.GetFileName(path));
         if (chainFileName is { IsFullBackup: false })

@@ -28,8 +28,8 @@ internal static class WalDirectoryLocator
     public static string? ResolveForStartingServer(string dataDirectory, string? walDirectory)
     {
         string defaultWalPath = Path.Combine(DataDirectoryLayout.StorePath(dataDirectory), "wal");
-        bool isLogInStore = Directory.Exists(defaultWalPath) && Directory.EnumerateFiles(defaultWalPath, "*.wal").Any();
-        return GetLogSubfolderPath(dataDirectory, walDirectory) is { } folder && (!isLogInStore || Directory.Exists(folder)) ? folder : null;
+        bool isLogInStore = PathProbe.DirectoryExists(defaultWalPath) && Directory.EnumerateFiles(defaultWalPath, "*.wal").Any();
+        return GetLogSubfolderPath(dataDirectory, walDirectory) is { } folder && (!isLogInStore || PathProbe.DirectoryExists(folder)) ? folder : null;
     }
 
     /// <summary>Finds the log of a stopped member. Returns null if an application uses a custom log store.</summary>
@@ -38,7 +38,7 @@ internal static class WalDirectoryLocator
     /// <exception cref="RaftKvException">The log is missing, or belongs to another member.</exception>
     public static string? FindForStoppedMember(string storePath, string? logPath) => ClusterRecovery.FindLogDirectory(
         storePath,
-        logPath is not null && Path.Combine(logPath, DataDirectoryLayout.StoreFolderName) is var folder && Directory.Exists(folder)
+        logPath is not null && Path.Combine(logPath, DataDirectoryLayout.StoreFolderName) is var folder && PathProbe.DirectoryExists(folder)
             ? folder
             : logPath);
 

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using RaftKv.Cli.Directories;
 using RaftKv.Cli.Settings;
+using RaftKv.Cli.Takeover;
 using RaftKv.Cli.Tools;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
@@ -34,6 +35,8 @@ internal static class IntegrityCheckCommand
             }
             if (walVerification is { IsSound: true })
                 defects.AddRange(files.FindStateDefects(walVerification));
+            if (!files.IsBackup && OfflineMemberFiles.FindStoreDirectory(files.Path) != files.Path && FindServerDefect(files.Path) is { } error)
+                defects.Add(error);
             string[] logDefects = logLoss is null ? [.. (walVerification?.Damage ?? []).Select(damage => damage.ToString())] : [logLoss];
             bool isIntact = logDefects.Length == 0 && defects.Count == 0;
             output.Write(parsed.GetValue(formatOption)!, new JsonObject
@@ -47,5 +50,23 @@ internal static class IntegrityCheckCommand
             return isIntact ? 0 : 1;
         });
         return keyFileOptions.AddTo(command);
+    }
+
+    // Reads the files that a starting server reads before its store.
+    private static string? FindServerDefect(string dataDirectory)
+    {
+        try
+        {
+            if (PathProbe.FileExists(DataDirectoryLayout.EtcdDatabasePath(dataDirectory)))
+            {
+                File.OpenRead(DataDirectoryLayout.EtcdDatabasePath(dataDirectory)).Dispose();
+                _ = EtcdOrigin.Read(DataDirectoryLayout.StorePath(dataDirectory));
+            }
+            return MemberIdentityFile.Read(dataDirectory) is null ? MemberIdentityFile.LostError(dataDirectory).Message : null;
+        }
+        catch (IOException error)
+        {
+            return error.Message;
+        }
     }
 }

@@ -61,7 +61,7 @@ internal static class SalvageCommand
         try
         {
             if (files.OpenLog(walDirectory) is not { } logFolder)
-                return null;
+                return files.IsBackup ? null : $"The log is in a custom log store, which this tool cannot read, {consequence}.";
             if (files.DescribeLostLog(logFolder) is not null)
                 return $"The log is missing from {logFolder.Path}, {consequence}.";
             WalVerification log = WalInspector.Verify(logFolder);
@@ -72,7 +72,7 @@ internal static class SalvageCommand
                 ? $"The log has writes after the store's last checkpoint, at revision {report.Revision}. They are not in the copy."
                 : null;
         }
-        catch (Exception e) when (e is RaftKvException or StorageException)
+        catch (Exception e) when (e is RaftKvException or StorageException or IOException or UnauthorizedAccessException)
         {
             return $"The log cannot be read, {consequence}: {e.Message}";
         }

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using RaftKv.Cli.Logs;
 using RaftKv.Cli.Settings;
+using RaftKv.Node.Start;
 
 namespace RaftKv.Cli;
 
@@ -34,9 +35,9 @@ internal static class ServeCommand
             environment.Errors.Write(ServerHelpText.Text);
             return 2;
         }
-        catch (SettingsException e)
+        catch (Exception e) when (e is SettingsException or IOException or UnauthorizedAccessException)
         {
-            log.LogExitReason(LogLevel.Warning, "failed to verify flags", ("error", e.Message));
+            log.LogExitReason(LogLevel.Warning, "failed to verify flags", ("error", DirectoryErrors.Describe(e)));
             return 1;
         }
         finally

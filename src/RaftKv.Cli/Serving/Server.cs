@@ -12,6 +12,7 @@ using RaftKv.Cli.Takeover;
 using RaftKv.Etcd;
 using RaftKv.Node.Start;
 using RaftKv.Node.Transport;
+using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 
 namespace RaftKv.Cli;
@@ -43,7 +44,7 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
             await probeServer.OpenMetricsPortsAsync().ConfigureAwait(false);
             await new EtcdDirectoryImporter(settings, certificates, log).ImportUnlessStoreIsNewerAsync(probeServer.OpenClientPortsAsync)
                 .ConfigureAwait(false);
-            MemberIdentity identity = await MemberIdentityResolver.ResolveAsync(settings, certificates).ConfigureAwait(false);
+            MemberIdentity identity = await MemberIdentityResolver.ResolveAsync(settings, certificates, log).ConfigureAwait(false);
             if (settings.ForcesNewCluster)
                 WarnRevisionsMayRepeat();
             IReadOnlyList<EtcdMember> initialMembers = settings.InitialMembers(identity);
@@ -74,7 +75,8 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
         {
             return ReportFailureAndGetExitCode(e);
         }
-        catch (Exception e) when (e is RaftKvException or IOException or UnauthorizedAccessException or CryptographicException or SocketException)
+        catch (Exception e) when (e is RaftKvException or IOException or UnauthorizedAccessException or CryptographicException or SocketException
+            or StorageException)
         {
             log.Fatal("failed to start etcd", ("error", DescribeStartupError(e)));
             return 1;
@@ -93,7 +95,8 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
     }
 
     private void WarnRevisionsMayRepeat() => log.Warn(
-        "--force-new-cluster continues from this member's revision, as in etcd, so the revisions and fencing tokens of lost writes can be issued "
+        "this member is now a cluster of its own, even if this start fails; "
+        + "--force-new-cluster continues from this member's revision, as in etcd, so the revisions and fencing tokens of lost writes can be issued "
         + "again; to prevent that, stop the server, run raftkv force-new-cluster on its data directory, and start it without the flag");
 
     private void WarnWalDirUnused()
@@ -207,6 +210,6 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
                 && !error.Message.Contains(AddressInUseMessage, StringComparison.Ordinal))
                 return $"{error.Message} (bind: {AddressInUseMessage})";
         }
-        return error.Message;
+        return DirectoryErrors.Describe(error);
     }
 }

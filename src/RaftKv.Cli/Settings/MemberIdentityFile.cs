@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using RaftKv.Cli.Directories;
+using RaftKv.Node;
 
 namespace RaftKv.Cli.Settings;
 
@@ -15,7 +16,7 @@ internal sealed partial class MemberIdentityFile : JsonSerializerContext
     public static MemberIdentity? Read(string dataDirectory)
     {
         string path = DataDirectoryLayout.IdentityPath(dataDirectory);
-        if (!File.Exists(path))
+        if (!PathProbe.FileExists(path))
             return null;
         try
         {
@@ -27,6 +28,11 @@ internal sealed partial class MemberIdentityFile : JsonSerializerContext
             throw new IOException($"{path} is damaged: {e.Message}", e);
         }
     }
+
+    /// <summary>The error for a store without this file.</summary>
+    public static IOException LostError(string dataDirectory) => new(
+        $"{DataDirectoryLayout.StorePath(dataDirectory)} holds a member's data, but {Name} is missing; restore that file, or start the server "
+        + $"with the --initial-* flags of its first start. Otherwise restore a backup. {NodeErrorFactory.SalvageAdvice}");
 
     /// <summary>Writes the identity atomically.</summary>
     public static void Write(string dataDirectory, MemberIdentity identity) =>

@@ -245,7 +245,9 @@ internal sealed class ServerSettings
         string intendedPath = flags.GetTextOrNull("data-dir") ?? $"{flags.GetText("name")}.etcd";
         string legacyPath = flags.GetTextOrNull("data-dir") ?? flags.YamlNullLiteralsByFlag.GetValueOrDefault("data-dir")
             ?? $"{flags.YamlNullLiteralsByFlag.GetValueOrDefault("name") ?? flags.GetText("name")}.etcd";
-        return !Directory.Exists(intendedPath) && Directories.DataDirectoryLayout.ContainsMemberData(legacyPath) ? legacyPath : intendedPath;
+        return legacyPath != intendedPath && !Directory.Exists(intendedPath) && Directories.DataDirectoryLayout.ContainsMemberData(legacyPath)
+            ? legacyPath
+            : intendedPath;
     }
 
     // Values that etcd also accepts but ignores.

@@ -23,7 +23,7 @@ internal sealed class BackupSource(string location, bool isFolder, BackupKeyRing
     {
         if (!BucketUrlResolver.IsBucketUrl(pathOrUrl))
         {
-            if (Directory.Exists(pathOrUrl))
+            if (PathProbe.DirectoryExists(pathOrUrl))
                 return new BackupSource(pathOrUrl, isFolder: true, keyRing);
             RejectBackupChainFile(pathOrUrl, Path.GetFileName(pathOrUrl), () => Path.GetDirectoryName(Path.GetFullPath(pathOrUrl)));
             return new BackupSource(pathOrUrl, isFolder: false, keyRing)

@@ -156,20 +156,18 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
     {
         (EtcdMemberInfo[] members, EtcdMemberInfo? selectedMember) = ParseServerMembers(parsed);
         BackupFolderCommands.RejectSingleMemberRestore(_nameOption, selectedMember is not null && members.Length > 1);
-        if (parsed.GetValue(_walDirectoryOption) is { } walDirectory)
-            RestoredWalMover.Create(walDirectory, members.Length);
+        RestoredWalMover.Create(parsed.GetValue(_walDirectoryOption), members.Length)?.RequireEmpty();
         string folder = parsed.GetValue(_dataDirectoryOption)!;
         string[] directories = [.. members.Select(member => members.Length == 1 ? folder : Path.Combine(folder, member.Name))];
-        if (Array.Find(
-            directories, directory =>
-                DataDirectoryLayout.ContainsMemberData(directory) || DataDirectoryLayout.IsStoreDirectory(directory)) is { } occupiedDirectory)
-            throw new IOException($"{occupiedDirectory} holds the data of a member; specify a directory that does not exist yet.");
         long revision = 0;
-        foreach ((EtcdMemberInfo member, string directory) in members.Zip(directories))
-            revision = BackupFolderCommands.CreateServerDirectory(
-                directory, member, members, options => RestoreStoreFromBackupFolder(parsed, restorePoint, options));
-        if (WalDirectoryLocator.GetLogSubfolderPath(folder, parsed.GetValue(_walDirectoryOption)) is { } logPath)
-            OwnerOnlyFiles.CreateDirectory(logPath);
+        RestoredStoreDirectories.WriteServers(folder, directories, () =>
+        {
+            foreach ((EtcdMemberInfo member, string directory) in members.Zip(directories))
+                revision = BackupFolderCommands.CreateServerDirectory(
+                    directory, member, members, options => RestoreStoreFromBackupFolder(parsed, restorePoint, options));
+            if (WalDirectoryLocator.GetLogSubfolderPath(folder, parsed.GetValue(_walDirectoryOption)) is { } logPath)
+                OwnerOnlyFiles.CreateDirectory(logPath);
+        });
         return (directories, revision);
     }
 
@@ -180,9 +178,9 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
     {
         string folder = parsed.GetValue(_dataDirectoryOption)!;
         (EtcdMemberInfo[] members, EtcdMemberInfo? selectedMember) = ParseServerMembers(parsed);
-        RestoredWalMover? walMover = parsed.GetValue(_walDirectoryOption) is { } logPath
-            ? RestoredWalMover.Create(logPath, selectedMember is null ? members.Length : 1)
-            : null;
+        string? walDirectory = parsed.GetValue(_walDirectoryOption);
+        selectedMember ??= members is [var soleMember] ? soleMember : null;
+        RestoredWalMover? walMover = RestoredWalMover.Create(walDirectory, selectedMember is null ? members.Length : 1);
         ulong clusterId = EtcdIds.Cluster(members.Select(member => member.Id));
         using TemporaryEtcdSnapshot? convertedSnapshot = BackupFileDirectoryAdapter.IsStoreBackup(file)
             ? await TemporaryEtcdSnapshot.CreateAsync(file, cancellationToken)
@@ -191,13 +189,19 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
             convertedSnapshot?.SnapshotPath ?? file, !parsed.GetValue(_skipHashCheckOption), parsed.GetValue(_revisionBumpOption) ?? 0,
             (done, total) => output.ShowProgress("checking", done, total));
         void ReportProgress(long done, long total) => output.ShowProgress("restoring", done, total);
-        IReadOnlyList<string> directories = selectedMember is null
-            ? EtcdFolders.Write(folder, clusterId, members, etcdSnapshot, ReportProgress)
-            : [folder];
-        if (selectedMember is not null)
+        if (selectedMember is null)
+            return EtcdFolders.Write(folder, clusterId, members, etcdSnapshot, ReportProgress);
+        void RequireEmpty(string directory)
+        {
+            walMover?.RequireEmpty();
+            EtcdDirectoryWriter.RequireEmpty(directory);
+        }
+        UnfinishedDirectories.Write(folder, [folder], directory => EtcdDirectoryWriter.RevertIfUnused(directory, walDirectory), RequireEmpty, () =>
+        {
             EtcdDirectoryWriter.Write(folder, clusterId, selectedMember.Id, members, etcdSnapshot, ReportProgress);
-        walMover?.MoveFrom(directories[0]);
-        return directories;
+            walMover?.MoveFrom(folder);
+        });
+        return [folder];
     }
 
     private (IReadOnlyList<string> Directories, long? Revision) RestoreEmbeddedMembers(ParseResult parsed, string file, RestorePoint? restorePoint)
@@ -219,7 +223,7 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
             ? null
             : EtcdSnapshotFile.Open(file, !parsed.GetValue(_skipHashCheckOption), 0, (done, total) => output.ShowProgress("checking", done, total));
         long revision = 0;
-        for (int index = 0; index < nodeIds.Length; index++)
+        RestoredStoreDirectories.WriteApplications(folder, directories, index =>
         {
             output.ShowProgress("restoring", index, nodeIds.Length);
             KeyValueStoreOptions options = new()
@@ -235,7 +239,7 @@ internal sealed class RestoreCommand(CommandOutputWriter output, BackupKeyFileOp
             revision = restorePoint is not null ? RestoreStoreFromBackupFolder(parsed, restorePoint, options)
                 : backup is null ? EtcdTakeover.Restore(etcdSnapshot!, options, revisionBump)
                 : StoreRecovery.Restore(options, backup, revisionBump);
-        }
+        });
         output.ShowProgress("restoring", nodeIds.Length, nodeIds.Length);
         return (directories, revision);
     }

@@ -1,5 +1,7 @@
 using RaftKv.Cli.Directories;
 using RaftKv.Cli.Settings;
+using RaftKv.EtcdFiles;
+using RaftKv.EtcdFiles.Log;
 
 namespace RaftKv.Cli.Snapshots;
 
@@ -10,15 +12,19 @@ internal sealed class RestoredWalMover
 
     private RestoredWalMover(string walDirectory) => _walDirectory = walDirectory;
 
-    /// <summary>Checks that the directory can take the log. Call it before anything is written.</summary>
-    public static RestoredWalMover Create(string walDirectory, int memberCount)
+    /// <summary>Returns null without a <c>--wal-dir</c>.</summary>
+    public static RestoredWalMover? Create(string? walDirectory, int memberCount) =>
+        walDirectory is null ? null
+        : memberCount == 1 ? new RestoredWalMover(walDirectory)
+        : throw new SettingsException("--wal-dir is for one member, but several members would be restored; select the member with --name");
+
+    /// <summary>Checks that the directory can take the log. It may hold what an interrupted restore creates before the log.</summary>
+    public void RequireEmpty()
     {
-        if (memberCount > 1)
-            throw new SettingsException("--wal-dir is for one member, but several members would be restored; select the member with --name");
-        if (Directory.Exists(walDirectory)
-            && Directory.EnumerateFileSystemEntries(walDirectory).Any(entry => Path.GetFileName(entry) != DataDirectoryNames.LostAndFoundFolder))
-            throw new IOException($"{walDirectory} is not empty; empty it, or specify another --wal-dir.");
-        return new RestoredWalMover(walDirectory);
+        bool IsLeftover(string name) => name == EtcdLogWriter.FirstSegmentName + ".new"
+            || (name == DataDirectoryLayout.StoreFolderName && UnfinishedDirectories.IsEmpty(Path.Combine(_walDirectory, name)));
+        if (!UnfinishedDirectories.ListContent(_walDirectory).All(IsLeftover))
+            throw new IOException($"{_walDirectory} is not empty; move its files elsewhere, or specify another --wal-dir.");
     }
 
     /// <summary>Moves the log out of a newly restored directory. The log is small: it has one entry per member.</summary>

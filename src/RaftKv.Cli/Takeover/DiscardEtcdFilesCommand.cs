@@ -4,9 +4,14 @@ using System.Text.Json.Nodes;
 using RaftKv.Cli.Directories;
 using RaftKv.Cli.Settings;
 using RaftKv.Cli.Tools;
+using RaftKv.Encryption;
 using RaftKv.Etcd;
 using RaftKv.EtcdFiles;
 using RaftKv.EtcdFiles.Log;
+using RaftKv.Node.Start;
+using RaftKv.Storage;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Storage.Wal;
 
 namespace RaftKv.Cli.Takeover;
 
@@ -24,7 +29,7 @@ internal static class DiscardEtcdFilesCommand
         Option<string?> walDirOption = new("--wal-dir") { Description = "etcd's log directory, if it is separate; the server's own log is kept" };
         Option<bool> forceOption = new("--force")
         {
-            Description = "remove them even if etcd has run since the takeover or a backup was restored there; that data is lost",
+            Description = "remove them even if etcd has run since the takeover, a backup was restored there, or the store is damaged",
         };
         Option<string> formatOption = CommandOutputWriter.CreateFormatOption();
         Command command = new("discard-etcd", "remove the files of an etcd whose data was taken over")
@@ -39,10 +44,10 @@ internal static class DiscardEtcdFilesCommand
             string dataDirectory = parsed.GetValue(dataDirOption)!;
             string? walDirectory = parsed.GetValue(walDirOption);
             string etcdMemberPath = DataDirectoryLayout.MemberFolderPath(dataDirectory);
-            if (!EtcdDirectory.Exists(dataDirectory))
+            string storePath = DataDirectoryLayout.StorePath(dataDirectory);
+            if (!EtcdDirectory.Exists(dataDirectory) && !EtcdOrigin.Exists(storePath) && !ContainsEtcdWal(walDirectory))
                 throw new IOException($"{etcdMemberPath} holds no etcd files; there is nothing to remove.");
-            if (MemberIdentityFile.Read(dataDirectory) is not { } identity
-                || !DataDirectoryLayout.IsStoreDirectory(DataDirectoryLayout.StorePath(dataDirectory)))
+            if (MemberIdentityFile.Read(dataDirectory) is not { } identity || !DataDirectoryLayout.IsStoreDirectory(storePath))
             {
                 throw new IOException(
                     $"The etcd files in {etcdMemberPath} were not removed, because they are the only copy of the data. To import the data "
@@ -63,16 +68,47 @@ internal static class DiscardEtcdFilesCommand
                     $"{separateLogPath} holds the log of a different member than {dataDirectory}; specify this member's --wal-dir, "
                     + "or add --force to delete that log anyway.");
             }
+            if (!parsed.GetValue(forceOption))
+                RequireIntactStore(dataDirectory, walDirectory);
             RemoveEtcdFiles(dataDirectory);
             if (ContainsEtcdWal(separateLogPath))
                 DeleteEtcdWalFiles(separateLogPath);
+            // The record goes last, so that an interrupted command can be repeated.
+            EtcdOrigin.Delete(storePath);
             ReportRemovedFiles(output, parsed.GetValue(formatOption)!, etcdMemberPath, separateLogPath, isLogInDataDirectory);
         });
         return command;
     }
 
+    private static void RequireIntactStore(string dataDirectory, string? walDirectory)
+    {
+        if (FindStoreDefect(dataDirectory, walDirectory) is not { } defect)
+            return;
+        throw new IOException(
+            $"The etcd files in {dataDirectory} were not removed, because they may be the only intact copy of the data. To import them again, "
+            + $"without the writes since the takeover, move {DataDirectoryLayout.StorePath(dataDirectory)} out of {dataDirectory} and start raftkv "
+            + $"serve. The store has this defect: {defect}");
+    }
+
+    private static string? FindStoreDefect(string dataDirectory, string? walDirectory)
+    {
+        try
+        {
+            using OfflineMemberFiles files = OfflineMemberFiles.Open(dataDirectory, static () => BackupKeyRing.None);
+            string? ownLog = PathProbe.DirectoryExists(WalDirectoryLocator.GetLogSubfolderPath(dataDirectory, walDirectory)) ? walDirectory : null;
+            return files.DescribeLostFiles(ownLog)
+                ?? (WalInspector.Verify(files.OpenLog(ownLog)!).Damage is [var damage, ..] ? damage.ToString() : null)
+                ?? (StoreInspector.Check(files.RequireSingleStore()).Defects is [var defect, ..] ? defect : null);
+        }
+        catch (Exception error) when (error is IOException or StorageException or RaftKvException)
+        {
+            // A running server has opened the store.
+            return error.InnerException is StorageLockedException ? null : DirectoryErrors.Describe(error);
+        }
+    }
+
     private static bool ContainsEtcdWal([NotNullWhen(true)] string? folder) =>
-        Directory.Exists(folder) && Directory.EnumerateFiles(folder, WalSegmentPattern).Any();
+        PathProbe.DirectoryExists(folder) && Directory.EnumerateFiles(folder, WalSegmentPattern).Any();
 
     private static void ReportRemovedFiles(
         CommandOutputWriter output, string format, string etcdMemberPath, string? separateLogPath, bool wasLogInDataDirectory)
@@ -95,7 +131,9 @@ internal static class DiscardEtcdFilesCommand
     // Deletes only etcd's files, because the server's own log is in a subfolder. 0.tmp and 1.tmp are etcd's preallocated segments.
     private static void DeleteEtcdWalFiles(string folder)
     {
-        foreach (string file in Directory.GetFiles(folder, WalSegmentPattern).Concat([Path.Combine(folder, "0.tmp"), Path.Combine(folder, "1.tmp")]))
+        // The newest segment goes first, so that what remains after an interruption is still a log.
+        foreach (string file in Directory.GetFiles(folder, WalSegmentPattern).OrderDescending(StringComparer.Ordinal)
+            .Prepend(Path.Combine(folder, "0.tmp")).Prepend(Path.Combine(folder, "1.tmp")))
             RetryingFileOperations.Delete(file);
         OwnerOnlyFiles.FlushDirectory(folder);
     }
@@ -105,7 +143,7 @@ internal static class DiscardEtcdFilesCommand
     {
         string databasePath = DataDirectoryLayout.EtcdDatabasePath(dataDirectory);
         string databaseFolder = Path.GetDirectoryName(databasePath)!;
-        if (File.Exists(databasePath))
+        if (PathProbe.FileExists(databasePath))
         {
             // This fails while etcd is running, because etcd locks the file.
             File.OpenRead(databasePath).Dispose();
@@ -114,6 +152,5 @@ internal static class DiscardEtcdFilesCommand
         }
         OfflineStoreCopy.DeleteFolder(databaseFolder);
         OfflineStoreCopy.DeleteFolder(Path.Combine(DataDirectoryLayout.MemberFolderPath(dataDirectory), "wal"));
-        EtcdOrigin.Delete(DataDirectoryLayout.StorePath(dataDirectory));
     }
 }

@@ -32,7 +32,7 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
         {
             RequireServerDirectory();
             DataDirectoryLayoutMigrator.RecoverInterruptedTakeover(_dataDirectory);
-            if (!DataDirectoryLayout.IsStoreDirectory(StorePath) ? EtcdDirectory.Exists(_dataDirectory) : !IsStoreNewerThanEtcd())
+            if (!DataDirectoryLayout.HasStoreFiles(StorePath) ? EtcdDirectory.Exists(_dataDirectory) : !IsStoreNewerThanEtcd())
             {
                 await beforeTakeover().ConfigureAwait(false);
                 await TakeOverAsync().ConfigureAwait(false);
@@ -50,7 +50,9 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
     {
         if (DataDirectoryLayout.ContainsMemberData(_dataDirectory))
             return;
-        if (DataDirectoryLayout.IsStoreDirectory(_dataDirectory))
+        if (PathProbe.DirectoryExists(EtcdDirectoryWriter.StagingPath(_dataDirectory)))
+            throw new IOException($"A restore into {_dataDirectory} has failed or was interrupted; repeat it, or use another directory.");
+        if (DataDirectoryLayout.HasStoreFiles(_dataDirectory))
         {
             throw new IOException(
                 $"{_dataDirectory} is an application's data directory, not a server's; "
@@ -62,7 +64,7 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
 
     private bool IsStoreNewerThanEtcd()
     {
-        if (!File.Exists(DataDirectoryLayout.EtcdDatabasePath(_dataDirectory)))
+        if (!PathProbe.FileExists(DataDirectoryLayout.EtcdDatabasePath(_dataDirectory)))
         {
             EtcdOrigin.Delete(StorePath);
             return true;
@@ -70,8 +72,8 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
         if (MemberIdentityFile.Read(_dataDirectory) is null)
         {
             throw new IOException(
-                $"{StorePath} holds a member's data, but {MemberIdentityFile.Name} is missing; restore that file, or remove that store folder to "
-                + $"import etcd's data in {_etcdMemberPath} again.");
+                $"{StorePath} holds a member's data, but {MemberIdentityFile.Name} is missing; restore that file. To import etcd's data in "
+                + $"{_etcdMemberPath} again, without the writes since the takeover, move that store folder aside and keep it.");
         }
         if (EtcdFileChangeDetector.GetOriginIfFilesUnchanged(_dataDirectory, settings.WalDirectory) is not { } origin)
             return false;
@@ -99,7 +101,7 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
             }
             StoreFromEtcdFilesBuilder.RequireBelowQuota(summary, settings.QuotaBytes, settings.AutoActivatesFormats);
             MigrateLayout();
-            if (Directory.Exists(StorePath))
+            if (PathProbe.DirectoryExists(StorePath))
                 ArchiveSupersededStore();
             MakeLogFolder();
             OwnerOnlyFiles.MoveDurably(_stagingPath, DataDirectoryLayout.StandardStorePath(_dataDirectory));
@@ -147,15 +149,15 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
             await OfflineStoreCopy.OpenAsync(_stagingPath, null, Path.Combine(_stagingPath + ".copies", "theirs")).ConfigureAwait(false);
         if (await etcdCopy.IsContinuationOfAsync(storeCopy).ConfigureAwait(false))
             return true;
-        string logHint = WalDirectoryLocator.GetLogSubfolderPath(_dataDirectory, settings.WalDirectory) is { } folder && Directory.Exists(folder)
+        string logHint = WalDirectoryLocator.GetLogSubfolderPath(_dataDirectory, settings.WalDirectory) is { } folder && PathProbe.DirectoryExists(folder)
             ? $" and its log {folder} out of {settings.WalDirectory}"
             : "";
         string walDirFlag = settings.WalDirectory is null ? "" : $" --wal-dir={settings.WalDirectory}";
         return await storeCopy.IsContinuationOfAsync(etcdCopy).ConfigureAwait(false) ? false : throw new IOException(
             $"both etcd and raftkv have written in {_dataDirectory}, and their changes cannot be merged: etcd is at revision "
                 + $"{etcdCopy.StateSummary.Revision}, raftkv at {storeCopy.StateSummary.Revision}. Make the same choice on all members. "
-                + $"To keep etcd's data, move {StorePath} out of {_dataDirectory}{logHint}; to keep raftkv's data, run raftkv discard-etcd --force "
-                + $"--data-dir={_dataDirectory}{walDirFlag}. Nothing was changed.");
+                + $"To keep etcd's data, move {StorePath} out of {_dataDirectory}{logHint}; to keep raftkv's data, copy {_etcdMemberPath} and "
+                + $"run raftkv discard-etcd --force --data-dir={_dataDirectory}{walDirFlag}. Nothing was changed.");
     }
 
     // The old store becomes a data directory of its own, so that a server can still be started on it.
@@ -166,7 +168,7 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
         OwnerOnlyFiles.CreateDirectory(DataDirectoryLayout.MemberFolderPath(archivePath));
         OwnerOnlyFiles.MoveDurably(StorePath, DataDirectoryLayout.StandardStorePath(archivePath));
         log.Warn("the files of etcd are newer than the store, which is set aside; remove it when it is not needed", ("set-aside", archivePath));
-        if (WalDirectoryLocator.GetLogSubfolderPath(_dataDirectory, settings.WalDirectory) is { } folder && Directory.Exists(folder))
+        if (WalDirectoryLocator.GetLogSubfolderPath(_dataDirectory, settings.WalDirectory) is { } folder && PathProbe.DirectoryExists(folder))
             log.Warn("its log is set aside too", ("wal-dir", WalDirectoryLocator.ArchiveSupersededLog(folder, timestamp)));
     }
 

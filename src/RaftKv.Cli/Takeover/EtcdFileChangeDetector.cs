@@ -15,7 +15,7 @@ internal static class EtcdFileChangeDetector
 
     /// <summary>Whether etcd files exist that may be newer than the store.</summary>
     public static bool MayBeNewerThanStore(string dataDirectory, string? logDirectory) =>
-        File.Exists(DataDirectoryLayout.EtcdDatabasePath(dataDirectory)) && GetOriginIfFilesUnchanged(dataDirectory, logDirectory) is null;
+        PathProbe.FileExists(DataDirectoryLayout.EtcdDatabasePath(dataDirectory)) && GetOriginIfFilesUnchanged(dataDirectory, logDirectory) is null;
 
     /// <summary>Returns the origin to record if the store was built from these files, otherwise null.</summary>
     /// <exception cref="IOException">It cannot be determined.</exception>

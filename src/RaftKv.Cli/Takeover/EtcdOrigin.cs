@@ -30,18 +30,21 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
         string path = Path.Combine(storePath, FileName);
         try
         {
-            return File.Exists(path) ? JsonSerializer.Deserialize(File.ReadAllBytes(path), EtcdOriginJsonContext.Default.EtcdOrigin) : null;
+            return Exists(storePath) ? JsonSerializer.Deserialize(File.ReadAllBytes(path), EtcdOriginJsonContext.Default.EtcdOrigin) : null;
         }
         catch (JsonException e)
         {
             throw new IOException(
-                $"{path} is damaged ({e.Message}); to keep the RaftKv store and delete the old etcd files, run raftkv discard-etcd --force.", e);
+                $"{path} is damaged ({e.Message}); to keep the RaftKv store and delete the old etcd files, copy the data directory and "
+                + "run raftkv discard-etcd --force.", e);
         }
     }
 
+    public static bool Exists(string storePath) => PathProbe.FileExists(Path.Combine(storePath, FileName));
+
     public static void Delete(string storePath)
     {
-        if (!File.Exists(Path.Combine(storePath, FileName)))
+        if (!Exists(storePath))
             return;
         RetryingFileOperations.Delete(Path.Combine(storePath, FileName));
         OwnerOnlyFiles.FlushDirectory(storePath);

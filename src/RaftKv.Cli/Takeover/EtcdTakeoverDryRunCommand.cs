@@ -78,7 +78,7 @@ internal static class EtcdTakeoverDryRunCommand
         }
         catch (IOException)
         {
-            return File.Exists(databasePath);
+            return PathProbe.FileExists(databasePath);
         }
     }
 

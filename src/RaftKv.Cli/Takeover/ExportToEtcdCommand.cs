@@ -3,6 +3,7 @@ using RaftKv.Cli.Clusters;
 using RaftKv.Cli.Directories;
 using RaftKv.Cli.Settings;
 using RaftKv.Cli.Tools;
+using RaftKv.Encryption;
 using RaftKv.Etcd.Clients;
 using RaftKv.Etcd.Takeover;
 using RaftKv.EtcdFiles;
@@ -69,6 +70,12 @@ internal static class ExportToEtcdCommand
             throw new IOException(
                 $"The etcd files in {dataDirectory} have changed since RaftKv imported them, and an export would lose the changes. To "
                 + "import the changes, start raftkv serve on that directory first.");
+        }
+        // Opening the store would begin to repair it, and create what is missing.
+        using (OfflineMemberFiles files = OfflineMemberFiles.Open(dataDirectory, static () => BackupKeyRing.None))
+        {
+            if (files.DescribeLostFiles(walDirectory) is { } defect)
+                throw new IOException(defect);
         }
         await using KeyValueStore store = await OfflineStoreOpener.OpenAsync(
             dataDirectory, walDirectory, identity, cancellationToken).ConfigureAwait(false);

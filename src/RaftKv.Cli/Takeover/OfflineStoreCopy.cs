@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Text;
+using RaftKv.Backups;
 using RaftKv.Cli.Directories;
 using RaftKv.Etcd.Takeover;
 using RaftKv.Images;
@@ -34,7 +35,9 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
             if (WalDirectoryLocator.FindForStoppedMember(originalPath, logDirectory) is { } logPath
                 && logPath != Path.GetFullPath(Path.Combine(originalPath, "wal")))
                 CopyFolder(logPath, Path.Combine(folder, "wal"));
-            ForcedCluster forcedCluster = StoreRecovery.ForceNewClusterKeepingRevisions(folder, logDirectory: null, ClusterName);
+            ForcedCluster forcedCluster = ClusterRecovery.ForceNewCluster(
+                ForcedClusterStore.CreateNodeOptions(new() { DataDirectory = folder }, raisesRevision: false, acceptsDamage: true),
+                usesRecordedLog: false, ClusterName);
             store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
             {
                 DataDirectory = folder,
@@ -81,7 +84,7 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
     /// <summary>Deletes a folder of copies, if it exists.</summary>
     public static void DeleteFolder(string folder)
     {
-        if (Directory.Exists(folder))
+        if (PathProbe.DirectoryExists(folder))
             RetryingFileOperations.DeleteDirectory(folder);
     }
 
@@ -89,7 +92,7 @@ internal sealed class OfflineStoreCopy : IAsyncDisposable
     public static void CopyFolder(string from, string to, string pattern = "*")
     {
         OwnerOnlyFiles.CreateDirectory(to);
-        if (!Directory.Exists(from))
+        if (!PathProbe.DirectoryExists(from))
             return;
         foreach (string folder in Directory.GetDirectories(from, pattern))
             CopyFolder(folder, Path.Combine(to, Path.GetFileName(folder)));

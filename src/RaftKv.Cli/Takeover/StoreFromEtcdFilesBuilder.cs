@@ -20,7 +20,8 @@ internal static class StoreFromEtcdFilesBuilder
         if (source.Members.Members.All(member => member.Id != source.Log.NodeId))
         {
             throw new EtcdFileException(
-                source.Database.Path, $"belongs to member {source.Log.NodeId:x}, which was removed from its cluster; start with an empty directory.");
+                source.Database.Path,
+                $"belongs to member {source.Log.NodeId:x}, which was removed from its cluster; start with another, empty directory.");
         }
         MemberIdentity identity = new(
             MemberIdentityResolver.InitialClusterName,

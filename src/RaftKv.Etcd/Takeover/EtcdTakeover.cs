@@ -9,6 +9,7 @@ using RaftKv.EtcdFiles.Log;
 using RaftKv.EtcdFiles.Members;
 using RaftKv.EtcdFiles.Snapshots;
 using RaftKv.Images;
+using RaftKv.Node.Start;
 using RaftKv.Raft;
 using Member = RaftKv.Etcd.Wire.Member;
 
@@ -81,6 +82,8 @@ public static class EtcdTakeover
         ArgumentNullException.ThrowIfNull(snapshot);
         ArgumentOutOfRangeException.ThrowIfNegative(revisionBump);
         EtcdVersions.RequireKnown(snapshot.Database);
+        if (options is { Storage: null, DataDirectory: { Length: > 0 } directory })
+            StorageExceptionTranslator.Run(() => ForeignDataDirectoryGuard.ThrowIfServerData(directory, allowsEtcdData: false));
         long revision = 0;
         StoreRecovery.Found(options, [], storeLoad =>
         {

@@ -92,7 +92,7 @@ public sealed class EtcdLog
 
     /// <summary>Whether a folder holds files of a log.</summary>
     internal static bool Exists(string folder) =>
-        Directory.Exists(folder) && Directory.EnumerateFiles(folder, "????????????????-????????????????.wal").Any();
+        PathProbe.DirectoryExists(folder) && Directory.EnumerateFiles(folder, "????????????????-????????????????.wal").Any();
 
     // A snapshot from the leader invalidates the entries written before it. Entries written after it have at least the snapshot's term.
     private void ResumeAfterSnapshot((ulong Index, ulong Term) snapshot)
@@ -110,7 +110,7 @@ public sealed class EtcdLog
     private static string[] ListSegments(string folder)
     {
         SortedList<ulong, string> files = [];
-        foreach (string file in Directory.Exists(folder) ? Directory.GetFiles(folder, "*.wal") : [])
+        foreach (string file in PathProbe.DirectoryExists(folder) ? Directory.GetFiles(folder, "*.wal") : [])
         {
             Match fileNameMatch = Regex.Match(Path.GetFileName(file), "^([0-9a-f]{16})-[0-9a-f]{16}\\.wal$");
             if (fileNameMatch.Success)

@@ -46,8 +46,8 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
     public static EtcdSnapshotFile Open(string path, bool requiresDigest, long revisionsSkipped = 0, Action<long, long>? progress = null)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(revisionsSkipped);
-        if (!File.Exists(path))
-            throw new EtcdFileException(path, $"is {(Directory.Exists(path) ? "a directory" : "not there")}; specify a snapshot file.");
+        if (!PathProbe.FileExists(path))
+            throw new EtcdFileException(path, $"is {(PathProbe.DirectoryExists(path) ? "a directory" : "not there")}; specify a snapshot file.");
         if (requiresDigest)
         {
             using FileStream file = new(path, FileMode.Open, FileAccess.Read, FileShare.Read, 1);

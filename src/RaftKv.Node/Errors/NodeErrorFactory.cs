@@ -8,8 +8,14 @@ internal static class NodeErrorFactory
 {
     /// <summary>What to do about files of a data directory that are missing or too old.</summary>
     public const string LostFilesAdvice =
-        "Put the current files back. If they are lost and the other members have a quorum, empty the data directory, and those members will resend "
-        + "the data. Otherwise restore a backup.";
+        "Put the current files back. If they are lost, " + ReplaceDirectoryAdvice;
+
+    /// <summary>What to do about a data directory that cannot be used again. The text continues a sentence.</summary>
+    public const string ReplaceDirectoryAdvice =
+        "move the data directory aside and keep it. If the other members have a quorum, start the member with an empty directory, and they will "
+        + "resend the data. Otherwise restore a backup. " + SalvageAdvice;
+
+    public const string SalvageAdvice = "Without a backup, raftkv salvage copies a key-value store's last checkpoint.";
 
     public static RaftKvException Stopped() =>
         new("The node was stopped.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped };
@@ -45,7 +51,7 @@ internal static class NodeErrorFactory
     /// <summary>No other member has the missing entries, or too many members were damaged at once.</summary>
     public static RaftKvException IrreparableLog(string lossDescription) => new(
         $"The log is damaged and lacks {lossDescription}. No other member can repair it, or too few members are intact. Nothing was deleted. "
-        + "Put back an intact copy of the file, start the intact members, or restore the cluster from a backup.",
+        + "Put back an intact copy of the file, start the intact members, or restore the cluster from a backup. " + SalvageAdvice,
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
     public static RaftKvException RejectedByWitness() => new(WitnessErrorText.Message, WriteOutcome.NotApplied) { Error = RaftKvError.Witness };

@@ -12,6 +12,6 @@ internal static class QuorumLossDiagnosis
     /// <param name="survivor">A description of the member with the newest log.</param>
     public static string RecoveryAdvice(string survivor) =>
         $"stop {survivor}, recover the cluster from it (run raftkv force-new-cluster on its directory, or start it once with raftkv serve "
-        + "--force-new-cluster; in a program, StoreRecovery.ForceNewCluster), empty the directories of all other members, including those that "
-        + "only waited, and add them again.";
+        + "--force-new-cluster; in a program, StoreRecovery.ForceNewCluster), move aside the directories of all other members, including those "
+        + "that only waited, and add them again. Copy the survivor's directory before you begin.";
 }

@@ -1,4 +1,5 @@
 using RaftKv.Raft;
+using RaftKv.Storage;
 
 namespace RaftKv.Node;
 
@@ -8,9 +9,12 @@ internal interface IForcedClusterState : IDisposable
     /// <summary>The state machine, to which the rest of the log is applied.</summary>
     IStateMachine Machine { get; }
 
+    /// <summary>Reads all current data, but not the history. Returns the first damage, or null.</summary>
+    StorageCorruptException? FindDamage();
+
     /// <summary>Makes the state durable as of the log's last entry, so that the log is no longer needed.</summary>
     void Checkpoint(LogPosition lastEntry);
 
-    /// <summary>Changes the state durably for the new cluster. After a crash, it may be called again.</summary>
+    /// <summary>Changes the state for the new cluster, durably as of the next checkpoint. After a crash, it may be called again.</summary>
     void BeginNewHistory();
 }

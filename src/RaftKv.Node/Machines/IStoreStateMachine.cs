@@ -21,6 +21,9 @@ internal interface IStoreStateMachine : IStateMachine
     /// <summary>Receives the eraser of the log that holds this state machine's commands. The node calls it before it starts.</summary>
     void AttachLogEraser(ILogEraser logEraser);
 
+    /// <summary>Whether the state, or one of the commands that it is yet to apply, records that the store was restored.</summary>
+    bool HasRecordedRestore(IEnumerable<ReadOnlyMemory<byte>> commands) => false;
+
     /// <summary>Opens a snapshot in the best encoding that every member can read while a machine format is active.</summary>
     IMachineSnapshot OpenSnapshot(int activeFormat);
 

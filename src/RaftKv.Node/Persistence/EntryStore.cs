@@ -170,6 +170,20 @@ public sealed class EntryStore
         return WalEntryConverter.ToRaftEntries(walEntries);
     }
 
+    /// <summary>Reads every command in an intact log, without its envelope.</summary>
+    internal IEnumerable<ReadOnlyMemory<byte>> ReadCommands()
+    {
+        for (LogIndex next = Base.Index.Next; next <= LastIndex && Read(new LogRange(next, LastIndex)).ToArray() is [.., var last] entries;
+            next = last.Index.Next)
+        {
+            foreach (Entry entry in entries)
+            {
+                if (entry.Kind == EntryKind.Command && CommandEnvelopeCodec.TryReadHeader(entry.Payload.Span, out _, out _, out _))
+                    yield return entry.Payload[CommandEnvelopeCodec.HeaderBytes..];
+            }
+        }
+    }
+
     /// <summary>Releases the log's prefix. The new base is durable before any entry is removed.</summary>
     /// <param name="through">The last entry to release. It must be stored, committed and applied.</param>
     /// <returns>The position after which the log now begins.</returns>

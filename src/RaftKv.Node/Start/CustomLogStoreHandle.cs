@@ -129,7 +129,7 @@ internal sealed class CustomLogStoreHandle : IDisposable
             || (identity is { ExternalLogLocation: null } && IsLogFromInterruptedStart(identity)))
             return;
         string remedy = identity?.ExternalLogLocation is null
-            ? "Use an empty log store. If the data directory that belongs to that log is lost permanently, empty the store."
+            ? "Use an empty log store. Keep this one until you are sure that nothing needs its log."
             : "Use the log store that the member had before.";
         throw DirectoryErrors.WrongDirectory($"The log store {DisplayName} holds a log that does not belong to {_dataDirectory.Path}. {remedy}");
     }

@@ -42,13 +42,9 @@ internal sealed class DataDirectory : IDisposable
         {
             ForeignDataDirectoryGuard.ThrowIfLocalStore(directory.Root);
             DataDirectorySeeder.RequireSeedingFinished(directory.Root);
-            bool hasPendingNewCluster = IdentityFile.ReadPending(directory.Root) is not null;
-            if (!hasPendingNewCluster)
-                directory.VerifyIdentity(options);
+            directory.VerifyIdentity(options);
             directory.OpenLogLocation(options);
             ForceNewClusterOperation.ResumeIfInterrupted(directory, options);
-            if (hasPendingNewCluster)
-                directory.VerifyIdentity(options);
             return directory;
         }
         catch
@@ -122,11 +118,7 @@ internal sealed class DataDirectory : IDisposable
         LostLogGuard.PrepareRepairOrThrow(_root, CurrentLogFolder(identity), isRepairable ? peerCount : 0);
         // A new identity is a new incarnation, which only a quorum of other members could admit.
         if (identity is null && peerCount < 2 && WalInspector.HasLog(CurrentLogFolder(identity)))
-        {
-            throw RaftGroupLog.DamagedLogError(
-                $"The file {Path.Combine(_root.Path, IdentityFile.FileName)} is missing, although the directory holds a member's log. "
-                + NodeErrorFactory.LostFilesAdvice);
-        }
+            throw RaftGroupLog.DamagedLogError(DirectoryErrors.DescribeLostIdentity(_root.Path));
     }
 
     /// <summary>Moves the log to the location that <see cref="OpenLogLocation"/> has checked, and records that location.</summary>
@@ -152,7 +144,7 @@ internal sealed class DataDirectory : IDisposable
         NodeIdentity? identity = IdentityFile.Read(_root);
         return identity?.ExternalLogLocation is not null && _customLogStore is not null
             ? _customLogStore.OpenLog()
-            : WriteAheadLog.Open(CurrentLogFolder(identity), new WalOptions { KeepWhatFollowsDamage = true });
+            : WriteAheadLog.Open(CurrentLogFolder(identity), new WalOptions { KeepWhatFollowsDamage = true, MarksCloseWithoutWrites = false });
     }
 
     /// <summary>Opens the directory of a group's state machine. The state machine owns it, and outlives the node.</summary>
@@ -198,7 +190,7 @@ internal sealed class DataDirectory : IDisposable
 
     private void VerifyIdentity(RaftNodeOptions options)
     {
-        if (IdentityFile.Read(_root) is not { } storedIdentity)
+        if ((IdentityFile.ReadPending(_root) ?? IdentityFile.Read(_root)) is not { } storedIdentity)
             return;
         if (storedIdentity.ClusterId != options.ClusterId)
         {

@@ -17,7 +17,13 @@ internal static class DataDirectorySeeder
     // Marks a directory without an identity as the remains of an interrupted call. It lists the groups that may have files, one ID per line.
     private const string IncompleteMarkerFileName = DataDirectoryNames.IncompleteRestoreMarker;
 
+    // An empty file that stays. It tells a cluster that was restored on purpose from one that was bootstrapped by accident.
+    private const string SeededMarkerFileName = "restored";
+
     private static readonly string[] IgnoredFiles = [DataDirectoryNames.LockFile, IncompleteMarkerFileName, IdentityFile.TemporaryFileName];
+
+    /// <summary>Whether a directory was created from existing state. False if an earlier release did that.</summary>
+    public static bool WasSeeded(IStorageDirectory root) => root.Exists(SeededMarkerFileName);
 
     /// <summary>Creates the directory's content.</summary>
     /// <param name="directory">The directory, locked.</param>
@@ -27,13 +33,13 @@ internal static class DataDirectorySeeder
     public static void Seed(DataDirectory directory, RaftNodeOptions options, IReadOnlyCollection<FoundedGroup> groups)
     {
         IStorageDirectory root = directory.Root;
-        if (IdentityFile.Read(root) is { } storedIdentity)
-            throw DirectoryOccupiedError(
-                $"The directory {root.Path} already belongs to node {storedIdentity.NodeId} of cluster {storedIdentity.ClusterId}.");
         Configuration[] configurations =
         [
             .. groups.Select(group => InitialConfigurationFactory.Create(group, options)),
         ];
+        if (root.Exists(IncompleteMarkerFileName))
+            RevertIfUnused(root);
+        RequireNoMember(root);
         directory.OpenLogLocation(options);
         // The log is created here and moved afterwards, so that an interrupted call leaves nothing elsewhere.
         using IStorageDirectory logFolder = root.OpenDirectory(LogDirectory.DefaultFolderName);
@@ -49,11 +55,43 @@ internal static class DataDirectorySeeder
                     logWriter.AppendImportedLog(importedLog);
             }
         }
+        MarkerFile.Create(root, SeededMarkerFileName);
         NodeIdentity identity = directory.GetOrCreateIdentity(options);
+        LostLogGuard.RecordLogCreated(root);
         root.Delete(IncompleteMarkerFileName);
         root.Flush();
-        LostLogGuard.RecordLogCreated(root);
         directory.RelocateLog(identity, new WalOptions());
+    }
+
+    /// <summary>Rejects a directory that holds a member or other files. The remains of an interrupted call are accepted.</summary>
+    /// <exception cref="RaftKvException">The directory is not empty.</exception>
+    public static void RequireNoMember(IStorageDirectory root)
+    {
+        if (IdentityFile.Read(root) is { } storedIdentity)
+        {
+            throw DirectoryErrors.WrongDirectory(
+                $"The directory {root.Path} already belongs to node {storedIdentity.NodeId} of cluster {storedIdentity.ClusterId}.");
+        }
+        if (root.List().Except(IgnoredFiles).Any(name => name != SeededMarkerFileName || !root.Exists(IncompleteMarkerFileName)))
+            throw NotEmptyError(root);
+    }
+
+    /// <summary>Turns a locked directory back into an unfinished one, if no member has run on it since it was seeded.</summary>
+    public static void RevertIfUnused(IStorageDirectory root)
+    {
+        if (!WasSeeded(root) || StateFileLocator.IsStateInFolder(root, default) || IdentityFile.Read(root) is not { ExternalLogLocation: null })
+            return;
+        using IStorageDirectory logFolder = root.OpenDirectory(LogDirectory.DefaultFolderName);
+        WalVerification log = WalInspector.Verify(logFolder);
+        // A member that has run has voted or received entries. If it has released them since, its configuration records the members' disks.
+        bool IsUnused(WalGroupInfo group) => PersistedGroupState.Decode(log.GroupStates[group.Group].Span) is { } state
+            && state.HardState.VotedFor == NodeId.None && group.LastIndex <= state.LogBasePosition.Index.Value
+            && state.BaseConfiguration.Incarnations.IsEmpty;
+        if (!log.IsSound || log.Groups.Count == 0 || !log.Groups.All(IsUnused))
+            return;
+        WriteMarker(root, log.Groups.Select(static group => new GroupId(group.Group)));
+        root.DeleteMatchingDurably(static name => name == LostLogGuard.MarkerFileName);
+        root.DeleteMatchingDurably(static name => name == IdentityFile.FileName);
     }
 
     /// <summary>Rejects a directory whose creation failed or was interrupted, because a member would start there without its state.</summary>
@@ -62,8 +100,8 @@ internal static class DataDirectorySeeder
     {
         if (root.Exists(IncompleteMarkerFileName) && !root.Exists(IdentityFile.FileName))
         {
-            throw DirectoryOccupiedError(
-                $"A restore into {root.Path} has failed or was interrupted. Repeat it, or delete the directory to start empty.");
+            throw DirectoryErrors.WrongDirectory(
+                $"A restore into {root.Path} has failed or was interrupted. Repeat it. To start empty instead, use another directory.");
         }
     }
 
@@ -76,17 +114,16 @@ internal static class DataDirectorySeeder
             DataDirectory.DeleteAllFiles(logFolder);
             foreach (GroupId group in ReadGroupsFromMarker(root))
                 directory.DeleteStateMachineFiles(group);
-            root.Delete(IncompleteMarkerFileName);
+            root.DeleteMatchingDurably(static name => name == SeededMarkerFileName);
         }
-        if (root.List().Except(IgnoredFiles).Any() || logFolder.List().Count > 0 || groups.Any(group => directory.HasStateMachineFiles(group.Group)))
-            throw DirectoryOccupiedError($"The directory {root.Path} is not empty.");
-        using (IStorageFile marker = root.Create(IncompleteMarkerFileName))
-        {
-            marker.Write(0, Encoding.ASCII.GetBytes(string.Concat(groups.Select(group => $"{group.Group}\n"))));
-            marker.Flush();
-        }
-        root.Flush();
+        if (logFolder.List().Count > 0 || groups.Any(group => directory.HasStateMachineFiles(group.Group)))
+            throw NotEmptyError(root);
+        WriteMarker(root, groups.Select(static group => group.Group));
     }
+
+    private static void WriteMarker(IStorageDirectory root, IEnumerable<GroupId> groups) => AtomicFileWriter.Write(
+        root, IdentityFile.TemporaryFileName, IncompleteMarkerFileName, Encoding.ASCII.GetBytes(string.Concat(groups.Select(group => $"{group}\n"))),
+        overwrite: true);
 
     // No state is placed before the marker is durable, so an incomplete last line can be ignored.
     private static IEnumerable<GroupId> ReadGroupsFromMarker(IStorageDirectory root)
@@ -101,6 +138,6 @@ internal static class DataDirectorySeeder
         }
     }
 
-    private static RaftKvException DirectoryOccupiedError(string message) =>
-        new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
+    private static RaftKvException NotEmptyError(IStorageDirectory root) =>
+        DirectoryErrors.WrongDirectory($"The directory {root.Path} is not empty.");
 }

@@ -2,6 +2,9 @@ using RaftKv.Node.Driver;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
+using RaftKv.Storage;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
 using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Start;
@@ -10,68 +13,138 @@ namespace RaftKv.Node.Start;
 /// Moves a directory to a new cluster in which its member is the only one. Writing the file with the next identity is the commit point. Before it,
 /// the directory belongs to the old cluster. After it, the next process to open the directory completes the remaining steps, which are idempotent.
 /// </summary>
-internal static class ForceNewClusterOperation
+/// <param name="directory">The directory, locked.</param>
+/// <param name="log">Its log. Completing the move closes it.</param>
+/// <param name="self">The member.</param>
+/// <param name="options">The member's options, for <see cref="RaftNodeOptions.StoreRecovery"/> and the formats.</param>
+internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAheadLog log, NodeId self, RaftNodeOptions options)
 {
+    // With a group's ID, the name of an empty file that marks a store whose revision is yet to be raised. It counts only after the commit point.
+    private const string RaiseMarkerPrefix = "raise-";
+
     /// <summary>The result of inspecting one group.</summary>
-    public readonly record struct GroupInspection(GroupId Group, EntryStore Store, RaftRestore RestoredState, string? SkipReason);
+    public readonly record struct GroupInspection(
+        GroupId Group, EntryStore Store, RaftRestore RestoredState, string? SkipReason, bool RaisesRevision = false);
 
     /// <summary>Completes a move that a crash interrupted after the commit point. Does nothing otherwise.</summary>
     /// <param name="directory">The directory, whose log has been located.</param>
-    /// <param name="options">The member's options, for <see cref="RaftNodeOptions.OpenForcedClusterState"/>.</param>
-    public static void ResumeIfInterrupted(DataDirectory directory, RaftNodeOptions? options = null)
+    /// <param name="options">The member's options.</param>
+    public static void ResumeIfInterrupted(DataDirectory directory, RaftNodeOptions options)
     {
         if (IdentityFile.ReadPending(directory.Root) is not { } nextIdentity)
             return;
+        if (options.StoreRecovery is null && directory.Root.List().Any(IsRaiseMarker))
+        {
+            throw DirectoryErrors.WrongDirectory(
+                $"Forcing the new cluster {nextIdentity.ClusterId} in {directory.Root.Path} was interrupted before the revision of its key-value "
+                + "store was raised. Repeat raftkv force-new-cluster or StoreRecovery.ForceNewCluster with that name.");
+        }
         using WriteAheadLog log = directory.OpenLogAtCurrentLocation();
-        CompleteMove(directory, log, nextIdentity.NodeId, [.. InspectGroups(log, nextIdentity.NodeId, getAppliedPosition: null)], options);
+        ForceNewClusterOperation operation = new(directory, log, nextIdentity.NodeId, options);
+        operation.CompleteMove(operation.InspectGroups(readAppliedPosition: null));
     }
+
+    /// <summary>Inspects every group in the log.</summary>
+    /// <param name="readAppliedPosition">Returns a group's last applied entry. If null, only the library's own state files are read.</param>
+    /// <exception cref="RaftKvException">A group's log is damaged, or does not match its state machine.</exception>
+    public List<GroupInspection> InspectGroups(Func<GroupId, IStorageDirectory, LogPosition>? readAppliedPosition) =>
+    [
+        .. log.Groups.Where(id => id < WalGroupIdMapper.FirstReservedId && !log.State(id).IsEmpty)
+            .Select(id => InspectGroup(new GroupId(id), readAppliedPosition)),
+    ];
 
     /// <summary>Writes the next identity and completes the move.</summary>
-    public static void MoveToNewCluster(
-        DataDirectory directory, WriteAheadLog log, NodeIdentity nextIdentity, IReadOnlyList<GroupInspection> inspections, RaftNodeOptions options)
+    public void MoveToNewCluster(NodeIdentity nextIdentity, IReadOnlyList<GroupInspection> inspections)
     {
+        DeleteRaiseMarkers();
+        foreach (GroupInspection inspection in inspections.Where(static inspection => inspection.RaisesRevision))
+            MarkerFile.Create(directory.Root, RaiseMarkerPrefix + inspection.Group);
         IdentityFile.WritePending(directory.Root, nextIdentity);
-        CompleteMove(directory, log, nextIdentity.NodeId, inspections, options);
+        CompleteMove(inspections);
     }
 
-    /// <summary>Inspects every group in a log.</summary>
-    /// <param name="log">The log.</param>
-    /// <param name="self">The member.</param>
-    /// <param name="getAppliedPosition">Returns a group's last applied entry. Null if that was already checked.</param>
-    /// <exception cref="RaftKvException">A group's log is damaged, or does not match its state machine.</exception>
-    public static IEnumerable<GroupInspection> InspectGroups(WriteAheadLog log, NodeId self, Func<GroupId, LogPosition>? getAppliedPosition)
+    private static bool IsRaiseMarker(string name) => name.StartsWith(RaiseMarkerPrefix, StringComparison.Ordinal);
+
+    private GroupInspection InspectGroup(GroupId group, Func<GroupId, IStorageDirectory, LogPosition>? readAppliedPosition)
     {
-        foreach (long walGroupId in log.Groups)
+        EntryStore store = new(log, group, Configuration.Empty);
+        if (!store.Repair.Damage.IsNone)
+            throw NodeErrorFactory.IrreparableLog(store.Repair.Damage.Places);
+        // A witness is not inspected further, because it has no state machine to query.
+        if (store.Configuration.IsWitness(self) || (store.MembershipInLog!.LatestConfiguration.IsWitness(self) && !store.Replacement.IsInstalling))
+            return new GroupInspection(group, store, new RaftRestore { Configuration = store.Configuration }, "is a witness and stores no data");
+        using IStorageDirectory stateFolder = directory.OpenStateMachineDirectory(group);
+        try
         {
-            GroupId group = new(walGroupId);
-            if (walGroupId >= WalGroupIdMapper.FirstReservedId || log.State(walGroupId).IsEmpty)
-                continue;
-            EntryStore store = new(log, group, Configuration.Empty);
-            if (!store.Repair.Damage.IsNone)
-                throw NodeErrorFactory.IrreparableLog(store.Repair.Damage.Places);
-            if (SkipReason(store, self) is { } reason)
-            {
-                yield return new GroupInspection(group, store, new RaftRestore { Configuration = store.Configuration }, reason);
-                continue;
-            }
-            bool wasInstallingSnapshot = store.Replacement.IsInstalling;
-            if (wasInstallingSnapshot && getAppliedPosition is null)
-            {
-                throw new RaftKvException(
-                    $"Group {group} was installing a snapshot when it stopped, so its last applied entry is unknown. Pass machineApplied to report "
-                    + "that entry.",
-                    WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
-            }
-            RaftRestore restoredState = store.Restore(self, getAppliedPosition?.Invoke(group) ?? store.Base);
-            if (wasInstallingSnapshot)
-                store.NewClusterWriter.PersistInstallOutcome(restoredState);
-            Configuration currentConfiguration = restoredState.ConfigurationAt(restoredState.Last);
-            yield return new GroupInspection(group, store, restoredState, SkipReason(currentConfiguration, self));
+            return InspectState(new StoredGroup(group, directory.Root, stateFolder, store), readAppliedPosition);
+        }
+        catch (Exception error) when ((error as StorageCorruptException ?? error.InnerException as StorageCorruptException) is { } damage)
+        {
+            throw new RaftKvException(
+                $"The state in {stateFolder.Path} is damaged: {damage.Message.TrimEnd('.')}. Force the new cluster on another survivor, or restore a "
+                + $"backup. {NodeErrorFactory.SalvageAdvice}", WriteOutcome.NotApplied, null, damage)
+            { Error = RaftKvError.Storage };
         }
     }
 
-    private static void CompleteMove(
-        DataDirectory directory, WriteAheadLog log, NodeId self, IReadOnlyList<GroupInspection> inspections, RaftNodeOptions? options)
+    private GroupInspection InspectState(StoredGroup group, Func<GroupId, IStorageDirectory, LogPosition>? readAppliedPosition)
+    {
+        EntryStore store = group.Log;
+        bool isCommitted = group.Root.Exists(IdentityFile.PendingFileName);
+        bool isMarked = isCommitted && group.Root.Exists(RaiseMarkerPrefix + group.Id);
+        bool isStore = isMarked || options.StoreRecovery?.IsStore(group) == true;
+        LogPosition? applied = readAppliedPosition?.Invoke(group.Id, group.StateFolder) ?? ReadKnownPosition(group, isStore);
+        bool wasInstallingSnapshot = store.Replacement.IsInstalling;
+        if (wasInstallingSnapshot && applied is null)
+        {
+            throw new RaftKvException(
+                $"Group {group.Id} was installing a snapshot when it stopped, so its last applied entry is unknown. Pass machineApplied to "
+                + "ClusterRecovery.ForceNewCluster to report that entry.",
+                WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
+        }
+        RaftRestore restoredState = store.Restore(self, applied ?? store.Base);
+        if (wasInstallingSnapshot)
+            store.NewClusterWriter.PersistInstallOutcome(restoredState);
+        if (SkipReason(restoredState.ConfigurationAt(restoredState.Last)) is { } reason)
+            return new GroupInspection(group.Id, store, restoredState, reason);
+        if (isStore && !isCommitted && group.StateFolder.Exists(MvccStore.FileName))
+            Rehearse(group, restoredState);
+        return new GroupInspection(group.Id, store, restoredState, null, isMarked || (isStore && options.StoreRecovery!.RaisesRevision));
+    }
+
+    private static LogPosition? ReadKnownPosition(StoredGroup group, bool isStore)
+    {
+        try
+        {
+            (string Path, LogPosition Applied)? state = StateFileLocator.ReadPosition(group.Root, group.Id, group.StateFolder, isStore);
+            group.Log.StatePath = state?.Path;
+            return state?.Applied;
+        }
+        catch (StorageCorruptException) when (!isStore && group.Log.Base == LogPosition.Zero)
+        {
+            // The next start rebuilds the state from the complete log.
+            return LogPosition.Zero;
+        }
+    }
+
+    // Finds damage and unsupported formats while the directory can still stay in its old cluster. Without a checkpoint, nothing takes effect.
+    private void Rehearse(StoredGroup group, RaftRestore restoredState)
+    {
+        if (restoredState.ConfigurationAt(restoredState.Last).Format is var format && !options.SupportedLogFormats.Covers(format))
+            throw NodeErrorFactory.FormatNotSupported(self, format, options.SupportedLogFormats);
+        using IForcedClusterState state = options.StoreRecovery!.Open(directory.OpenStateMachineDirectory(group.Id));
+        ApplyLog(group.Log, restoredState, state.Machine, writesCheckpoints: false);
+        state.BeginNewHistory();
+        if (!options.StoreRecovery.AcceptsDamage && state.FindDamage() is { } damage)
+        {
+            throw RaftGroupLog.DamagedLogError(
+                $"Some current data in {group.StateFolder.Path} is damaged: {damage.Message.TrimEnd('.')}. Nothing was changed. Force the new cluster "
+                + "on another survivor, or restore a backup. If this is the only copy, run raftkv force-new-cluster with --accept-damage, and then "
+                + "raftkv salvage, which copies the rest.");
+        }
+    }
+
+    private void CompleteMove(IReadOnlyList<GroupInspection> inspections)
     {
         WalBatch batch = new();
         foreach (GroupInspection inspection in inspections)
@@ -80,41 +153,45 @@ internal static class ForceNewClusterOperation
                 inspection.Store.NewClusterWriter.StageSingleMemberConfiguration(self, inspection.RestoredState, batch);
         }
         log.Append(batch);
-        if (options?.OpenForcedClusterState is { } openState)
+        foreach (GroupInspection inspection in inspections.Where(static inspection => inspection.RaisesRevision))
         {
-            foreach (GroupInspection inspection in inspections.Where(static inspection => inspection.SkipReason is null))
-            {
-                using IForcedClusterState state = openState(directory.OpenStateMachineDirectory(inspection.Group));
-                BeginNewHistory(inspection.Store, state, self, options.SupportedLogFormats);
-            }
+            using IForcedClusterState state = options.StoreRecovery!.Open(directory.OpenStateMachineDirectory(inspection.Group));
+            BeginNewHistory(inspection.Store, state);
         }
+        // Closing the log is a write too. The identity comes last, so that a call that was interrupted at any write can be repeated.
+        log.Dispose();
+        DeleteRaiseMarkers();
         SecondClusterMarker.Delete(directory.Root);
         IdentityFile.CommitPending(directory.Root);
     }
 
     // The state changes last. A command that is applied after the change could have another result than the one that was acknowledged. A member that
     // joins would miss the change if it could replay the log instead of fetching the state. See ForcedRevisionTests for a crash at each step.
-    private static void BeginNewHistory(EntryStore store, IForcedClusterState state, NodeId self, LogFormatRange supportedFormats)
+    private void BeginNewHistory(EntryStore store, IForcedClusterState state)
     {
         RaftRestore restoredState = store.Restore(self, state.Machine.Applied);
-        CommandApplier applier = new(state.Machine, NodeId.None, session: 0, restoredState.Applied, supportedFormats);
+        ApplyLog(store, restoredState, state.Machine, writesCheckpoints: true);
+        state.Checkpoint(new LogPosition(restoredState.HardState.Term, restoredState.Last));
+        store.Release(restoredState.Last);
+        state.BeginNewHistory();
+        state.Machine.Checkpoint();
+    }
+
+    private void ApplyLog(EntryStore store, RaftRestore restoredState, IStateMachine machine, bool writesCheckpoints)
+    {
+        CommandApplier applier = new(machine, NodeId.None, session: 0, restoredState.Applied, options.SupportedLogFormats);
         applier.Begin(run: 0, restoredState);
         for (LogIndex appliedIndex = restoredState.Applied; appliedIndex < restoredState.Last;)
         {
             appliedIndex = applier.Apply([store.Read(new LogRange(appliedIndex.Next, restoredState.Last))]).Through.Index;
-            if (state.Machine.CheckpointDue)
-                state.Machine.Checkpoint();
+            if (writesCheckpoints && machine.CheckpointDue)
+                machine.Checkpoint();
         }
-        state.Checkpoint(new LogPosition(restoredState.HardState.Term, restoredState.Last));
-        store.Release(restoredState.Last);
-        state.BeginNewHistory();
     }
 
-    // A witness is not inspected further, because it has no state machine to query.
-    private static string? SkipReason(EntryStore store, NodeId self) =>
-        store.Configuration.IsWitness(self) ? SkipReason(store.Configuration, self) : null;
+    private void DeleteRaiseMarkers() => directory.Root.DeleteMatchingDurably(IsRaiseMarker);
 
-    private static string? SkipReason(Configuration currentConfiguration, NodeId self)
+    private string? SkipReason(Configuration currentConfiguration)
     {
         if (currentConfiguration.IsWitness(self))
             return "is a witness and stores no data";

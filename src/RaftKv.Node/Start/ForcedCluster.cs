@@ -21,4 +21,7 @@ public sealed class ForcedCluster
 
     /// <summary>The groups that cannot continue here, because the member does not belong to them or is a witness. In ascending order.</summary>
     public required IReadOnlyList<GroupId> GroupsLeft { get; init; }
+
+    /// <summary>The groups that were treated as key-value stores.</summary>
+    internal IReadOnlyList<GroupId> GroupsWithRaisedRevision { get; init; } = [];
 }

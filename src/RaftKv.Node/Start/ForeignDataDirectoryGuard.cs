@@ -12,17 +12,22 @@ internal static class ForeignDataDirectoryGuard
     /// <exception cref="RaftKvException">The directory has such data and no node identity. Nothing in it was changed.</exception>
     public static void ThrowIfServerOrEtcdData(string path)
     {
-        if (!Directory.Exists(path) || HasFile(path, IdentityFile.FileName))
+        if (HasFile(path, IdentityFile.FileName) || !Directory.Exists(path))
             return;
-        bool hasServerData = HasEtcdData(path) || HasFile(path, "member", "raftkv", ServerIdentityFileName)
-            || (HasFile(path, ServerIdentityFileName) && HasFile(path, "raftkv", IdentityFile.FileName));
-        // Check the subdirectories too, because a restore for several members writes one for each member.
-        if (!hasServerData && !Directory.EnumerateDirectories(path, "*", new EnumerationOptions()).Take(FoldersScannedMax).Any(HasEtcdData))
-            return;
-        throw new RaftKvException(
-            $"The directory {path} holds the data of raftkv serve or of etcd, which an application cannot open. Use an empty directory, or create "
-                + "the application's directory from a snapshot: raftkv snapshot restore FILE --embedded --data-dir=NEW.", WriteOutcome.NotApplied)
-        { Error = RaftKvError.WrongDirectory };
+        ThrowIfServerData(path, allowsEtcdData: false);
+        // A restore for several members writes a subdirectory for each. Other subdirectories, such as lost+found, need not be readable.
+        if (Directory.EnumerateDirectories(path, "*", new EnumerationOptions()).Take(FoldersScannedMax)
+            .Any(static folder => File.Exists(Path.Combine(folder, "member", "snap", "db"))))
+            throw ServerDataError(path);
+    }
+
+    /// <exception cref="RaftKvException">The directory itself is that of a server. Nothing in it was changed.</exception>
+    public static void ThrowIfServerData(string path, bool allowsEtcdData)
+    {
+        if ((!allowsEtcdData && HasFile(path, "member", "snap", "db"))
+            || HasFile(path, "member", "raftkv", ServerIdentityFileName) || HasFile(path, "member", "raftkv", IdentityFile.FileName)
+            || (HasFile(path, ServerIdentityFileName) && HasFile(path, "raftkv", IdentityFile.FileName)))
+            throw ServerDataError(path);
     }
 
     /// <exception cref="RaftKvException">The directory belongs to a <see cref="LocalStore"/>. Nothing in it was changed.</exception>
@@ -30,13 +35,19 @@ internal static class ForeignDataDirectoryGuard
     {
         if (!directory.Exists(LocalDirectory.MarkerFileName))
             return;
-        throw new RaftKvException(
+        throw DirectoryErrors.WrongDirectory(
             $"The directory {directory.Path} holds a LocalStore, which a member cannot open. Use another directory. To move the data, read it with "
-                + "LocalStore and write it to the new store.", WriteOutcome.NotApplied)
-        { Error = RaftKvError.WrongDirectory };
+            + "LocalStore and write it to the new store.");
     }
 
-    private static bool HasEtcdData(string folder) => HasFile(folder, "member", "snap", "db");
+    private static RaftKvException ServerDataError(string path) => DirectoryErrors.WrongDirectory(
+        $"The directory {path} holds the data of raftkv serve or of etcd, which an application cannot open. Use an empty directory, or create "
+        + "the application's directory from a snapshot: raftkv snapshot restore FILE --embedded --data-dir=NEW.");
 
-    private static bool HasFile(string folder, params string[] pathSegments) => File.Exists(Path.Combine([folder, .. pathSegments]));
+    /// <exception cref="Storage.StorageIoException">It cannot be determined whether the file exists.</exception>
+    public static bool HasFile(string folder, params string[] pathSegments)
+    {
+        using IStorageDirectory directory = OsDirectory.OpenReadOnly(Path.Combine([folder, .. pathSegments[..^1]]));
+        return directory.Exists(pathSegments[^1]);
+    }
 }

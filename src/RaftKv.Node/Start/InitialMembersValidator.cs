@@ -36,7 +36,7 @@ internal static class InitialMembersValidator
         {
             throw DirectoryErrors.WrongDirectory(
                 $"The directory {directory} holds a cluster that member {options.NodeId} bootstrapped alone, and cannot join another "
-                + "one. Start the member with an empty directory.");
+                + "one. To keep its data, remove JoinsExisting and JoinThrough. To join, start the member with another, empty directory.");
         }
         NodeId[] unknownMembers = [.. configuredMembers.Except(recordedMembers).Order()];
         if (unknownMembers.Length == 0 || options.WaitsToJoin)
@@ -52,7 +52,7 @@ internal static class InitialMembersValidator
             $"The directory {directory} holds a cluster bootstrapped with {Describe(recordedMembers)}, "
             + $"but Members also lists {Describe(unknownMembers)}, which would bootstrap a second cluster. To keep the data, "
             + $"leave only {Describe(recordedMembers)} in Members, {addressAdvice}and add the others with ClusterMembers.AddAsync or JoinThrough. "
-            + "Otherwise, start with empty directories on all members.");
+            + "For a new, empty cluster, give all members other directories.");
     }
 
     private static string Describe(NodeId[] members) => MemberListFormatter.Format(members);

@@ -181,7 +181,8 @@ internal sealed class LogDirectory : IDisposable
             {
                 throw DirectoryErrors.WrongDirectory(
                     $"The log directory {LogFolder.Path} belongs to the data that was in {_dataDirectory.Path} before it was replaced, "
-                    + $"for example by a restore. Put that data back; or, to continue with the current data, empty {LogFolder.Path}.");
+                    + "for example by a restore. Put that data back; or, to continue with the current data, move the files out of "
+                    + $"{LogFolder.Path}.");
             }
             string remedy = identity switch
             {
@@ -192,7 +193,7 @@ internal sealed class LogDirectory : IDisposable
                 _ => $"Give the member in {_dataDirectory.Path} another log directory.",
             };
             if (identity?.ExternalLogLocation is null)
-                remedy += $" If the data that belongs to that log is lost permanently, empty {LogFolder.Path}.";
+                remedy += $" If the data that belongs to that log is lost permanently, move the files out of {LogFolder.Path}.";
             throw DirectoryErrors.WrongDirectory(
                 $"The log directory {LogFolder.Path} belongs to another data directory, which was last at {owner.DataDirectory}. {remedy}");
         }

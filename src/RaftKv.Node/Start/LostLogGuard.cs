@@ -12,7 +12,7 @@ namespace RaftKv.Node.Start;
 /// </remarks>
 internal static class LostLogGuard
 {
-    private const string MarkerFileName = "log.created";
+    public const string MarkerFileName = "log.created";
 
     /// <summary>Records that the data directory has a durable log.</summary>
     public static void RecordLogCreated(IStorageDirectory root) => _ = MarkerFile.TryCreate(root, MarkerFileName);

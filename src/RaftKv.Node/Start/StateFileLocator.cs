@@ -36,4 +36,43 @@ internal static class StateFileLocator
 
     /// <summary>Whether a group is known to keep its state in its folder.</summary>
     public static bool IsStateInFolder(IStorageDirectory root, GroupId group) => group == default && root.Exists(MarkerFileName);
+
+    /// <summary>Whether a group that has run did so with a state machine whose files only the application knows. False if that is unknown.</summary>
+    public static bool HasRunOtherMachine(IStorageDirectory root, GroupId group) =>
+        group == default && root.Exists(LostLogGuard.MarkerFileName) && !root.Exists(MarkerFileName);
+
+    /// <summary>Whether a folder has the checkpoint of an <see cref="InMemoryStateMachine"/>, and not just a file with that name.</summary>
+    public static bool HasCheckpoint(IStorageDirectory stateFolder)
+    {
+        if (!stateFolder.Exists(CheckpointFileStore.FileName))
+            return false;
+        using IStorageFile file = stateFolder.Open(CheckpointFileStore.FileName);
+        byte[] start = new byte[Math.Min(file.Length, CheckpointHeader.Magic.Length)];
+        file.ReadExactly(0, start);
+        return CheckpointHeader.Magic.SequenceEqual(start);
+    }
+
+    /// <summary>Reads the last entry that a stopped group's state includes, without creating a file. Null if only the application can tell.</summary>
+    /// <param name="root">The data directory.</param>
+    /// <param name="group">The group.</param>
+    /// <param name="stateFolder">The folder of its state machine.</param>
+    /// <param name="isStore">Whether the group is known to be a key-value store.</param>
+    /// <exception cref="Storage.StorageCorruptException">The state is damaged.</exception>
+    public static (string Path, LogPosition Applied)? ReadPosition(IStorageDirectory root, GroupId group, IStorageDirectory stateFolder, bool isStore)
+    {
+        // The checkpoint comes first, because the tools of earlier releases created a store beside it.
+        if (HasCheckpoint(stateFolder) || (IsStateInFolder(root, group) && stateFolder.Exists(CheckpointFileStore.FileName)))
+        {
+            using IStorageFile file = stateFolder.Open(CheckpointFileStore.FileName);
+            using CheckpointReader checkpoint = new(file);
+            checkpoint.Verify();
+            return (Path.Combine(stateFolder.Path, CheckpointFileStore.FileName), checkpoint.Header.Position);
+        }
+        if (!isStore && !IsStateInFolder(root, group))
+            return null;
+        if (!stateFolder.Exists(MvccStore.FileName))
+            return (stateFolder.Path, LogPosition.Zero);
+        StorePosition applied = StoreInspector.Inspect(stateFolder).Applied;
+        return (Path.Combine(stateFolder.Path, MvccStore.FileName), new LogPosition(new Term(applied.Term), new LogIndex(applied.Index)));
+    }
 }

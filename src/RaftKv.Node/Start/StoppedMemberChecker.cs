@@ -16,7 +16,9 @@ internal static class StoppedMemberChecker
     public static List<string> FindStateDefects(IStorageDirectory root, WalVerification log)
     {
         NodeId self = IdentityFile.Read(root)?.NodeId ?? NodeId.None;
-        List<string> defects = SecondClusterMarker.Exists(root) ? [SecondClusterMarker.CreateError(root, self).Message] : [];
+        List<string> defects = self == NodeId.None ? [DirectoryErrors.DescribeLostIdentity(root.Path)] : [];
+        if (SecondClusterMarker.Exists(root) && !DataDirectorySeeder.WasSeeded(root))
+            defects.Add(SecondClusterMarker.CreateError(root, self, wasRestored: false).Message);
         foreach (long groupId in log.Groups.Select(group => group.Group).Where(id => id < WalGroupIdMapper.FirstReservedId))
         {
             long walGroupId = WalGroupIdOf(log, groupId);
@@ -58,20 +60,10 @@ internal static class StoppedMemberChecker
     // Returns null for a state machine whose files only the application can read.
     private static (string Path, LogPosition Applied)? ReadStatePosition(IStorageDirectory root, GroupId group)
     {
-        string folderPath = StateFileLocator.FolderPath(root, group);
-        using IStorageDirectory folder = OsDirectory.OpenReadOnly(folderPath);
-        if (folder.Exists(MvccStore.FileName))
-        {
-            StorePosition applied = StoreInspector.Inspect(folder).Applied;
-            return (Path.Combine(folderPath, MvccStore.FileName), new LogPosition(new Term(applied.Term), new LogIndex(applied.Index)));
-        }
-        if (!StateFileLocator.IsStateInFolder(root, group))
-            return null;
-        if (!folder.Exists(CheckpointFileStore.FileName))
-            return (folderPath, LogPosition.Zero);
-        using IStorageFile file = folder.Open(CheckpointFileStore.FileName);
-        using CheckpointReader checkpoint = new(file);
-        checkpoint.Verify();
-        return (Path.Combine(folderPath, CheckpointFileStore.FileName), checkpoint.Header.Position);
+        using IStorageDirectory folder = OsDirectory.OpenReadOnly(StateFileLocator.FolderPath(root, group));
+        // The tool of release 0.4 left an empty store beside the files of a custom state machine.
+        bool isStore = folder.Exists(MvccStore.FileName)
+            && (StoreInspector.Inspect(folder).Applied.Index > 0 || (folder.List().Count == 1 && !StateFileLocator.HasRunOtherMachine(root, group)));
+        return StateFileLocator.ReadPosition(root, group, folder, isStore);
     }
 }

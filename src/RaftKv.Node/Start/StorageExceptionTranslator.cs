@@ -12,7 +12,7 @@ internal static class StorageExceptionTranslator
         return true;
     });
 
-    /// <summary>Converts a storage exception to a RaftKvException with the same message.</summary>
+    /// <summary>Converts a storage exception to a RaftKvException.</summary>
     public static T Run<T>(Func<T> operation)
     {
         try
@@ -21,7 +21,7 @@ internal static class StorageExceptionTranslator
         }
         catch (StorageException e)
         {
-            throw new RaftKvException(e.Message, WriteOutcome.NotApplied, null, e) { Error = RaftKvError.Storage };
+            throw new RaftKvException(DirectoryErrors.Describe(e), WriteOutcome.NotApplied, null, e) { Error = RaftKvError.Storage };
         }
     }
 }

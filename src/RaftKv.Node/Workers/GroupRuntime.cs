@@ -50,7 +50,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
             && persistedMembership.LatestConfiguration.IsMember(options.NodeId)
             && !host.HasBootstrapProposalFile;
         ValidateConfiguredMembers(entryStore, persistedMembership, members, options);
-        IStateMachine machine = openStateMachine(entryStore);
+        IStateMachine machine = Machine = openStateMachine(entryStore);
         entryStore.StatePath = StateFileLocator.FilePath(host.RootDirectory, id, machine);
         StateFileLocator.RecordLocation(host.RootDirectory, id, machine);
         _revisionedMachine = machine as IRevisionedMachine;
@@ -86,6 +86,8 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     public GroupId Id { get; }
 
     public HostRuntime Host => _host;
+
+    public IStateMachine Machine { get; }
 
     public NodeStatusPublisher StatusPublisher { get; }
 

@@ -1,4 +1,5 @@
 using RaftKv.Node.Driver;
+using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
@@ -18,7 +19,6 @@ internal static class SoleMemberBootstrapGuard
         TimeSpan.FromMilliseconds(AppContext.TryGetSwitch("RaftKv.ListenBriefly", out bool isBrief) && isBrief ? 1 : 1250);
 
     /// <summary>Returns the options for the host's only group. To decide whether it bootstraps or joins, this may start the host and block.</summary>
-    /// <exception cref="RaftKvException">The directory holds a second cluster.</exception>
     public static RaftNodeOptions DecideHowToStart(HostRuntime host) =>
         DecideHowToStart(
             host, mayHaveKnownAddress: host.Transport is TcpTransport or CustomTransportAdapter && host.Options.Listen is not { Port: 0 });
@@ -27,20 +27,38 @@ internal static class SoleMemberBootstrapGuard
     public static RaftNodeOptions DecideHowToStart(HostRuntime host, bool mayHaveKnownAddress)
     {
         RaftNodeOptions options = host.Options;
-        if (SecondClusterMarker.Exists(host.RootDirectory))
-            throw SecondClusterMarker.CreateError(host.RootDirectory, options.NodeId);
         bool wouldBootstrapAlone = options is { WaitsToJoin: false, Members.Count: <= 1 } && host.Log.State(group: 0).IsEmpty;
-        if (!wouldBootstrapAlone || !mayHaveKnownAddress)
+        if (!wouldBootstrapAlone || !mayHaveKnownAddress || SecondClusterMarker.Exists(host.RootDirectory) || !ListenForCluster(host))
             return options;
+        NodeLog.RejoinsExistingCluster(host.Logger, options.NodeId);
+        return options.WithoutBootstrap();
+    }
+
+    /// <summary>Refuses a member that another cluster has claimed, unless it was restored and that cluster no longer dials it.</summary>
+    /// <exception cref="RaftKvException">The directory holds a second cluster.</exception>
+    public static IStateMachine RefuseSecondCluster(HostRuntime host, EntryStore log, IStateMachine machine)
+    {
+        if (!SecondClusterMarker.Exists(host.RootDirectory))
+            return machine;
+        bool wasRestored = WasRestored(host, machine, log.Repair.Damage.IsNone ? log.ReadCommands() : []);
+        if (!wasRestored || ListenForCluster(host))
+            throw SecondClusterMarker.CreateError(host.RootDirectory, host.Options.NodeId, wasRestored);
+        SecondClusterMarker.Delete(host.RootDirectory);
+        return machine;
+    }
+
+    private static bool WasRestored(HostRuntime host, IStateMachine machine, IEnumerable<ReadOnlyMemory<byte>> commandsInLog) =>
+        DataDirectorySeeder.WasSeeded(host.RootDirectory) || (machine as IStoreStateMachine)?.HasRecordedRestore(commandsInLog) == true;
+
+    // Returns whether a member of an existing cluster has dialed this one.
+    private static bool ListenForCluster(HostRuntime host)
+    {
         host.Start();
         // The other members dial in real time, even if the application gives this member a clock that stands still.
         TimeProvider realTime = TimerThreadTimeProvider.ReplaceIfSystemClock(TimeProvider.System);
         Task dialed = host.IdentityTracker.WhenDialedByMemberWithData;
         Task.WaitAny(dialed, InterruptibleDelay.WaitAsync(ListenDuration, realTime, CancellationToken.None).AsTask());
-        if (!dialed.IsCompleted)
-            return options;
-        NodeLog.RejoinsExistingCluster(host.Logger, options.NodeId);
-        return options.WithoutBootstrap();
+        return dialed.IsCompleted;
     }
 
     /// <summary>Stops a sole member as soon as the leader of another cluster claims it.</summary>
@@ -52,13 +70,15 @@ internal static class SoleMemberBootstrapGuard
             return;
         host.IdentityTracker.OnClaimedByOtherCluster = () =>
         {
+            bool wasRestored = false;
             try
             {
                 SecondClusterMarker.Create(host.RootDirectory);
+                wasRestored = WasRestored(host, group.Machine, []);
             }
             finally
             {
-                group.Post(new FaultInput(SecondClusterMarker.CreateError(host.RootDirectory, host.Options.NodeId)));
+                group.Post(new FaultInput(SecondClusterMarker.CreateError(host.RootDirectory, host.Options.NodeId, wasRestored)));
             }
         };
     }

@@ -82,7 +82,7 @@ internal sealed class DirectoryLock : IDisposable
     private static SafeFileHandle OpenAndLock(string directory, string path, bool isReader)
     {
         SafeFileHandle file = (isReader ? LibC.OpenForReading(path, out int errno) : LibC.OpenOrCreate(path, out errno))
-            ?? throw new StorageIoException($"Opening {path} failed: {LibC.DescribeError(errno)}.");
+            ?? throw new StorageIoException($"Opening {path} failed: {LibC.DescribeError(errno)}.", new IOException(null, errno));
         errno = isReader ? LibC.LockShared(file) : LibC.LockExclusively(file);
         if (errno == 0)
             return file;

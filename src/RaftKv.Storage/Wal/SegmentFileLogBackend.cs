@@ -12,6 +12,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
     private readonly WalOptions _options;
     private readonly SegmentFileManager _fileManager;
     private volatile bool _disposed;
+    private bool _hasSubmitted;
 
     private SegmentFileLogBackend(RecoveredLog recovered, WalOptions options)
     {
@@ -215,7 +216,8 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         _disposed = true;
         try
         {
-            SubmitAndWait(CreateDurabilityMarkBatch());
+            if (_hasSubmitted || _options.MarksCloseWithoutWrites)
+                SubmitAndWait(CreateDurabilityMarkBatch());
         }
         catch (StorageException)
         {
@@ -245,6 +247,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
     private void SubmitAndWait(WalBatch batch)
     {
         WalAppendRequest request = WalAppendRequest.ForCurrentThread(batch);
+        _hasSubmitted = true;
         _queue.SubmitAndWait(request);
         if (request.ValidationError is { } validationError)
             throw validationError;

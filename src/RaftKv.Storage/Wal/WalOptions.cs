@@ -57,6 +57,9 @@ public sealed class WalOptions
     /// </remarks>
     public bool KeepWhatFollowsDamage { get; init; }
 
+    /// <summary>Whether closing writes its mark even if nothing was appended. A tool that refuses must leave the log as it found it.</summary>
+    internal bool MarksCloseWithoutWrites { get; init; } = true;
+
     /// <summary>Identity given to a log that is created; ignored when it exists.</summary>
     /// <value>Default 0, which generates a random identity. A simulation sets it to be repeatable.</value>
     public long Identity { get; init; }

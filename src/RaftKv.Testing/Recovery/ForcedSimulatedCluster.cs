@@ -64,7 +64,7 @@ internal sealed class ForcedSimulatedCluster : IDisposable
             ForceWithInterruption();
         if (!HasMoved && (!IsMovePending || _random.Chance(0.5)))
         {
-            StoreRecovery.ForceNewCluster(Disk.Root, ClusterId);
+            Force(Disk);
             Disk.Crash();
         }
         Start();
@@ -112,6 +112,9 @@ internal sealed class ForcedSimulatedCluster : IDisposable
             machine.Dispose();
     }
 
+    // The options state that the survivor is a store, which its files do not show if it has received no command yet.
+    private static void Force(SimulatedDisk disk) => StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { Storage = disk.Root }, ClusterId);
+
     private void Start()
     {
         Survivor.Start();
@@ -126,7 +129,7 @@ internal sealed class ForcedSimulatedCluster : IDisposable
         Disk.Faults = operation => operation.Number == number ? fault : DiskFault.None;
         try
         {
-            StoreRecovery.ForceNewCluster(Disk.Root, ClusterId);
+            Force(Disk);
         }
         catch (RaftKvException error) when (Disk.Operations >= number)
         {
@@ -151,7 +154,7 @@ internal sealed class ForcedSimulatedCluster : IDisposable
             operations.Add(operation);
             return DiskFault.None;
         };
-        StoreRecovery.ForceNewCluster(copy.Root, ClusterId);
+        Force(copy);
         DiskOperation[][] kinds =
         [
             .. from operation in operations

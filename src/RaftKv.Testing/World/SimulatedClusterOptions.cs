@@ -111,7 +111,7 @@ public sealed class SimulatedClusterOptions
         {
             NodeId = node.Id,
             ClusterId = ForcedClusterId ?? NodeDefaults.ClusterId,
-            OpenForcedClusterState = ForcedClusterId is null ? null : ForcedClusterStore.CreateNodeOptions(new()).OpenForcedClusterState,
+            StoreRecovery = ForcedClusterId is null ? null : ForcedClusterStore.CreateNodeOptions(new()).StoreRecovery,
             Storage = node.Disk.Root,
             Members = Enumerable.Range(1, isInitialMember && Peers is null ? Members : 0).Select(static id => new NodeId(id))
                 .ToDictionary(static id => id, SimulatedCluster.AddressOf),

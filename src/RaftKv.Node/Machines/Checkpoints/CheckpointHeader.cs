@@ -13,7 +13,7 @@ internal readonly record struct CheckpointHeader(LogPosition Position, int Machi
     public const int ChecksumBytes = sizeof(uint);
     public const int CurrentFileVersion = 1;
 
-    private static ReadOnlySpan<byte> Magic => "RKVSTATE"u8;
+    public static ReadOnlySpan<byte> Magic => "RKVSTATE"u8;
 
     /// <summary>Returns null if the bytes are not a header.</summary>
     public static CheckpointHeader? Decode(ReadOnlySpan<byte> bytes)

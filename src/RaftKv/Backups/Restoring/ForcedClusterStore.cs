@@ -1,5 +1,6 @@
 using RaftKv.Node;
 using RaftKv.Raft;
+using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 
@@ -15,11 +16,39 @@ internal sealed class ForcedClusterStore(IStorageDirectory directory, long cache
     public IStateMachine Machine => _machine;
 
     /// <summary>Returns the options of a node whose revision is raised when a new cluster is forced, or when its start completes that.</summary>
-    public static RaftNodeOptions CreateNodeOptions(KeyValueStoreOptions options)
+    /// <param name="options">The store's options.</param>
+    /// <param name="isStatedStore">Returns what the operator says that a group is, or null. By default, every group is said to be a store.</param>
+    /// <param name="raisesRevision">False keeps the revision and the history, as etcd does.</param>
+    /// <param name="acceptsDamage">Whether to force a store although some of its current data is damaged.</param>
+    public static RaftNodeOptions CreateNodeOptions(
+        KeyValueStoreOptions options, Func<GroupId, bool?>? isStatedStore = null, bool raisesRevision = true, bool acceptsDamage = false)
     {
         RaftNodeOptions nodeOptions = options.ToNodeOptions();
-        nodeOptions.OpenForcedClusterState = stateDirectory => new ForcedClusterStore(stateDirectory, options.DivideMemoryBudget().CacheBytes);
+        nodeOptions.StoreRecovery = new StoreGroupDetector(options, isStatedStore ?? (static _ => true))
+        {
+            RaisesRevision = raisesRevision,
+            AcceptsDamage = acceptsDamage,
+        };
         return nodeOptions;
+    }
+
+    public StorageCorruptException? FindDamage()
+    {
+        try
+        {
+            using MvccReadTransaction view = _machine.Store.BeginRead();
+            MvccCursor cursor = view.Cursor();
+            for (bool hasKey = cursor.SeekFirst(); hasKey; hasKey = cursor.MoveNext())
+                _ = cursor.Value;
+            ReadOnlyMemory<byte> lastName = default;
+            while (view.ListBlobs(prefix: [], lastName.Span, blobsMax: 64) is [.., var lastBlob])
+                lastName = lastBlob.Name;
+            return null;
+        }
+        catch (StorageCorruptException damage)
+        {
+            return damage;
+        }
     }
 
     public void Checkpoint(LogPosition lastEntry)
@@ -31,12 +60,9 @@ internal sealed class ForcedClusterStore(IStorageDirectory directory, long cache
 
     public void BeginNewHistory()
     {
-        using (MvccWriteTransaction batch = _machine.Store.BeginWrite())
-        {
-            RestoredStateCleaner.BeginNewHistory(batch, StoreRecovery.RevisionBump);
-            batch.Commit(_machine.Store.Applied);
-        }
-        _machine.Checkpoint();
+        using MvccWriteTransaction batch = _machine.Store.BeginWrite();
+        RestoredStateCleaner.BeginNewHistory(batch, StoreRecovery.RevisionBump);
+        batch.Commit(_machine.Store.Applied);
     }
 
     public void Dispose() => _machine.Dispose();

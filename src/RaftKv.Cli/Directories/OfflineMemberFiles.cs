@@ -1,5 +1,4 @@
 using System.CommandLine;
-using RaftKv.Cli.Directories;
 using RaftKv.Encryption;
 using RaftKv.EtcdFiles;
 using RaftKv.Node.Start;
@@ -7,7 +6,7 @@ using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Storage.Wal;
 
-namespace RaftKv.Cli.Offline;
+namespace RaftKv.Cli.Directories;
 
 /// <summary>
 /// The files of a stopped member, or a store's backup. A member's directory is only read. It is locked, so that the member cannot
@@ -44,17 +43,19 @@ internal sealed class OfflineMemberFiles : IDisposable
     /// <exception cref="IOException">There is no store. The message describes what was found instead.</exception>
     public static string FindStoreDirectory(string dataDirectory)
     {
-        if (DataDirectoryLayout.IsStoreDirectory(dataDirectory))
+        if (DataDirectoryLayout.HasStoreFiles(dataDirectory))
             return dataDirectory;
-        if (DataDirectoryLayout.StorePath(dataDirectory) is var storePath && DataDirectoryLayout.IsStoreDirectory(storePath))
+        if (DataDirectoryLayout.StorePath(dataDirectory) is var storePath && DataDirectoryLayout.HasStoreFiles(storePath))
             return storePath;
-        if (File.Exists(dataDirectory))
+        if (PathProbe.FileExists(dataDirectory))
             throw new IOException($"{dataDirectory} is a file. If it is a snapshot, use raftkv snapshot status or raftkv snapshot restore.");
         if (EtcdDirectory.Exists(dataDirectory))
             throw new IOException($"{dataDirectory} holds etcd data that RaftKv has not imported yet; use raftkv check-etcd to check that data.");
-        string[] subdirectories = Directory.Exists(dataDirectory) ? Directory.GetDirectories(dataDirectory) : [];
+        string[] subdirectories = PathProbe.DirectoryExists(dataDirectory) ? Directory.GetDirectories(dataDirectory) : [];
         string? suggestedDirectory = subdirectories.Order(StringComparer.Ordinal).FirstOrDefault(
-            child => DataDirectoryLayout.IsStoreDirectory(child) || DataDirectoryLayout.ContainsMemberData(child));
+            // This is only a hint, so a folder that cannot be read is skipped.
+            child => File.Exists(System.IO.Path.Combine(child, IdentityFile.FileName)) || File.Exists(DataDirectoryLayout.IdentityPath(child))
+                || Directory.Exists(DataDirectoryLayout.MemberFolderPath(child)));
         throw new IOException(
             $"{dataDirectory} holds no member{(suggestedDirectory is null ? "" : $", but {suggestedDirectory} does; specify that directory")}.");
     }
@@ -69,7 +70,7 @@ internal sealed class OfflineMemberFiles : IDisposable
         OfflineMemberFiles files = new(path);
         try
         {
-            ExtractedBackupFile? extractedBackup = File.Exists(path)
+            ExtractedBackupFile? extractedBackup = PathProbe.FileExists(path)
                 ? ExtractedBackupFile.ExtractIfNeeded(path, path, readEncryptionKeys(), allowPartial)
                 : null;
             if (extractedBackup is not null)
@@ -105,6 +106,12 @@ internal sealed class OfflineMemberFiles : IDisposable
     /// <inheritdoc cref="StoppedMemberChecker.FindStateDefects"/>
     public List<string> FindStateDefects(WalVerification log) => StoppedMemberChecker.FindStateDefects(_root!, log);
 
+    /// <summary>Describes a lost log or identity, or a state that does not fit the log. Returns null if there is no such defect.</summary>
+    public string? DescribeLostFiles(string? walDirectory) =>
+        OpenLog(walDirectory) is not { } logFolder
+            ? null
+            : DescribeLostLog(logFolder) ?? FindStateDefects(WalInspector.Verify(logFolder)).FirstOrDefault();
+
     /// <summary>Returns the only key-value store.</summary>
     /// <exception cref="IOException">There is none, or there are several.</exception>
     public IStorageDirectory RequireSingleStore() => _stores is [var onlyStore] ? onlyStore.Files : throw new IOException(_stores.Count == 0
@@ -122,8 +129,9 @@ internal sealed class OfflineMemberFiles : IDisposable
         _root = TrackForDisposal(OsDirectory.OpenReadOnly(root));
         _openResources.Add(_root.Lock());
         string groupsPath = System.IO.Path.Combine(root, "groups");
-        string[] folders = [System.IO.Path.Combine(root, "store"), .. Directory.Exists(groupsPath) ? Directory.GetDirectories(groupsPath) : []];
-        foreach (string folder in folders.Where(folder => File.Exists(System.IO.Path.Combine(folder, MvccStore.FileName))))
+        string[] folders = [System.IO.Path.Combine(root, "store"),
+            .. PathProbe.DirectoryExists(groupsPath) ? Directory.GetDirectories(groupsPath) : []];
+        foreach (string folder in folders.Where(folder => PathProbe.FileExists(System.IO.Path.Combine(folder, MvccStore.FileName))))
             _stores.Add((System.IO.Path.GetRelativePath(root, folder), TrackForDisposal(OsDirectory.OpenReadOnly(folder))));
         // A server always has a key-value store, whereas an application may use a custom state machine.
         if (root != Path)
