@@ -8,6 +8,8 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.AspNetCore.Routing.Matching;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.DependencyInjection;
+using RaftKv.Etcd.Users;
 
 namespace RaftKv.Etcd.Listening;
 
@@ -38,6 +40,10 @@ internal sealed class ApplicationUrlIsolationPolicy : MatcherPolicy, IStartupFil
             urls?.Addresses.Clear();
             if (!_hasApplicationUrls)
                 limits.RelaxServerLimits(kestrel.Limits);
+        }
+        else if (_server is not null)
+        {
+            app.ApplicationServices.GetRequiredService<UnprotectedApiWarningService>().AddApplicationEndpoints();
         }
         next(app);
     };

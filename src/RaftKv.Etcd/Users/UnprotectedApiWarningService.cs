@@ -11,14 +11,21 @@ internal sealed class UnprotectedApiWarningService(
     KeyValueStore store, AuthStore authStore, IServiceProvider services, IHostApplicationLifetime lifetime, TimeProvider time,
     ILogger<EtcdApiOptions> logger) : BackgroundService
 {
+    private const string SharedEndpointsRemedy = "The application's own Kestrel endpoints serve the API too, without the TLS settings of ListenEtcd. "
+        + "Replace ListenEtcd and MapEtcdApi with AddEtcdServer and require client certificates there, or add users and run 'etcdctl auth enable'";
+
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     // Null if the API has no port of its own.
     private bool? _doAllPortsRequireCertificates;
+    private string _remedy = "Add users and run 'etcdctl auth enable', or require client certificates";
 
     /// <summary>Records a port on which clients can reach the store.</summary>
     public void AddPort(bool requiresClientCertificate) =>
         _doAllPortsRequireCertificates = requiresClientCertificate && _doAllPortsRequireCertificates != false;
+
+    /// <summary>Records that the application's endpoints serve the API, although the API has a port of its own.</summary>
+    public void AddApplicationEndpoints() => (_doAllPortsRequireCertificates, _remedy) = (false, SharedEndpointsRemedy);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -35,7 +42,7 @@ internal sealed class UnprotectedApiWarningService(
                 // Catch up first, because a lagging member may not know yet that authentication is enabled.
                 await store.ReadBarrierAsync(stoppingToken).ConfigureAwait(false);
                 if (!authStore.Current.Enabled)
-                    ApiLog.Open(logger);
+                    ApiLog.Open(logger, _remedy);
                 return;
             }
             catch (RaftKvException)
