@@ -41,6 +41,14 @@ internal static partial class BackupLog
         + "{Failure}")]
     public static partial void PruningFailed(ILogger logger, NodeId node, string failure);
 
+    [LoggerMessage(241, LogLevel.Warning, "Node {Node} is about to compact the history up to revision {Revision}, which is not saved to {Target} "
+        + "yet. If it does, new writes cannot be restored until a full backup is complete. Check the target and its speed, or keep more history")]
+    public static partial void CompactsUnsaved(ILogger logger, NodeId node, long revision, string? target);
+
+    [LoggerMessage(242, LogLevel.Warning, "Node {Node} has completed no backup to {Target} for more than {Age}, so the backups are overdue. "
+        + "Check that the target works, and that it is faster than the writes")]
+    public static partial void Overdue(ILogger logger, NodeId node, string? target, TimeSpan age);
+
     [LoggerMessage(229, LogLevel.Warning, "Node {Node} and the leader disagree about backup encryption. {Mismatch}")]
     public static partial void KeyMismatch(ILogger logger, NodeId node, string mismatch);
 }

@@ -25,7 +25,7 @@ internal sealed class SimulatedMember
     private readonly Func<SimulatedNode, KeyValueStore> _open;
     private volatile string? _foreignStack;
 
-    private SimulatedMember(int members, TimeProvider? leaseTime, BackupOptions? backup)
+    private SimulatedMember(int members, TimeProvider? leaseTime, BackupOptions? backup, long revisionsMax = 0)
     {
         LogFormat newest = new(3, MachineFormat.Newest);
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
@@ -38,7 +38,11 @@ internal sealed class SimulatedMember
         _open = node => KeyValueStore.Over(
             node.Requests!,
             (KeyValueStateMachine)node.Machine!,
-            new KeyValueStoreOptions { TimeProvider = node.Requests!.Time, LeaseTimeProvider = leaseTime, Backup = backup });
+            new KeyValueStoreOptions
+            {
+                TimeProvider = node.Requests!.Time, LeaseTimeProvider = leaseTime, Backup = backup, HistoryRevisionsMax = revisionsMax,
+                LoggerFactory = Log,
+            });
         Stores = [.. Cluster.Nodes.Select(_open)];
         Cluster.RunUntil(() => Cluster.Nodes.All(node => node.Requests!.Status.ActiveFormat == newest));
         Cluster.Run(SettleMicros);
@@ -46,6 +50,8 @@ internal sealed class SimulatedMember
     }
 
     public SimulatedCluster Cluster { get; }
+
+    public LineLogger Log { get; } = new();
 
     /// <summary>The stores of all members.</summary>
     public IReadOnlyList<KeyValueStore> Stores { get; }
@@ -60,8 +66,8 @@ internal sealed class SimulatedMember
 
     public static void Run(BackupOptions backup, Func<SimulatedMember, Task> test) => Run(backup, members: 1, test);
 
-    public static void Run(BackupOptions backup, int members, Func<SimulatedMember, Task> test) =>
-        new SimulatedMember(members, leaseTime: null, backup).Drive(test);
+    public static void Run(BackupOptions backup, int members, Func<SimulatedMember, Task> test, long revisionsMax = 0) =>
+        new SimulatedMember(members, leaseTime: null, backup, revisionsMax).Drive(test);
 
     /// <summary>Lets a second of virtual time pass. Call it before asserting that something did not happen.</summary>
     public Task SettleAsync() => DelayAsync(SettleMicros);

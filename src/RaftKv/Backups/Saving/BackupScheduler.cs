@@ -49,6 +49,9 @@ internal sealed class BackupScheduler : IDisposable
     private volatile bool _wasLastLeader;
     private bool _hasCheckedForUnsaved;
     private (long Revision, long Since)? _compactionDelay;
+    private long? _savedRevisionAtCompactionWarning;
+    private long? _leadingSince;
+    private bool _isOverdueReported;
     private volatile BackupState _lastKnownState = new();
 
     // The last gap of an earlier writer. A writer lasts only for one term.
@@ -72,7 +75,7 @@ internal sealed class BackupScheduler : IDisposable
         {
             BackupState state = RefreshState();
             TimeSpan age = TimeSinceLastSuccess(state);
-            bool isOverdue = age > (IntervalsUntilOverdue * _settings.Interval) + _settings.Timeout;
+            bool isOverdue = age > OverdueAge;
             return new BackupStatus
             {
                 LastGood = state.LastSuccessTime,
@@ -103,6 +106,8 @@ internal sealed class BackupScheduler : IDisposable
                 return _roundJob is { Completion.IsCompleted: false } job ? job : null;
         }
     }
+
+    private TimeSpan OverdueAge => (IntervalsUntilOverdue * _settings.Interval) + _settings.Timeout;
 
     /// <summary>Makes a round due now, if this member is the leader.</summary>
     public void RequestImmediateBackup()
@@ -135,12 +140,16 @@ internal sealed class BackupScheduler : IDisposable
             if (dueRevision <= savedRevision || _lastKnownState.Failure is not null)
             {
                 _compactionDelay = null;
+                WarnOfUnsavedCompaction(savedRevision, dueRevision);
                 return dueRevision;
             }
             _isRoundRequested = true;
             if (_compactionDelay?.Revision != savedRevision)
                 _compactionDelay = (savedRevision, _node.Time.GetTimestamp());
-            return _node.Time.GetElapsedTime(_compactionDelay.Value.Since) < _settings.Timeout ? savedRevision : dueRevision;
+            TimeSpan delay = _node.Time.GetElapsedTime(_compactionDelay.Value.Since);
+            if (delay >= _settings.Timeout / 2)
+                WarnOfUnsavedCompaction(savedRevision, dueRevision);
+            return delay < _settings.Timeout ? savedRevision : dueRevision;
         }
     }
 
@@ -265,6 +274,7 @@ internal sealed class BackupScheduler : IDisposable
             if (_isClosed)
                 return;
             CancelWriterIfDeposed(status);
+            WarnIfOverdue(status);
             // Start no new job while a canceled one still hangs in the target. Otherwise hung threads would accumulate.
             if (!isLeader || !_jobCancellationTask.IsCompleted)
                 return;
@@ -291,6 +301,26 @@ internal sealed class BackupScheduler : IDisposable
             return;
         _jobCancellationTask = Task.WhenAll(_jobCancellationTask, CancelJobs(_writer, null));
         _writer = null;
+    }
+
+    // Warns once until the backups make progress. The caller holds the lock.
+    private void WarnOfUnsavedCompaction(long savedRevision, long dueRevision)
+    {
+        if (dueRevision <= savedRevision || _savedRevisionAtCompactionWarning == savedRevision)
+            return;
+        _savedRevisionAtCompactionWarning = savedRevision;
+        BackupLog.CompactsUnsaved(_settings.Logger, _node.Status.NodeId, dueRevision, _settings.Target.ToString());
+    }
+
+    // A new leader first gets time for a backup of its own, because the last one is old after any downtime. The caller holds the lock.
+    private void WarnIfOverdue(RaftNodeStatus status)
+    {
+        _leadingSince = status.TermIfLeader is null ? null : _leadingSince ?? _node.Time.GetTimestamp();
+        bool isOverdue = _leadingSince is { } leadingSince && TimeSinceLastSuccess(_lastKnownState) > OverdueAge
+            && _node.Time.GetElapsedTime(leadingSince) > OverdueAge;
+        if (isOverdue && !_isOverdueReported)
+            BackupLog.Overdue(_settings.Logger, status.NodeId, _settings.Target.ToString(), OverdueAge);
+        _isOverdueReported = isOverdue;
     }
 
     private void TrackLeader(RaftNodeStatus status)
