@@ -15,8 +15,8 @@ internal sealed class ParsedStoreRecordCache<T>(StoreRecords records, string nam
     private CachedValue? _cachedEntry;
 
     /// <summary>
-    /// Whether a read throws while the store is not open yet. Otherwise the record is reported as missing. Set this if a missing record would give
-    /// every client access.
+    /// Whether a read throws while the store is not open yet, or is being restored or rebuilt. Otherwise it returns the last known value, or
+    /// reports the record as missing. Set this if a missing record would give every client access.
     /// </summary>
     public bool ThrowsUntilStoreIsOpen { get; init; }
 
@@ -58,9 +58,9 @@ internal sealed class ParsedStoreRecordCache<T>(StoreRecords records, string nam
         }
         catch (Exception e) when (e is ObjectDisposedException
             or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed }
-            || (e is RaftKvException { Error: RaftKvError.NotOpen } && !ThrowsUntilStoreIsOpen))
+            || (e is RaftKvException { Error: RaftKvError.NotOpen or RaftKvError.Repairing } && !ThrowsUntilStoreIsOpen))
         {
-            // The store has stopped or is not open yet. Return the last known value; the call fails later if it uses the store.
+            // The store has stopped or cannot be read yet. Return the last known value; the call fails later if it uses the store.
             return cachedEntry ?? new CachedValue(parse(default), 0, generation);
         }
         long version = record?.Version ?? 0;

@@ -60,8 +60,11 @@ public sealed class RaftNodeStatus
     /// <summary>The cluster's health and fault tolerance, or null until a leader has reported them.</summary>
     public ClusterHealth? Health { get; init; }
 
-    /// <summary>The term in which this member leads, or null. A leader that has stopped or is being rebuilt must not act as the leader.</summary>
-    internal Term? TermIfLeader => StopReason is null && !IsRebuilding && Raft.Role == Role.Leader ? Raft.Term : null;
+    /// <summary>Whether the state holds only a part of a backup.</summary>
+    internal bool IsPartiallyRestored { get; init; }
+
+    /// <summary>The term in which this member leads, or null. A leader that has stopped or has no usable state must not act as the leader.</summary>
+    internal Term? TermIfLeader => StopReason is null && !IsRebuilding && !IsPartiallyRestored && Raft.Role == Role.Leader ? Raft.Term : null;
 
     /// <summary>Why no leader can be elected, and the remedy. Null if no such reason is known.</summary>
     internal string? ElectionStallReason { get; init; }

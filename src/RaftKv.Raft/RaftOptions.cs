@@ -132,6 +132,13 @@ public sealed class RaftOptions
     /// </value>
     public long UncommittedBytesMax { get; init; } = 64L << 20;
 
+    /// <summary>
+    /// Decides from its payload whether a leader appends a proposal that another member has forwarded. If not, the proposal is rejected with
+    /// <see cref="ProposeStatus.Busy"/>. Use it for a condition that a lagging member cannot check. It must not block or call the core.
+    /// </summary>
+    /// <value>Default null, which admits every proposal.</value>
+    public Func<ReadOnlyMemory<byte>, bool>? AdmitsForwardedProposal { get; init; }
+
     /// <summary>The bound on one proposal's payload.</summary>
     /// <value>Bytes; default 16 MiB; at least 1; larger ones are <see cref="ProposeStatus.TooLarge"/>.</value>
     public int EntryBytesMax { get; init; } = 16 << 20;

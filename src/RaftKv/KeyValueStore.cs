@@ -118,6 +118,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     internal StoreReader Reader => _reader;
 
+    /// <summary>Whether the store holds only a part of a backup, and therefore refuses requests.</summary>
+    internal bool IsPartiallyRestored => _machine.RestoreGate.IsClosed;
+
     /// <inheritdoc cref="DiskStatus.IsLogFull"/>
     internal bool IsLogFull => _node.ConcreteNode?.GetDiskStatus().IsLogFull == true;
 
@@ -216,7 +219,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public async ValueTask<long> ReadBarrierAsync(CancellationToken cancellationToken = default)
     {
         await PrepareReadAsync(ReadOptions.Default, cancellationToken).InPlace();
-        return _machine.RevisionSignal.Revision;
+        bool hadGateClosed = _machine.RestoreGate.BeginRead();
+        return _machine.RestoreGate.EndRead(hadGateClosed, _machine.RevisionSignal.Revision);
     }
 
     /// <summary>Reads one key. Returns null if the key does not exist.</summary>

@@ -124,10 +124,14 @@ internal sealed class LazyRaftNode : IRaftNode
     }
 
     public ValueTask<CommandResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
-        _node is { } node ? node.ProposeAsync(payload, cancellationToken) : ProposeWhenOpenAsync(payload.ToArray(), cancellationToken);
+        _node is not { } node ? ProposeWhenOpenAsync(payload.ToArray(), cancellationToken)
+        : _machine.RestoreGate.Admits(payload) || node.HasStopped ? node.ProposeAsync(payload, cancellationToken)
+        : ValueTask.FromException<CommandResult>(_machine.RestoreGate.CreateError());
 
     public ValueTask CommitAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
-        _node is { } node ? node.CommitAsync(payload, cancellationToken) : new(ProposeAsync(payload, cancellationToken).AsTask());
+        _node is { } node && !_machine.RestoreGate.IsClosed
+            ? node.CommitAsync(payload, cancellationToken)
+            : new(ProposeAsync(payload, cancellationToken).AsTask());
 
     public ValueTask ReadBarrierAsync(CancellationToken cancellationToken = default) =>
         _node is { } node ? node.ReadBarrierAsync(cancellationToken) : ReadBarrierWhenOpenAsync(cancellationToken);
@@ -260,7 +264,7 @@ internal sealed class LazyRaftNode : IRaftNode
     private async ValueTask<CommandResult> ProposeWhenOpenAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken)
     {
         StoreCallDeadline deadline = await StartDeadlineAndOpenAsync(cancellationToken).InPlace();
-        return await deadline.ProposeAsync(_node!, payload, cancellationToken).InPlace();
+        return await deadline.ProposeAsync(this, payload, cancellationToken).InPlace();
     }
 
     private async ValueTask ReadBarrierWhenOpenAsync(CancellationToken cancellationToken)

@@ -51,6 +51,7 @@ internal sealed class StoreComponents
         _maintenanceScheduler = new MaintenanceScheduler(node, machine, spaceMonitor, Proposer, HistoryMonitor, Reader, options)
         {
             LimitCompactionRevision = Backups is null ? null : Backups.LimitCompactionRevision,
+            OnTick = new StalledRestoreMonitor(node, machine.RestoreGate, StoreLogMessages.CreateLogger(options)).Tick,
             OnLeaderTick = FormerMemberCleaner.MergeOldestRecordsIfNeeded,
         };
         TimeProvider? leaseClock = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System ? null : options.TimeProvider);
@@ -163,7 +164,8 @@ internal sealed class StoreComponents
                 HistoryWarning = HistoryMonitor.Warning,
                 WriteRefusal = _admissionController.RefusalReason,
                 IsRebuilding = status.IsRebuilding,
-                NotReadyReason = status.NotReadyReason,
+                // The node's status can be one batch behind the store.
+                NotReadyReason = status.NotReadyReason ?? Machine.RestoreGate.ClosedReason,
                 WritesHaveOneCopy = status.WritesHaveOneCopy,
                 Health = status.Health,
                 Conflict = Node.ConcreteNode?.Conflict,

@@ -84,8 +84,8 @@ public sealed class LogDirectoryTests : IDisposable
         }
         Directory.Delete(At("data"), recursive: true);
         string[] restore = ["snapshot", "restore", At("saved.db"), Data, Wal("wal"), "--name=data", $"--initial-cluster={Seat.Cluster(_seat)}"];
-        Assert.Contains("is not empty", (await Tool.RunAsync(restore)).Output, StringComparison.Ordinal);
-        Directory.Delete(At("wal"), recursive: true);
+        Assert.Contains("move its files elsewhere", (await Tool.RunAsync(restore)).Output, StringComparison.Ordinal);
+        Directory.Move(At("wal"), At("old-wal"));
 
         await Tool.SucceedAsync(restore);
 

@@ -2,6 +2,7 @@ using RaftKv.Etcd.Tests.Simulation;
 using RaftKv.Raft.Tests.Schedules;
 using RaftKv.Simulator;
 using RaftKv.Testing;
+using RaftKv.Testing.Backups;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.Stores;
 using RaftKv.Tests.Objects.Upgrades;
@@ -64,6 +65,7 @@ public sealed class MutantTests
         mutant.Project == "RaftKv.Raft" && !mutant.Name.StartsWith("Progress", StringComparison.Ordinal) ? RunSchedule(seed)
         : mutant.Project == "RaftKv.Etcd" ? RunDeadlines(seed)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
+        : mutant.Name.StartsWith("PartialRestore", StringComparison.Ordinal) ? PartialRestoreStory.Run(seed)
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? OutcomeStory.Run(seed)
         : mutant.Name.StartsWith("LocalStore", StringComparison.Ordinal) ? LocalStoreStory.Run(seed)
         : ScenarioOf(mutant, seed) is { } scenario ? StoreSimulation.Runner.Run(scenario).Failure

@@ -25,7 +25,7 @@ internal sealed class HealthEndpoints(
     private static readonly string[] LivenessChecks = [SerializableReadCheck];
     private static readonly string[] ReadinessChecks = [CorruptionCheck, SerializableReadCheck, LinearizableReadCheck, NonLearnerCheck];
 
-    private bool IsStoreOpening => store.Status.Fault is RaftKvException { Error: RaftKvError.NotOpen };
+    private bool IsStoreOpening => store.IsPartiallyRestored || store.Status.Fault is RaftKvException { Error: RaftKvError.NotOpen };
 
     public void Map(IEndpointRouteBuilder endpoints)
     {

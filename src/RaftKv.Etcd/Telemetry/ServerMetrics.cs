@@ -39,7 +39,7 @@ internal sealed class ServerMetrics : IDisposable
         _alarmGauge = factory.CreateGauge("etcd_debugging_server_alarms", "1 for each active alarm.", "alarm_type", "server_id");
         AddGauge(
             "etcd_debugging_auth_revision", "How often users and roles were changed.", status =>
-                status.Fault is null ? authStore.Current.Revision : 0);
+                status is { Fault: null, IsRebuilding: false } && !store.IsPartiallyRestored ? authStore.Current.Revision : 0);
         AddInfoGauge("etcd_server_version", "server_version", () => apiOptions.Version);
         AddInfoGauge("etcd_cluster_version", "cluster_version", () => apiOptions.ReportedVersion.ToString(2));
         AddInfoGauge("etcd_server_id", "server_id", () => PeerMetrics.LabelOf(members.LocalMemberId));

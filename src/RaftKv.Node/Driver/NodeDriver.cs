@@ -68,6 +68,9 @@ public sealed class NodeDriver
     /// </summary>
     public bool IsRebuilding => _repairCoordinator.IsRebuildingState;
 
+    /// <inheritdoc cref="RaftNodeStatus.IsPartiallyRestored"/>
+    internal bool IsPartiallyRestored => _context.Options.GetPartialRestoreReason?.Invoke() is not null;
+
     /// <summary>Whether this member is the leader and has found that the states differ, with no majority for any of them.</summary>
     public bool IsStateDisputed => _components.DivergenceDetector.StatesDifferWithoutMajority;
 

@@ -88,6 +88,9 @@ public sealed class NodeDriverOptions
     /// <inheritdoc cref="IStoreStateMachine.IsWaitingForSnapshotSpace"/>
     internal Func<bool>? IsWaitingForSnapshotSpace { get; init; }
 
+    /// <inheritdoc cref="IStoreStateMachine.PartialRestoreReason"/>
+    internal Func<string?>? GetPartialRestoreReason { get; init; }
+
     /// <summary>Ticks between the comparisons of two slices of the state.</summary>
     /// <value>Ticks; default 0, which disables comparison.</value>
     public int AttestationTicks { get; init; }

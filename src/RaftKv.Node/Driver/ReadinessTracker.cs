@@ -39,6 +39,8 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents c
             return "The member's state is being rebuilt from another member.";
         if (context.State.Leader == NodeId.None || _catchUpTracker.HasLostLeader)
             return ElectionStallReason ?? _noLeaderReason;
+        if (context.Options.GetPartialRestoreReason?.Invoke() is { } restoreReason)
+            return restoreReason;
         if (!_catchUpTracker.IsCaughtUp || components.SnapshotCoordinator.IsInstalling)
             return "The member is catching up with the leader.";
         if (!components.Membership.Configuration.IsMember(context.Options.Self))

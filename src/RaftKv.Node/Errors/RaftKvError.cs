@@ -55,7 +55,8 @@ public enum RaftKvError : byte
     FormatNotSpoken,
 
     /// <summary>
-    /// The member is repairing a damaged log or rebuilding a diverged state from the other members. Use another member, or retry later.
+    /// The member is repairing a damaged log or rebuilding a diverged state from the other members, or its cluster is restoring a
+    /// backup. Use another member, or retry later.
     /// </summary>
     Repairing,
 

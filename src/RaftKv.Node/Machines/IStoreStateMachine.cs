@@ -15,8 +15,14 @@ internal interface IStoreStateMachine : IStateMachine
     /// <summary>Whether no snapshot should be fetched, because it would not fit on the disk. It must not block.</summary>
     bool IsWaitingForSnapshotSpace { get; }
 
+    /// <summary>Why the state must not be served while it holds only a part of a backup. Null for any other state. It must not block.</summary>
+    string? PartialRestoreReason { get; }
+
     /// <summary>Where the comparison of the members' states stopped, possibly in an earlier process. Empty for the beginning.</summary>
     ReadOnlyMemory<byte> NextSliceStart { get; }
+
+    /// <summary>Whether the leader may append a command from another member, which may not know of a restore yet. It must not block.</summary>
+    bool AdmitsForwardedCommand(ReadOnlyMemory<byte> command);
 
     /// <summary>Receives the eraser of the log that holds this state machine's commands. The node calls it before it starts.</summary>
     void AttachLogEraser(ILogEraser logEraser);

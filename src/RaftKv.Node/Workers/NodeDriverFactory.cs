@@ -84,6 +84,7 @@ internal sealed class NodeDriverFactory(
             GetErasureReleaseIndex = GetErasedThroughIndex,
             CreateMemberRemovalCommand = Store is null ? null : Store.CreateMemberRemovalCommand,
             IsWaitingForSnapshotSpace = Store is null ? null : () => Store.IsWaitingForSnapshotSpace,
+            GetPartialRestoreReason = () => Store?.PartialRestoreReason,
             IsNearSpaceShortage = () => host.Log.IsLowOnSpace || host.LogCompactor?.IsBlockedBy(id) == true,
             LogBytesKeptWhenLowOnSpace = options.LogSegmentBytes / 2,
             GetLogFullReason = () => host.LogWriteWorker.DiskFullReason,
@@ -125,6 +126,8 @@ internal sealed class NodeDriverFactory(
         EntryBytesMax = Command.ConfigurablePayloadBytesMax + CommandEnvelopeCodec.HeaderBytes,
         PendingReadsMax = options.PendingReadsMax,
         ForwardedProposalsMax = options.PendingProposalsMax,
+        AdmitsForwardedProposal = envelope =>
+            Store is null || Store.AdmitsForwardedCommand(envelope[Math.Min(envelope.Length, CommandEnvelopeCodec.HeaderBytes)..]),
         // A follower with the same memory budget would drop anything beyond this, and all later entries would have to be reread and resent.
         InflightBytesMax = Math.Min(DefaultInflightBytesMax, host.MemoryBudget.EntryLimiter.SingleGroupUnwrittenBytesMax),
     };

@@ -272,6 +272,8 @@ internal sealed class LeaderRole : RaftRoleBase
             // Record rejected proposals too. A duplicate must not be appended later, because the proposer may retry under a new ID.
             ReadOnlySpan<Proposal> singleProposal = proposals.Slice(i, 1);
             ProposeStatus status = CheckProposalAdmission(singleProposal);
+            if (status == ProposeStatus.Appended && Protocol.Options.AdmitsForwardedProposal?.Invoke(singleProposal[0].Payload) == false)
+                status = ProposeStatus.Busy;
             if (!_deduplicator.TryMarkSeen(request.From, request.Session, singleProposal[0].RequestId))
                 continue;
             LogPosition position = status == ProposeStatus.Appended ? Append(EntryKind.Command, singleProposal[0].Payload) : default;

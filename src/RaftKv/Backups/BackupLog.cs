@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using RaftKv.Machine;
 using RaftKv.Raft;
 
 namespace RaftKv.Backups;
@@ -27,7 +28,7 @@ internal static partial class BackupLog
     public static partial void LastUnsaved(ILogger logger, NodeId node, long first, long last);
 
     [LoggerMessage(236, LogLevel.Warning, "Node {Node} ignores the setting Restore, because its store has been written to (revision {Revision}). "
-        + "To restore the backup, stop all members and start them with empty data directories")]
+        + "To restore the backup, " + RestoreGate.StartOverAdvice + ". Keep the old directories, because the backup may lack their data")]
     public static partial void RestoreIgnored(ILogger logger, NodeId node, long revision);
 
     [LoggerMessage(237, LogLevel.Warning, "Backup:Folder {Folder} is inside the data directory {Directory}, so the backups are lost together with "
@@ -40,6 +41,9 @@ internal static partial class BackupLog
     [LoggerMessage(239, LogLevel.Warning, "Node {Node} cannot delete old backup files and will retry. Saving and restoring are not affected: "
         + "{Failure}")]
     public static partial void PruningFailed(ILogger logger, NodeId node, string failure);
+
+    [LoggerMessage(240, LogLevel.Warning, "Node {Node} refuses requests, because its store is partially restored. {Reason}")]
+    public static partial void PartiallyRestored(ILogger logger, NodeId node, string reason);
 
     [LoggerMessage(241, LogLevel.Warning, "Node {Node} is about to compact the history up to revision {Revision}, which is not saved to {Target} "
         + "yet. If it does, new writes cannot be restored until a full backup is complete. Check the target and its speed, or keep more history")]

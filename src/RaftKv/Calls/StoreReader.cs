@@ -52,7 +52,8 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         try
         {
             EnsureReadable(node.Status);
-            return useStore(machine.Store);
+            bool hadGateClosed = machine.RestoreGate.BeginRead();
+            return machine.RestoreGate.EndRead(hadGateClosed, useStore(machine.Store));
         }
         catch (StorageException storageError)
         {
@@ -68,7 +69,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     /// Whether data read earlier from the given store may still be served: the store was not replaced, and the member still serves reads.
     /// </summary>
     public bool CanStillServeFrom(MvccStore? store) =>
-        store == machine.Store && node.Status is { StopReason: null, IsRebuilding: false, IsWitness: false };
+        store == machine.Store && !machine.RestoreGate.IsClosed && node.Status is { StopReason: null, IsRebuilding: false, IsWitness: false };
 
     /// <summary>Waits until this member has freed the space of the compacted history, or no longer serves its store.</summary>
     public async Task WaitForCompactionSweepAsync(CancellationToken cancellationToken)
@@ -84,7 +85,8 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         try
         {
             EnsureReadable(node.Status);
-            return new StoreImage(machine.ReaderGate, machine.Store.BeginRead());
+            bool hadGateClosed = machine.RestoreGate.BeginRead();
+            return new StoreImage(machine.ReaderGate, machine.RestoreGate.EndRead(hadGateClosed, machine.Store.BeginRead()));
         }
         catch
         {
@@ -100,7 +102,9 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         try
         {
             EnsureReadable(node.Status);
-            return machine.Store.TryGet(key, out KeyValueEntry entry) ? MvccQueryAdapter.ToPair(entry) : null;
+            bool hadGateClosed = machine.RestoreGate.BeginRead();
+            KeyValue? pair = machine.Store.TryGet(key, out KeyValueEntry entry) ? MvccQueryAdapter.ToPair(entry) : null;
+            return machine.RestoreGate.EndRead(hadGateClosed, pair);
         }
         catch (StorageException storageError)
         {

@@ -134,6 +134,13 @@ internal static class CommandCodec
         return ReadHeader(ref reader, activeFormat, out _) is CompactTag or EraseTag;
     }
 
+    /// <summary>Whether a command is a <see cref="LoadBackupCommand"/>.</summary>
+    public static bool IsRestorePiece(ReadOnlyMemory<byte> source)
+    {
+        FieldReader reader = new(source);
+        return ReadHeader(ref reader, MachineFormat.Newest, out _) == LoadBackupTag;
+    }
+
     // Returns the command's tag, or the invalid tag 0 if the command's format is not active.
     private static byte ReadHeader(ref FieldReader reader, int activeFormat, out WriteDeduplicationStamp stamp)
     {

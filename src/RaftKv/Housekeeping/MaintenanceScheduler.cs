@@ -64,6 +64,9 @@ internal sealed class MaintenanceScheduler : IDisposable
     /// <summary>Given the revision that is due for compaction, returns the revision that may be compacted now. Null allows all of it.</summary>
     public Func<long, long>? LimitCompactionRevision { get; init; }
 
+    /// <summary>Called at each pass. It must not block.</summary>
+    public Action? OnTick { get; init; }
+
     /// <summary>Called at each pass while the member is the leader. It must not block.</summary>
     public required Action<RaftNodeStatus> OnLeaderTick { get; init; }
 
@@ -76,6 +79,7 @@ internal sealed class MaintenanceScheduler : IDisposable
     private void Tick()
     {
         StoreCommand? command;
+        OnTick?.Invoke();
         if (_node.Status.IsWitness)
             OnWitnessTick?.Invoke();
         if (_machine.IsOpen && _node.Status.StopReason is null)

@@ -66,6 +66,9 @@ internal sealed class CommandRunner
     /// <summary>Whether the batch has any step of an erasure.</summary>
     public bool HasErasureStep { get; private set; }
 
+    /// <summary>Whether the batch has any piece of a backup.</summary>
+    public bool HasRestorePiece { get; private set; }
+
     /// <summary>Runs a command. A command that is invalid in its entry's format changes nothing.</summary>
     /// <param name="entry">The command's log entry.</param>
     /// <param name="isAwaited">Whether a caller on this member waits for the response.</param>
@@ -82,6 +85,7 @@ internal sealed class CommandRunner
             return _operationRunner.CreateRejectedResult(StoreCommandStatus.Malformed, 0);
         if (command is UpdateRecordsCommand or WriteBlobsCommand or LoadBackupCommand)
             (MayHaveChangedRecords, TransientValueRules) = (true, null);
+        HasRestorePiece |= command is LoadBackupCommand;
         if (command is WriteBlobsCommand or LoadBackupCommand)
             _journal?.MarkCommandUnrecorded();
         long revisionBefore = _transaction.Revision;

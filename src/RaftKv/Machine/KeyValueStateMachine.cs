@@ -119,6 +119,10 @@ public sealed class KeyValueStateMachine
     /// <summary>Counts the store's readers, so that the store is replaced or closed only between reads.</summary>
     internal ReaderGate ReaderGate { get; } = new();
 
+    internal RestoreGate RestoreGate { get; } = new();
+
+    string? IStoreStateMachine.PartialRestoreReason => RestoreGate.ClosedReason;
+
     internal RevisionSignal RevisionSignal { get; }
 
     long IRevisionedMachine.Revision => RevisionSignal.Revision;
@@ -264,6 +268,8 @@ public sealed class KeyValueStateMachine
         ApplyInOneTransaction(commands, startIndex, results);
     }
 
+    bool IStoreStateMachine.AdmitsForwardedCommand(ReadOnlyMemory<byte> command) => RestoreGate.Admits(command);
+
     void IStoreStateMachine.AttachLogEraser(ILogEraser logEraser) => LogEraser = logEraser;
 
     byte[]? IStoreStateMachine.CreateMemberRemovalCommand(NodeId member, string? address, int format) =>
@@ -298,6 +304,7 @@ public sealed class KeyValueStateMachine
         ClusterClockRecord previousClockRecord = _clockRecord;
         bool hasErasureStep;
         bool hasErasureProgress;
+        bool opensRestoreGate;
         (long commandBytes, long putCount) = (0, 0);
         using (MvccWriteTransaction transaction = Store.BeginWrite())
         {
@@ -325,6 +332,8 @@ public sealed class KeyValueStateMachine
             sessions.Save(transaction);
             (leasesWithDetachedKeys, putCount) = (transaction.LeasesWithDetachedKeys, transaction.PutCount);
             LogPosition lastPosition = commands[^1].Position;
+            opensRestoreGate = (runner.HasRestorePiece || RestoreGate.IsClosed)
+                && !RestoreGate.CloseIfPartial(transaction.GetBlob(BlobNames.RestoreProgress.Span), transaction.Revision);
             transaction.Commit(new StorePosition(lastPosition.Term.Value, lastPosition.Index.Value));
             if (runner.MayHaveChangedRecords)
                 Interlocked.Increment(ref _recordChangeGeneration);
@@ -344,6 +353,8 @@ public sealed class KeyValueStateMachine
             KeysDetachedFromLeases?.Invoke(leasesWithDetachedKeys);
         CleanUpAfterBatch(commands.Length - startIndex, putCount);
         RevisionSignal.Publish(Store.Revision);
+        if (opensRestoreGate)
+            RestoreGate.Open();
         if (hasErasureStep)
         {
             // The position may contain an erased key.
@@ -490,6 +501,8 @@ public sealed class KeyValueStateMachine
             ErasureRecord erasure = ErasureRecord.Read(view);
             Volatile.Write(ref _userErasureRequestRevision, erasure.RequestedRevision);
             (_clockRecord, _appliedErasureRecord) = (ClusterClockRecord.Read(view), erasure);
+            if (!RestoreGate.CloseIfPartial(view.GetBlob(BlobNames.RestoreProgress.Span), view.Revision))
+                RestoreGate.Open();
             return store;
         }
         catch

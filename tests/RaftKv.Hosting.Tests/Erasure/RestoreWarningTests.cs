@@ -31,6 +31,8 @@ public sealed class RestoreWarningTests : IDisposable
         Assert.Contains(log.Lines, static line => line.Contains("before the erasure", StringComparison.Ordinal));
         Assert.Contains("before the erasure", Restore(earlier, key), StringComparison.Ordinal);
         Assert.Null(Restore(new RestoreOptions { Folder = Backups }, key));
+        await restored.DeleteAsync("customer");
+        Assert.True((await restored.EraseAsync()).IsComplete);
     }
 
     public void Dispose() => _folder.Dispose();

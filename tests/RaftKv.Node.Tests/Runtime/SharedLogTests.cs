@@ -135,6 +135,8 @@ public sealed class SharedLogTests : IDisposable
 
         public bool IsWaitingForSnapshotSpace => false;
 
+        public string? PartialRestoreReason => null;
+
         public ReadOnlyMemory<byte> NextSliceStart => default;
 
         public LogPosition Applied { get; private set; }
@@ -146,6 +148,8 @@ public sealed class SharedLogTests : IDisposable
         public void Apply(ReadOnlySpan<Command> commands, ICommandResults results) => Applied = commands[^1].Position;
 
         public void Checkpoint() => Durable = Applied;
+
+        public bool AdmitsForwardedCommand(ReadOnlyMemory<byte> command) => true;
 
         public void AttachLogEraser(ILogEraser logEraser) => Log = logEraser;
 

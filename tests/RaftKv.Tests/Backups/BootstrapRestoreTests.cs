@@ -9,6 +9,8 @@ namespace RaftKv.Tests.Backups;
 /// <summary>The setting that has a new cluster begin with a backup, and no other.</summary>
 public sealed class BootstrapRestoreTests
 {
+    private const string MoveAsideAdvice = "move their data directories aside";
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -61,9 +63,13 @@ public sealed class BootstrapRestoreTests
             await first.PutAsync("written", "before");
         Assert.DoesNotContain(site.Log.Lines, line => line.Contains("ignores the setting Restore", StringComparison.Ordinal));
 
-        await site.OpenAsync(null, site.Newest, used);
+        await (await site.OpenAsync(null, site.Newest, used)).DisposeAsync();
 
-        Assert.Single(site.Log.Lines, line => line.Contains("ignores the setting Restore", StringComparison.Ordinal));
+        string warning = Assert.Single(site.Log.Lines, line => line.Contains("ignores the setting Restore", StringComparison.Ordinal));
+        Assert.Contains(MoveAsideAdvice, warning, StringComparison.Ordinal);
+        Directory.Move(used, used + ".old");
+        Assert.Equal(10, await (await site.OpenAsync(null, site.Newest, used)).CountAsync(KeyRange.All));
+        Assert.NotNull(await (await site.OpenAsync(null, directory: used + ".old")).GetAsync("written"));
     }
 
     [Fact]
@@ -81,29 +87,17 @@ public sealed class BootstrapRestoreTests
             RequestBytesMax = requestBytes,
             LogSegmentBytes = 1 << 20,
         };
-        await using (KeyValueStore first = KeyValueStore.Prepare(Options(site.Newest, 1024)))
-        {
-            // Hold the apply thread, so that the restore cannot finish while this test is not scheduled.
-            TaskCompletionSource held = new(), closing = new();
-            using MeterListener batches = AfterEachBatch("interrupted", () =>
-            {
-                if (first.Status.Revision > 2 && held.TrySetResult())
-                    closing.Task.Wait(Until.WaitLimit);
-            });
-            Task opening = first.StartAsync();
-            await Until.True(() => held.Task.IsCompleted, "a part is restored");
-            ValueTask closed = first.DisposeAsync();
-            closing.SetResult();
-            await closed;
-            Assert.Equal(RaftKvError.Stopped, (await Assert.ThrowsAsync<RaftKvException>(() => opening)).Error);
-        }
+        await InterruptRestoreAsync(Options(site.Newest, 1024));
         await Site.PutAsync(old, "too late");
         await Site.SavedAsync(old);
 
         RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => site.OpenAsync(Options(null, 4096)));
+        RaftKvException wrongFolder = await Assert.ThrowsAsync<RaftKvException>(
+            () => site.OpenAsync(Options(new RestoreOptions { Folder = site.PathOf("other") }, 4096)));
         KeyValueStore second = await site.OpenAsync(Options(site.Newest, 100_000));
 
         Assert.Contains("partially restored", refusal.Message, StringComparison.Ordinal);
+        Assert.All([refusal, wrongFolder], static error => Assert.Contains("backups that it began with", error.Message, StringComparison.Ordinal));
         Assert.Equal(content, await Site.ContentAsync(second));
         Assert.Empty(Directory.GetFiles(Path.Combine(directory, "store", "restore")));
     }
@@ -149,15 +143,7 @@ public sealed class BootstrapRestoreTests
         };
         await using KeyValueStore restoring = KeyValueStore.Prepare(options(0, null, new RestoreOptions { Target = target }));
         Task opening = restoring.StartAsync();
-        await Until.True(
-            async () =>
-            {
-                // A transfer can fail until the member has caught up.
-                if (others.FirstOrDefault(static store => store.Status.Role == Role.Leader) is { } leader)
-                    await Record.ExceptionAsync(async () => await leader.TransferLeadershipAsync(new NodeId(1)));
-                return reading.Task.IsCompleted;
-            },
-            "the member with the setting leads and reads the backup");
+        await TransferToFirstMemberAsync(others, until: reading.Task);
 
         await others[0].PutAsync("early", "write");
         written.SetResult();
@@ -165,18 +151,100 @@ public sealed class BootstrapRestoreTests
         RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => opening);
         Assert.Contains("a member without the setting Restore wrote", refusal.Message, StringComparison.Ordinal);
         Assert.DoesNotContain(site.Log.Lines, static line => line.Contains("has restored the backup", StringComparison.Ordinal));
+        Assert.Contains(MoveAsideAdvice, refusal.Message, StringComparison.Ordinal);
+        await Task.WhenAll(others.Select(static store => store.DisposeAsync().AsTask()));
+        KeyValueStoreOptions[] again = [.. Enumerable.Range(0, 3).Select(location => options(location, null, site.Newest))];
+        Array.ForEach(again, static one => Directory.Move(one.DataDirectory!, one.DataDirectory + ".old"));
+        foreach (KeyValueStore store in await Task.WhenAll(again.Select(one => site.OpenAsync(one))))
+            Assert.Equal(10, (await Site.ContentAsync(store)).Length);
+    }
+
+    [Long]
+    [Fact]
+    public async Task Members_without_the_setting_refuse_requests_and_log_how_to_resume_a_stalled_restore()
+    {
+        await using Site site = new();
+        KeyValueStore old = await FillAsync(site, 8);
+        Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> options = site.Cluster(requestBytes: 1024, clusterId: "stalled");
+        KeyValueStore[] others = await Task.WhenAll(site.OpenAsync(options(1, null, null)), site.OpenAsync(options(2, null, null)));
+        await InterruptRestoreAsync(options(0, null, site.Newest), others);
+
+        foreach (KeyValueStore store in others)
+        {
+            RaftKvException read = await Assert.ThrowsAsync<RaftKvException>(() => Site.ContentAsync(store));
+            RaftKvException write = await Assert.ThrowsAsync<RaftKvException>(() => Site.PutAsync(store, "early"));
+            Assert.Equal((RaftKvError.Repairing, RaftKvError.Repairing, false), (read.Error, write.Error, store.Status.IsReady));
+        }
+        await Until.True(
+            () => site.Log.Warnings.Any(static line => line.EventId == 240 && line.Text.Contains("set Restore on all", StringComparison.Ordinal)),
+            "the log names the way out");
+
+        await Task.WhenAll(others.Select(static store => store.DisposeAsync().AsTask()));
+        foreach (KeyValueStore store in await Task.WhenAll(Enumerable.Range(0, 3).Select(at => site.OpenAsync(options(at, null, site.Newest)))))
+            Assert.Equal(await Site.ContentAsync(old), await Site.ContentAsync(store));
+    }
+
+    [Fact]
+    public async Task A_cluster_that_has_no_keys_restores_after_a_restart_with_the_missing_settings()
+    {
+        await using Site site = new();
+        await FillAsync(site, 1);
+        Task<KeyValueStore> OpenAsync(RestoreOptions? restore, bool activatesFormats) => site.OpenAsync(new KeyValueStoreOptions
+        {
+            DataDirectory = site.PathOf("member"), Restore = restore, ActivatesFormats = activatesFormats, RequestTimeout = Until.WaitLimit,
+        });
+        await (await OpenAsync(null, activatesFormats: false)).DisposeAsync();
+
+        RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync(site.Newest, activatesFormats: false));
+
+        Assert.Contains("Restart the members with ActivatesFormats enabled", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(10, await (await OpenAsync(site.Newest, activatesFormats: true)).CountAsync(KeyRange.All));
     }
 
     [Fact]
     public async Task A_restore_without_a_backup_fails_instead_of_bootstrapping_an_empty_cluster()
     {
         await using Site site = new();
+        string directory = site.NewDirectory();
 
-        RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => site.OpenAsync(site.Backup, site.Newest));
+        RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => site.OpenAsync(site.Backup, site.Newest, directory));
 
         Assert.Contains($"{site.Folder} holds no backup", refusal.Message, StringComparison.Ordinal);
         Assert.False(Directory.Exists(site.Folder));
+        await FillAsync(site, 1);
+        Assert.Equal(10, await (await site.OpenAsync(null, site.Newest, directory)).CountAsync(KeyRange.All));
     }
+
+    // Starts member 1, and stops it when it has restored a part.
+    private static async Task InterruptRestoreAsync(KeyValueStoreOptions options, params KeyValueStore[] others)
+    {
+        await using KeyValueStore first = KeyValueStore.Prepare(options);
+        // Hold the apply threads, so that the restore cannot finish while the test is not scheduled.
+        TaskCompletionSource held = new(), closing = new();
+        using MeterListener batches = AfterEachBatch(options.ClusterId, () =>
+        {
+            if (first.Status.Revision <= 2)
+                return;
+            held.TrySetResult();
+            closing.Task.Wait(Until.WaitLimit);
+        });
+        Task opening = first.StartAsync();
+        await TransferToFirstMemberAsync(others, until: held.Task);
+        ValueTask closed = first.DisposeAsync();
+        closing.SetResult();
+        await closed;
+        Assert.Equal(RaftKvError.Stopped, (await Assert.ThrowsAsync<RaftKvException>(() => opening)).Error);
+    }
+
+    private static Task TransferToFirstMemberAsync(KeyValueStore[] others, Task until) => Until.True(
+        async () =>
+        {
+            // A transfer can fail until the member has caught up.
+            if (others.FirstOrDefault(static store => store.Status.Role == Role.Leader) is { } leader)
+                await Record.ExceptionAsync(async () => await leader.TransferLeadershipAsync(new NodeId(1)));
+            return until.IsCompleted;
+        },
+        "the member with the setting leads and restores the backup");
 
     private static MeterListener AfterEachBatch(string cluster, Action applied)
     {

@@ -63,6 +63,8 @@ public sealed class EncryptionTests : IAsyncDisposable
         Assert.Contains(
             "cut off", Assert.Throws<RaftKvException>(() => StoreRecovery.Restore(Empty(Old), new MemoryStream(single.ToArray()[..^30]))).Message,
             StringComparison.Ordinal);
+        KeyValueStore restored = await _site.OpenAsync(Empty(Old, _site.Newest));
+        Assert.Contains(await Site.ContentAsync(restored), static pair => pair.Contains("encrypted", StringComparison.Ordinal));
     }
 
     [Theory]

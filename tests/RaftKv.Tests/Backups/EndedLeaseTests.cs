@@ -66,6 +66,9 @@ public sealed class EndedLeaseTests : IAsyncDisposable
         _time.Advance(TimeSpan.FromMinutes(1));
         await Until.True(async () => await restored.Leases.ListAsync() is [0xabc], "the lock and the claim expire");
         Assert.NotNull(await restored.GetAsync("k"));
+        await restored.PutAsync("k", "again", new PutOptions { TimeToLive = Month });
+        await restored.Leases.RevokeAsync(0xabc);
+        Assert.NotNull(await restored.GetAsync("k"));
     }
 
     public ValueTask DisposeAsync() => _site.DisposeAsync();

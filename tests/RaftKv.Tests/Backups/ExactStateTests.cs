@@ -88,6 +88,9 @@ public sealed class ExactStateTests
 
         Assert.Contains("Restore revision 1 or 3", refusal.Message, StringComparison.Ordinal);
         Assert.False(Directory.Exists(site.PathOf("new")));
+        Assert.Empty(await Site.ContentAsync(await site.RestoreAsync(site.Newest with { Revision = 1 })));
+        RestorePoint.Find(site.Newest with { Revision = 3 }).Restore(options);
+        Assert.Equal(2, (await (await site.OpenAsync(null, directory: options.DataDirectory)).GetAsync("key"))!.Version);
     }
 
     [Fact]

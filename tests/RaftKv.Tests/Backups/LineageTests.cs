@@ -60,8 +60,11 @@ public sealed class LineageTests
 
         Assert.Equal(live, await Site.ContentAsync(await site.RestoreAsync(site.Newest)));
         Assert.Equal("common", (await (await site.RestoreAsync(site.Newest with { Revision = 2 })).GetAsync("key"))!.ValueText);
-        if (liveWrites != 1)
-            Assert.Contains("abandoned history", Refusal(site.Newest with { Revision = 3 }), StringComparison.Ordinal);
+        if (liveWrites == 1)
+            return;
+        string history = Refusal(site.Newest with { Revision = 3 }).Split("abandoned history ")[1][..16];
+        KeyValueStore abandoned = await site.RestoreAsync(site.Newest with { Revision = 3, History = history });
+        Assert.Equal("abandoned", (await abandoned.GetAsync("key"))!.ValueText);
     }
 
     [Theory]
@@ -114,6 +117,8 @@ public sealed class LineageTests
 
         Assert.All([abandoned, live], file => Assert.Contains(file, refusal, StringComparison.Ordinal));
         Assert.Equal(2, RestorePoint.Find(new RestoreOptions { Target = target, Revision = 2 }).Revision);
+        target.Files.Remove(abandoned, out _);
+        Assert.Equal(live, RestorePoint.Find(new RestoreOptions { Target = target }).LastChangeFile);
     }
 
     private static string Refusal(RestoreOptions options) => Assert.Throws<RaftKvException>(() => RestorePoint.Find(options)).Message;

@@ -241,5 +241,26 @@ public sealed class RestoreTests
         Assert.Equal(content, await Site.ContentAsync(await site.RestoreAsync(site.Newest)));
     }
 
+    [Fact]
+    public async Task If_the_newest_change_files_are_missing_the_revision_and_history_in_the_error_can_be_restored()
+    {
+        await using Site site = new();
+        KeyValueStore store = await site.OpenAsync(site.Backup);
+        await Site.PutAsync(store, "key", "saved");
+        await Site.SavedAsync(store);
+        await store.DisposeAsync();
+        string[] earlierFiles = site.Files("*");
+        await using (KeyValueStore successor = await site.RestoreAsync(site.Newest, site.Backup))
+            await Site.SavedAsync(successor);
+        foreach (string file in site.Files("*").Except(earlierFiles).Except(site.Files("*.full")))
+            File.Delete(file);
+
+        string refusal = Refusal(site.Newest);
+
+        Assert.Contains("The last state before it is revision 2 ", refusal, StringComparison.Ordinal);
+        KeyValueStore restored = await site.RestoreAsync(site.Newest with { Revision = 2, History = refusal.Split("the history ")[1][..16] });
+        Assert.Equal("saved", (await restored.GetAsync("key"))!.ValueText);
+    }
+
     private static string Refusal(RestoreOptions options) => Assert.Throws<RaftKvException>(() => RestorePoint.Find(options)).Message;
 }

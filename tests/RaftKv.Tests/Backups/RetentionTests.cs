@@ -42,6 +42,7 @@ public sealed class RetentionTests
 
         Assert.Contains("clock", refusal.Message, StringComparison.Ordinal);
         Assert.Equal(3, RestorePoint.Find(site.Newest).Revision);
+        Assert.Equal(await Site.ContentAsync(store, 2), await Site.ContentAsync(await site.RestoreAsync(site.Newest with { Revision = 2 })));
     }
 
     [Fact]

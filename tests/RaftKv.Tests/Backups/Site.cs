@@ -104,7 +104,7 @@ internal sealed class Site : IAsyncDisposable
 
     /// <summary>Gives the options of the members of one new cluster of three, by their places.</summary>
     public Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> Cluster(
-        bool byPeers = false, int requestBytes = 1 << 20, int tickMillis = 30, int stopSeconds = 1)
+        bool byPeers = false, int requestBytes = 1 << 20, int tickMillis = 30, int stopSeconds = 1, string clusterId = "raftkv")
     {
         ReservedPort[] ports = [new(), new(), new()];
         _ports.AddRange(ports);
@@ -113,6 +113,7 @@ internal sealed class Site : IAsyncDisposable
         return (location, backup, restore) => new KeyValueStoreOptions
         {
             DataDirectory = directories[location],
+            ClusterId = clusterId,
             NodeId = new NodeId(byPeers ? 1 : location + 1),
             Members = byPeers ? [] : members,
             Peers = byPeers ? string.Join(',', members.Values.Select(MemberEndPoint.Format)) : null,

@@ -115,6 +115,7 @@ internal sealed class GroupDriverRunner(
         RaftStatus lastStatus = publisher.Status.Raft;
         bool hasHealthChanged = publisher.Status is var publishedStatus
             && (publishedStatus.IsRebuilding != _driver.IsRebuilding || publishedStatus.IsStateDisputed != _driver.IsStateDisputed
+                || publishedStatus.IsPartiallyRestored != _driver.IsPartiallyRestored
                 || publishedStatus.NotReadyReason != _driver.NotReadyReason || publishedStatus.Health != _driver.Health);
         _isQuiesced = leaseClock is null && _driver.IsAtRest;
         bool becameQuiesced = _isQuiesced && !lastStatus.IsQuiesced;
@@ -145,6 +146,7 @@ internal sealed class GroupDriverRunner(
             PendingReads = _driver.PendingReads,
             IsRepairing = _driver.IsRepairing,
             IsRebuilding = _driver.IsRebuilding,
+            IsPartiallyRestored = _driver.IsPartiallyRestored,
             IsStateDisputed = _driver.IsStateDisputed,
             NotReadyReason = _driver.NotReadyReason,
             Health = _driver.Health,

@@ -1,3 +1,5 @@
+using RaftKv.Machine;
+
 namespace RaftKv.Backups;
 
 /// <summary>
@@ -83,7 +85,8 @@ internal sealed class BackupCatalog(BackupReader reader)
                 ReplacingHistories = _historyGraph.HistoriesThatReplace(history),
             }
             : throw CreateRestoreError(
-                $"The restore of {lastChangeFile} cannot be resumed, because {reader} lacks that file or an earlier file of its backup chain.");
+                $"The restore of {lastChangeFile} cannot be resumed, because {reader} lacks that file or an earlier file of its backup chain. "
+                + $"To resume the restore, {BootstrapRestoreRunner.ResumeAdvice}. To restore other backups, {RestoreGate.StartOverAdvice}.");
 
     // Returns the best candidate first. Several files may end at one revision, because leases and records change without a new revision. The last of
     // those files wins.

@@ -19,6 +19,8 @@ namespace RaftKv.Backups;
 internal sealed class BootstrapRestoreRunner(
     IRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options, CancellationToken cancellationToken)
 {
+    public const string ResumeAdvice = "set Restore on all members to the backups that it began with, and restart them with their data directories";
+
     private const string ScratchFolder = "restore";
 
     // Larger pieces would go to the large object heap, whose garbage is collected too late for a small container.
@@ -43,15 +45,13 @@ internal sealed class BootstrapRestoreRunner(
     /// <exception cref="RaftKvException">This member is the leader and cannot restore the backup, or it has stopped.</exception>
     public Task EnsureRestoredAsync()
     {
-        if (IsRestorePending(out _))
+        if (IsRestorePending(out _) || machine.RestoreGate.IsClosed)
             return _jobRunner.Run(RunAsync);
         WarnIfRestoreIsIgnored();
         return Task.CompletedTask;
     }
 
-    private static RaftKvException CreateEarlyWriteError() => BackupCatalog.CreateRestoreError(
-        "The restore failed, because a member without the setting Restore wrote to the store before it finished. Set Restore on all members, and "
-        + "restart them with empty directories.");
+    private static RaftKvException CreateEarlyWriteError() => BackupCatalog.CreateRestoreError(RestoreGate.FailedMessage);
 
     // Does not warn in a cluster that was restored, where the setting may stay in place.
     private void WarnIfRestoreIsIgnored()
@@ -101,7 +101,8 @@ internal sealed class BootstrapRestoreRunner(
         RestoreProgressReporter reporter = new(_jobRunner.Scheduler, LogStep, Warn);
         try
         {
-            while (IsRestorePending(out BackupLoadProgress? progress))
+            // The gate opens just after the last piece can be read. Wait for that too, so that the first request is not refused.
+            while (IsRestorePending(out BackupLoadProgress? progress) || machine.RestoreGate.IsClosed)
             {
                 if (node.Status.StopReason is { } stopReason)
                     throw stopReason;
@@ -123,7 +124,7 @@ internal sealed class BootstrapRestoreRunner(
 
     private string DescribeWait(BackupLoadProgress? progress) => node.Leader is null
         ? "waits for a leader to restore the backup; an election needs a quorum of the members"
-        : progress is null ? "waits for the leader to send the restored state; the leader does that only if it has the setting Restore too"
+        : progress is null ? "waits for the leader to send the restored state; if the leader lacks the setting Restore, restart it with the setting"
         : $"has received {FindingFormatter.FormatSize(progress.AppliedBytes)} of the restored state from the leader";
 
     private async Task RestoreAsLeaderAsync()
@@ -136,15 +137,14 @@ internal sealed class BootstrapRestoreRunner(
             if (options.Restore is not { } restoreOptions)
             {
                 throw BackupCatalog.CreateRestoreError(
-                    "The cluster is only partially restored, and the setting Restore was removed. Set Restore to its previous value, or restart all "
-                    + "members with empty directories.");
+                    $"The cluster is only partially restored, and this member lacks the setting Restore. To resume the restore, {ResumeAdvice}.");
             }
             if (node.Status.ActiveFormat.Machine >= MachineFormat.Fourth)
                 await RestoreAsync(restoreOptions, progress is null ? null : RestoreStreamPosition.Decode(progress)).InPlace();
             else if (!options.ActivatesFormats)
             {
                 throw BackupCatalog.CreateRestoreError(
-                    "The backup cannot be restored, because the newest data format is not active: bootstrap the cluster "
+                    "The backup cannot be restored, because the newest data format is not active. Restart the members "
                     + "with ActivatesFormats enabled.");
             }
         }

@@ -52,7 +52,8 @@ internal sealed class MissingLeaseRestorer
         return nonExpiringLeaseIds.Count == 0
             ? null
             : $"The backup lacks the time to live of {nonExpiringLeaseIds.Count} of the leases, so their keys were restored and will not expire. "
-                + "Put those keys again with a time to live, or revoke the leases. They have the maximum time to live, and these hexadecimal IDs: "
+                + "Put those keys again with a time to live, or delete them by revoking the leases. "
+                + "The leases have the maximum time to live, and these hexadecimal IDs: "
                 + $"{string.Join(", ", nonExpiringLeaseIds.Take(LeaseIdsInWarningMax).Select(static leaseId => $"{leaseId:x}"))}"
                 + $"{(nonExpiringLeaseIds.Count > LeaseIdsInWarningMax ? " and others" : "")}.";
     }

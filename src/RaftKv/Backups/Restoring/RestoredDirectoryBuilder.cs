@@ -82,7 +82,8 @@ internal static class RestoredDirectoryBuilder
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw BackupCatalog.CreateRestoreError($"{failure.Message} Delete the incomplete directory {root.FullName}: {e.Message}", failure);
+            throw BackupCatalog.CreateRestoreError(
+                $"{failure.Message} The incomplete restore in {root.FullName} could not be removed: {e.Message}", failure);
         }
     }
 }
