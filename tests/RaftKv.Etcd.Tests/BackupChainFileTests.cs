@@ -54,6 +54,27 @@ public sealed class BackupChainFileTests : IDisposable
         Assert.Contains("under its original name", await RunAsync(1, "snapshot", "status", renamed), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_damaged_single_backup_is_restored_after_the_salvage_that_the_error_recommends()
+    {
+        await BackUpAsync(key: null);
+        using MemoryStream backup = new();
+        await using (KeyValueStore store = await KeyValueStore.OpenAsync(new() { DataDirectory = PathOf("app"), RequestTimeout = Until.WaitLimit }))
+            await store.BackupAsync(backup);
+        byte[] bytes = backup.ToArray();
+        bytes[^50_000] ^= 1;
+        await File.WriteAllBytesAsync(PathOf("damaged"), bytes);
+        string[] restore = ["snapshot", "restore", "--embedded", $"--data-dir={PathOf("new")}"];
+
+        Assert.Contains("run raftkv salvage", await RunAsync(1, [.. restore, PathOf("damaged")]), StringComparison.Ordinal);
+
+        long keys = (long)(await JsonAsync(1, "salvage", $"--data-dir={PathOf("damaged")}", $"--output={PathOf("part")}"))["keys"]!;
+        await RunAsync(0, [.. restore, Path.Combine(PathOf("part"), "store.db")]);
+        await using KeyValueStore restored = await KeyValueStore.OpenAsync(new() { DataDirectory = PathOf("new"), RequestTimeout = Until.WaitLimit });
+        Assert.InRange(keys, Keys / 2, Keys);
+        Assert.Equal(keys, await restored.CountAsync(KeyRange.All));
+    }
+
     public void Dispose() => _folder.Dispose();
 
     // Returns a full backup of several frames, which is followed by a change file.
