@@ -20,7 +20,7 @@ internal static class SalvageCommand
     {
         Option<string> dataDirOption = OfflineMemberFiles.DataDirOption();
         Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
-        Option<string> outputOption = new("--output") { Description = "the output folder; restore it with raftkv snapshot restore", Required = true };
+        Option<string> outputOption = new("--output") { Description = "the output folder; pass its store.db to snapshot restore", Required = true };
         Option<string> formatOption = CommandOutputWriter.CreateFormatOption();
         Command command = new("salvage", "copy the readable data out of a damaged store; a last resort without other members or backups")
         {
