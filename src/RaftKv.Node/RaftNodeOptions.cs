@@ -465,7 +465,7 @@ public sealed class RaftNodeOptions
     internal int? PodOrdinal { get; init; }
 
     /// <summary>Recognizes and opens key-value stores, to force a new cluster. Null if the caller does not know them.</summary>
-    internal Start.IStoreRecovery? StoreRecovery { get; set; }
+    internal IStoreRecovery? StoreRecovery { get; set; }
 
     /// <summary>Returns the configured member IDs, or only this member's if none are configured.</summary>
     internal NodeId[] ConfiguredMembersOrSelf() => Members.Count > 0 ? [.. Members.Keys] : [NodeId];

@@ -149,8 +149,9 @@ internal sealed class EtcdDirectoryImporter(ServerSettings settings, ICertificat
             await OfflineStoreCopy.OpenAsync(_stagingPath, null, Path.Combine(_stagingPath + ".copies", "theirs")).ConfigureAwait(false);
         if (await etcdCopy.IsContinuationOfAsync(storeCopy).ConfigureAwait(false))
             return true;
-        string logHint = WalDirectoryLocator.GetLogSubfolderPath(_dataDirectory, settings.WalDirectory) is { } folder && PathProbe.DirectoryExists(folder)
-            ? $" and its log {folder} out of {settings.WalDirectory}"
+        string? logFolder = WalDirectoryLocator.GetLogSubfolderPath(_dataDirectory, settings.WalDirectory);
+        string logHint = logFolder is not null && PathProbe.DirectoryExists(logFolder)
+            ? $" and its log {logFolder} out of {settings.WalDirectory}"
             : "";
         string walDirFlag = settings.WalDirectory is null ? "" : $" --wal-dir={settings.WalDirectory}";
         return await storeCopy.IsContinuationOfAsync(etcdCopy).ConfigureAwait(false) ? false : throw new IOException(

@@ -134,13 +134,19 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
             throw NodeErrorFactory.FormatNotSupported(self, format, options.SupportedLogFormats);
         using IForcedClusterState state = options.StoreRecovery!.Open(directory.OpenStateMachineDirectory(group.Id));
         ApplyLog(group.Log, restoredState, state.Machine, writesCheckpoints: false);
+        if (options.StoreRecovery.RaisesRevision && state.Machine is IStoreStateMachine { PartialRestoreReason: not null })
+        {
+            throw DirectoryErrors.WrongDirectory(
+                $"{group.StateFolder.Path} holds only a part of a backup, because its cluster was being restored. Nothing was changed. Force the "
+                + "new cluster on another survivor, or restore the backup into new directories.");
+        }
         state.BeginNewHistory();
         if (!options.StoreRecovery.AcceptsDamage && state.FindDamage() is { } damage)
         {
             throw RaftGroupLog.DamagedLogError(
-                $"Some current data in {group.StateFolder.Path} is damaged: {damage.Message.TrimEnd('.')}. Nothing was changed. Force the new cluster "
-                + "on another survivor, or restore a backup. If this is the only copy, run raftkv force-new-cluster with --accept-damage, and then "
-                + "raftkv salvage, which copies the rest.");
+                $"Some current data in {group.StateFolder.Path} is damaged: {damage.Message.TrimEnd('.')}. Nothing was changed. Force the new "
+                + "cluster on another survivor, or restore a backup. If this is the only copy, run raftkv force-new-cluster with --accept-damage, "
+                + "and then raftkv salvage, which copies the rest.");
         }
     }
 

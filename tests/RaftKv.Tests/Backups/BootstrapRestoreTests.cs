@@ -94,8 +94,10 @@ public sealed class BootstrapRestoreTests
         RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => site.OpenAsync(Options(null, 4096)));
         RaftKvException wrongFolder = await Assert.ThrowsAsync<RaftKvException>(
             () => site.OpenAsync(Options(new RestoreOptions { Folder = site.PathOf("other") }, 4096)));
+        RaftKvException forcing = Assert.Throws<RaftKvException>(() => StoreRecovery.ForceNewCluster(directory, "forced"));
         KeyValueStore second = await site.OpenAsync(Options(site.Newest, 100_000));
 
+        Assert.Contains("only a part of a backup", forcing.Message, StringComparison.Ordinal);
         Assert.Contains("partially restored", refusal.Message, StringComparison.Ordinal);
         Assert.All([refusal, wrongFolder], static error => Assert.Contains("backups that it began with", error.Message, StringComparison.Ordinal));
         Assert.Equal(content, await Site.ContentAsync(second));

@@ -2,6 +2,7 @@ using System.Buffers;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;

@@ -1,6 +1,6 @@
 using RaftKv.Storage.Disk;
 
-namespace RaftKv.Node.Start;
+namespace RaftKv.Node.Persistence;
 
 /// <summary>What forcing a new cluster needs to know about key-value stores.</summary>
 internal interface IStoreRecovery

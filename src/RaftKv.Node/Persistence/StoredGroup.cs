@@ -1,8 +1,7 @@
-using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
 
-namespace RaftKv.Node.Start;
+namespace RaftKv.Node.Persistence;
 
 /// <summary>The files of one group of a stopped member.</summary>
 /// <param name="Id">The group.</param>
