@@ -103,7 +103,7 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
             {
                 long pagesCreatedBefore = Shrinker.PagesCreated;
                 Monitor.Wait(_gate, intervalMilliseconds * _backoffFactor);
-                if (!_isClosed && !store.CompactionPending
+                if (!_isClosed && !store.IsSweeping
                     && (Shrinker.PagesCreated - pagesCreatedBefore) * IntervalsToFillSurplusMin < Shrinker.SurplusPageCount)
                     return true;
             }

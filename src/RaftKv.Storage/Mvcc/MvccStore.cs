@@ -75,6 +75,18 @@ public sealed class MvccStore : IDisposable
     /// </summary>
     internal StorageCorruptException? CorruptionError => _treeStore.File.CorruptionError;
 
+    /// <summary>
+    /// Whether a maintenance task that meets a damaged page pauses until the file is reopened or replaced, instead of throwing. The other tasks
+    /// continue. An owner that sets this must report <see cref="CorruptionError"/>.
+    /// </summary>
+    internal bool PausesMaintenanceOnDamage { get; set; }
+
+    /// <summary>Whether compacted versions remain, and no damage keeps <see cref="Tidy"/> from removing them.</summary>
+    internal bool IsSweeping => _maintenance.IsSweeping;
+
+    /// <summary>Whether damage has paused the removal of compacted versions. <see cref="CompactionPending"/> then stays true.</summary>
+    internal bool IsSweepPaused => _maintenance.IsPaused(MaintenanceTasks.Sweep);
+
     /// <summary>Bytes of the file up to its last used page.</summary>
     public long FileBytes => _treeStore.File.OffsetOf(_treeStore.FreeList.PageCount);
 
@@ -204,7 +216,7 @@ public sealed class MvccStore : IDisposable
             CompactStep(stepsMax);
         else if (_maintenance.IsShrinkDue)
             ShrinkStep(stepsMax);
-        _maintenance.CleanBufferedVersions(stepsMax);
+        _maintenance.RunSlice(MaintenanceTasks.Clean, stepsMax);
         // Do these last, because they fail on a full disk, and the other steps free space.
         MergeBufferedVersionsStep(stepsMax);
         UpgradeValueFormatStep(stepsMax);
@@ -280,16 +292,16 @@ public sealed class MvccStore : IDisposable
     internal MvccWriteTransaction BeginUnthrottledWrite() => new(this, _treeStore);
 
     /// <summary>Removes about the given number of compacted versions in a separate batch. Returns true if more remain.</summary>
-    internal bool CompactStep(int changesMax = 1000) => _maintenance.SweepCompactedVersions(changesMax);
+    internal bool CompactStep(int changesMax = 1000) => _maintenance.RunSlice(MaintenanceTasks.Sweep, changesMax);
 
     /// <summary>Merges buffered versions into their leaves in a separate batch. Returns true if it ran a batch.</summary>
-    internal bool MergeBufferedVersionsStep(int versionsMax = 64) => _maintenance.MergeBufferedVersions(versionsMax);
+    internal bool MergeBufferedVersionsStep(int versionsMax = 64) => _maintenance.RunSlice(MaintenanceTasks.Merge, versionsMax);
 
     /// <summary>Converts values of an earlier format in a separate batch. Returns true if more may remain.</summary>
-    internal bool UpgradeValueFormatStep(int pagesMax = 64) => _maintenance.UpgradeValueFormat(pagesMax);
+    internal bool UpgradeValueFormatStep(int pagesMax = 64) => _maintenance.RunSlice(MaintenanceTasks.UpgradeValues, pagesMax);
 
     /// <summary>Moves pages from the end of the file into gaps, in a separate batch. Returns true if the round is unfinished.</summary>
-    internal bool ShrinkStep(int pagesMax = 256) => _maintenance.ShrinkFile(pagesMax);
+    internal bool ShrinkStep(int pagesMax = 256) => _maintenance.RunSlice(MaintenanceTasks.Shrink, pagesMax);
 
     internal static void ValidateKeyAndValueSize(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {

@@ -25,33 +25,42 @@ internal sealed class StoreMaintenanceRunner(MvccStore mvccStore, TreeStore tree
     private uint _smallestPageCount = uint.MaxValue;     // the smallest file size after a round, since the last sweep
     private int _ineffectiveShrinkRounds;
     private bool _isShrinking;
+    private int _pausedTasks;
 
     /// <summary>Whether slices have freed enough pages to justify a checkpoint, and can free no more until it happens.</summary>
     public bool AwaitsCheckpoint => SweepNeedsCheckpoint
-        || (!IsSweepDue && !IsCleaningDue && (!_isShrinking || DefersShrinkUntilIdle) && _ineffectiveShrinkRounds < IneffectiveShrinkRoundsMax
+        || (!IsSweepDue && !IsCleaningDue && (!_isShrinking || !IsShrinkDue) && _ineffectiveShrinkRounds < IneffectiveShrinkRoundsMax
         && _lastStepTransactionId > treeStore.LastCheckpoint.TransactionId
         && treeStore.Shrinker.IsEarlyCheckpointWorthwhile(treeStore.PendingReplayCost.PagesToReread));
 
     /// <summary>Whether there is maintenance work to do.</summary>
-    public bool IsDue => IsSweepDue || IsCleaningDue || IsShrinkDue || IsMergeDue || _valueUpgrader.IsDue;
+    public bool IsDue => IsSweepDue || IsCleaningDue || IsShrinkDue || IsMergeDue || IsValueUpgradeDue;
+
+    /// <inheritdoc cref="MvccStore.IsSweeping"/>
+    public bool IsSweeping => mvccStore.CompactionPending && !IsPaused(MaintenanceTasks.Sweep);
 
     /// <summary>Whether compacted versions should be removed now.</summary>
-    public bool IsSweepDue => mvccStore.CompactionPending && !SweepNeedsCheckpoint;
+    public bool IsSweepDue => IsSweeping && !SweepNeedsCheckpoint;
 
     /// <summary>Whether pages should be moved toward the start of the file.</summary>
-    public bool IsShrinkDue => !SweepNeedsCheckpoint && !DefersShrinkUntilIdle && (_isShrinking || (treeStore.Shrinker.IsDue && MayBeginShrinkRound));
+    public bool IsShrinkDue => !IsPaused(MaintenanceTasks.Shrink) && !SweepNeedsCheckpoint && !DefersShrinkUntilIdle
+        && (_isShrinking || (treeStore.Shrinker.IsDue && MayBeginShrinkRound));
 
-    private bool IsCleaningDue => BufferedVersionCleaner.IsDue(treeStore.CurrentState) && !SweepNeedsCheckpoint;
+    private bool IsCleaning => BufferedVersionCleaner.IsDue(treeStore.CurrentState) && !IsPaused(MaintenanceTasks.Clean);
+
+    private bool IsCleaningDue => IsCleaning && !SweepNeedsCheckpoint;
+
+    private bool IsValueUpgradeDue => _valueUpgrader.IsDue && !IsPaused(MaintenanceTasks.UpgradeValues);
 
     // Merging needs space. On a full disk it would fail every call, although the cleaner is about to free that space.
     private bool IsMergeDue =>
-        _merger.IsDue(treeStore.CurrentState) && !(treeStore.SpaceAllocator.IsDiskFull && BufferedVersionCleaner.IsDue(treeStore.CurrentState));
+        _merger.IsDue(treeStore.CurrentState) && !IsPaused(MaintenanceTasks.Merge) && !(treeStore.SpaceAllocator.IsDiskFull && IsCleaning);
 
     private bool DefersShrinkUntilIdle => shrinksWhenIdle && treeStore.Shrinker.CanWaitForIdle;
 
     // Sweeping and cleaning copy pages. On a full disk, a checkpoint must free the originals before the copies use up the reserve.
     private bool SweepNeedsCheckpoint => _isDiskReserveLow && _lastStepTransactionId > treeStore.LastCheckpoint.TransactionId
-        && (mvccStore.CompactionPending || BufferedVersionCleaner.IsDue(treeStore.CurrentState));
+        && (IsSweeping || IsCleaning);
 
     private bool MayBeginShrinkRound => _ineffectiveShrinkRounds < IneffectiveShrinkRoundsMax
         ? _lastStepTransactionId <= treeStore.LastCheckpoint.TransactionId
@@ -60,8 +69,34 @@ internal sealed class StoreMaintenanceRunner(MvccStore mvccStore, TreeStore tree
     /// <summary>Resets the count of shrink rounds that had no effect.</summary>
     public void ResetIneffectiveShrinkRounds() => _ineffectiveShrinkRounds = 0;
 
-    /// <summary>Removes compacted versions in a separate batch. Returns true if more remain.</summary>
-    public bool SweepCompactedVersions(int changesMax)
+    /// <summary>Whether a task has met a damaged page, and no longer runs.</summary>
+    public bool IsPaused(MaintenanceTasks task) => (Volatile.Read(ref _pausedTasks) & (int)task) != 0;
+
+    /// <summary>Runs one slice of a task in a separate batch. Returns true if more may remain.</summary>
+    public bool RunSlice(MaintenanceTasks task, int stepsMax)
+    {
+        try
+        {
+            return !IsPaused(task) && task switch
+            {
+                MaintenanceTasks.Sweep => SweepCompactedVersions(stepsMax),
+                MaintenanceTasks.Shrink => ShrinkFile(stepsMax),
+                MaintenanceTasks.Clean => CleanBufferedVersions(stepsMax),
+                MaintenanceTasks.Merge => MergeBufferedVersions(stepsMax),
+                MaintenanceTasks.UpgradeValues => UpgradeValueFormat(stepsMax),
+                _ => throw new ArgumentOutOfRangeException(nameof(task)),
+            };
+        }
+        catch (StorageCorruptException damage) when (mvccStore.PausesMaintenanceOnDamage)
+        {
+            // The slice was rolled back, and repeating it would meet the same page.
+            treeStore.File.RecordCorruption(damage);
+            Interlocked.Or(ref _pausedTasks, (int)task);
+            return false;
+        }
+    }
+
+    private bool SweepCompactedVersions(int changesMax)
     {
         if (!mvccStore.CompactionPending)
             return false;
@@ -78,24 +113,23 @@ internal sealed class StoreMaintenanceRunner(MvccStore mvccStore, TreeStore tree
         return mvccStore.CompactionPending;
     }
 
-    /// <summary>Removes dead versions from the write buffer in a separate batch, if there are too many.</summary>
-    public void CleanBufferedVersions(int versionsMax)
+    private bool CleanBufferedVersions(int versionsMax)
     {
         if (!IsCleaningDue)
-            return;
+            return false;
         using MvccWriteTransaction batch = mvccStore.BeginUnthrottledWrite();
         // Another thread's batch may have emptied the buffer while this one waited.
         if (!IsCleaningDue)
-            return;
+            return false;
         if (treeStore.SpaceAllocator.IsDiskFull)
             versionsMax = Math.Min(versionsMax, SweepChangesOnFullDiskMax);
         BufferedVersionCleaner.Step(treeStore, mvccStore.BufferedVersionWriter, batch.TreeTransaction, versionsMax);
         _isDiskReserveLow = treeStore.SpaceAllocator.IsReserveLow;
         CommitAndResetShrinking(batch);
+        return true;
     }
 
-    /// <summary>Converts values of an earlier format in a separate batch. Returns true if more may remain.</summary>
-    public bool UpgradeValueFormat(int pagesMax)
+    private bool UpgradeValueFormat(int pagesMax)
     {
         if (!_valueUpgrader.IsDue)
             return false;
@@ -106,8 +140,7 @@ internal sealed class StoreMaintenanceRunner(MvccStore mvccStore, TreeStore tree
         return _valueUpgrader.IsDue;
     }
 
-    /// <summary>Merges buffered versions into their leaves in a separate batch, if too many are waiting. Returns true if it ran a batch.</summary>
-    public bool MergeBufferedVersions(int versionsMax)
+    private bool MergeBufferedVersions(int versionsMax)
     {
         if (!IsMergeDue)
             return false;
@@ -118,8 +151,7 @@ internal sealed class StoreMaintenanceRunner(MvccStore mvccStore, TreeStore tree
         return true;
     }
 
-    /// <summary>Moves pages in a separate batch. Returns true if the round over the trees is unfinished.</summary>
-    public bool ShrinkFile(int pagesMax)
+    private bool ShrinkFile(int pagesMax)
     {
         using MvccWriteTransaction batch = mvccStore.BeginUnthrottledWrite();
         // IdleShrinker calls this on another thread, so update all round state while the batch holds the write lock.

@@ -160,7 +160,8 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
 
     public void Dispose() => file.Dispose();
 
-    private StorageCorruptException RecordCorruption(StorageCorruptException error)
+    /// <inheritdoc cref="ReportCorruption"/>
+    public StorageCorruptException RecordCorruption(StorageCorruptException error)
     {
         Interlocked.CompareExchange(ref _corruptionError, error, null);
         return error;
