@@ -77,7 +77,7 @@ public sealed class MvccStore : IDisposable
 
     /// <summary>
     /// Whether a maintenance task that meets a damaged page pauses until the file is reopened or replaced, instead of throwing. The other tasks
-    /// continue. An owner that sets this must report <see cref="CorruptionError"/>.
+    /// continue, and writes bypass a damaged last leaf of the revisions tree. An owner that sets this must report <see cref="CorruptionError"/>.
     /// </summary>
     internal bool PausesMaintenanceOnDamage { get; set; }
 
@@ -322,8 +322,12 @@ public sealed class MvccStore : IDisposable
         BlobWriter = new BlobWriter(store);
         _maintenance = new StoreMaintenanceRunner(this, store, shrinksWhenIdle: _options.WritesAhead);
         IdleShrinker = new IdleFileShrinker(this, _options.IdleBeforeShrinkMilliseconds);
+        store.Writer.MayBypassDamagedLeaf = (treeId, key) => PausesMaintenanceOnDamage && IsNewChange(treeId, key);
         _treeStore = store;
     }
+
+    private bool IsNewChange(int treeId, ReadOnlySpan<byte> key) =>
+        treeId == MvccTreeId.Revisions && HistoryKeyCodec.ReadRevisionSuffix(key).Revision > Revision;
 
     private static StorePosition AppliedPositionOf(long[] metaFields) =>
         new(metaFields[MvccMetaFieldIndex.AppliedTerm], metaFields[MvccMetaFieldIndex.AppliedIndex]);

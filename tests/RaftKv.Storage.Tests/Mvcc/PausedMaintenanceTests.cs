@@ -52,6 +52,48 @@ public class PausedMaintenanceTests
         AssertValues(store, Keys, key => Value(Keys + key, 3000));
     }
 
+    // With the smallest pages, the last leaf is the root, or has one or two levels of branches above it. Some of these branches are full.
+    [Theory, Long]
+    [InlineData(1, 20)]
+    [InlineData(150, 350)]
+    public void Writes_continue_after_a_damaged_last_leaf_of_changes_and_leave_a_sound_tree(int overwritesMin, int overwritesMax)
+    {
+        MvccOptions options = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20 };
+        for (int overwrites = overwritesMin; overwrites <= overwritesMax; overwrites += 5)
+        {
+            SimulatedDisk disk = new(new SplittableRandom(1));
+            using (MvccStore intact = Open(disk, options: options))
+            {
+                for (int version = 0; version <= overwrites; version++)
+                    Put(intact, [0], _ => Value(1000 + version, 100));
+                intact.Checkpoint();
+            }
+            int offset = disk.ReadFile(MvccStore.FileName).AsSpan().IndexOf(Value(1000 + overwrites - 1, 100));
+            disk.Corrupt(MvccStore.FileName, offset);
+
+            using (MvccStore store = Open(disk, options: options))
+            {
+                Assert.Throws<StorageCorruptException>(() => Put(store, [0], _ => []));
+                store.PausesMaintenanceOnDamage = true;
+                long firstRevision = store.Revision + 1;
+                using (MvccReadTransaction before = store.BeginRead())
+                    Assert.Empty(before.ReadChanges(new ChangeQuery { FromRevision = firstRevision }).Changes);
+                if (overwrites % 2 == 0)
+                    Write(store, batch => batch.DeleteRange(Key(0)));
+                Put(store, Enumerable.Range(0, 60), key => Value(key, 100));
+                store.Checkpoint();
+                using MvccReadTransaction view = store.BeginRead();
+                Assert.Equal(store.Revision + 1 - firstRevision, view.ReadChanges(new ChangeQuery { FromRevision = firstRevision }).Changes.Count);
+                Assert.Single(store.Check().Defects);
+            }
+
+            // Flipping the bit back lets the check verify the whole tree.
+            disk.Corrupt(MvccStore.FileName, offset);
+            using MvccStore repaired = Open(disk, options: options);
+            AssertValues(repaired, 60, key => Value(key, 100));
+        }
+    }
+
     private static void AssertNewValues(MvccStore store, int count, int valueBytes) => Assert.All(Enumerable.Range(0, count), key =>
         Assert.Equal(Value(Keys + key, valueBytes), store.TryGet(Key(key), out KeyValueEntry found) ? found.Value.ToArray() : null));
 

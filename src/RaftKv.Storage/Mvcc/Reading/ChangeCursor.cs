@@ -56,7 +56,8 @@ internal sealed class ChangeCursor(VersionReader versionReader, KeyInterval? key
     {
         Span<byte> revisionKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
         HistoryKeyCodec.WriteRevisionSuffix(revisionKey, revision, subRevision);
-        _hasUnreadChanges = _revisionsCursor.SeekAtLeast(revisionKey);
+        // A watch for future changes must not depend on the last leaf, which may be damaged.
+        _hasUnreadChanges = revision <= versionReader.Revision && _revisionsCursor.SeekAtLeast(revisionKey);
         return ReadAhead();
     }
 

@@ -34,6 +34,9 @@ internal sealed unsafe class TreeWriter : IDisposable
 
     public OutOfCellValueWriter ValueWriter { get; }
 
+    /// <summary>Given a tree and a key whose leaf is damaged, returns whether <see cref="DamagedLeafBypass"/> may be used. Null for never.</summary>
+    public Func<int, ReadOnlySpan<byte>, bool>? MayBypassDamagedLeaf { get; set; }
+
     /// <summary>The value that the last put replaced or the last delete removed. Its length is 0 if it was inline, or if there was none.</summary>
     public OutOfCellValueReference LastRemovedValueReference { get; private set; }
 
@@ -94,7 +97,16 @@ internal sealed unsafe class TreeWriter : IDisposable
             transaction.AllocatePage(out PagePointer firstLeaf).Clear(firstLeaf.PageNumber, PageKind.Leaf, 0, transaction.Id, _pageSizeBytes);
             root = new TreeRoot(firstLeaf, 0);
         }
-        return Path.Descend(transaction, treeId, key);
+        try
+        {
+            return Path.Descend(transaction, treeId, key);
+        }
+        catch (StorageCorruptException) when (MayBypassDamagedLeaf?.Invoke(treeId, key) == true)
+        {
+            if (!new DamagedLeafBypass(_pageSizeBytes, Path, _splitter).TryAddLeaf(key))
+                throw;
+            return Path.Descend(transaction, treeId, key);
+        }
     }
 
     /// <summary>Puts a value for the key that <see cref="FindForUpdate"/> just looked up.</summary>

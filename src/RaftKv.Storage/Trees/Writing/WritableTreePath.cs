@@ -14,8 +14,11 @@ internal sealed unsafe class WritableTreePath(NodePageBuilder builder)
 
     public int TreeId { get; private set; }
 
-    /// <summary>Depth of the leaf; the root's is 0.</summary>
+    /// <summary>Depth of the leaf; the root's is 0. After a failed descent, it is the depth of the last page that could be read.</summary>
     public int LeafDepth { get; private set; }
+
+    /// <summary>False if the last descent could not read the root.</summary>
+    public bool HasRoot => !_pages[0].IsNone;
 
     public PageFile File => Transaction.Reader.File;
 
@@ -37,6 +40,7 @@ internal sealed unsafe class WritableTreePath(NodePageBuilder builder)
         Transaction = transaction;
         TreeId = treeId;
         LeafDepth = 0;
+        _pages[0] = PagePointer.None;
         PagePointer pointer = Root.Root;
         NodePage page = transaction.MakeWritable(ref pointer);
         Root = Root with { Root = pointer };
@@ -92,16 +96,29 @@ internal sealed unsafe class WritableTreePath(NodePageBuilder builder)
     {
         Invariant.Check(LeafDepth + 1 < DepthMax);
         NodePage oldRoot = PageAt(0);
-        byte* payload = stackalloc byte[NodePage.BranchCellHeaderBytes];
-        NodePageBuilder.WriteChildPayload(payload, _pages[0], oldRoot.ComputeSubtreeSummary());
-        NodePage page = Transaction.AllocatePage(out PagePointer pointer);
-        TreeNodeEntry onlyChild = TreeNodeEntry.FromBytes(null, 0, null, payload, NodePage.BranchCellHeaderBytes, 0);
-        builder.Build(page, new ReadOnlySpan<TreeNodeEntry>(in onlyChild), pointer.PageNumber, oldRoot.Level + 1, Transaction.Id);
-        Root = Root with { Root = pointer };
+        PagePointer pointer = CreateRoot(_pages[0], oldRoot.ComputeSubtreeSummary(), oldRoot.Level + 1);
         Array.Copy(_pages, 0, _pages, 1, LeafDepth + 1);
         Array.Copy(_childIndexes, 0, _childIndexes, 1, LeafDepth + 1);
         _pages[0] = pointer;
         _childIndexes[0] = 0;
         LeafDepth++;
+    }
+
+    /// <summary>Adds a new root above a tree's only leaf, without reading that leaf. The path then ends at the new root.</summary>
+    public void AddRootAboveUnreadLeaf()
+    {
+        _pages[0] = CreateRoot(Root.Root, Root.EntryCount, level: 1);
+        Transaction.BranchesNeedingChecksums.Add(_pages[0].PageNumber);
+    }
+
+    private PagePointer CreateRoot(PagePointer child, long childSummary, int level)
+    {
+        byte* payload = stackalloc byte[NodePage.BranchCellHeaderBytes];
+        NodePageBuilder.WriteChildPayload(payload, child, childSummary);
+        NodePage page = Transaction.AllocatePage(out PagePointer pointer);
+        TreeNodeEntry onlyChild = TreeNodeEntry.FromBytes(null, 0, null, payload, NodePage.BranchCellHeaderBytes, 0);
+        builder.Build(page, new ReadOnlySpan<TreeNodeEntry>(in onlyChild), pointer.PageNumber, level, Transaction.Id);
+        Root = Root with { Root = pointer };
+        return pointer;
     }
 }
