@@ -45,4 +45,56 @@ public sealed class CompactionTests
         StatusResponse status = await new Maintenance.MaintenanceClient(channel).StatusAsync(new StatusRequest());
         Assert.InRange(status.DbSizeInUse, Keys * ValueBytes, 4 * Keys * ValueBytes);
     }
+
+    [Fact, Long]
+    public async Task A_forced_survivor_with_a_damaged_old_version_fails_a_physical_compaction_until_it_is_salvaged()
+    {
+        using TemporaryFolder folder = new();
+        (string data, string copy, string restored) = (At("data"), At("copy"), At("restored"));
+        await ServeAsync(data, async (_, keys) =>
+        {
+            await PutAsync(keys, "first", "old value");
+            await PutAsync(keys, "first", "new value");
+        });
+        string file = Directory.GetFiles(data, "store.db", SearchOption.AllDirectories).Single();
+        byte[] bytes = await File.ReadAllBytesAsync(file);
+        for (int offset; (offset = bytes.AsSpan().IndexOf("old value"u8)) >= 0;)
+            bytes[offset] ^= 1;
+        await File.WriteAllBytesAsync(file, bytes);
+
+        await Tool.SucceedAsync("force-new-cluster", $"--data-dir={data}", "--yes");
+
+        await ServeAsync(data, async (server, keys) =>
+        {
+            CompactionRequest physical = new() { Revision = await PutAsync(keys, "second", "later"), Physical = true };
+            RpcException error = await Assert.ThrowsAsync<RpcException>(async () => await keys.CompactAsync(physical));
+            Assert.Equal(StatusCode.DataLoss, error.StatusCode);
+            Assert.Contains("raftkv salvage", error.Status.Detail, StringComparison.Ordinal);
+            foreach (string[] command in (string[][])[["doctor"], ["erase", "--yes"]])
+            {
+                (int exitCode, string output) = await Tool.RunAsync([.. command, $"--endpoints={server.Url}"]);
+                Assert.True(exitCode != 0 && output.Contains("raftkv salvage", StringComparison.Ordinal), output);
+            }
+        });
+        Assert.Contains("keys: 2", (await Tool.RunAsync("salvage", $"--data-dir={data}", $"--output={copy}")).Output, StringComparison.Ordinal);
+        await Tool.SucceedAsync("snapshot", "restore", Path.Combine(copy, "store.db"), $"--data-dir={restored}");
+        await ServeAsync(restored, async (_, keys) =>
+        {
+            RangeResponse all = await keys.RangeAsync(new() { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8("z") });
+            Assert.Equal(["new value", "later"], all.Kvs.Select(pair => pair.Value.ToStringUtf8()));
+            await keys.CompactAsync(new CompactionRequest { Revision = await PutAsync(keys, "first", "last"), Physical = true });
+        });
+
+        string At(string name) => Path.Combine(folder.Path, name);
+    }
+
+    private static async Task ServeAsync(string directory, Func<TestServer, KV.KVClient, Task> use)
+    {
+        await using TestServer server = await TestServer.StartAsync($"--data-dir={directory}");
+        using GrpcChannel channel = GrpcChannel.ForAddress(server.Url);
+        await use(server, new KV.KVClient(channel));
+    }
+
+    private static async Task<long> PutAsync(KV.KVClient keys, string key, string value) =>
+        (await keys.PutAsync(new() { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) })).Header.Revision;
 }

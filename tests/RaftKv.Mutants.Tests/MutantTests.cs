@@ -5,6 +5,7 @@ using RaftKv.Testing;
 using RaftKv.Testing.Backups;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.Stores;
+using RaftKv.Tests.Damage;
 using RaftKv.Tests.Objects.Upgrades;
 
 namespace RaftKv.Mutants.Tests;
@@ -64,6 +65,7 @@ public sealed class MutantTests
     private static string? Run(Mutant mutant, ulong seed) =>
         mutant.Project == "RaftKv.Raft" && !mutant.Name.StartsWith("Progress", StringComparison.Ordinal) ? RunSchedule(seed)
         : mutant.Project == "RaftKv.Etcd" ? RunDeadlines(seed)
+        : mutant.Name.StartsWith("OnlyCopy", StringComparison.Ordinal) ? DamagedHistoryStory.Run(seed, Node.MemberKind.Learner)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
         : mutant.Name.StartsWith("PartialRestore", StringComparison.Ordinal) ? PartialRestoreStory.Run(seed)
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? OutcomeStory.Run(seed)

@@ -4,16 +4,19 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Released.Tests;
 
-/// <summary>Members with the last release's libraries and members with today's share a cluster over a custom transport.</summary>
+/// <summary>Members with a release's libraries and members with today's share a cluster over a custom transport.</summary>
 public sealed class MixedTransportTests
 {
     private readonly ConcurrentDictionary<long, Action<long, long?, byte[]>> _network = new();
     private readonly Dictionary<long, Func<string, Task<string?>>> _members = [];
 
-    [Fact, External]
-    public async Task A_cluster_with_a_custom_transport_is_upgraded_and_rolled_back_one_member_at_a_time()
+    // A leader of c45f9e60 takes no forwarded change over a custom transport, so its follower can only name it.
+    [Theory, External]
+    [InlineData("c45f9e60", "leader 1")]
+    [InlineData(null, "done")]
+    public async Task A_cluster_with_a_custom_transport_is_upgraded_and_rolled_back_one_member_at_a_time(string? commit, string moveResult)
     {
-        LibraryContext release = MixedObjectTests.Release(null);
+        LibraryContext release = MixedObjectTests.Release(commit);
         using TemporaryFolder folder = new();
         try
         {
@@ -23,7 +26,7 @@ public sealed class MixedTransportTests
 
             await RestartAsync(folder.Path, 3, release: null);
             await ExerciseAsync("one upgraded", leader: 1);
-            await Until.True(async () => await MoveLeaderAsync(1) && await _members[3]("move") == "leader 1", "member 3 names the released leader");
+            await Until.True(async () => await MoveLeaderAsync(1) && await _members[3]("move") == moveResult, $"member 3 reports '{moveResult}'");
             await RestartAsync(folder.Path, 2, release: null);
             await ExerciseAsync("two upgraded", leader: 2);
             await Until.True(async () => await MoveLeaderAsync(2) && await _members[3]("move") == "done", "member 3 forwards a change");
@@ -47,7 +50,7 @@ public sealed class MixedTransportTests
                 typeof(TransportReplica), nameof(TransportReplica.StartAsync), folder, member, _network));
     }
 
-    // A released follower does not forward the request, so each member is tried.
+    // A follower of c45f9e60 does not forward the request, so each member is tried.
     private async Task<bool> MoveLeaderAsync(long leader)
     {
         foreach (Func<string, Task<string?>> member in _members.Values)

@@ -113,12 +113,25 @@ internal sealed class KvService(
         catch (CompactedException) when (request.Physical)
         {
             // As in etcd, a client whose first call has timed out can wait again.
-            await store.WaitForCompactionSweepAsync(context.CancellationToken).ConfigureAwait(false);
+            await WaitForSweepAsync(context.CancellationToken).ConfigureAwait(false);
             throw;
         }
         if (request.Physical)
-            await store.WaitForCompactionSweepAsync(context.CancellationToken).ConfigureAwait(false);
+            await WaitForSweepAsync(context.CancellationToken).ConfigureAwait(false);
         return new CompactionResponse { Header = headers.ForCurrentRevision() };
+    }
+
+    private async Task WaitForSweepAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await store.WaitForCompactionSweepAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (RaftKvException damage)
+        {
+            // The error of an applied write is usually reported as a timeout, after which the client would wait again.
+            throw new Status(StatusCode.DataLoss, $"etcdserver: {damage.Message}").ToException();
+        }
     }
 
     private ValueTask<T> WriteInSessionAsync<T>(Operation operation, SessionWriteCallContext context)

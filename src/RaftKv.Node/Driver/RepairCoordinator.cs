@@ -103,7 +103,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
         else if (context.Options.IsApplyHalted?.Invoke() == true)
         {
             // Stop: applying has halted, and the last other voter has left since the batch failed, so no rebuild is possible.
-            stopCoordinator.StopImmediately(NodeErrorFactory.FromWorkerException(damage));
+            stopCoordinator.StopImmediately(NodeErrorFactory.OnlyCopyDamaged(damage));
         }
     }
 

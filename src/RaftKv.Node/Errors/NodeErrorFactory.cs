@@ -6,6 +6,10 @@ namespace RaftKv.Node;
 /// <summary>The errors that callers get when a node has stopped or cannot serve requests.</summary>
 internal static class NodeErrorFactory
 {
+    /// <summary>What the operator can do about a damaged store that cannot be rebuilt.</summary>
+    public const string OnlyCopyAdvice = "No other voter has the data. Stop the member, copy the readable data with `raftkv salvage`, and restore "
+        + "that copy or a backup into a new directory with `raftkv snapshot restore`";
+
     /// <summary>What to do about files of a data directory that are missing or too old.</summary>
     public const string LostFilesAdvice =
         "Put the current files back. If they are lost, " + ReplaceDirectoryAdvice;
@@ -103,4 +107,14 @@ internal static class NodeErrorFactory
         { Error = RaftKvError.Storage },
         _ => new RaftKvException($"The node faulted: {exception.Message}", WriteOutcome.NotApplied, null, exception) { Error = RaftKvError.Faulted },
     };
+
+    /// <summary>Like <see cref="FromWorkerException"/>, for damage in a store that no other member has.</summary>
+    public static RaftKvException OnlyCopyDamaged(Exception exception)
+    {
+        RaftKvException fault = FromWorkerException(exception);
+        return new($"{fault.Message.TrimEnd('.')}. {OnlyCopyAdvice}.", fault.Outcome, null, fault.InnerException)
+        {
+            Error = fault.Error,
+        };
+    }
 }

@@ -30,6 +30,12 @@ internal interface IStoreStateMachine : IStateMachine
     /// <summary>Whether the state, or one of the commands that it is yet to apply, records that the store was restored.</summary>
     bool HasRecordedRestore(IEnumerable<ReadOnlyMemory<byte>> commands) => false;
 
+    /// <summary>
+    /// From now on, damage that only maintenance meets fails no batch. The node calls it before it starts, and acts on
+    /// <see cref="DetectedCorruption"/> instead. Behind an application's wrapper the node cannot see that property, so there the batch fails.
+    /// </summary>
+    void PauseMaintenanceOnDamage();
+
     /// <summary>Opens a snapshot in the best encoding that every member can read while a machine format is active.</summary>
     IMachineSnapshot OpenSnapshot(int activeFormat);
 

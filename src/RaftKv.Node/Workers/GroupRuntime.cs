@@ -66,6 +66,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         _logEraser = new(host, id, _logSink, entryStore, _machineRunner, ownsHost);
         IStoreStateMachine? storeMachine = machine as IStoreStateMachine;
         storeMachine?.AttachLogEraser(_logEraser);
+        storeMachine?.PauseMaintenanceOnDamage();
         _driverFactory = new NodeDriverFactory(id, options, host, entryStore, _machineRunner, _logSink, StatusPublisher)
         {
             GetErasedThroughIndex = () => _logEraser.ReleaseThroughIndex,

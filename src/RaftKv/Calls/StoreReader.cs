@@ -72,10 +72,20 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         store == machine.Store && !machine.RestoreGate.IsClosed && node.Status is { StopReason: null, IsRebuilding: false, IsWitness: false };
 
     /// <summary>Waits until this member has freed the space of the compacted history, or no longer serves its store.</summary>
+    /// <exception cref="RaftKvException">Damage has paused the sweep, and the member cannot be rebuilt.</exception>
     public async Task WaitForCompactionSweepAsync(CancellationToken cancellationToken)
     {
         while (machine.Store is { CompactionPending: true } store && CanStillServeFrom(store))
+        {
+            if (store.IsSweepPaused && UnrepairableDamage.Describe(node, store) is { } damage)
+            {
+                throw new RaftKvException($"The compacted history cannot be removed. {damage}", WriteOutcome.Applied, null, store.CorruptionError)
+                {
+                    Error = RaftKvError.Storage,
+                };
+            }
             await Task.Delay(SweepPollInterval, Scheduler.FromTimeProvider(node.Time), cancellationToken).InPlace();
+        }
     }
 
     /// <summary>Opens an image of the store's current state.</summary>

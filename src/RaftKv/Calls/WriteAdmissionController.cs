@@ -75,6 +75,13 @@ internal sealed class WriteAdmissionController(
     {
         if (FindBlockingAlarm(command) is not { } kind || !IsStoreInService)
             return;
+        if (kind == AlarmKind.NoSpace && machine.Store.IsSweepPaused && UnrepairableDamage.Describe(node, machine.Store) is { } damage)
+        {
+            throw new RaftKvException($"The store has reached its quota, and compaction cannot free space. {damage}", WriteOutcome.NotApplied)
+            {
+                Error = RaftKvError.NoSpace,
+            };
+        }
         throw kind != AlarmKind.NoSpace || command.ReservedSpaceReason == ReservedSpaceAccessReason.None
             ? CreateAlarmError(kind)
             : new("The store has reached its quota, and has used up the reserve for work that frees space. Compact, or raise StoreBytesMax.",
@@ -95,7 +102,7 @@ internal sealed class WriteAdmissionController(
         if (waitedTime < DiskReclaimDelay && spaceMonitor.NeedsCheckpointForSpace(command.ReservedSpaceReason))
             return IsStoreInService;
         bool isLowOnDiskSpace = command.ReservedSpaceReason == ReservedSpaceAccessReason.None && spaceMonitor.IsLeaderDiskLow;
-        if ((!isLowOnDiskSpace && FindBlockingAlarm(command) is null) || !IsStoreInService
+        if ((!isLowOnDiskSpace && FindBlockingAlarm(command) is null) || !IsStoreInService || machine.Store.IsSweepPaused
             || machine.Alarms.Any(static alarm => alarm is not { Kind: AlarmKind.NoSpace, EndsByItself: true }) || !mayDropHistory())
         {
             return false;

@@ -107,8 +107,11 @@ internal sealed class MemberFacts
     /// <summary>A counter that grows while the member computes a hash.</summary>
     public long HashProgress { get; set; }
 
-    /// <summary>The storage error that occurred while hashing, if any.</summary>
+    /// <summary>The damage that the member cannot repair, or the storage error that occurred while hashing, if any.</summary>
     public string? Damage { get; set; }
+
+    /// <summary>Whether the store is damaged, and no other voter has the data.</summary>
+    public bool IsDamageUnrepairable { get; set; }
 
     /// <summary>Returns a copy with only the member's ID, its clock and its position in the log.</summary>
     public MemberFacts ToLogPosition() =>

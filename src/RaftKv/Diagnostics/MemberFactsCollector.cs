@@ -75,6 +75,7 @@ internal sealed class MemberFactsCollector(
             ],
             Alarms = [.. machine.Alarms.Select(static alarm => new AlarmFacts(alarm.Kind.ToString(), alarm.EndsByItself)).Distinct()],
         };
+        AddUnrepairableDamage(facts);
         addComponentFacts(facts);
         return facts;
     }
@@ -110,7 +111,14 @@ internal sealed class MemberFactsCollector(
         {
             // Any other failure means that the member is stopping or its store is being replaced. The other facts already show that.
             facts.Damage = (e.InnerException as StorageException)?.Message;
+            AddUnrepairableDamage(facts);
         }
+    }
+
+    private void AddUnrepairableDamage(MemberFacts facts)
+    {
+        if (machine.IsOpen && Machine.UnrepairableDamage.Describe(node, machine.Store) is not null)
+            (facts.Damage, facts.IsDamageUnrepairable) = (machine.Store.CorruptionError?.Message, true);
     }
 
     // The hash of a large store takes minutes, and closing the store waits for its readers.

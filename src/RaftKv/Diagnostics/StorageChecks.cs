@@ -1,3 +1,4 @@
+using RaftKv.Node;
 using static RaftKv.Diagnostics.FindingFormatter;
 
 namespace RaftKv.Diagnostics;
@@ -99,9 +100,11 @@ internal static class StorageChecks
             string memberName = facts.NameOf(report.Id);
             yield return report.Damage is { } damage
                 ? new Finding(
-                    CheckNames.Hash, IsCritical: true, [memberName], $"The store of member {memberName} cannot be read: {damage}",
-                    "Check its disk. If there is another voter, the member rebuilds damaged data automatically. If reads keep failing, restart it "
-                    + "with an empty directory on another disk, or restore a backup if it is the only member.")
+                    CheckNames.Hash, IsCritical: true, [memberName], $"A part of the store of member {memberName} cannot be read: {damage}",
+                    report.IsDamageUnrepairable
+                        ? $"Check its disk. {NodeErrorFactory.OnlyCopyAdvice}. Until then, compaction may not free space."
+                        : "Check its disk. If another voter has the data, the member rebuilds its store automatically; if reads keep failing, "
+                            + "restart it with an empty directory on another disk. If no other voter has the data, use `raftkv salvage` or a backup.")
                 : new Finding(
                     CheckNames.Hash, IsCritical: false, [memberName],
                     $"The state of member {memberName} was damaged or had diverged, and is being rebuilt.",

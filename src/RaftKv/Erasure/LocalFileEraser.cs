@@ -185,6 +185,11 @@ internal sealed class LocalFileEraser(
             // A reader may be about to begin its transaction on the old file.
             await WaitAtMostAsync(StepTimeout, machine.ReaderGate.WaitUntilEmptyAsync).InPlace();
         }
+        catch (Exception failure) when (failure is RaftKvException or StorageCorruptException
+            && UnrepairableDamage.Describe(node, machine.Store) is { } damage)
+        {
+            throw new IOException(damage, failure);
+        }
         finally
         {
             _rewriteDuration = TimeProvider.GetElapsedTime(startedAt);

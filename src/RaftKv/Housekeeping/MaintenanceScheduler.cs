@@ -94,7 +94,7 @@ internal sealed class MaintenanceScheduler : IDisposable
         // Writes continue during the pass. Read this first, so that no alarm is raised before the history was considered.
         bool isFull = isLeader && _spaceMonitor.IsFull;
         bool shouldDropHistory = isLeader && (isFull || _spaceMonitor.IsNearlyFull || _spaceMonitor.MustShrink)
-            && _historySizeMonitor.Policy.CanDropHistoryForWrites();
+            && !_machine.Store.IsSweepPaused && _historySizeMonitor.Policy.CanDropHistoryForWrites();
         lock (_lock)
         {
             TimeSpan now = _timeProvider.GetElapsedTime(_startedAt);

@@ -272,6 +272,15 @@ public sealed class KeyValueStateMachine
 
     void IStoreStateMachine.AttachLogEraser(ILogEraser logEraser) => LogEraser = logEraser;
 
+    void IStoreStateMachine.PauseMaintenanceOnDamage() => PauseMaintenanceOnDamage();
+
+    /// <inheritdoc cref="IStoreStateMachine.PauseMaintenanceOnDamage"/>
+    internal KeyValueStateMachine PauseMaintenanceOnDamage()
+    {
+        Store.PausesMaintenanceOnDamage = true;
+        return this;
+    }
+
     byte[]? IStoreStateMachine.CreateMemberRemovalCommand(NodeId member, string? address, int format) =>
         format < MachineFormat.Second
             ? null
@@ -477,7 +486,9 @@ public sealed class KeyValueStateMachine
             {
                 Store.Dispose();
                 restore.Complete();
-                _store = OpenStore();
+                MvccStore received = OpenStore();
+                received.PausesMaintenanceOnDamage = Store.PausesMaintenanceOnDamage;
+                _store = received;
                 Interlocked.Increment(ref _recordChangeGeneration);
             }
         }

@@ -151,6 +151,10 @@ public sealed class SharedLogTests : IDisposable
 
         public bool AdmitsForwardedCommand(ReadOnlyMemory<byte> command) => true;
 
+        public void PauseMaintenanceOnDamage()
+        {
+        }
+
         public void AttachLogEraser(ILogEraser logEraser) => Log = logEraser;
 
         public IMachineSnapshot OpenSnapshot(int activeFormat) => throw new NotSupportedException("A sole member sends no snapshots.");

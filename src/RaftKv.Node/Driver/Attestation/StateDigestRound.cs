@@ -40,7 +40,8 @@ internal sealed class StateDigestRound(LogPosition position, ReadOnlyMemory<byte
     {
         if (IsNoMajorityReported || !MajorityDigest.IsEmpty || !HasAllDigests(configuration))
             return false;
-        return IsNoMajorityReported = true;
+        // The only voter with data lacks a majority only if it cannot read the slice. That is reported as damage, and must not block writes.
+        return IsNoMajorityReported = configuration.IsJoint || CountNonWitnesses(configuration, configuration.Voters) > 1;
     }
 
     /// <summary>Whether the digests differ, none has a majority, and some voters that store data have not responded yet.</summary>

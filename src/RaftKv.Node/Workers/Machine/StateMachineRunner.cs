@@ -142,6 +142,6 @@ internal sealed class StateMachineRunner
         bool hasOtherDataMembers = configuration.Members().Any(member => member != _publisher.Status.NodeId && !configuration.IsWitness(member));
         if (isDamaged && hasOtherDataMembers && SupportsSnapshots)
             _logSink.Distrust();
-        PostFault(error);
+        PostFault(isDamaged && !hasOtherDataMembers && StateCorruptionError is not null ? NodeErrorFactory.OnlyCopyDamaged(error) : error);
     }
 }

@@ -172,7 +172,7 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
         logger, self, group, damage,
         willRebuild
             ? "The member rejects requests until its state is rebuilt from another member"
-            : "No other voter can supply an intact copy, so reads of the damaged part fail. Add a voter, restore a backup, or salvage the file");
+            : $"The member serves the undamaged data, but compaction may no longer free space. {NodeErrorFactory.OnlyCopyAdvice}");
 
     void INodeObserver.StateRebuilt(LogPosition position)
     {

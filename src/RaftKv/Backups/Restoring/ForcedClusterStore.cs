@@ -11,7 +11,8 @@ namespace RaftKv.Backups;
 /// </summary>
 internal sealed class ForcedClusterStore(IStorageDirectory directory, long cacheBytes) : IForcedClusterState
 {
-    private readonly KeyValueStateMachine _machine = new(directory, new MvccOptions { CacheBytes = cacheBytes });
+    private readonly KeyValueStateMachine _machine =
+        new KeyValueStateMachine(directory, new MvccOptions { CacheBytes = cacheBytes }).PauseMaintenanceOnDamage();
 
     public IStateMachine Machine => _machine;
 
