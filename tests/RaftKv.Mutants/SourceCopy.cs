@@ -7,7 +7,7 @@ internal static class SourceCopy
     [
         "src/Shared", "src/RaftKv.Raft", "src/RaftKv.Storage", "src/RaftKv.Node", "src/RaftKv", "src/RaftKv.Testing",
         "src/RaftKv.Client", "src/RaftKv.Etcd", "src/RaftKv.EtcdFiles", "src/RaftKv.Hosting",
-        "tests/RaftKv.Etcd.Tests/Simulation", "tests/RaftKv.Simulator",
+        "tests/RaftKv.Etcd.Tests/Simulation", "tests/RaftKv.Simulator", "tests/RaftKv.Tests/Damage",
         "tests/RaftKv.Raft.Tests", "tests/RaftKv.Mutants", "tests/RaftKv.Mutants.Tests", "tests/RaftKv.Tests/Objects/Upgrades",
     ];
 

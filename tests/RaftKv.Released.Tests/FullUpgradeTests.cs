@@ -17,6 +17,7 @@ public sealed class FullUpgradeTests
 
     [Theory, External]
     [InlineData("d5c63cea", true)]
+    [InlineData("c45f9e60", false)]
     [InlineData(null, false)]
     public async Task Three_replicas_upgrade_one_by_one_while_all_features_are_in_use(string? commit, bool ignoresPauses)
     {

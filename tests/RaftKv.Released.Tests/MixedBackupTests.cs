@@ -14,9 +14,10 @@ public sealed class MixedBackupTests : IAsyncDisposable
 
     private RestoreOptions Backups => new() { Folder = Path.Combine(_folder.Path, "backups"), EncryptionKey = _key };
 
-    // Beside d5c63cea, this build must save its files without machine format 8.
+    // Beside d5c63cea, this build must save its files without machine format 8, and beside c45f9e60 without format 9.
     [Theory, External]
     [InlineData("d5c63cea")]
+    [InlineData("c45f9e60")]
     [InlineData(null)]
     public async Task Both_builds_continue_one_backup_chain_and_can_restore_it(string? commit)
     {

@@ -16,6 +16,7 @@ public sealed class MixedQueueTests
     [Theory, External]
     [InlineData("dc9170f0", false)]
     [InlineData("d5c63cea", true)]
+    [InlineData("c45f9e60", true)]
     [InlineData(null, true)]
     public Task Consumers_of_both_releases_share_items_and_respect_claims_delays_and_dead_letters(string? commit, bool recordsAges) =>
         RunAsync(commit, async (store, old) =>

@@ -34,6 +34,28 @@ public sealed class ReleasedBackupTests
         await RestoresEverySavedRevisionAsync(files);
     }
 
+    [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithLocalStores), MemberType = typeof(ReleasedFiles))]
+    public async Task Change_files_with_only_the_changed_leases_are_continued_and_restore_every_lease(string release)
+    {
+        using ReleasedFiles files = new(release, "leases");
+        Dictionary<long, string> expected = files.SavedRevisions("leases").ToDictionary(saved => saved, saved => files.Seen($"leases.{saved}"));
+        await using (KeyValueStore store = await KeyValueStore.OpenAsync(Layout.BackedUp(files.PathOf("leases"))))
+        {
+            Assert.Equal(expected[expected.Keys.Max()], await Contents.DescribeWithLeasesAsync(store));
+            await store.Leases.RevokeAsync(1001);
+            long newest = (await store.PutAsync("later", "today")).Revision;
+            expected[newest] = await Contents.DescribeWithLeasesAsync(store);
+            await Until.True(() => store.BackupStatus?.Revision == newest, "the write is saved");
+        }
+
+        foreach ((long revision, string contents) in expected)
+        {
+            await using KeyValueStore restored = await files.RestoreAsync("leases/backups", revision);
+            Assert.Equal(contents, await Contents.DescribeWithLeasesAsync(restored));
+        }
+    }
+
     private static async Task RestoresEverySavedRevisionAsync(ReleasedFiles files)
     {
         long[] revisions = files.SavedRevisions("backups");

@@ -11,7 +11,12 @@ public sealed class ReleasedBehaviorTests
     [Fact]
     public async Task The_public_API_behaves_as_in_the_releases_except_for_the_listed_differences()
     {
-        Dictionary<string, string> programs = new() { ["d5c63cea"] = Requires.Release("d5c63cea"), ["c45f9e60"] = Requires.Release() };
+        Dictionary<string, string> programs = new()
+        {
+            ["d5c63cea"] = Requires.Release("d5c63cea"),
+            ["c45f9e60"] = Requires.Release("c45f9e60"),
+            ["59cea8cd"] = Requires.Release(),
+        };
         string[] searchPath = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
         Assert.SkipUnless(searchPath.Any(folder => File.Exists(Path.Combine(folder, "etcd"))), "etcd is not installed.");
         using TemporaryFolder data = new();

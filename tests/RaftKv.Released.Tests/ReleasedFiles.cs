@@ -48,6 +48,10 @@ internal sealed class ReleasedFiles : IDisposable
     /// <summary>The releases that had machine format 8, dated and paused work, and <c>InMemoryStateMachine</c>.</summary>
     public static TheoryData<string> ReleasesWithPauses() => [.. Commits().Except(["6e1a41e", "7cecf6b", "4ad1ca47", "dc9170f0", "d5c63cea"])];
 
+    /// <summary>The releases that had machine format 9 and <c>LocalStore</c>.</summary>
+    public static TheoryData<string> ReleasesWithLocalStores() =>
+        [.. Commits().Except(["6e1a41e", "7cecf6b", "4ad1ca47", "dc9170f0", "d5c63cea", "c45f9e60"])];
+
     /// <summary>Opens one of a release's archives.</summary>
     public static ZipArchive Open(string release, string archive) => ZipFile.OpenRead(Path.Combine(Folder, release, archive));
 

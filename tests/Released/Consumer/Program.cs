@@ -12,3 +12,4 @@ await ObjectUse.RunAsync(Path.Combine(directory, "objects"));
 await ShopUse.RunAsync(Path.Combine(directory, "shop"));
 await BillingUse.RunAsync(Path.Combine(directory, "billing"));
 await ReminderUse.RunAsync(Path.Combine(directory, "reminders"));
+await TenantUse.RunAsync(Path.Combine(directory, "tenants"));

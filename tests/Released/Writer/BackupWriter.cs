@@ -48,6 +48,26 @@ internal static class BackupWriter
         async Task SaveAsync() => await WaitUntilSavedAsync(store, await DescribeAsync());
     }
 
+    /// <summary>
+    /// Writes a store and its chain below leases. Each change file after the first holds only a new and a revoked lease, so a restore needs the
+    /// earlier files for the other leases. leases.REVISION.txt describes each step.
+    /// </summary>
+    public static async Task WriteChangedLeasesAsync(string target)
+    {
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(Layout.BackedUp(Path.Combine(target, "leases")));
+        for (int id = 1; id <= 200; id++)
+            await store.Leases.GrantAsync(TimeSpan.FromDays(id), id);
+        for (int step = 1; step <= 5; step++)
+        {
+            await store.Leases.RevokeAsync(step);
+            await store.Leases.GrantAsync(TimeSpan.FromDays(step), 1000 + step);
+            await store.PutAsync($"revoked-next/{step}", "old lease", new PutOptions { Lease = step + 1 });
+            long revision = (await store.PutAsync($"kept/{step}", "new lease", new PutOptions { Lease = 1000 + step })).Revision;
+            await File.WriteAllTextAsync(Path.Combine(target, $"leases.{revision}.txt"), await Contents.DescribeWithLeasesAsync(store));
+            await WaitUntilSavedAsync(store, revision);
+        }
+    }
+
     public static async Task WaitUntilSavedAsync(KeyValueStore store, long revision)
     {
         using CancellationTokenSource deadline = new(TimeSpan.FromMinutes(1));

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using RaftKv.Client;
 using RaftKv.Leases;
+using RaftKv.Storage.Local;
 using RaftKv.Watch;
 
 namespace RaftKv.Released;
@@ -25,6 +26,23 @@ internal static class Contents
         }
 
         await AppendChangesAsync(store, compacted + 1, newest, text);
+        return text.ToString();
+    }
+
+    /// <summary>Every key of a local store at three revisions.</summary>
+    public static string Describe(LocalStore store)
+    {
+        StringBuilder text = new($"revision {store.Revision}, oldest {store.OldestRevision}\n");
+        foreach (long revision in (long[])[store.Revision / 3, store.Revision * 2 / 3, store.Revision])
+        {
+            using LocalSnapshot snapshot = store.OpenSnapshot(revision);
+            foreach (LocalEntry entry in snapshot.List(""))
+            {
+                text.Append(CultureInfo.InvariantCulture, $"at {revision}: {Convert.ToHexString(entry.Key.Span)} changed {entry.ModRevision} ");
+                text.Append(CultureInfo.InvariantCulture, $"value {entry.Value.Length} {Sum(entry.Value.Span):x8}\n");
+            }
+        }
+
         return text.ToString();
     }
 

@@ -13,6 +13,7 @@ Directory.CreateDirectory(target);
 await ServerWriter.WriteAsync(target);
 await ApplicationWriter.WriteAsync(target);
 await BackupWriter.WriteAsync(target);
+await BackupWriter.WriteChangedLeasesAsync(target);
 await File.WriteAllTextAsync(Path.Combine(target, "written.txt"), $"{TimeProvider.System.GetUtcNow():O}");
 await BillingWriter.WriteAsync(target);
 await ReminderWriter.WriteAsync(target);
@@ -69,6 +70,7 @@ await ObjectWriter.WriteAsync(target);
 await ShopWriter.WriteAsync(target);
 await WordCountWriter.WriteAsync(target);
 await SpaceWriter.WriteFullAsync(target);
+LocalWriter.Write(target);
 
 // All that still run end as a process that is killed leaves them: the log holds more than the last checkpoint.
 Process.GetCurrentProcess().Kill();
