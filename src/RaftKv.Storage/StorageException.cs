@@ -12,6 +12,9 @@ public sealed class StorageCorruptException(string file, long offset, string wha
 
     /// <summary>Where the damage begins, in bytes from the start of the file.</summary>
     public long Offset { get; } = offset;
+
+    /// <summary>The message without the file and the offset.</summary>
+    internal string What { get; } = what;
 }
 
 /// <summary>The device or the operating system rejected an operation. The message includes the operation and the file.</summary>
@@ -26,7 +29,9 @@ public sealed class StorageFailedException(string message, Exception? inner = nu
 /// <summary>Another process has locked the directory.</summary>
 public sealed class StorageLockedException(string message, Exception? inner = null) : StorageException(message, inner);
 
-/// <summary>Running operations are using the whole page cache. You can retry a read or a checkpoint. Dispose a batch before you retry it.</summary>
+/// <summary>
+/// Running operations are using the whole page cache, or too many asynchronous commits are waiting. You can retry. Dispose a write transaction first.
+/// </summary>
 public sealed class StorageBusyException(string message) : StorageException(message);
 
 /// <summary>This processor is not supported. The message gives the reason. Nothing was changed.</summary>

@@ -69,6 +69,7 @@ public sealed class MutantTests
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
         : mutant.Name.StartsWith("PartialRestore", StringComparison.Ordinal) ? PartialRestoreStory.Run(seed)
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? OutcomeStory.Run(seed)
+        : mutant.Name.StartsWith("LocalCrash", StringComparison.Ordinal) ? LocalStoreStory.Run(seed, exploresCrashStates: true)
         : mutant.Name.StartsWith("LocalStore", StringComparison.Ordinal) ? LocalStoreStory.Run(seed)
         : ScenarioOf(mutant, seed) is { } scenario ? StoreSimulation.Runner.Run(scenario).Failure
         : null;

@@ -74,6 +74,14 @@ public sealed class LocalBatch
         (_conditions, ChangeCount, HasPuts) = (null, 0, false);
     }
 
+    internal LocalBatch Copy()
+    {
+        LocalBatch copy = new() { _conditions = _conditions?.ToList(), ChangeCount = ChangeCount, HasPuts = HasPuts };
+        Changes.Span.CopyTo(copy._changes.GetSpan(Changes.Length));
+        copy._changes.Advance(Changes.Length);
+        return copy;
+    }
+
     internal bool HasConditions => _conditions is not null;
 
     internal bool AreConditionsMet(MvccWriteTransaction transaction) =>

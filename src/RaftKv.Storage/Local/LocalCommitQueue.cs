@@ -3,14 +3,21 @@ namespace RaftKv.Storage.Local;
 /// <summary>
 /// Lets one thread write at a time. A caller that finds no writer becomes the writer, and commits the batches of all waiting callers together.
 /// </summary>
-/// <remarks>The queue is bounded by the number of committing threads, because each of them blocks.</remarks>
+/// <remarks>Asynchronous callers never write. The first of them starts a thread, which competes to be the writer on their behalf.</remarks>
 /// <param name="commit">Gives every request an outcome, and does not throw.</param>
-internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit)
+/// <param name="runsInline">Whether a simulation calls <see cref="TryWriteWaiting"/> in place of that thread.</param>
+internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit, bool runsInline)
 {
+    /// <summary>Limits asynchronous requests. The others are bounded by the number of threads that they block.</summary>
+    public const int WaitingCountMax = 1 << 16;
+
+    private const int WaitingBytesMax = 256 << 20;
     private const int GroupBytesMax = 4 << 20;
 
     private readonly object _gate = new();
-    private readonly List<LocalCommitRequest> _waiting = [];
+    private readonly LinkedList<LocalCommitRequest> _waiting = [];
+    private long _waitingBytes;
+    private bool _needsThread = !runsInline;
     private bool _hasWriter;
     private bool _isClosed;
 
@@ -27,16 +34,53 @@ internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit)
     /// <exception cref="ObjectDisposedException">The queue was closed before the request was written.</exception>
     public void SubmitAndWait(LocalCommitRequest request)
     {
-        if (WaitForTurn(request) is not { } group)
-            return;
-        try
+        if (WaitForTurn(request) is { } group)
+            Write(group);
+    }
+
+    /// <summary>Adds an asynchronous request, or completes it with the reason why it cannot wait.</summary>
+    public void Submit(LocalCommitRequest request, CancellationToken cancellationToken)
+    {
+        lock (_gate)
         {
-            commit(group);
+            if (FindRejection(cancellationToken) is { } rejection)
+            {
+                Reject(request, rejection);
+                return;
+            }
+            if (_needsThread)
+                new Thread(WriteUntilClosed) { IsBackground = true, Name = "RaftKv local commits" }.UnsafeStart();
+            _needsThread = false;
+            Add(request);
+            if (!_hasWriter)
+                Monitor.PulseAll(_gate);
         }
-        finally
+    }
+
+    /// <summary>Cancels an asynchronous request, if it is still waiting.</summary>
+    public void Cancel(LocalCommitRequest request, CancellationToken cancellationToken)
+    {
+        lock (_gate)
         {
-            EndTurn(group);
+            if (request.Node.List is not null)
+                Reject(request, new OperationCanceledException(cancellationToken));
         }
+    }
+
+    /// <summary>Waits for requests and for its turn, and writes one group. Returns false if the queue was closed instead.</summary>
+    public bool TryWriteWaiting()
+    {
+        List<LocalCommitRequest> group;
+        lock (_gate)
+        {
+            while (!_isClosed && (_hasWriter || _waiting.Count == 0))
+                Monitor.Wait(_gate);
+            if (_isClosed)
+                return false;
+            group = BeginTurn(bytes: 0);
+        }
+        Write(group);
+        return true;
     }
 
     /// <summary>Runs a step as the writer, unless a commit is running or waiting.</summary>
@@ -65,6 +109,9 @@ internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit)
         lock (_gate)
         {
             _isClosed = true;
+            foreach (LocalCommitRequest request in _waiting.Where(static request => request.OnDone is not null).ToList())
+                Reject(request, new ObjectDisposedException(nameof(LocalStore)));
+            Monitor.PulseAll(_gate);
             while (_hasWriter)
                 Monitor.Wait(_gate);
         }
@@ -75,7 +122,7 @@ internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit)
     {
         lock (_gate)
         {
-            _waiting.Add(request);
+            Add(request);
             try
             {
                 while (_hasWriter && !request.IsDone)
@@ -83,18 +130,46 @@ internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit)
             }
             finally
             {
-                _waiting.Remove(request);
+                Remove(request);
             }
             if (request.IsDone)
                 return null;
             ObjectDisposedException.ThrowIf(_isClosed, typeof(LocalStore));
-            int count = 0;
-            for (long bytes = request.Batch.Changes.Length; count < _waiting.Count && bytes < GroupBytesMax; count++)
-                bytes += _waiting[count].Batch.Changes.Length;
-            List<LocalCommitRequest> group = [.. _waiting.Take(count), request];
-            _waiting.RemoveRange(0, count);
-            _hasWriter = true;
+            List<LocalCommitRequest> group = BeginTurn(request.Bytes);
+            group.Add(request);
             return group;
+        }
+    }
+
+    private void WriteUntilClosed()
+    {
+        while (TryWriteWaiting())
+            continue;
+    }
+
+    // Takes the oldest requests into a group that already has the given size.
+    private List<LocalCommitRequest> BeginTurn(long bytes)
+    {
+        List<LocalCommitRequest> group = [];
+        for (; bytes < GroupBytesMax && _waiting.First?.Value is { } request; bytes += request.Bytes)
+        {
+            Remove(request);
+            group.Add(request);
+        }
+        _hasWriter = true;
+        return group;
+    }
+
+    private void Write(List<LocalCommitRequest> group)
+    {
+        try
+        {
+            commit(group);
+            group.ForEach(static request => request.OnDone?.Invoke());
+        }
+        finally
+        {
+            EndTurn(group);
         }
     }
 
@@ -106,5 +181,36 @@ internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit)
             _hasWriter = false;
             Monitor.PulseAll(_gate);
         }
+    }
+
+    private Exception? FindRejection(CancellationToken cancellationToken)
+    {
+        if (_isClosed)
+            return new ObjectDisposedException(nameof(LocalStore));
+        if (cancellationToken.IsCancellationRequested)
+            return new OperationCanceledException(cancellationToken);
+        return _waiting.Count < WaitingCountMax && _waitingBytes < WaitingBytesMax ? null : new StorageBusyException(
+            $"The commit was not applied, because {_waiting.Count} commits with {_waitingBytes} bytes are waiting. Await them, and then retry.");
+    }
+
+    private void Reject(LocalCommitRequest request, Exception error)
+    {
+        Remove(request);
+        request.Error = error;
+        request.OnDone!();
+    }
+
+    private void Add(LocalCommitRequest request)
+    {
+        _waiting.AddLast(request.Node);
+        _waitingBytes += request.Bytes;
+    }
+
+    private void Remove(LocalCommitRequest request)
+    {
+        if (request.Node.List is null)
+            return;
+        _waiting.Remove(request.Node);
+        _waitingBytes -= request.Bytes;
     }
 }

@@ -11,10 +11,12 @@ namespace RaftKv.Storage.Local;
 internal sealed class LocalCommitWriter(string path, MvccStore store, WriteAheadLog log, LocalMaintenance maintenance, long historyBytesMax)
 {
     private readonly WalBatch _entries = new();
+    private readonly LocalHistoryLimiter _historyLimiter = new(store, historyBytesMax);
 
     /// <summary>Gives every request an outcome.</summary>
     public void Commit(List<LocalCommitRequest> group)
     {
+        using Lock.Scope scope = maintenance.LogLock.EnterScope();
         if (maintenance.Failure is { } failure)
         {
             group.ForEach(request => request.Error = new StorageFailedException(
@@ -40,6 +42,10 @@ internal sealed class LocalCommitWriter(string path, MvccStore store, WriteAhead
                 $"The commit was not applied, because the disk of {path} is full. Free some space, or dispose open snapshots and delete keys a few "
                 + $"at a time. Then retry: {error.Message}", error);
         }
+        catch (StorageCorruptException error)
+        {
+            group[0].Error = LocalDirectory.WithAdvice(path, error);
+        }
         catch (Exception error)
         {
             group[0].Error = error;
@@ -56,7 +62,7 @@ internal sealed class LocalCommitWriter(string path, MvccStore store, WriteAhead
         if (TryWrite(group, needsNextSegment: hasPuts))
             return;
         maintenance.ReclaimHistorySpace();
-        Write(group, needsNextSegment: hasPuts);
+        Write(group, needsNextSegment: hasPuts, isLastAttempt: true);
     }
 
     private bool TryWrite(List<LocalCommitRequest> group, bool needsNextSegment)
@@ -73,7 +79,7 @@ internal sealed class LocalCommitWriter(string path, MvccStore store, WriteAhead
     }
 
     // Throws only if nothing was applied, now or after a crash.
-    private void Write(List<LocalCommitRequest> group, bool needsNextSegment)
+    private void Write(List<LocalCommitRequest> group, bool needsNextSegment, bool isLastAttempt = false)
     {
         // Freeing a segment takes a write to a later one. So the next segment must exist before the current one is full, or a full disk is final.
         if (needsNextSegment && !log.BuiltInLog!.TryPrepareNextSegment())
@@ -83,9 +89,12 @@ internal sealed class LocalCommitWriter(string path, MvccStore store, WriteAhead
         long lastIndex = Apply(group, transaction);
         if (_entries.IsEmpty)
             return;
-        StorePosition position = new(LocalHistoryLimiter.MeasureAndCompact(store, transaction, historyBytesMax), lastIndex);
+        StorePosition position = new(_historyLimiter.MeasureAndCompact(transaction), lastIndex);
         // This is the last step of publishing that needs space, so it must precede the append.
         store.TreeStore.Writer.ValueWriter.RemoveFreedFragments(transaction.TreeTransaction);
+        // Reclaiming space takes pages too. If deletions used up the reserve first, no checkpoint could free any.
+        if (!isLastAttempt && store.TreeStore.SpaceAllocator.IsReserveNearlyGone)
+            throw new StorageFullException("The rest of the reserve is needed to reclaim space.");
         if (AppendAndPublish(transaction, position) is { } error)
         {
             maintenance.Fail(error);

@@ -16,10 +16,17 @@ internal sealed class LocalMaintenance(MvccStore store, WriteAheadLog log, Local
     // If the log grows to this many times the size at which a checkpoint is due, the writer waits for a checkpoint.
     private const int CheckpointLagFactorMax = 3;
 
-    // On a full disk, tidying stops for a checkpoint whenever it has used a part of the reserve.
-    private const int ReclaimRoundsMax = 64;
+    // Pages that were moved become free only with a checkpoint, so shrinking the file takes several rounds.
+    private const int ShrinkRoundsMax = 64;
+
+    // Closing must not take long. The rest of the work is left to the next open.
+    private const int TidyCallsWhenClosingMax = 64;
+
+    // An idle store shrinks its log once that has received this much, and more than the size of the store's file.
+    private const long IdleShrinkLogBytesMin = 512 << 10;
 
     private readonly object _gate = new();
+    private readonly long _checkpointAtOpen = store.TreeStore.LastCheckpoint.CheckpointSequence;
     private Thread? _thread;
     private bool _isCheckpointRequested;
     private volatile bool _isClosed;
@@ -27,9 +34,15 @@ internal sealed class LocalMaintenance(MvccStore store, WriteAheadLog log, Local
     private long _loggedBytes = replayedBytes;
     private long _checkpointedLogBytes;
     private long _durablyReleasedIndex;
+    private long _loggedBytesAtShrink;
+
+    /// <summary>Held while the log's files may change, so that a check can read them.</summary>
+    public Lock LogLock { get; } = new();
 
     /// <summary>The error after which the store accepts no more commits, or null.</summary>
     public Exception? Failure => _failure;
+
+    private long LogBytesSinceShrink => Volatile.Read(ref _loggedBytes) - _loggedBytesAtShrink;
 
     private long LogBytesSinceCheckpoint => Volatile.Read(ref _loggedBytes) - Volatile.Read(ref _checkpointedLogBytes);
 
@@ -55,6 +68,7 @@ internal sealed class LocalMaintenance(MvccStore store, WriteAheadLog log, Local
         if (options.RunsInline ? IsCheckpointDue : LogBytesSinceCheckpoint >= CheckpointLagFactorMax * options.CheckpointBytes)
             TryCheckpoint();
         ReleaseLog();
+        log.BuiltInLog!.PreferSegmentBytes(options.SegmentBytesAfter(LogBytesSinceShrink));
     }
 
     public void AfterCommit(long loggedBytes)
@@ -85,16 +99,36 @@ internal sealed class LocalMaintenance(MvccStore store, WriteAheadLog log, Local
     public void ReclaimHistorySpace()
     {
         LocalHistoryLimiter.CompactAll(store);
+        while (TryCheckpoint() && TrySweepWithinReserve())
+            continue;
         store.ShrinkAgain();
-        for (int round = 0; round < ReclaimRoundsMax && TryCheckpoint() && store.TidyDue; round++)
-        {
-            while (TryTidy(TidyStepsMin))
-                continue;
-        }
+        TidyAndCheckpoint(TidyStepsMin, callsMax: int.MaxValue);
         ReclaimLogSpace();
     }
 
-    /// <summary>Stops the thread, and takes a last checkpoint so that the next open has nothing to replay. No commit may run.</summary>
+    /// <summary>Takes a checkpoint, and reduces the log to two small segments. Returns false if that is not possible now. Writer only.</summary>
+    public bool TryShrinkLog()
+    {
+        using Lock.Scope scope = LogLock.EnterScope();
+        _loggedBytesAtShrink = _loggedBytes;
+        if (!TryCheckpoint())
+            return false;
+        try
+        {
+            if (store.TreeStore.LastCheckpoint.CheckpointSequence != _checkpointAtOpen)
+                LocalCheckpoint.Repeat(store);
+            ReleaseLog();
+            log.BuiltInLog!.Shrink();
+            return true;
+        }
+        catch (StorageException error) when (error is StorageFullException or StorageBusyException or StorageIoException)
+        {
+            // The log is valid, and only larger than necessary. For example, another program may have an old segment open.
+            return false;
+        }
+    }
+
+    /// <summary>Stops the thread, and leaves small files from which the next open has nothing to replay. No commit may run.</summary>
     public void Dispose()
     {
         lock (_gate)
@@ -103,10 +137,13 @@ internal sealed class LocalMaintenance(MvccStore store, WriteAheadLog log, Local
             Monitor.Pulse(_gate);
         }
         _thread?.Join();
+        store.IdleShrinker.Dispose();
         try
         {
-            if (_failure is null && TryCheckpoint())
-                ReleaseLog();
+            if (_failure is not null)
+                return;
+            TidyAndCheckpoint(TidyStepsWhenIdle, TidyCallsWhenClosingMax);
+            TryShrinkLog();
         }
         catch (StorageException error)
         {
@@ -152,18 +189,54 @@ internal sealed class LocalMaintenance(MvccStore store, WriteAheadLog log, Local
         }
     }
 
+    private void TidyAndCheckpoint(int stepsMax, int callsMax)
+    {
+        for (int round = 0; TryCheckpoint() && store.TidyDue && round < ShrinkRoundsMax && callsMax > 0; round++)
+        {
+            while (callsMax-- > 0 && TryTidy(stepsMax))
+                continue;
+        }
+    }
+
+    // Once deletions have used the reserve, Tidy would need a checkpoint after each step. This continues while half of the available pages are left,
+    // which the checkpoint needs. Returns whether it made progress.
+    private bool TrySweepWithinReserve()
+    {
+        long availablePagesMin = store.TreeStore.SpaceAllocator.AvailablePageCount / 2;
+        bool hasSwept = false;
+        try
+        {
+            for (; store.IsSweeping && store.TreeStore.SpaceAllocator.AvailablePageCount >= availablePagesMin; hasSwept = true)
+                store.CompactStep(TidyStepsMin);
+            return hasSwept;
+        }
+        catch (StorageException error) when (error is StorageFullException or StorageBusyException)
+        {
+            return hasSwept;
+        }
+    }
+
+    // Returns whether there is more to do, now or after the checkpoint that this step has made due.
+    private bool TidyWhenIdle()
+    {
+        bool wasDue = store.TidyDue;
+        return TryTidy(TidyStepsWhenIdle) || (wasDue && store.CheckpointDue);
+    }
+
     private void Run(LocalCommitQueue queue)
     {
         try
         {
-            while (WaitForWork())
+            for (long index = store.Applied.Index; WaitForWork(out bool hasWaited); index = store.Applied.Index)
             {
                 do
                 {
                     if (IsCheckpointDue && !TryCheckpoint())
                         break;
                 }
-                while (queue.TryRunWhenIdle(() => TryTidy(TidyStepsWhenIdle)));
+                while (queue.TryRunWhenIdle(TidyWhenIdle));
+                if (hasWaited && index == store.Applied.Index && LogBytesSinceShrink > Math.Max(IdleShrinkLogBytesMin, store.FileBytes))
+                    queue.TryRunWhenIdle(TryShrinkLog);
             }
         }
         catch (Exception error)
@@ -172,12 +245,11 @@ internal sealed class LocalMaintenance(MvccStore store, WriteAheadLog log, Local
         }
     }
 
-    private bool WaitForWork()
+    private bool WaitForWork(out bool hasWaited)
     {
         lock (_gate)
         {
-            if (!_isClosed && !_isCheckpointRequested)
-                Monitor.Wait(_gate, IdleIntervalMilliseconds);
+            hasWaited = !_isClosed && !_isCheckpointRequested && !Monitor.Wait(_gate, IdleIntervalMilliseconds);
             _isCheckpointRequested = false;
             return !_isClosed && _failure is null;
         }

@@ -62,11 +62,33 @@ public sealed class LocalSnapshot : IDisposable
     public IEnumerable<LocalEntry> Range(string from, string to, bool descending = false) =>
         Range(LocalKeys.Encode(from), LocalKeys.Encode(to), descending);
 
+    /// <summary>Counts the keys that begin with a prefix. At the newest revision, this reads only a few pages.</summary>
+    /// <param name="prefix">The prefix, or empty for all keys.</param>
+    public long Count(ReadOnlySpan<byte> prefix) => CountKeys(LocalKeys.WithPrefix(prefix));
+
+    /// <inheritdoc cref="Count(ReadOnlySpan{byte})"/>
+    public long Count(string prefix) => Count(LocalKeys.Encode(prefix));
+
+    /// <summary>Counts the keys between two bounds. At the newest revision, this reads only a few pages.</summary>
+    /// <param name="from">The inclusive lower bound, or empty for none.</param>
+    /// <param name="to">The exclusive upper bound, or empty for none.</param>
+    public long Count(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to) => CountKeys(LocalKeys.Between(from, to));
+
+    /// <inheritdoc cref="Count(ReadOnlySpan{byte}, ReadOnlySpan{byte})"/>
+    public long Count(string from, string to) => Count(LocalKeys.Encode(from), LocalKeys.Encode(to));
+
     /// <summary>Releases the snapshot. Later reads, and enumerations in progress, throw <see cref="ObjectDisposedException"/>.</summary>
     public void Dispose()
     {
         _reader.Dispose();
         GC.SuppressFinalize(this);
+    }
+
+    internal long CountKeys(KeyInterval interval)
+    {
+        long count = _reader.Count(interval);
+        GC.KeepAlive(this);
+        return count;
     }
 
     internal IEnumerable<LocalEntry> Scan(KeyInterval interval, bool isDescending) => _reader.Scan(interval, isDescending, owner: this);

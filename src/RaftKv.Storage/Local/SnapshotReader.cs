@@ -55,6 +55,22 @@ internal sealed class SnapshotReader(MvccReadTransaction transaction, long revis
         }
     }
 
+    public long Count(KeyInterval interval)
+    {
+        lock (_lock)
+        {
+            VersionReader reader = Pin();
+            try
+            {
+                return RangeKeyCounter.CountAtRevision(reader, interval, revision);
+            }
+            finally
+            {
+                reader.PageReader.Unpin();
+            }
+        }
+    }
+
     /// <summary>Enumerates a range, and keeps the owner alive meanwhile, because the owner's finalizer disposes this reader.</summary>
     public IEnumerable<LocalEntry> Scan(KeyInterval interval, bool isDescending, object owner)
     {

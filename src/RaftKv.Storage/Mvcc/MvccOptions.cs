@@ -61,6 +61,9 @@ public sealed class MvccOptions
     /// </remarks>
     public bool WritesAhead { get; init; }
 
+    /// <summary>Whether the changes at the compacted revision are swept too. Only a watch from that revision needs them.</summary>
+    internal bool SweepsCompactedRevision { get; init; }
+
     /// <summary>How long the store must be nearly idle before it releases the free pages that it needs only under load.</summary>
     internal int IdleBeforeShrinkMilliseconds { get; init; } = 1000;
 

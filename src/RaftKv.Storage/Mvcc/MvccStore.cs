@@ -109,6 +109,9 @@ public sealed class MvccStore : IDisposable
     /// <inheritdoc cref="MvccMetaFieldIndex.ErasedRevision"/>
     internal long ErasedRevision => _treeStore.CurrentState.MetaFields[MvccMetaFieldIndex.ErasedRevision];
 
+    /// <inheritdoc cref="MvccOptions.SweepsCompactedRevision"/>
+    internal bool SweepsCompactedRevision => _options.SweepsCompactedRevision;
+
     internal VersionWriter VersionWriter { get; private set; }
 
     internal BufferedVersionWriter BufferedVersionWriter { get; private set; }

@@ -17,7 +17,7 @@ internal sealed class StoreMaintenanceRunner(MvccStore mvccStore, TreeStore tree
     private const int SweepChangesOnFullDiskMax = 16;
 
     private readonly Format2HistorySweeper _format2Sweeper = new(mvccStore.VersionWriter);
-    private readonly CompactedChangeSweeper _changeSweeper = new(mvccStore.VersionWriter);
+    private readonly CompactedChangeSweeper _changeSweeper = new(mvccStore.VersionWriter, mvccStore.SweepsCompactedRevision);
     private readonly BufferedVersionMerger _merger = new(treeStore, mvccStore.BufferedVersionWriter);
     private readonly ValueFormatUpgrader _valueUpgrader = new(treeStore);
     private bool _isDiskReserveLow;    // after the last slice that swept or cleaned

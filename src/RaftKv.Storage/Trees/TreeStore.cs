@@ -163,6 +163,20 @@ internal sealed class TreeStore : IDisposable
         }
     }
 
+    /// <summary>Runs a function while no transaction or checkpoint runs.</summary>
+    public T RunSuspended<T>(Func<T> function)
+    {
+        _checkpointer.SuspendWritesAndCheckpoints();
+        try
+        {
+            return function();
+        }
+        finally
+        {
+            _checkpointer.ResumeWritesAndCheckpoints();
+        }
+    }
+
     /// <summary>Begins the one write transaction, waiting for the one before to end.</summary>
     public TreeTransaction BeginWrite()
     {

@@ -57,10 +57,10 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         }
     }
 
-    public static SegmentFileLogBackend Open(IStorageDirectory directory, WalOptions options)
+    public static SegmentFileLogBackend Open(IStorageDirectory directory, WalOptions options, Action<LogRecoveryReader>? verifyRecords = null)
     {
         options.Validate();
-        RecoveredLog recovered = LogOpener.Open(directory, options);
+        RecoveredLog recovered = LogOpener.Open(directory, options, verifyRecords);
         try
         {
             return new SegmentFileLogBackend(recovered, options);
@@ -181,6 +181,31 @@ internal sealed class SegmentFileLogBackend : ILogBackend
     /// </summary>
     public bool TryEraseFailedWrite() => _writer.TryEraseFailedWrite();
 
+    /// <inheritdoc cref="SegmentFileManager.PreferredSegmentBytes"/>
+    public void PreferSegmentBytes(long bytes) => _fileManager.PreferredSegmentBytes = bytes;
+
+    /// <summary>
+    /// Reduces a log whose entries are all released to two intact segments of the smallest size: the current one and the next. They reuse existing
+    /// files, so a full disk is no obstacle. No other call may run meanwhile.
+    /// </summary>
+    /// <exception cref="StorageException">A write failed as an append can. The log is valid, but may still be large.</exception>
+    public void Shrink()
+    {
+        PreferSegmentBytes(_options.SegmentBytes);
+        _writer.Preallocator.DiscardPreparedSegment();
+        if (_state.Segments.Count > 1)
+            FreeReleasedSegments();
+        if (!_writer.IsTailSmall || RecoveryReport.Damage.Count > 0)
+        {
+            _writer.RequestNextSegment();
+            SubmitAndWait(CreateDurabilityMarkBatch());
+            FreeReleasedSegments();
+        }
+        TryPrepareNextSegment();
+        _fileManager.StopReusingSegments(_state.FirstRetainedSegment - 1);
+        _fileManager.DeleteSegmentsOutside(_state.FirstRetainedSegment, CurrentSegmentSequence + 1);
+    }
+
     public IReadOnlyList<string> CopyDamagedSegments() =>
         [.. RecoveryReport.Damage.Select(damage => damage.File).Distinct().Select(_fileManager.CopyDamagedFile).OfType<string>()];
 
@@ -243,6 +268,13 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         StorageIoException => new StorageIoException(error.Message, error),
         _ => new StorageFailedException(error.Message, error),
     };
+
+    private void FreeReleasedSegments()
+    {
+        lock (_state.Gate)
+            _state.RepeatReleases();
+        SubmitAndWait(CreateDurabilityMarkBatch());
+    }
 
     private void SubmitAndWait(WalBatch batch)
     {

@@ -61,6 +61,10 @@ public sealed class WriteAheadLog : IDisposable
         return new WriteAheadLog(SegmentFileLogBackend.Open(directory, options));
     }
 
+    /// <summary>Opens a log unless a function, which sees its records before any file is changed, throws.</summary>
+    internal static WriteAheadLog OpenVerified(IStorageDirectory directory, WalOptions options, Action<LogRecoveryReader> verifyRecords) =>
+        new(SegmentFileLogBackend.Open(directory, options, verifyRecords));
+
     /// <summary>Opens the log in a custom store, and reads every entry. <see cref="Recovery"/> reports any damage.</summary>
     /// <param name="store">The store. It must outlive the log, and must not be used by anything else.</param>
     /// <returns>Null when the store holds no log.</returns>

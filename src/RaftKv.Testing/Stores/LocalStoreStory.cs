@@ -1,6 +1,7 @@
 using System.Text;
 using RaftKv.Raft;
 using RaftKv.Storage;
+using RaftKv.Storage.Disk;
 using RaftKv.Storage.Local;
 using RaftKv.Testing.Disk;
 using RaftKv.Testing.World;
@@ -27,7 +28,8 @@ internal sealed class LocalStoreStory(ulong seed)
         RunsInline = true,
         CacheBytes = 1 << 20,
         PageSizeBytes = 1024,
-        SegmentBytes = 64 << 10,
+        SmallSegmentBytes = 64 << 10,
+        SegmentBytes = 128 << 10,
         CheckpointBytes = seed % 2 == 0 ? 6_000 : 100_000,
         HistoryBytesMax = (long)(seed % 3) * 8_000,
         LogIdentity = 1,
@@ -36,16 +38,21 @@ internal sealed class LocalStoreStory(ulong seed)
     // The acknowledged content at each revision, from revision 1.
     private readonly List<Content> _history = [Content.Empty.WithComparers(StringComparer.Ordinal)];
 
-    // The result of a commit that is in flight, or whose outcome is unknown.
-    private Content? _possibleContent;
+    // The results of the commits that are in flight, or whose outcome is unknown. They share one write.
+    private readonly List<Content> _possibleContents = [];
+    private readonly List<Task<(bool Succeeded, long Revision)>> _asyncCommits = [];
+    private (string Folder, bool IsAcknowledged)? _backup;
     private bool _isKilled;
 
-    /// <summary>Runs with disk errors, power failures and killed processes. Returns the first violation, or null.</summary>
-    public static string? Run(ulong seed)
+    /// <summary>Runs with disk errors, power failures and killed processes, or explores crash states. Returns the first violation, or null.</summary>
+    public static string? Run(ulong seed, bool exploresCrashStates = false)
     {
         try
         {
-            new LocalStoreStory(seed).RunWithFaults(lives: 12, stepsPerLife: 16);
+            if (exploresCrashStates)
+                new LocalStoreStory(seed).ExploreCrashStates(steps: 12, statesMax: 4);
+            else
+                new LocalStoreStory(seed).RunWithFaults(lives: 12, stepsPerLife: 16);
             return null;
         }
         catch (Exception error) when (error is SimulationException or StorageException)
@@ -64,8 +71,10 @@ internal sealed class LocalStoreStory(ulong seed)
             {
                 Commit(store);
                 Read(store);
+                if (step == 2)
+                    Backup(store, $"backup{life}");
             }
-            Check(store.Engine.Check().Defects.Count == 0, "The store's file has defects.");
+            Check(store.Check().IsClean, "The store's files have defects.");
         }
     }
 
@@ -73,10 +82,23 @@ internal sealed class LocalStoreStory(ulong seed)
     public long ExploreCrashStates(int steps, int statesMax)
     {
         CrashExplorer explorer = new(_disk, new SplittableRandom(seed).Fork("crashes"), statesMax);
-        void Verify(SimulatedDisk state) => OpenAndVerify(state, adoptsOutcome: false).Dispose();
+        Exception? violation = null;
+        // This runs inside the store's disk operations, where the store would treat an exception as a disk error, and might absorb it.
+        void Verify(SimulatedDisk state)
+        {
+            try
+            {
+                OpenAndVerify(state, adoptsOutcome: false).Dispose();
+            }
+            catch (Exception error)
+            {
+                violation ??= error;
+            }
+        }
         explorer.Watch(Verify);
         RunWithoutFaults(lives: 2, steps / 2);
         explorer.Explore(Verify);
+        Check(violation is null, $"After a power failure: {violation}");
         return explorer.States;
     }
 
@@ -90,6 +112,19 @@ internal sealed class LocalStoreStory(ulong seed)
 
     private static KeyValuePair<string, (string, long)> Pair(LocalEntry entry) =>
         new(Encoding.Latin1.GetString(entry.Key.Span), (Encoding.Latin1.GetString(entry.Value.Span), entry.ModRevision));
+
+    // Returns null if the store does not exist, needs recovery or is an unfinished copy.
+    private static LocalStore? TryOpen(IStorageDirectory directory, LocalStoreOptions options)
+    {
+        try
+        {
+            return LocalStore.OpenIn(directory, options);
+        }
+        catch (StorageIoException)
+        {
+            return null;
+        }
+    }
 
     private void RunWithFaults(int lives, int stepsPerLife)
     {
@@ -108,7 +143,7 @@ internal sealed class LocalStoreStory(ulong seed)
             {
                 // Only a commit that was reported as unknown may still take effect.
                 if (!_isKilled && !error.Message.StartsWith("The outcome of the commit is unknown", StringComparison.Ordinal))
-                    _possibleContent = null;
+                    _possibleContents.Clear();
             }
             _disk.Faults = null;
             if (_disk.IsOff || (!_isKilled && _random.Chance(0.7)))
@@ -119,6 +154,10 @@ internal sealed class LocalStoreStory(ulong seed)
             store.Dispose();
             _isKilled = false;
         }
+        SimulatedDisk salvaged = new(new SplittableRandom(seed));
+        LocalSalvageReport report = LocalSalvage.Copy(_disk.Root, () => salvaged.Root, _options, progress: null);
+        Check(report is { Losses: [], LogGaps: [] }, "A salvage reported losses in a store without damage.");
+        OpenAndVerify(salvaged, adoptsOutcome: false).Dispose();
         OpenAndVerify(_disk, adoptsOutcome: true).Dispose();
     }
 
@@ -139,25 +178,83 @@ internal sealed class LocalStoreStory(ulong seed)
 
     private LocalStore OpenAndVerify(SimulatedDisk disk, bool adoptsOutcome)
     {
+        using (LocalStore? reader = TryOpen(disk.Root, new() { ReadOnly = true, CacheBytes = 1 << 20 }))
+        {
+            if (reader is not null)
+                VerifyContent(reader);
+        }
         LocalStore store = LocalStore.OpenIn(disk.Root, _options);
-        bool hasPossibleContent = _possibleContent is not null && store.Revision == _history.Count + 1;
-        Check(hasPossibleContent || store.Revision == _history.Count, $"Revision {_history.Count} was acknowledged, but {store.Revision} was found.");
-        Content expected = hasPossibleContent ? _possibleContent! : _history[^1];
-        Check(store.List("").Select(Pair).SequenceEqual(expected), $"The content of revision {store.Revision} differs after a restart.");
+        VerifyContent(store);
+        if (_backup is var (folder, isAcknowledged))
+            VerifyBackup(disk, store, folder, isAcknowledged);
         if (adoptsOutcome)
         {
-            if (hasPossibleContent)
-                _history.Add(expected);
-            _possibleContent = null;
+            if (store.Revision > _history.Count)
+                _history.AddRange(_possibleContents);
+            _possibleContents.Clear();
+            _asyncCommits.Clear();
             _snapshots.Clear();
         }
         return store;
     }
 
+    private void VerifyContent(LocalStore store)
+    {
+        bool isAcknowledged = _asyncCommits.Count > 0 && _asyncCommits.TrueForAll(commit => commit.IsCompletedSuccessfully);
+        bool hasPossibleContent = _possibleContents.Count > 0 && (store.Revision > _history.Count || isAcknowledged);
+        long revision = _history.Count + (hasPossibleContent ? _possibleContents.Count : 0);
+        Check(store.Revision == revision, $"Revision {revision} was expected, but {store.Revision} was found.");
+        Content expected = hasPossibleContent ? _possibleContents[^1] : _history[^1];
+        Check(store.List("").Select(Pair).SequenceEqual(expected), $"The content of revision {store.Revision} differs after a restart.");
+    }
+
+    private void Backup(LocalStore store, string folder)
+    {
+        _backup = (folder, false);
+        Check(store.BackupTo(_disk.Root.OpenDirectory(folder), default) == _history.Count, "A backup lacks acknowledged commits.");
+        _backup = (folder, true);
+        new CrashExplorer(_disk, new SplittableRandom(seed), statesMax: 2).Explore(state => OpenAndVerify(state, adoptsOutcome: false).Dispose());
+        _backup = null;
+    }
+
+    // A backup is complete, or else it is refused and can be repeated.
+    private void VerifyBackup(SimulatedDisk disk, LocalStore store, string folder, bool isAcknowledged)
+    {
+        IStorageDirectory Target() => disk.Root.OpenDirectory(folder);
+        LocalStore? found = Target().List().Count == 0 ? null : TryOpen(Target(), _options);
+        Check(found is not null || !isAcknowledged, "A finished backup does not open.");
+        if (found is null)
+            store.BackupTo(Target(), default);
+        using LocalStore copy = found ?? LocalStore.OpenIn(Target(), _options);
+        VerifyContent(copy);
+    }
+
     private void Commit(LocalStore store)
     {
+        List<(bool Succeeded, long Revision)> expected = [], results = [];
+        if (_random.Chance(0.25))
+        {
+            for (int count = _random.Range(1, 4); count > 0; count--)
+                _asyncCommits.Add(store.TryCommitAsync(DrawBatch(expected)));
+            store.Queue.TryWriteWaiting();
+            results.AddRange(_asyncCommits.Select(commit => commit.GetAwaiter().GetResult()));
+        }
+        else
+        {
+            results.Add((store.TryCommit(DrawBatch(expected), out long revision), revision));
+        }
+        _history.AddRange(_possibleContents);
+        _possibleContents.Clear();
+        _asyncCommits.Clear();
+        Check(results.SequenceEqual(expected), $"Commits returned {string.Join(' ', results)} instead of {string.Join(' ', expected)}.");
+        if (_random.Chance(0.04))
+            store.ShrinkLog();
+    }
+
+    private LocalBatch DrawBatch(List<(bool Succeeded, long Revision)> expectedResults)
+    {
         LocalBatch batch = new();
-        (Content content, bool hasChanges, bool areConditionsMet) = (_history[^1], false, true);
+        (Content content, bool hasChanges, bool areConditionsMet) = (_possibleContents.LastOrDefault(_history[^1]), false, true);
         if (_random.Chance(0.2))
         {
             string key = DrawKey();
@@ -170,12 +267,10 @@ internal sealed class LocalStoreStory(ulong seed)
             hasChanges |= next != content;
             content = next;
         }
-        _possibleContent = hasChanges && areConditionsMet ? content : null;
-        Check(store.TryCommit(batch, out long revision) == areConditionsMet, "A condition had the wrong result.");
-        if (_possibleContent is not null)
-            _history.Add(content);
-        _possibleContent = null;
-        Check(revision == _history.Count, $"A commit returned revision {revision} instead of {_history.Count}.");
+        if (hasChanges && areConditionsMet)
+            _possibleContents.Add(content);
+        expectedResults.Add((areConditionsMet, _history.Count + _possibleContents.Count));
+        return batch;
     }
 
     private Content AddChange(LocalBatch batch, Content content)
@@ -193,7 +288,7 @@ internal sealed class LocalStoreStory(ulong seed)
                 byte[] value = new byte[_random.Next(_random.Chance(0.2) ? 20_000 : 100)];
                 _random.NextBytes(value);
                 batch.Put(Bytes(key), value);
-                return content.SetItem(key, (Encoding.Latin1.GetString(value), _history.Count + 1));
+                return content.SetItem(key, (Encoding.Latin1.GetString(value), _history.Count + _possibleContents.Count + 1));
         }
     }
 
@@ -213,6 +308,8 @@ internal sealed class LocalStoreStory(ulong seed)
         Compare(store.Range(Bytes(from), Bytes(to), isDescending), _history[^1], IsInRange, "A range");
         Compare(snapshot.Range(Bytes(from), Bytes(to), isDescending), content, IsInRange, "A snapshot's range");
         Compare(snapshot.List(Bytes(from), isDescending), content, other => other.StartsWith(from, StringComparison.Ordinal), "A snapshot's list");
+        Check(snapshot.Count(Bytes(from), Bytes(to)) == content.Keys.Count(IsInRange), "A snapshot's count differs from the model.");
+        Check(store.Count(Bytes(from)) == store.List(Bytes(from)).LongCount(), "A count differs from the list.");
         if (_snapshots.Count > 3 && _snapshots.Remove(snapshot))
             snapshot.Dispose();
     }

@@ -112,6 +112,40 @@ public sealed class LocalStoreDirectoryTests
         Assert.Equal("1", reopened.Get("a")!.ValueText);
     });
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_store_that_must_exist_is_never_created(bool isReadOnly) => InTemporaryDirectory(path =>
+    {
+        LocalStoreOptions options = isReadOnly ? new() { ReadOnly = true } : new() { CreateIfMissing = false };
+        foreach (string missing in new[] { path, Path.Combine(path, "missing") })
+            Assert.Contains("holds no LocalStore", Assert.Throws<StorageIoException>(() => LocalStore.Open(missing, options)).Message);
+        Assert.Empty(Directory.GetFileSystemEntries(path));
+        LocalStore.Open(path).Dispose();
+        using LocalStore store = LocalStore.Open(path, options);
+        Assert.Throws<StorageLockedException>(() => LocalStore.Open(path));
+    });
+
+    [Fact]
+    public void A_read_only_store_writes_nothing_and_refuses_if_it_needs_recovery()
+    {
+        SimulatedDisk disk = DiskWithCommits(2);
+        LocalStoreOptions readOnly = new() { ReadOnly = true };
+        long operations = disk.Operations;
+        using (LocalStore store = LocalStore.OpenIn(disk.Root, readOnly))
+        {
+            Assert.Equal("1", store.Get("a")!.ValueText);
+            Assert.Empty(store.Check().Defects);
+            Assert.Equal(3, store.BackupTo(NewDisk().Root, CancellationToken.None));
+            Assert.Throws<InvalidOperationException>(() => store.Delete("a"));
+        }
+        Assert.Equal(operations, disk.Operations);
+        using LocalStore killed = Open(disk);
+        killed.Put("a", "only in the log");
+        disk.Kill();
+        Assert.Contains("needs recovery", Assert.Throws<StorageIoException>(() => LocalStore.OpenIn(disk.Root, readOnly)).Message);
+    }
+
     // The archive has the files of a killed process. Revision 2 is in the checkpoint, and revisions 3 and 4 are only in the log.
     [Fact]
     public void A_directory_of_format_1_opens_with_its_checkpoint_and_its_log()

@@ -54,14 +54,7 @@ public sealed class LocalStoreKillTests
 
     private static List<string> StartAndKill(string path, int commits)
     {
-        string program = Environment.ProcessPath!;
-        string[] assembly = Path.GetFileNameWithoutExtension(program) == "dotnet" ? [typeof(LocalStoreKillTests).Assembly.Location] : [];
-        ProcessStartInfo start = new(program, [.. assembly, "--filter-class", typeof(LocalStoreKillTests).FullName!])
-        {
-            RedirectStandardOutput = true,
-            Environment = { [DirectoryVariable] = path, ["RAFTKV_LONG"] = "1" },
-        };
-        using Process process = Process.Start(start)!;
+        using Process process = StartTestProcess(typeof(LocalStoreKillTests), DirectoryVariable, path);
         List<string> keys = [];
         try
         {

@@ -25,6 +25,25 @@ public sealed class LocalStoreTests
     }
 
     [Fact]
+    public void The_key_and_value_of_an_entry_are_accepted_beside_arrays_spans_and_texts()
+    {
+        using LocalStore store = Open(NewDisk());
+        byte[] array = [(byte)'a'];
+        store.Put(array, array);
+        LocalEntry entry = store.Get(array)!;
+        Assert.True(store.Delete(entry.Key));
+        Assert.False(store.Delete(array));
+        store.Put(entry.Key, entry.Value);
+        store.Put(entry.Key, array);
+        store.Put("b"u8, entry.Value);
+        long revision = store.Put(array, entry.Value);
+        Assert.True(store.TryCommit(new LocalBatch().Require(entry.Key, revision).Put("c", entry.Value).Delete(entry.Key), out _));
+        Assert.Null(store.Get(entry.Key));
+        Assert.Equal(["b=a", "c=a"], store.List("").Select(found => $"{found.KeyText}={found.ValueText}"));
+        Assert.Equal((2, 1), (store.Count(""), store.Count("a", "c")));
+    }
+
+    [Fact]
     public void Invalid_input_is_rejected_and_changes_nothing()
     {
         using LocalStore store = Open(NewDisk());

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using RaftKv.Raft;
 using RaftKv.Storage.Local;
 using RaftKv.Testing.Disk;
@@ -32,7 +33,29 @@ internal static class LocalWorld
         return value;
     }
 
+    public static SimulatedDisk CopyOf(SimulatedDisk disk)
+    {
+        SimulatedDisk copy = NewDisk();
+        foreach (string name in disk.Files())
+            copy.WriteFile(name, disk.ReadFile(name));
+        return copy;
+    }
+
+    public static string[] Segments(SimulatedDisk disk) => [.. disk.Files().Where(name => name.EndsWith(".wal", StringComparison.Ordinal))];
+
     public static string[] Keys(IEnumerable<LocalEntry> entries) => [.. entries.Select(entry => entry.KeyText)];
+
+    /// <summary>Runs a class of tests in another process that has an environment variable.</summary>
+    public static Process StartTestProcess(Type tests, string variable, string value)
+    {
+        string program = Environment.ProcessPath!;
+        string[] assembly = Path.GetFileNameWithoutExtension(program) == "dotnet" ? [tests.Assembly.Location] : [];
+        return Process.Start(new ProcessStartInfo(program, [.. assembly, "--filter-class", tests.FullName!])
+        {
+            RedirectStandardOutput = true,
+            Environment = { [variable] = value, ["RAFTKV_LONG"] = "1" },
+        })!;
+    }
 
     public static void WaitUntil(Func<bool> condition) => Assert.True(SpinWait.SpinUntil(condition, WaitLimit));
 

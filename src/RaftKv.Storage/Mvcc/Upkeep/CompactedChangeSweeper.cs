@@ -5,13 +5,13 @@ namespace RaftKv.Storage.Mvcc;
 /// <summary>
 /// Removes compacted data from a store of format 3 or later. Changes carry the versions that they replaced, so the changes before the compacted
 /// revision are dropped as whole pages from the start of the revisions tree. The changes at the compacted revision stay for watches, but lose the
-/// older versions that they carry.
+/// older versions that they carry. A store without watches drops those changes too.
 /// </summary>
 /// <remarks>
 /// A change's history entries are removed with it: format 2 entries, versions that were too large to carry, tombstones and chain anchors. A slice is
 /// safe to repeat after a crash, because removed entries are not found again.
 /// </remarks>
-internal sealed class CompactedChangeSweeper(VersionWriter writer)
+internal sealed class CompactedChangeSweeper(VersionWriter writer, bool sweepsCompactedRevision)
 {
     // The backlog at which slices double in size. Removing one change for each new change would never catch up. With a small backlog, larger slices
     // would only cause earlier checkpoints.
@@ -38,10 +38,11 @@ internal sealed class CompactedChangeSweeper(VersionWriter writer)
             metaFields[MvccMetaFieldIndex.PhysicallyCompactedRevision] = metaFields[MvccMetaFieldIndex.SweepTargetRevision] = compactedRevision;
     }
 
-    // Removes changes before the compacted revision, oldest first. Returns how many it removed.
+    // Removes compacted changes, oldest first. Returns how many it removed.
     private int RemoveOldChanges(TreeTransaction transaction, VersionReader versionReader, int changesMax)
     {
         long compactedRevision = versionReader.CompactedRevision;
+        long firstKeptRevision = sweepsCompactedRevision ? compactedRevision + 1 : compactedRevision;
         long sweptRevision = versionReader.MetaFields[MvccMetaFieldIndex.PhysicallyCompactedRevision];
         _removedChangesWithHistory.Clear();
         _removedKeysLength = 0;
@@ -62,7 +63,7 @@ internal sealed class CompactedChangeSweeper(VersionWriter writer)
             versionReader.PageReader.Pin();
             revisionsCursor.CopyKey(revisionKey);
             (long revision, int subRevision) = HistoryKeyCodec.ReadRevisionSuffix(revisionKey);
-            if (revision >= compactedRevision || removedCount == changesMax || _removedKeysLength >= KeyBytesPerStepMax)
+            if (revision >= firstKeptRevision || removedCount == changesMax || _removedKeysLength >= KeyBytesPerStepMax)
                 break;
             RevisionsTreeEntry entry = RevisionsTreeEntry.FromCursor(revisionsCursor);
             embeddedVersionCount += entry.HasPreviousVersion ? 1 : 0;

@@ -34,12 +34,16 @@ internal sealed class FileSpaceAllocator(PageFile file, PageFreeList freeList, l
     /// <summary>Whether more than a quarter of the reserve is in use, because the file could not grow.</summary>
     public bool IsReserveLow => _reservePagesMax > 0 && AvailablePageCount < ReservePageCount - ReservePageCount / 4;
 
+    /// <summary>Whether less than a quarter of the reserve is left, because the file could not grow.</summary>
+    public bool IsReserveNearlyGone => IsDiskFull && AvailablePageCount < ReservePageCount / 4;
+
+    /// <summary>The pages that can be allocated without growing the file, including the reserve.</summary>
+    public long AvailablePageCount => AvailablePagesAtFileLength(file.LengthInPages);
+
     // The size of the reserve. Twice the page count covers the copies of two checkpoints, so a small store reserves little.
     private long ReservePageCount => Math.Min(_reservePagesMax, ReservePagesMin + 2L * freeList.PageCount);
 
     private long HeadroomPageCount => Math.Min(HeadroomBytesMax / file.PageSizeBytes, ReservePagesMin + freeList.PageCount / 2);
-
-    private long AvailablePageCount => AvailablePagesAtFileLength(file.LengthInPages);
 
     private long GrowthStepPages => Math.Min(Math.Max(16, freeList.PageCount / GrowthDivisor), GrowthStepBytesMax / file.PageSizeBytes);
 

@@ -5,7 +5,7 @@ namespace RaftKv.Storage.Wal;
 /// <summary>Opens the files of a log for writing, or creates them.</summary>
 internal static class LogOpener
 {
-    public static RecoveredLog Open(IStorageDirectory directory, WalOptions options)
+    public static RecoveredLog Open(IStorageDirectory directory, WalOptions options, Action<LogRecoveryReader>? verifyRecords = null)
     {
         LogRecoveryReader reader = new(directory, options.UsesBackgroundThreads);
         try
@@ -14,6 +14,7 @@ internal static class LogOpener
             if (reader.IsNewLog)
                 return CreateLog(reader, fileManager, options);
             reader.ReadAndReplaySegments(progress: null);
+            verifyRecords?.Invoke(reader);
             List<WalDamage> damageFindings = reader.Damage;
             if (damageFindings.Count > 0 && !options.KeepWhatFollowsDamage)
                 throw new StorageCorruptException(damageFindings[0].File, damageFindings[0].Offset, damageFindings[0].What);

@@ -22,6 +22,11 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
     /// <summary>The files of earlier segments are deleted when they are released, instead of being reused.</summary>
     public long FirstReusableSegment { get; private set; }
 
+    /// <summary>
+    /// The size for new segments if the disk has the space. <see cref="WalOptions.SegmentBytes"/> is then only their minimum. 0 for a fixed size.
+    /// </summary>
+    public long PreferredSegmentBytes { get; set; }
+
     /// <summary>Forgets the spare files, and keeps no segment up to the given one as a spare.</summary>
     public void StopReusingSegments(long throughSequence)
     {
@@ -81,11 +86,16 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
     {
         string name = WalSegmentHeader.FileName(sequence);
         IStorageFile file = ReuseOrCreateFile(name);
+        // A small segment that cannot grow for one large batch is still the reserve for smaller ones.
+        bool keepsFile = PreferredSegmentBytes > 0 && file.Length >= options.SegmentBytes;
         try
         {
             long length = Math.Max(options.SegmentBytes, (neededBytes + WalSegmentHeader.HeaderAreaBytes - 1) & -WalSegmentHeader.HeaderAreaBytes);
+            if (PreferredSegmentBytes > length)
+                length = Math.Max(length, ResizeIfPossible(file, PreferredSegmentBytes));
             if (file.Length != length)
                 file.SetLength(length);
+            keepsFile = false;
             _isLowOnSpace = directory.MeasureFreeBytes() < 2 * options.SegmentBytes;
             WalSegmentHeader header = new(logIdentity, sequence, length);
             byte[] headerArea = new byte[WalSegmentHeader.HeaderAreaBytes + WalRecordHeader.SizeBytes];
@@ -95,7 +105,7 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
             directory.Flush();
             return new WalSegment(header, file);
         }
-        catch (StorageFullException)
+        catch (StorageFullException) when (!keepsFile)
         {
             // Delete the file. Otherwise the next attempt would choose it over a spare file, and run out of space again.
             file.Dispose();
@@ -143,6 +153,21 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
         Span<byte> bytes = stackalloc byte[sizeof(long)];
         RandomNumberGenerator.Fill(bytes);
         return BitConverter.ToInt64(bytes);
+    }
+
+    // Returns the file's length afterward.
+    private static long ResizeIfPossible(IStorageFile file, long length)
+    {
+        try
+        {
+            if (file.Length != length)
+                file.SetLength(length);
+            return length;
+        }
+        catch (StorageFullException)
+        {
+            return file.Length;
+        }
     }
 
     // Flushes a new segment. Some file systems report a full disk only at the flush, as NFS does for quotas. That failure is recoverable, because the

@@ -69,6 +69,14 @@ internal sealed class DurableWalState(RecoveredLog recovered)
         _hasUnwrittenRelease = true;
     }
 
+    /// <summary>Makes the next write repeat each group's release, and free the segments that no group needs.</summary>
+    public void RepeatReleases()
+    {
+        foreach (WalGroupIndex group in Groups.Values)
+            group.HasUnwrittenRelease = true;
+        _hasUnwrittenRelease = true;
+    }
+
     /// <summary>Switches to a new segment, whose first write repeats the groups' states.</summary>
     public void SwitchToSegment(WalSegment next)
     {

@@ -22,6 +22,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
     private byte[] _buffer = [];
     private StorageFailedException? _failure;
     private volatile bool _isUnrecycledSegmentRequested;
+    private volatile bool _isNextSegmentRequested;
 
     public WalGroupCommitWriter(DurableWalState state, RecoveredLog recovered, WalOptions options)
     {
@@ -36,6 +37,9 @@ internal sealed class WalGroupCommitWriter : IDisposable
 
     /// <summary>The segment after the current one.</summary>
     public SegmentPreallocator Preallocator => _preallocator;
+
+    /// <summary>Whether the current segment has the smallest size, and at least half of it is free.</summary>
+    public bool IsTailSmall => _tail.Segment.Header.FileBytes <= _options.SegmentBytes && _tail.NextRecordOffset <= _options.SegmentBytes / 2;
 
     /// <summary>Bytes of waiting batches to take into the next write.</summary>
     public long GetNextWriteBytesMax() => Math.Min(_options.WriteBytesMax, Math.Max(_tail.FreeBytesInSegment, 1));
@@ -83,6 +87,9 @@ internal sealed class WalGroupCommitWriter : IDisposable
 
     /// <summary>Makes the next write begin a segment in a newly created file. The request is dropped if that write fails. Thread-safe.</summary>
     public void RequestUnrecycledSegment() => _isUnrecycledSegmentRequested = true;
+
+    /// <summary>Makes the next write begin a segment, unless the current one is unused. The request is dropped if that write fails.</summary>
+    public void RequestNextSegment() => _isNextSegmentRequested = true;
 
     /// <inheritdoc cref="SegmentFileLogBackend.TryPrepareNextSegment"/>
     public bool TryPrepareNextSegment()
@@ -220,7 +227,9 @@ internal sealed class WalGroupCommitWriter : IDisposable
     {
         if (!_tail.HasSegmentStartRecords && size + BuildSegmentStartBatch().EncodedBytes > _tail.FreeBytesInSegment)
             WriteSingleBatch(BuildSegmentStartBatch());
-        if (_tail.HasSegmentStartRecords && size > _tail.FreeBytesInSegment)
+        bool isRequested = _isNextSegmentRequested;
+        _isNextSegmentRequested = false;
+        if (_tail.HasSegmentStartRecords && (isRequested || size > _tail.FreeBytesInSegment))
             MoveToNextSegment(size + BuildSegmentStartBatch().EncodedBytes);
     }
 
