@@ -20,6 +20,11 @@ internal static class InspectCommand
         Command command = new("inspect", "summarize the log and the store of a stopped member") { dataDirOption, walDirOption, formatOption };
         command.SetAction(parsed =>
         {
+            if (LocalStoreCommands.For(parsed.GetValue(dataDirOption)!, output, parsed.GetValue(formatOption)!) is { } local)
+            {
+                local.Inspect(AddStoreSummary);
+                return;
+            }
             using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(dataDirOption)!, () => keyFileOptions.ReadKeys(parsed));
             JsonObject summary = files.Stores is [var onlyStore] ? AddStoreSummary(onlyStore.Files, []) : new JsonObject
             {

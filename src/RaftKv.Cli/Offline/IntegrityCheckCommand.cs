@@ -21,6 +21,8 @@ internal static class IntegrityCheckCommand
         Command command = new("check", "check the files of a stopped member for damage") { dataDirOption, walDirOption, formatOption };
         command.SetAction(parsed =>
         {
+            if (LocalStoreCommands.For(parsed.GetValue(dataDirOption)!, output, parsed.GetValue(formatOption)!) is { } local)
+                return local.Check();
             using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(dataDirOption)!, () => keyFileOptions.ReadKeys(parsed));
             IStorageDirectory? walDirectory = files.OpenLog(parsed.GetValue(walDirOption));
             string? logLoss = walDirectory is null ? null : files.DescribeLostLog(walDirectory);

@@ -28,6 +28,8 @@ internal static class SalvageCommand
         };
         command.SetAction(parsed =>
         {
+            if (LocalStoreCommands.For(parsed.GetValue(dataDirOption)!, output, parsed.GetValue(formatOption)!) is { } local)
+                return local.Salvage(parsed.GetValue(outputOption)!, Describe);
             using OfflineMemberFiles files = OfflineMemberFiles.Open(
                 parsed.GetValue(dataDirOption)!, () => keyFileOptions.ReadKeys(parsed), allowPartial: true);
             IStorageDirectory storeDirectory = files.RequireSingleStore();
