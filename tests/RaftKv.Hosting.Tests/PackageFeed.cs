@@ -22,6 +22,10 @@ internal static class PackageFeed
     /// <summary>The folder of the repository.</summary>
     public static string Root { get; } = FindRoot();
 
+    /// <summary>The folder into which the build has restored its packages.</summary>
+    public static string MachineCache { get; } = Environment.GetEnvironmentVariable("NUGET_PACKAGES")
+        ?? Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".nuget", "packages");
+
     /// <summary>The file of a package.</summary>
     public static async Task<string> FileAsync(string package) => Path.Combine(await Feed.Value, $"{package}.{await VersionAsync()}.nupkg");
 
@@ -33,12 +37,10 @@ internal static class PackageFeed
     public static async Task FillAsync(string folder)
     {
         string feed = await Feed.Value;
-        string machine = Environment.GetEnvironmentVariable("NUGET_PACKAGES")
-            ?? Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".nuget", "packages");
         await File.WriteAllTextAsync(Path.Combine(folder, "nuget.config"), $"""
             <configuration>
               <config><add key="globalPackagesFolder" value="{Path.Combine(folder, "packages")}" /></config>
-              <fallbackPackageFolders><add key="machine" value="{machine}" /></fallbackPackageFolders>
+              <fallbackPackageFolders><add key="machine" value="{MachineCache}" /></fallbackPackageFolders>
               <packageSources><add key="built" value="{feed}" /></packageSources>
             </configuration>
             """);
