@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using RaftKv.Node.Transport;
 
 namespace RaftKv.Client.Connections;
 
@@ -47,6 +48,7 @@ internal static class ParallelSocketDialer
         Socket socket = new(endPoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
         {
+            LoopbackConnectTuning.Apply(socket, endPoint);
             await socket.ConnectAsync(endPoint, cancellationToken).ConfigureAwait(false);
             return socket;
         }

@@ -9,6 +9,7 @@ namespace RaftKv.Node.Transport;
 /// <remarks>
 /// An address that drops packets does not delay the others, because the next one is tried in parallel (RFC 8305). While none responds, the name is
 /// resolved again every second, because its host may have moved. A new attempt is started too, because the kernel retransmits less and less often.
+/// The dial fails once every address has failed. It does not wait for repeated attempts and lookups, because slow ones would overlap without end.
 /// </remarks>
 internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolveHost)
 {
@@ -35,21 +36,25 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolveHost)
     {
         using ParallelConnectAttempts attempts = new();
         Dictionary<EndPoint, Task<IPEndPoint[]>> dnsLookupTasks = addresses.ToDictionary(address => address, StartDnsLookup);
+        HashSet<EndPoint> unresolvedAddresses = [.. addresses];
         for (long lastRefreshAt = Clock.GetTimestamp(); ; token.ThrowIfCancellationRequested())
         {
-            if (attempts.AreExhausted)
+            if (attempts.AreIdle)
                 Task.WaitAny([.. dnsLookupTasks.Values], (int)PollInterval.TotalMilliseconds, token);
             foreach (EndPoint address in addresses)
             {
                 if (dnsLookupTasks.GetValueOrDefault(address) is { IsCompleted: true } dnsLookupTask && dnsLookupTasks.Remove(address))
+                {
                     attempts.Add(address, GetResolvedEndPoints(dnsLookupTask, address, attempts));
+                    unresolvedAddresses.Remove(address);
+                }
             }
             if (attempts.PollForConnectedSocket() is var (socket, connectedTarget))
             {
                 CacheResolvedAddress(connectedTarget);
                 return (socket, connectedTarget.Address);
             }
-            if (attempts.AreExhausted && dnsLookupTasks.Count == 0)
+            if (attempts.HaveAllTargetsFailed && unresolvedAddresses.Count == 0)
                 throw attempts.LastFailure;
             if (Clock.GetElapsedTime(lastRefreshAt) < DnsRefreshInterval)
                 continue;
@@ -109,9 +114,12 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolveHost)
     {
         private readonly Queue<DialTarget> _waitingTargets = [];
         private readonly Dictionary<Socket, DialTarget> _connectingSockets = [];
+        private readonly HashSet<DialTarget> _failedTargets = [];
         private long _lastAttemptStartedAt;
 
-        public bool AreExhausted => _waitingTargets.Count == 0 && _connectingSockets.Count == 0;
+        public bool AreIdle => _waitingTargets.Count == 0 && _connectingSockets.Count == 0;
+
+        public bool HaveAllTargetsFailed => _failedTargets.IsSupersetOf(_waitingTargets.Concat(_connectingSockets.Values));
 
         public SocketException LastFailure { get; set; } = new((int)SocketError.HostNotFound);
 
@@ -139,6 +147,7 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolveHost)
                 if (error == 0)
                     return (socket, target!);
                 LastFailure = new SocketException(error);
+                _failedTargets.Add(target!);
                 socket.Dispose();
             }
             return null;
@@ -156,6 +165,7 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolveHost)
             try
             {
                 socket = new Socket(target.ResolvedEndPoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { Blocking = false };
+                LoopbackConnectTuning.Apply(socket, target.ResolvedEndPoint);
                 socket.Connect(target.ResolvedEndPoint);
             }
             catch (SocketException e)
@@ -163,6 +173,7 @@ internal sealed class SocketDialer(Func<DnsEndPoint, IPAddress[]> resolveHost)
                 if (socket is null || e.SocketErrorCode is not (SocketError.WouldBlock or SocketError.InProgress))
                 {
                     LastFailure = e;
+                    _failedTargets.Add(target);
                     socket?.Dispose();
                     return;
                 }

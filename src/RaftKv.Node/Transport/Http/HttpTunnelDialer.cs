@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Sockets;
 using RaftKv.Node;
+using RaftKv.Node.Transport;
 
 namespace RaftKv;
 
@@ -51,6 +52,7 @@ internal sealed class HttpTunnelDialer(string clusterId)
         HttpTunnel? tunnel = null;
         try
         {
+            LoopbackConnectTuning.Apply(socket, address);
             await socket.ConnectAsync(address, token).ConfigureAwait(false);
             onAccepted?.Invoke();
             IPAddress localIp = ((IPEndPoint)socket.LocalEndPoint!).Address;
