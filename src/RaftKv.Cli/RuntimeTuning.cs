@@ -1,3 +1,5 @@
+using RaftKv.Node.Transport;
+
 namespace RaftKv.Cli;
 
 /// <summary>Tunes the .NET runtime for a server whose requests vary widely in size.</summary>
@@ -8,6 +10,8 @@ internal static class RuntimeTuning
 
     public static void Apply()
     {
+        // Containers often have a soft limit of 1,024 files. CoreCLR raises it at startup, but the runtime of native code does not.
+        OpenFileLimit.Raise();
         ThreadPool.GetMinThreads(out int workerThreads, out int completionPortThreads);
         ThreadPool.SetMinThreads(workerThreads + ExtraThreadPoolThreads, completionPortThreads);
     }
