@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using RaftKv.Storage.Disk;
 
 namespace RaftKv;
 
@@ -17,6 +18,8 @@ internal static partial class DiskFlusher
     private const int FcntlFullFsyncDarwin = 51;
     private const int CloseOnExecLinux = 0x80000;
     private const int CloseOnExecDarwin = 0x1000000;
+    private const uint WindowsGenericWrite = 0x40000000;
+    private const uint WindowsBackupSemantics = 0x02000000;
 
     /// <summary>Flushes a file's data, and at least the metadata that is needed to read it.</summary>
     public static int FlushFile(SafeFileHandle file) => OperatingSystem.IsLinux() ? RetryOnInterrupt(FDataSync, file) : FlushDataAndMetadata(file);
@@ -24,13 +27,11 @@ internal static partial class DiskFlusher
     /// <summary>Flushes a directory's entries. Not available on Windows.</summary>
     public static int FlushDirectory(SafeFileHandle directory) => FlushDataAndMetadata(directory);
 
-    /// <summary>
-    /// Flushes a directory by path. It succeeds without a flush on Windows, which journals names, and on network file systems that lack the call.
-    /// </summary>
+    /// <summary>Flushes a directory by path. It succeeds without a flush on file systems that lack the call, such as network shares.</summary>
     public static int FlushDirectory(string path)
     {
         if (OperatingSystem.IsWindows())
-            return 0;
+            return FlushWindowsDirectory(path);
         using SafeFileHandle? directory = OpenDirectory(path, out int error);
         if (directory is null)
             return error;
@@ -49,6 +50,15 @@ internal static partial class DiskFlusher
         }
         while (error == ErrnoInterrupted);
         return descriptor < 0 ? null : new SafeFileHandle(descriptor, ownsHandle: true);
+    }
+
+    // Flushing a directory persists its entries ([MS-FSA], "Server Requests Flushing Cached Data"). Where Windows does not allow that, the entries
+    // depend on the file system's journal. Any other error is a failed flush.
+    private static int FlushWindowsDirectory(string path)
+    {
+        using SafeFileHandle directory = WindowsFiles.OpenShared(Path.GetFullPath(path), WindowsGenericWrite, WindowsBackupSemantics);
+        int result = directory.IsInvalid ? 0 : FlushDataAndMetadata(directory);
+        return WindowsFiles.IsUnsupportedOrDenied(result) ? 0 : result;
     }
 
     private static int FlushDataAndMetadata(SafeFileHandle file)

@@ -5,7 +5,7 @@ namespace RaftKv.Storage.Disk;
 
 /// <summary>
 /// C library calls that .NET does not wrap, or whose errors it hides. The only other native file calls are in <see cref="WindowsFileRenamer"/>,
-/// <see cref="DiskFlusher"/> and <see cref="OsFileCacheEvictor"/>.
+/// <see cref="WindowsFiles"/>, <see cref="FreeSpaceMeter"/>, <see cref="DiskFlusher"/> and <see cref="OsFileCacheEvictor"/>.
 /// </summary>
 internal static partial class LibC
 {

@@ -7,8 +7,8 @@ namespace RaftKv.Storage.Disk;
 
 /// <summary>A directory in the file system.</summary>
 /// <remarks>
-/// A subdirectory is durable when <see cref="OpenDirectory"/> returns. On Windows, <see cref="Flush"/> does nothing, because NTFS journals names and
-/// has no such call. On Unix, new files and directories are readable only by their owner.
+/// A subdirectory is durable when <see cref="OpenDirectory"/> returns. On Windows, <see cref="Flush"/> does nothing if the file system or the
+/// permissions do not allow it. On Unix, new files and directories are readable only by their owner.
 /// </remarks>
 public sealed class OsDirectory : IStorageDirectory
 {
@@ -61,18 +61,7 @@ public sealed class OsDirectory : IStorageDirectory
     }
 
     /// <inheritdoc/>
-    public long? MeasureFreeBytes()
-    {
-        try
-        {
-            return new DriveInfo(Path).AvailableFreeSpace;
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException or ArgumentException)
-        {
-            // A network share on Windows has no drive.
-            return null;
-        }
-    }
+    public long? MeasureFreeBytes() => FreeSpaceMeter.Measure(Path);
 
     /// <inheritdoc/>
     public IReadOnlyList<string> List()
@@ -166,7 +155,7 @@ public sealed class OsDirectory : IStorageDirectory
     public void Flush()
     {
         ThrowIfNotWritable();
-        int error = _handle is null ? 0 : DiskFlusher.FlushDirectory(_handle);
+        int error = _handle is null ? DiskFlusher.FlushDirectory(Path) : DiskFlusher.FlushDirectory(_handle);
         if (error == 0)
             return;
         _hasFailed = true;
@@ -213,6 +202,7 @@ public sealed class OsDirectory : IStorageDirectory
 
     private static SafeFileHandle? OpenHandle(string path)
     {
+        // On Windows, each flush opens the directory, because an open handle would prevent renaming its parents.
         if (OperatingSystem.IsWindows())
             return null;
         return DiskFlusher.OpenDirectory(path, out int error) ?? throw new IOException(LibC.DescribeError(error), error);

@@ -14,17 +14,9 @@ internal static partial class WindowsFileRenamer
 {
     private const uint DeleteAccess = 0x00010000;
     private const uint SynchronizeAccess = 0x00100000;
-    private const uint ShareAll = 7;
-    private const uint OpenExisting = 3;
     private const int FileRenameInfoEx = 22;
     private const uint ReplaceIfExists = 1;
     private const uint PosixSemantics = 2;
-    private const int ErrorInvalidFunction = 1;
-    private const int ErrorNotSupported = 50;
-    private const int ErrorInvalidParameter = 87;
-
-    // The longest path that needs no extended-length prefix. .NET adds that prefix in the same way.
-    private const int UnprefixedPathLengthMax = 247;
 
     // Field offsets in FILE_RENAME_INFO, for 64-bit processes.
     private const int NameLengthOffset = 16;
@@ -37,21 +29,14 @@ internal static partial class WindowsFileRenamer
     [SupportedOSPlatform("windows")]
     public static bool TryReplace(string from, string to)
     {
-        using SafeFileHandle file = CreateFile(ToExtendedPath(from), DeleteAccess | SynchronizeAccess, ShareAll, 0, OpenExisting, 0, 0);
+        using SafeFileHandle file = WindowsFiles.OpenShared(from, DeleteAccess | SynchronizeAccess, flags: 0);
         if (file.IsInvalid)
             throw CreateException(Marshal.GetLastPInvokeError());
-        byte[] renameInfo = BuildRenameInfo(ToExtendedPath(to));
+        byte[] renameInfo = BuildRenameInfo(WindowsFiles.ToExtendedPath(to));
         if (SetFileInformation(file, FileRenameInfoEx, renameInfo, renameInfo.Length) != 0)
             return true;
         int error = Marshal.GetLastPInvokeError();
-        return error is ErrorInvalidFunction or ErrorNotSupported or ErrorInvalidParameter ? false : throw CreateException(error);
-    }
-
-    internal static string ToExtendedPath(string path)
-    {
-        if (path.Length <= UnprefixedPathLengthMax || path.StartsWith(@"\\?\", StringComparison.Ordinal))
-            return path;
-        return path.StartsWith(@"\\", StringComparison.Ordinal) ? @"\\?\UNC\" + path[2..] : @"\\?\" + path;
+        return WindowsFiles.IsUnsupported(error) ? false : throw CreateException(error);
     }
 
     /// <summary>Builds the FILE_RENAME_INFO structure.</summary>
@@ -68,10 +53,6 @@ internal static partial class WindowsFileRenamer
 
     private static IOException CreateException(int error) =>
         new(Marshal.GetPInvokeErrorMessage(error), unchecked((int)0x80070000) | error);
-
-    [LibraryImport("kernel32", EntryPoint = "CreateFileW", SetLastError = true, StringMarshalling = StringMarshalling.Utf16)]
-    private static partial SafeFileHandle CreateFile(
-        string path, uint access, uint share, nint security, uint disposition, uint flags, nint template);
 
     [LibraryImport("kernel32", EntryPoint = "SetFileInformationByHandle", SetLastError = true)]
     private static partial int SetFileInformation(SafeFileHandle file, int kind, byte[] information, int length);

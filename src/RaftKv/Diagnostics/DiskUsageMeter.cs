@@ -1,3 +1,5 @@
+using RaftKv.Storage.Disk;
+
 namespace RaftKv.Diagnostics;
 
 /// <summary>Measures the size of a member's directories, and the free space on their disks.</summary>
@@ -33,7 +35,7 @@ internal sealed class DiskUsageMeter(params string?[] directories)
         {
             long usedBytes = _directories.SelectMany(static path => new DirectoryInfo(path).EnumerateFiles("*", AllFiles)).Take(FilesMax)
                 .DistinctBy(static file => file.FullName).Sum(static file => file.Exists ? file.Length : 0);
-            return (usedBytes, _directories.Min(static path => new DriveInfo(Path.GetFullPath(path)).AvailableFreeSpace));
+            return (usedBytes, _directories.Min(static path => FreeSpaceMeter.Measure(Path.GetFullPath(path))));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {

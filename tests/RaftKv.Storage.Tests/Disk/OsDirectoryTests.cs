@@ -237,10 +237,10 @@ public sealed class OsDirectoryTests : IDisposable
         byte[] request = WindowsFileRenamer.BuildRenameInfo(@"C:\b");
         byte[] expected = [3, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 8, 0, 0, 0, (byte)'C', 0, (byte)':', 0, (byte)'\\', 0, (byte)'b', 0, 0, 0];
         Assert.Equal(expected, request[..expected.Length]);
-        Assert.Equal(@"C:\b", WindowsFileRenamer.ToExtendedPath(@"C:\b"));
+        Assert.Equal(@"C:\b", WindowsFiles.ToExtendedPath(@"C:\b"));
         string name = new('x', 260);
-        Assert.Equal(@"\\?\C:\" + name, WindowsFileRenamer.ToExtendedPath(@"C:\" + name));
-        Assert.Equal(@"\\?\UNC\server\share\" + name, WindowsFileRenamer.ToExtendedPath(@"\\server\share\" + name));
+        Assert.Equal(@"\\?\C:\" + name, WindowsFiles.ToExtendedPath(@"C:\" + name));
+        Assert.Equal(@"\\?\UNC\server\share\" + name, WindowsFiles.ToExtendedPath(@"\\server\share\" + name));
     }
 
     [Fact]
@@ -303,6 +303,35 @@ public sealed class OsDirectoryTests : IDisposable
         Assert.True(OsErrorTranslator.IsSystemError(error));
         Assert.IsType<StorageFullException>(OsErrorTranslator.Translate("Setting the length failed", error));
     }
+
+    [Fact]
+    public void Free_space_is_that_of_a_volume_that_is_mounted_in_a_folder()
+    {
+        Assert.SkipUnless(Directory.Exists("/proc/self"), "Only Linux and Wine have /proc, a mounted volume without free space.");
+        using IStorageDirectory mounted = OsDirectory.Open("/proc");
+        using IStorageDirectory ordinary = OsDirectory.Open(_path);
+        Assert.Equal(0, mounted.MeasureFreeBytes());
+        Assert.True(ordinary.MeasureFreeBytes() > 0);
+    }
+
+    [Fact]
+    public void Flushing_a_directory_by_path_succeeds_on_a_file_system_that_lacks_the_call()
+    {
+        Assert.SkipUnless(Directory.Exists("/proc/self"), "Only Linux and Wine have /proc, which cannot be flushed.");
+        Assert.Equal(0, DiskFlusher.FlushDirectory("/proc"));
+    }
+
+    [Theory]
+    [InlineData(0x80070001, true)] // ERROR_INVALID_FUNCTION, from an SMB share
+    [InlineData(0x80070005, true)] // ERROR_ACCESS_DENIED
+    [InlineData(0x80070070, false)] // ERROR_DISK_FULL
+    [InlineData(0x8007045D, false)] // ERROR_IO_DEVICE
+    public void A_directory_flush_on_Windows_ignores_a_refusal_but_no_error_of_the_disk(uint result, bool isIgnored) =>
+        Assert.Equal(isIgnored, WindowsFiles.IsUnsupportedOrDenied(unchecked((int)result)));
+
+    [Fact]
+    public void Only_Windows_skips_the_flush_of_a_directory_that_cannot_be_opened() =>
+        Assert.Equal(OperatingSystem.IsWindows(), DiskFlusher.FlushDirectory(Path.Combine(_path, "missing")) == 0);
 
     [Fact]
     public void A_path_that_names_a_file_is_refused()
