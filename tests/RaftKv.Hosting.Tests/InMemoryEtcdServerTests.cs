@@ -1,9 +1,12 @@
 using System.Net;
 using System.Net.Http.Json;
+using System.Net.Sockets;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using RaftKv.Etcd;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Tests.Support;
@@ -34,6 +37,27 @@ public sealed class InMemoryEtcdServerTests : IDisposable
         }
         await second.StopAsync();
         await first.StopAsync();
+    }
+
+    [Fact]
+    public async Task An_in_memory_application_starts_if_its_port_is_taken_between_binding_and_listening()
+    {
+        using Socket rival = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        await using WebApplication application = Build(isInMemory: true, _addresses[0]);
+        application.Services.GetRequiredService<IOptions<SocketTransportOptions>>().Value.CreateBoundListenSocket = address =>
+        {
+            if (!address.Equals(_addresses[0]))
+                return SocketTransportOptions.CreateDefaultBoundListenSocket(address);
+            rival.Bind(address);
+            Socket bound = SocketTransportOptions.CreateDefaultBoundListenSocket(address);
+            rival.Listen();
+            return bound;
+        };
+
+        await application.StartAsync();
+
+        Assert.Single(_log.Lines, line => line.StartsWith($"The etcd API is not served at {_addresses[0]}", StringComparison.Ordinal));
+        await application.StopAsync();
     }
 
     [Fact]

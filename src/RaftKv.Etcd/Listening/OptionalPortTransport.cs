@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging;
 
@@ -13,8 +14,9 @@ internal sealed class OptionalPortTransport(IConnectionListenerFactory socketTra
         {
             return await socketTransport.BindAsync(endpoint, cancellationToken).ConfigureAwait(false);
         }
-        catch (AddressInUseException)
+        catch (Exception e) when (e is AddressInUseException or SocketException { SocketErrorCode: SocketError.AddressAlreadyInUse })
         {
+            // Linux lets two sockets bind a port until one listens. Then listening fails, and Kestrel translates only the error of binding.
             ApiLog.PortSkipped(logger, endpoint);
             return new UnboundListener(endpoint);
         }
