@@ -2,7 +2,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>Source: docs/using/hosting.md. To write an OpenAPI document, the build runs the application under another entry assembly.</summary>
+/// <summary>Source: docs/using/hosting.md. To write an OpenAPI document, a tool runs the application under another entry assembly.</summary>
 [Long]
 public sealed class DocumentGenerationTests
 {
@@ -36,12 +36,15 @@ public sealed class DocumentGenerationTests
         }
         """;
 
-    [Fact]
-    public async Task Generating_an_OpenAPI_document_creates_no_files_and_starts_no_background_work()
+    [Theory]
+    [InlineData("GetDocument.Insider")]
+    [InlineData("dotnet-swagger")]
+    [InlineData("NSwag.AspNetCore.Launcher")]
+    public async Task Generating_an_OpenAPI_document_creates_no_files_and_starts_no_background_work(string tool)
     {
         using TemporaryFolder folder = new();
         string program = BankProgram.Build(Program, Path.Combine(folder.Path, "bin"));
-        File.WriteAllBytes(Path.Combine(folder.Path, "tool"), BankProgram.BuildEmptyAssembly("GetDocument.Insider"));
+        File.WriteAllBytes(Path.Combine(folder.Path, "tool"), BankProgram.BuildEmptyAssembly(tool));
         string project = Directory.CreateDirectory(Path.Combine(folder.Path, "project")).FullName;
 
         string printed = await PackageFeed.RunAsync("dotnet", [program, "generate"], project);
