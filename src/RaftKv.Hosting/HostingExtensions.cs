@@ -78,13 +78,14 @@ public static class HostingExtensions
             optionsBuilder.Configure<IServiceProvider>((storeOptions, provider) => BindOptions(storeOptions, provider, key))
                 .PostConfigure<IServiceProvider>(TestOptionOverrides.Apply).ValidateOnStart();
             services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<RaftKvOptions>, RaftKvOptionsValidator>());
+            services.TryAddSingleton<UnusedStoreDetector>();
             services.AddKeyedSingleton(
                 key, (provider, _) => new StoreServiceProviderBinding(provider, key).BindTo(CreateStore(provider, optionsName)));
             services.AddKeyedSingleton<IKeyValueStore>(key, (provider, _) => builder.GetStore(provider));
             services.AddSingleton<IHostedService>(provider => new StoreLifetimeService(
                 builder.GetStore(provider), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(optionsName),
                 provider.GetService<IHostApplicationLifetime>(), provider.GetRequiredService<IOptions<HostOptions>>(),
-                provider.GetRequiredService<ILogger<KeyValueStore>>()));
+                provider.GetRequiredService<UnusedStoreDetector>(), provider.GetRequiredService<ILogger<KeyValueStore>>()));
         }
         if (configure is not null)
             optionsBuilder.Configure(configure);
@@ -112,9 +113,13 @@ public static class HostingExtensions
         DataDirectoryReservation? reservation = DataDirectoryReservation.CountDefaultDirectories(options) is > 1 and var defaultDirectoryCount
             ? DataDirectoryReservation.ReserveFirstFree(converter.CreateOptions(null).DataDirectory!, defaultDirectoryCount)
             : null;
+        bool isDefaultDirectory = options.DataDirectory is null;
         options.DataDirectory ??= reservation?.Path;
         options.SuspendBackgroundWork |= BackgroundWorkGate.IsSuspendedInConfiguration(provider);
-        KeyValueStore store = KeyValueStore.Prepare(converter.CreateOptions(loggerFactory), opensOnDemand: true);
+        KeyValueStoreOptions storeOptions = converter.CreateOptions(loggerFactory);
+        if (storeOptions.DataDirectory is { } directory)
+            provider.GetRequiredService<UnusedStoreDetector>().Add(options, directory, isDefaultDirectory);
+        KeyValueStore store = KeyValueStore.Prepare(storeOptions, opensOnDemand: true);
         store.Operations.JobAndQueueHandler = new JobAndQueueAdminHandler(
             store, provider.GetService<TimeProvider>() ?? TimeProvider.System,
             WorkPrefix.Of(provider, optionsName == Options.DefaultName ? null : optionsName)).RunAndSerializeAsync;

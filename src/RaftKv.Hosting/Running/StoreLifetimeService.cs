@@ -6,7 +6,8 @@ namespace RaftKv.Hosting.Running;
 
 /// <summary>Starts opening a store before the application's other services start, and closes it after all of them have stopped.</summary>
 internal sealed class StoreLifetimeService(
-    KeyValueStore store, RaftKvOptions options, IHostApplicationLifetime? lifetime, IOptions<HostOptions> hostOptions, ILogger logger)
+    KeyValueStore store, RaftKvOptions options, IHostApplicationLifetime? lifetime, IOptions<HostOptions> hostOptions,
+    UnusedStoreDetector unusedStores, ILogger logger)
     : BackgroundService, IHostedLifecycleService
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
@@ -91,6 +92,7 @@ internal sealed class StoreLifetimeService(
             return;
         if (options.InMemory && !DocumentGenerationDetector.IsGenerating)
             HostingLog.InMemory(logger, options.SectionPath);
+        unusedStores.Report(logger);
         _openTask = OpenAsync();
         // Close the store at ApplicationStopped, the only event after all services have stopped. Services may stop concurrently, even in
         // StoppedAsync. The store's stop timeout bounds the wait.
