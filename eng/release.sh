@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds what users download into artifacts/release, and tests it with eng/verify-release: the packages, validated against those of the last release,
 # an archive of raftkv for each platform, and their checksums. It runs on Linux, and needs clang or gcc, zlib's headers, curl, zip and unzip.
-# It also runs the checks that .ci/run leaves out: all mutants, and the smoke run on emulated platforms, which needs root on Debian 12 x64.
+# It also runs .ci/run, and what that leaves out: all mutants, and the smoke run on emulated platforms, which needs root on Debian 12 x64.
 # Arguments go to dotnet pack, such as -p:NuGetAudit=true, or -p:RepositoryUrl=... where the checkout has no remote.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -14,14 +14,16 @@ export CI=true DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
 for program in curl zip unzip sha256sum; do
   command -v "$program" >/dev/null || { echo "The release needs $program. Install it, and run this script again." >&2; exit 1; }
 done
+version=$(dotnet msbuild src/RaftKv.Cli -getProperty:Version)
+eng/check-tag "$version"
 rm -rf "$output"
 
 mkdir "$scratch/last"
 git archive "$last_release" | tar -x -C "$scratch/last"
-dotnet pack "$scratch/last" --output "$scratch/packages" -p:RunAnalyzers=false -p:PackageVersion=0.0.0
+# Releases before 0.6 fail on NU1507 if the machine has several feeds.
+WarningsNotAsErrors=NU1507 dotnet pack "$scratch/last" --output "$scratch/packages" -p:RunAnalyzers=false -p:PackageVersion=0.0.0
 dotnet pack --output "$output" -p:Lint=true -p:LastReleasePackages="$scratch/packages" "$@"
 
-version=$(dotnet msbuild src/RaftKv.Cli -getProperty:Version)
 own=$(dotnet msbuild src/RaftKv.Cli -getProperty:NETCoreSdkPortableRuntimeIdentifier)
 for platform in linux-x64 linux-arm64 win-x64 osx-arm64; do
   # Native code can be compiled only for the build machine's platform. The others get one file with the runtime inside.
@@ -40,6 +42,7 @@ for platform in linux-x64 linux-arm64 win-x64 osx-arm64; do
 done
 (cd "$output" && sha256sum -- * >SHA256SUMS)
 
+.ci/run
 eng/verify-release "$output"
 
 dotnet run --project tests/RaftKv.Mutants

@@ -16,8 +16,8 @@ jobs:
   # Builds and verifies the files of a release. Publishing them is a manual step.
   build:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    # The smoke run on emulated platforms needs root on Debian 12, and creates network namespaces.
+    timeout-minutes: 180
+    # .ci/run and the smoke run on emulated platforms need root on Debian 12, and create network namespaces.
     container:
       image: node:20-bookworm
       options: --privileged --init --shm-size 2g
@@ -29,6 +29,11 @@ jobs:
       - uses: actions/setup-dotnet@v4
         with:
           global-json-file: global.json
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+          generate-run-shell: false
       # The native program needs a linker and the headers of zlib. The other programs pack and verify the archives.
       - run: apt-get update && apt-get install -y --no-install-recommends clang zlib1g-dev curl zip unzip
       # The checkout belongs to the runner's user, so git would refuse to read it as root.
