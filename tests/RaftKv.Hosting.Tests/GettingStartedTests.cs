@@ -21,6 +21,7 @@ public sealed partial class GettingStartedTests
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "The page is for a shell.");
         Programs.Require("curl");
+        Programs.Require("git");
         using TemporaryFolder folder = new();
         await PackageFeed.FillAsync(folder.Path);
         List<Runbook.Step> steps = Read(UseFreePorts(await File.ReadAllTextAsync(Path.Combine(PackageFeed.Root, "docs/using/getting-started.md"))));
@@ -39,7 +40,7 @@ public sealed partial class GettingStartedTests
         string printed = await PackageFeed.RunAsync("bash", ["../steps.sh"], Path.Combine(folder.Path, "empty"));
 
         string shop = Path.Combine(folder.Path, "empty", "Shop");
-        Assert.Equal(["data/"], await File.ReadAllLinesAsync(Path.Combine(shop, ".gitignore")));
+        await AssertOnlyStoresAreIgnoredAsync(shop);
         Assert.True(Directory.Exists(Path.Combine(shop, "data", "shop-1")), "The application has no ClusterId of its own.");
         string[] responses = StepEnd().Split(printed);
         for (int i = 0; i < steps.Count; i++)
@@ -50,6 +51,19 @@ public sealed partial class GettingStartedTests
             if (steps[i].Printed.Length > 0 && !steps[i].Matches(lines))
                 Assert.Fail($"$ {steps[i].Command}\nprinted\n{string.Join('\n', lines)}\n\nAll of it:\n{printed}\n{Logs(folder.Path)}");
         }
+    }
+
+    // On Windows and macOS, data and Data are one folder, and git ignores case.
+    private static async Task AssertOnlyStoresAreIgnoredAsync(string project)
+    {
+        string[] sources = ["Data/AppDbContext.cs", "Data/Migrations/Initial.cs"];
+        Directory.CreateDirectory(Path.Combine(project, "Data", "Migrations"));
+        foreach (string source in sources)
+            await File.WriteAllTextAsync(Path.Combine(project, source), "");
+        await PackageFeed.RunAsync("git", ["init"], project);
+        string visible = await PackageFeed.RunAsync(
+            "git", ["-c", "core.ignoreCase=true", "ls-files", "--others", "--exclude-standard", ":(icase)data"], project);
+        Assert.Equal(sources, visible.Split('\n', StringSplitOptions.RemoveEmptyEntries), StringComparer.OrdinalIgnoreCase);
     }
 
     // Commands as they are, and a command for each file that the page shows: its name is the last one in code marks before it.
