@@ -3,11 +3,14 @@ using Xunit.v3;
 
 namespace RaftKv;
 
-/// <summary>Keeps a test that takes seconds out of a plain <c>dotnet test</c>. RAFTKV_LONG=1 and .ci/run include it.</summary>
+/// <summary>Keeps a test that takes about a second or more out of a plain <c>dotnet test</c>. RAFTKV_LONG=1 and .ci/run include it.</summary>
 [AttributeUsage(AttributeTargets.Class | AttributeTargets.Method)]
 internal sealed class LongAttribute : BeforeAfterTestAttribute, ITraitAttribute
 {
     public static bool IsEnabled => Environment.GetEnvironmentVariable("RAFTKV_LONG") == "1";
+
+    /// <summary>Marks one row of a theory. For an <c>InlineData</c> row, set <c>Traits = ["Category", "Long"]</c>.</summary>
+    public static TheoryDataRow<T> Row<T>(T value, bool isLong = true) => isLong ? new(value) { Traits = { ["Category"] = ["Long"] } } : new(value);
 
     public IReadOnlyCollection<KeyValuePair<string, string>> GetTraits() => [new("Category", "Long")];
 

@@ -20,8 +20,8 @@ internal static class Seeds
     public static int Rounds(int full) => full * (Factor ?? 1);
 
     /// <summary>
-    /// Like <see cref="Rounds"/>, but a plain <c>dotnet test</c> runs only a fifth. .ci/run sets RAFTKV_ROUNDS=1 to run all. Not for a test that
+    /// Like <see cref="Rounds"/>, but a plain <c>dotnet test</c> runs only a tenth. .ci/run sets RAFTKV_ROUNDS=1 to run all. Not for a test that
     /// asserts what its rounds have covered.
     /// </summary>
-    public static int QuickRounds(int full) => Factor is null && !LongAttribute.IsEnabled ? (full + 4) / 5 : Rounds(full);
+    public static int QuickRounds(int full) => Factor is null && !LongAttribute.IsEnabled ? (full + 9) / 10 : Rounds(full);
 }

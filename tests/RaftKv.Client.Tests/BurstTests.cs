@@ -42,6 +42,7 @@ public sealed class BurstTests(Homes homes)
         await Task.WhenAll(waiting, client.Barriers.SignalAndWaitAsync("crowd", 150, options).AsTask());
     }
 
+    [Long]
     [Fact]
     public async Task Only_a_few_election_candidates_or_semaphore_callers_have_a_key_at_once()
     {

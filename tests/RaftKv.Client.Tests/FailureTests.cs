@@ -55,6 +55,7 @@ public sealed class FailureTests(Homes homes)
             Assert.Equal("2", (await both.GetAsync("lost"))!.ValueText);
     }
 
+    [Long]
     [Fact]
     public async Task An_idle_watch_that_is_up_to_date_survives_a_compaction_and_a_reconnect()
     {

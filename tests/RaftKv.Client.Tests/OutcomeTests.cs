@@ -66,6 +66,7 @@ public sealed class OutcomeTests(Homes homes)
         Assert.Equal(20, (await client.GetAsync("passed"))!.Version);
     }
 
+    [Long]
     [Fact]
     public async Task A_write_that_times_out_before_any_endpoint_responds_is_not_applied()
     {

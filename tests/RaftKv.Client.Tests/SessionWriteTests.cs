@@ -53,6 +53,7 @@ public sealed class SessionWriteTests(Homes homes)
         Assert.Contains("a transaction may have taken either branch", failed.Message, StringComparison.Ordinal);
     }
 
+    [Long]
     [Fact]
     public async Task An_optimistic_transaction_retries_when_its_large_conflict_response_is_lost()
     {
@@ -77,6 +78,7 @@ public sealed class SessionWriteTests(Homes homes)
         Assert.Equal((2, 1), (attempts, (await direct.GetAsync("once/written"))?.Version));
     }
 
+    [Long]
     [Fact]
     public async Task A_transaction_whose_large_response_is_lost_reports_Applied_only_if_it_wrote()
     {

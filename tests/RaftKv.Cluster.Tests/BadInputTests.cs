@@ -13,9 +13,9 @@ public sealed class BadInputTests
 
     [Theory]
     [InlineData("--surprise", "--surprise")]
-    [InlineData("--keys=none", "--keys must be a number from 100 to 10000000, not 'none'.")]
-    [InlineData("--nodes=2", "--nodes must be a number from 3 to 9, not '2'.")]
-    [InlineData("--seed=-1", "--seed must be a number")]
+    [InlineData("--keys=none", "--keys must be a number from 100 to 10000000, not 'none'.", Traits = ["Category", "Long"])]
+    [InlineData("--nodes=2", "--nodes must be a number from 3 to 9, not '2'.", Traits = ["Category", "Long"])]
+    [InlineData("--seed=-1", "--seed must be a number", Traits = ["Category", "Long"])]
     public async Task A_command_line_mistake_prints_a_single_error_line(string argument, string sentence)
     {
         SampleProgram.Outcome run = await SampleProgram.RunAsync(argument);
@@ -25,6 +25,7 @@ public sealed class BadInputTests
         Assert.Empty(run.Output);
     }
 
+    [Long]
     [Fact]
     public async Task A_node_fails_to_start_on_a_port_in_use_and_names_the_port()
     {
@@ -65,6 +66,7 @@ public sealed class BadInputTests
             "in use by another running node");
     }
 
+    [Long]
     [Fact]
     public async Task An_oversized_key_or_value_is_rejected_and_the_node_keeps_running()
     {
@@ -84,6 +86,7 @@ public sealed class BadInputTests
         Assert.Equal(PutOutcomeKind.Acknowledged, after.Kind);
     }
 
+    [Long]
     [Fact]
     public async Task A_node_exits_when_its_parent_does()
     {

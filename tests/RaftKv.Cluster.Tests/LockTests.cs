@@ -5,6 +5,7 @@ namespace RaftKv.Cluster.Tests;
 /// <summary>Two processes never share a directory.</summary>
 public sealed class LockTests
 {
+    [Long]
     [Fact]
     public async Task A_directory_is_locked_even_if_dotnet_file_locking_is_disabled()
     {

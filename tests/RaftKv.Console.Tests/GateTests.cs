@@ -41,8 +41,8 @@ public sealed class GateTests
     [Theory]
     [InlineData("Origin", "http://elsewhere.example", HttpStatusCode.Forbidden)]
     [InlineData("Origin", "null", HttpStatusCode.Forbidden)]
-    [InlineData("Sec-Fetch-Site", "cross-site", HttpStatusCode.Forbidden)]
-    [InlineData("Sec-Fetch-Site", "same-site", HttpStatusCode.Forbidden)]
+    [InlineData("Sec-Fetch-Site", "cross-site", HttpStatusCode.Forbidden, Traits = ["Category", "Long"])]
+    [InlineData("Sec-Fetch-Site", "same-site", HttpStatusCode.Forbidden, Traits = ["Category", "Long"])]
     [InlineData("Sec-Fetch-Site", "same-origin", HttpStatusCode.OK)]
     public async Task Cross_site_requests_are_rejected(string header, string value, HttpStatusCode expected)
     {

@@ -33,6 +33,7 @@ public sealed class KeyTests
         Assert.Equal("119", (string?)Assert.Single(found["items"]!.AsArray())!["value"]!["text"]);
     }
 
+    [Long]
     [Fact]
     public async Task A_listing_skips_over_a_folder_without_scanning_all_of_its_keys()
     {

@@ -62,9 +62,9 @@ public sealed class SecretsTests : IAsyncDisposable
 
     [Theory]
     [InlineData("policy", true)]
-    [InlineData("authorized", true)]
-    [InlineData("everybody", true)]
-    [InlineData("reader", false)]
+    [InlineData("authorized", true, Traits = ["Category", "Long"])]
+    [InlineData("everybody", true, Traits = ["Category", "Long"])]
+    [InlineData("reader", false, Traits = ["Category", "Long"])]
     public async Task Confidential_keys_are_shown_only_to_authorized_writers_or_when_explicitly_enabled(string how, bool sees)
     {
         await StartAsync(app => _ = how switch
@@ -128,7 +128,7 @@ public sealed class SecretsTests : IAsyncDisposable
 
     [Theory]
     [InlineData(true)]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Category", "Long"])]
     public async Task The_etcd_API_serves_confidential_keys_if_enabled_or_if_the_client_is_authorized(bool isNotified)
     {
         await StartAsync(app => (isNotified ? app.MapGroup("") : app.MapGroup("").RequireAuthorization()).MapEtcdApi(), servesSecrets: isNotified);
@@ -152,7 +152,7 @@ public sealed class SecretsTests : IAsyncDisposable
 
     [Theory]
     [InlineData("Development", false)]
-    [InlineData("Production", true)]
+    [InlineData("Production", true, Traits = ["Category", "Long"])]
     public async Task No_warning_is_logged_in_development_or_behind_authorization(string environment, bool isGuarded)
     {
         await StartAsync(

@@ -9,6 +9,7 @@ namespace RaftKv.WebConsole.Tests;
 /// <summary>What operators see and do while one of three members is down.</summary>
 public sealed class UnreachableMemberTests
 {
+    [Long]
     [Fact]
     public async Task A_lock_shows_the_member_that_holds_it_and_an_unreachable_member_cannot_be_made_leader()
     {
@@ -33,6 +34,7 @@ public sealed class UnreachableMemberTests
         Assert.Equal((HttpStatusCode.Conflict, "Member 3 is unreachable, so it cannot become the leader."), (status, (string?)response["error"]));
     }
 
+    [Long]
     [Fact]
     public async Task A_removal_that_would_lose_the_quorum_is_rejected_unless_forced()
     {

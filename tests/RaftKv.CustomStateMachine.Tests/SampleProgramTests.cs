@@ -6,6 +6,7 @@ namespace RaftKv.CustomStateMachine.Tests;
 /// <summary>The sample as a user runs it.</summary>
 public sealed class SampleProgramTests
 {
+    [Long]
     [Fact]
     public async Task The_sample_program_exits_with_matching_audits()
     {

@@ -48,7 +48,7 @@ public sealed class BackupEncryptionTests : IDisposable
     [Theory]
     [InlineData(true, false)]
     [InlineData(false, true)]
-    [InlineData(true, true)]
+    [InlineData(true, true, Traits = ["Category", "Long"])]
     public async Task A_downloaded_backup_is_encrypted_once_whether_the_member_or_tool_has_the_key(bool hasMemberKey, bool hasToolKey)
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers { BackupEncryptionKey = hasMemberKey ? Key : null }.StartAsync(1);
@@ -122,6 +122,7 @@ public sealed class BackupEncryptionTests : IDisposable
         await Until.True(() => restored.Log.Contains(warning, StringComparison.Ordinal), "the log has the warning");
     }
 
+    [Long]
     [Fact]
     public async Task A_key_that_is_given_as_the_history_is_not_printed()
     {

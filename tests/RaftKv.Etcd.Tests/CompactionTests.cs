@@ -16,7 +16,7 @@ public sealed class CompactionTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public async Task A_physical_compaction_waits_until_the_history_is_removed(bool isRepeated)
     {
         await using TestServer server = await TestServer.StartAsync();

@@ -95,6 +95,7 @@ public sealed class GatewayTests
         Assert.Equal(HttpStatusCode.NotFound, put.StatusCode);
     }
 
+    [Long]
     [Fact]
     public async Task A_transaction_of_serializable_reads_needs_no_quorum()
     {

@@ -16,6 +16,7 @@ public sealed class HistoryTests : IDisposable
 
     public void Dispose() => _folder.Dispose();
 
+    [Long]
     [Fact]
     public async Task Automatic_compaction_does_not_remove_a_burst_of_writes_immediately()
     {

@@ -25,7 +25,7 @@ public sealed class LaterVersionTests : IDisposable
 
     [Theory]
     [InlineData("3.5.30", null, "7")]
-    [InlineData("3.7.1", "3.7.0", null)]
+    [InlineData("3.7.1", "3.7.0", null, Traits = ["Category", "Long"])]
     public async Task The_stated_etcd_version_is_reported_everywhere_and_enables_its_fields(string version, string? storage, string? lease)
     {
         Seat a = new(_folder.Path, "a");

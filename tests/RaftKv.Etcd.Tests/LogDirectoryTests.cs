@@ -65,7 +65,7 @@ public sealed class LogDirectoryTests : IDisposable
 
     [Theory]
     [InlineData("data")]
-    [InlineData("data/member/wal")]
+    [InlineData("data/member/wal", Traits = ["Category", "Long"])]
     public async Task A_WAL_directory_among_the_data_files_of_the_member_is_ignored(string location)
     {
         await PutAsync("a", Wal(location));
@@ -74,6 +74,7 @@ public sealed class LogDirectoryTests : IDisposable
         Assert.Equal(2, await PutAsync("b", Wal(location)));
     }
 
+    [Long]
     [Fact]
     public async Task A_snapshot_is_restored_into_the_data_and_WAL_directories()
     {

@@ -52,6 +52,7 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Equal("backup first later", await ServeAsync());
     }
 
+    [Long]
     [Theory]
     [InlineData(Past.Bootstrapped)]
     [InlineData(Past.TakenOver, Traits = ["Category", "External"])]
@@ -90,6 +91,7 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Equal("backup first", await WriteAndListAsync(server, null));
     }
 
+    [Long]
     [Fact]
     public async Task Startup_fails_if_an_old_layout_store_may_derive_from_the_backup_beside_it()
     {
@@ -134,6 +136,7 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Equal("", await ServeAsync());
     }
 
+    [Long]
     [Fact]
     public async Task A_removed_member_can_rejoin_after_its_member_folder_is_deleted()
     {
@@ -289,7 +292,7 @@ public sealed class MemberFolderTests : IDisposable
 
     [Theory]
     [InlineData("default=http://127.0.0.1:1")]
-    [InlineData("a=http://127.0.0.1:1,b=http://127.0.0.1:2")]
+    [InlineData("a=http://127.0.0.1:1,b=http://127.0.0.1:2", Traits = ["Category", "Long"])]
     public async Task An_application_rejects_a_directory_that_was_restored_for_servers(string cluster)
     {
         await BeginAsync(Past.Bootstrapped);

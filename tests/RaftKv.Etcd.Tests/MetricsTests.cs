@@ -95,6 +95,7 @@ public sealed partial class MetricsTests : IDisposable
         await ReachesAsync(a, "etcd_debugging_mvcc_watch_stream_total", 0);
     }
 
+    [Long]
     [Fact]
     public async Task The_peer_metrics_show_a_member_as_active_until_it_disconnects()
     {

@@ -160,6 +160,7 @@ public sealed class OfflineToolTests : IDisposable
         }
     }
 
+    [Long]
     [Theory]
     [InlineData("backup")]
     [InlineData("snapshot")]

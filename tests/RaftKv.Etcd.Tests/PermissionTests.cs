@@ -68,6 +68,7 @@ public sealed class PermissionTests
         Assert.Null(await ErrorAsync(server, "lock/unlock", """{"key":"dddd"}""", token));
     }
 
+    [Long]
     [Fact]
     public async Task A_permission_change_takes_effect_on_every_member_once_it_is_acknowledged()
     {

@@ -7,6 +7,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>What kubelets and monitors are told.</summary>
 public sealed class ProbeTests
 {
+    [Long]
     [Fact]
     public async Task A_member_waiting_for_quorum_is_live_and_delays_calls_until_it_has_quorum()
     {

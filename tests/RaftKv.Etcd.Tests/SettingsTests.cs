@@ -70,6 +70,7 @@ public sealed class SettingsTests : IDisposable
         Assert.Equal($"{before["cluster_id"]} {before["member_id"]} 3", $"{after["cluster_id"]} {after["member_id"]} {after["revision"]}");
     }
 
+    [Long]
     [Fact]
     public async Task Initial_members_keep_their_IDs_if_their_flags_change_before_they_first_connect()
     {
@@ -196,6 +197,7 @@ public sealed class SettingsTests : IDisposable
         await run.ReportsAsync("not other or client");
     }
 
+    [Long]
     [Fact]
     public async Task Two_members_added_before_either_starts_join_with_the_flags_that_etcdctl_prints()
     {

@@ -62,7 +62,7 @@ public sealed class TokenTests
 
     [Theory]
     [InlineData("token")]
-    [InlineData("authorization")]
+    [InlineData("authorization", Traits = ["Category", "Long"])]
     public async Task A_token_may_begin_with_Bearer(string header)
     {
         await using TestServer server = await TestServer.StartAsync();

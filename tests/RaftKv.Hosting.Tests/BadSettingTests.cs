@@ -74,7 +74,7 @@ public sealed class BadSettingTests
 
     [Theory]
     [InlineData("7 ten", 7)]
-    [InlineData("7 a b c d e f g h i j", 7)]
+    [InlineData("7 a b c d e f g h i j", 7, Traits = ["Category", "Long"])]
     [InlineData("7 delete ten", 0)]
     public async Task A_good_value_that_arrives_in_a_batch_with_bad_values_is_kept(string writes, int expected)
     {
@@ -95,6 +95,7 @@ public sealed class BadSettingTests
         Assert.Equal(expected, Monitor(host).CurrentValue.Max);
     }
 
+    [Long]
     [Fact]
     public async Task A_new_replica_has_the_last_good_value_when_it_is_first_ready()
     {

@@ -13,7 +13,7 @@ public sealed class BlockingCallTests
 {
     [Theory]
     [InlineData(true)]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Category", "Long"])]
     public async Task Blocking_calls_return_on_blazors_dispatcher_and_on_an_exclusive_scheduler(bool isDispatcher)
     {
         using TemporaryFolder folder = new();

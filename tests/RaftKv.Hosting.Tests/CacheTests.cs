@@ -112,6 +112,7 @@ public sealed class CacheTests
         Assert.Equal(Value, await cache.GetAsync("k"));
     }
 
+    [Long]
     [Fact]
     public async Task The_earlier_of_two_expirations_applies_and_maximum_values_never_expire()
     {
@@ -135,6 +136,7 @@ public sealed class CacheTests
             Assert.Equal(Value, await cache.GetAsync(key));
     }
 
+    [Long]
     [Fact]
     public async Task HybridCache_serves_a_stale_local_copy_unless_its_local_cache_is_disabled()
     {

@@ -42,7 +42,7 @@ public sealed class EtcdApiTests
     [Theory]
     [InlineData(true, false)]
     [InlineData(false, true)]
-    [InlineData(true, true)]
+    [InlineData(true, true, Traits = ["Category", "Long"])]
     public async Task Removed_cache_entries_leave_the_history_over_a_client_and_through_a_decorator(bool isRemote, bool isDecorated)
     {
         await using KeyValueStore store = await TestHost.OpenStoreAsync();

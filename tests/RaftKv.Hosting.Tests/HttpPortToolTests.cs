@@ -10,7 +10,7 @@ public sealed class HttpPortToolTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Theory]
-    [InlineData(HttpProtocols.Http1AndHttp2, "http")]
+    [InlineData(HttpProtocols.Http1AndHttp2, "http", Traits = ["Category", "Long"])]
     [InlineData(HttpProtocols.Http2, "https")]
     public async Task The_tool_reaches_all_members_through_one_URL_and_needs_the_secret(HttpProtocols protocols, string scheme)
     {

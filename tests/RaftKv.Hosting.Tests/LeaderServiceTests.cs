@@ -46,6 +46,7 @@ public sealed class LeaderServiceTests
         await Until.True(() => tokens.Count == 1, "it works");
     }
 
+    [Long]
     [Fact]
     public async Task A_leader_service_waits_for_a_store_that_opens_slower_than_the_request_timeout()
     {
@@ -69,6 +70,7 @@ public sealed class LeaderServiceTests
         await Until.True(() => !tokens.IsEmpty, "it works");
     }
 
+    [Long]
     [Fact]
     public async Task A_leader_service_waits_until_the_cluster_format_supports_leases()
     {

@@ -13,7 +13,7 @@ public sealed class LockProviderTests
     [Theory]
     [InlineData("job")]
     [InlineData("with/slashes and spaces, ünd Umlaute")]
-    [InlineData("")]
+    [InlineData("", Traits = ["Category", "Long"])]
     public async Task A_lock_with_any_name_has_only_one_holder(string name)
     {
         using TemporaryFolder folder = new();

@@ -25,6 +25,7 @@ public sealed class ObjectOperationTests
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
+    [Long]
     [Fact]
     public async Task A_job_whose_object_is_stopped_keeps_the_host_running_and_resumes_with_the_object()
     {

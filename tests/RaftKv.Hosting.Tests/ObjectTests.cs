@@ -47,6 +47,7 @@ public sealed class ObjectTests
         Assert.Throws<ArgumentException>(() => new ServiceCollection().AddRaftKv().AddObject<Bank, BankJson>("a").AddObject<Bank, BankJson>("a"));
     }
 
+    [Long]
     [Fact]
     public async Task A_stored_command_from_a_newer_build_fails_readiness_but_not_liveness()
     {

@@ -6,7 +6,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>Restores a project with other NuGet configurations. The feeds serve only an advisory, because the build has cached the packages.</summary>
+/// <summary>Restores a project with other NuGet configurations. The feeds serve only an advisory, because the packages are cached.</summary>
 [Long]
 public sealed class PackageRestoreTests
 {

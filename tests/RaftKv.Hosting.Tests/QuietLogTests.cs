@@ -95,6 +95,7 @@ public sealed class QuietLogTests : IDisposable
         Assert.Single(_log.Warnings, static warning => warning.EventId == NoLeaderEvent);
     }
 
+    [Long]
     [Fact]
     public void A_replica_whose_peers_never_start_warns_after_a_minute()
     {
@@ -108,6 +109,7 @@ public sealed class QuietLogTests : IDisposable
         Assert.Equal([NoLeaderEvent, 203, 313, 333], _log.Warnings.Select(static warning => warning.EventId).Distinct().Order());
     }
 
+    [Long]
     [Fact]
     public void A_last_leader_with_unsaved_revisions_warns_once_however_often_it_is_disposed()
     {
@@ -123,6 +125,7 @@ public sealed class QuietLogTests : IDisposable
         Assert.Single(_log.Warnings, static warning => warning.EventId == 235);
     }
 
+    [Long]
     [Fact]
     public void Canceling_a_running_item_logs_no_warning() => SimulatedMember.Run(async member =>
     {

@@ -46,6 +46,7 @@ public sealed class StartTests
         Assert.Null(store.Status.Fault);
     }
 
+    [Long]
     [Fact]
     public async Task A_cluster_member_starts_without_its_peers_and_its_writes_fail_as_not_applied()
     {
@@ -63,6 +64,7 @@ public sealed class StartTests
         Assert.Equal(WriteOutcome.NotApplied, refusal.Outcome);
     }
 
+    [Long]
     [Fact]
     public async Task Three_applications_form_one_cluster_and_a_stopping_leader_hands_over_leadership()
     {
@@ -136,6 +138,7 @@ public sealed class StartTests
         Assert.DoesNotContain(host.Log.Lines, static line => line.Contains("BackgroundService", StringComparison.Ordinal));
     }
 
+    [Long]
     [Fact]
     public async Task With_KeepsTrying_the_store_opens_once_its_directory_is_free()
     {

@@ -109,6 +109,7 @@ public sealed class TestKitTests
         Assert.Null(await store.GetAsync("k"));
     }
 
+    [Long]
     [Fact]
     public async Task History_retention_of_a_single_member_follows_its_TimeProvider()
     {
@@ -127,6 +128,7 @@ public sealed class TestKitTests
             "the history is compacted");
     }
 
+    [Long]
     [Fact]
     public async Task Blocking_on_a_write_after_awaiting_a_follower_read_does_not_deadlock()
     {
@@ -173,6 +175,7 @@ public sealed class TestKitTests
         }).WaitAsync(Until.WaitLimit);
     }
 
+    [Long]
     [Fact]
     public async Task A_memory_cluster_stays_available_through_a_partition_and_restarts()
     {

@@ -31,19 +31,19 @@ internal sealed class ReleasedFiles : IDisposable
         DateTimeOffset.Parse(File.Exists(PathOf("written.txt")) ? Seen("written") : "2026-12-27T20:00:00Z", CultureInfo.InvariantCulture);
 
     /// <summary>The commits that stand for releases.</summary>
-    public static TheoryData<string> Releases() => [.. Commits()];
+    public static TheoryData<string> Releases() => Rows(Commits());
 
     /// <summary>The releases that had a server and RaftKv.Hosting: all but the first.</summary>
-    public static TheoryData<string> ReleasesWithHosts() => [.. Commits().Where(commit => commit != "6e1a41e")];
+    public static TheoryData<string> ReleasesWithHosts() => Rows(Commits().Where(commit => commit != "6e1a41e"));
 
     /// <summary>The releases that had <c>Peers</c>, replicated objects, continuous backups and log stores.</summary>
-    public static TheoryData<string> ReleasesWithObjects() => [.. Commits().Where(commit => commit is not ("6e1a41e" or "7cecf6b"))];
+    public static TheoryData<string> ReleasesWithObjects() => Rows(Commits().Where(commit => commit is not ("6e1a41e" or "7cecf6b")));
 
     /// <summary>The releases that had failure records, migrations, expiring keys and the Orleans providers.</summary>
-    public static TheoryData<string> ReleasesWithShops() => [.. Commits().Where(commit => commit is not ("6e1a41e" or "7cecf6b" or "4ad1ca47"))];
+    public static TheoryData<string> ReleasesWithShops() => Rows(Commits().Where(commit => commit is not ("6e1a41e" or "7cecf6b" or "4ad1ca47")));
 
     /// <summary>The releases that had packed values, encrypted backups, erasure, jobs and queues with retries.</summary>
-    public static TheoryData<string> ReleasesWithJobs() => [.. Commits().Except(["6e1a41e", "7cecf6b", "4ad1ca47", "dc9170f0"])];
+    public static TheoryData<string> ReleasesWithJobs() => Rows(Commits().Except(["6e1a41e", "7cecf6b", "4ad1ca47", "dc9170f0"]));
 
     /// <summary>The releases that had machine format 8, dated and paused work, and <c>InMemoryStateMachine</c>.</summary>
     public static TheoryData<string> ReleasesWithPauses() => [.. Commits().Except(["6e1a41e", "7cecf6b", "4ad1ca47", "dc9170f0", "d5c63cea"])];
@@ -89,6 +89,10 @@ internal sealed class ReleasedFiles : IDisposable
                 copy.Seek(count, SeekOrigin.Current);
         }
     }
+
+    // The quick tests open the files of the first release and of the latest ones.
+    private static TheoryData<string> Rows(IEnumerable<string> commits) =>
+        [.. commits.Select(static commit => LongAttribute.Row(commit, commit is "7cecf6b" or "4ad1ca47" or "dc9170f0" or "d5c63cea"))];
 
     private static IEnumerable<string> Commits() => Directory.GetDirectories(Folder).Select(directory => Path.GetFileName(directory));
 }

@@ -25,7 +25,7 @@ public sealed class LoneMemberTests : IDisposable
     [Theory]
     [InlineData("Append", false)]
     [InlineData("WriteHardState", false)]
-    [InlineData("Flush", false)]
+    [InlineData("Flush", false, Traits = ["Category", "Long"])]
     [InlineData("Flush", true)]
     public async Task A_log_store_that_throws_stops_the_member_with_one_error_and_is_not_retried(string method, bool isFull)
     {
@@ -49,7 +49,7 @@ public sealed class LoneMemberTests : IDisposable
 
     [Theory]
     [InlineData(true)]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Category", "Long"])]
     public async Task An_erasure_cleans_a_log_store_that_supports_it_and_reports_any_other(bool isErasable)
     {
         await using KeyValueStore store = await OpenAsync("data", isErasable ? Sqlite : folder => new WatchedStore(Sqlite(folder)));
@@ -87,6 +87,7 @@ public sealed class LoneMemberTests : IDisposable
         await HasKeyAsync("data", Sqlite);
     }
 
+    [Long]
     [Fact]
     public async Task A_log_store_that_lost_flushed_writes_is_rejected_until_the_operator_accepts_the_loss()
     {
@@ -142,8 +143,8 @@ public sealed class LoneMemberTests : IDisposable
 
     [Theory]
     [InlineData("used")]
-    [InlineData("built-in")]
-    [InlineData("empty")]
+    [InlineData("built-in", Traits = ["Category", "Long"])]
+    [InlineData("empty", Traits = ["Category", "Long"])]
     public async Task The_log_store_of_another_member_is_rejected(string data)
     {
         await WriteAsync("data", Sqlite);
@@ -158,7 +159,7 @@ public sealed class LoneMemberTests : IDisposable
     [Theory]
     [InlineData("Append")]
     [InlineData("Flush")]
-    [InlineData("Read")]
+    [InlineData("Read", Traits = ["Category", "Long"])]
     public async Task The_built_in_log_migrates_into_the_log_store_even_after_an_interrupted_migration(string method)
     {
         await WriteAsync("data", null);

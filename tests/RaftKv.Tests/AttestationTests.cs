@@ -12,7 +12,7 @@ public sealed class AttestationTests
 
     [Theory(Timeout = 900_000)]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public async Task A_diverged_store_is_rebuilt_while_the_other_members_keep_serving(bool leads)
     {
         await using Trio trio = await Trio.OpenAsync(attestationInterval: TimeSpan.FromMilliseconds(40));
@@ -53,12 +53,12 @@ public sealed class AttestationTests
 
     [Theory(Timeout = 900_000)]
     [InlineData("read", false)]
-    [InlineData("read", true)]
-    [InlineData("watch", false)]
-    [InlineData("write", false)]
-    [InlineData("write", true)]
-    [InlineData("compaction", false)]
-    [InlineData("transfer", true)]
+    [InlineData("read", true, Traits = ["Category", "Long"])]
+    [InlineData("watch", false, Traits = ["Category", "Long"])]
+    [InlineData("write", false, Traits = ["Category", "Long"])]
+    [InlineData("write", true, Traits = ["Category", "Long"])]
+    [InlineData("compaction", false, Traits = ["Category", "Long"])]
+    [InlineData("transfer", true, Traits = ["Category", "Long"])]
     public async Task A_member_that_finds_damage_in_its_store_is_rebuilt_without_a_restart(string finder, bool leads)
     {
         const int Odd = 1;
@@ -82,6 +82,7 @@ public sealed class AttestationTests
         Assert.False(trio.Stores[Odd].Completion.IsCompleted);
     }
 
+    [Long]
     [Fact(Timeout = 900_000)]
     public async Task A_member_whose_store_cannot_be_opened_is_rebuilt_and_keeps_the_damaged_file()
     {

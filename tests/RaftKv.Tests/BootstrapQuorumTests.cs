@@ -13,6 +13,7 @@ public sealed class BootstrapQuorumTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
+    [Long]
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -22,6 +22,7 @@ public sealed class CommandMemoryTests : IDisposable
 
     private readonly List<KeyValueStateMachine> _machines = [];
 
+    [Long]
     [Theory]
     [InlineData(1)]
     [InlineData(2)]

@@ -92,6 +92,7 @@ public sealed class ConfigurationTests
         Assert.Equal([new NodeId(1), new NodeId(2)], options.Members.Keys.Order());
     }
 
+    [Long]
     [Fact(Timeout = 900_000)]
     public async Task Three_configured_replicas_are_three_members_of_one_cluster()
     {

@@ -35,7 +35,7 @@ public sealed class ForcedRevisionTests
 
     [Theory]
     [InlineData(true)]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Category", "Long"])]
     public async Task A_crash_at_any_step_keeps_the_conditional_writes_and_raises_the_revision_of_the_new_cluster_only(bool repeatsCall)
     {
         SimulatedDisk survivor = await WriteSurvivorAsync();
@@ -104,6 +104,7 @@ public sealed class ForcedRevisionTests
         Assert.False(disk.CopyWithOnlyFlushedData().Root.Exists("identity.next"));
     }
 
+    [Long]
     [Fact]
     public async Task A_member_that_joins_the_new_cluster_gets_the_raised_revision()
     {

@@ -32,6 +32,7 @@ public sealed class LeaderChangeTests
         }
     }
 
+    [Long]
     [Fact(Timeout = 900_000)]
     public async Task Followers_are_notified_when_the_leader_hands_over()
     {

@@ -44,7 +44,7 @@ public sealed class LogDirectoryTests : IDisposable
     [InlineData("absent")]
     [InlineData("empty")]
     [InlineData("without segments")]
-    [InlineData("not named")]
+    [InlineData("not named", Traits = ["Category", "Long"])]
     public async Task A_missing_log_fails_startup_and_no_new_log_is_created(string how)
     {
         await WriteAsync("data", "log");

@@ -14,6 +14,7 @@ public sealed class LongReadTests
 {
     private const int CacheBytes = 1 << 20;
 
+    [Long]
     [Theory]
     [InlineData("range")]
     [InlineData("transaction")]

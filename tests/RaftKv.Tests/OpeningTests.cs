@@ -54,6 +54,7 @@ public sealed class OpeningTests
             await member.DisposeAsync();
     }
 
+    [Long]
     [Fact(Timeout = 900_000)]
     public async Task One_of_three_members_opens_with_its_data_while_the_others_are_down()
     {

@@ -101,6 +101,7 @@ public sealed class PreparedStoreTests
         Assert.Equal(address, Assert.Single(store.Members.List()).Address);
     }
 
+    [Long]
     [Fact(Timeout = 900_000)]
     public async Task Members_can_communicate_over_a_custom_transport()
     {

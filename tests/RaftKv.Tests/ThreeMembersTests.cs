@@ -25,6 +25,7 @@ public sealed class ThreeMembersTests
         }
     }
 
+    [Long]
     [Fact(Timeout = 900_000)]
     public async Task A_watch_on_a_follower_sees_every_revision_across_a_leader_change()
     {
@@ -44,6 +45,7 @@ public sealed class ThreeMembersTests
         Assert.Equal(Enumerable.Range(2, Puts).Select(revision => (long)revision), await watching);
     }
 
+    [Long]
     [Fact(Timeout = 900_000)]
     public async Task A_member_that_is_behind_the_log_gets_a_snapshot_and_its_watches_miss_nothing()
     {
@@ -70,6 +72,7 @@ public sealed class ThreeMembersTests
         Assert.Contains(trio.Log.Lines, line => line.Contains("installed a snapshot from another member", StringComparison.Ordinal));
     }
 
+    [Long]
     [Fact(Timeout = 900_000)]
     public async Task After_a_leadership_transfer_every_member_accepts_writes()
     {

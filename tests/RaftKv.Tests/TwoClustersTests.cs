@@ -22,6 +22,7 @@ public sealed class TwoClustersTests : IAsyncDisposable
             _members.Add(new NodeId(_members.Count + 1), address);
     }
 
+    [Long]
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -45,6 +46,7 @@ public sealed class TwoClustersTests : IAsyncDisposable
         Assert.All((int[])[2, 3], member => Assert.Equal(LogIndex.Zero, _stores[member].Status.Committed));
     }
 
+    [Long]
     [Fact]
     public async Task Two_empty_members_do_not_bootstrap_beside_a_survivor_recovered_under_a_new_name()
     {
@@ -61,6 +63,7 @@ public sealed class TwoClustersTests : IAsyncDisposable
         Assert.All((int[])[2, 3], member => Assert.Equal(LogIndex.Zero, _stores[member].Status.Committed));
     }
 
+    [Long]
     [Fact]
     public async Task An_empty_member_with_a_wrong_cluster_name_does_not_block_the_bootstrap()
     {
@@ -70,6 +73,7 @@ public sealed class TwoClustersTests : IAsyncDisposable
         Assert.False(_stores[1].Status.IsReady);
     }
 
+    [Long]
     [Fact]
     public async Task Two_clusters_that_meet_are_reported_on_both_sides_with_ages_and_revisions()
     {

@@ -10,6 +10,7 @@ public sealed class CrashedConsumerTests(Homes homes)
 {
     private static readonly WaitOptions Patient = new() { TimeToLive = Homes.LeaseTime };
 
+    [Long]
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
     public async Task Crashed_consumers_between_live_ones_do_not_hold_up_ready_items(Home home)
     {

@@ -48,7 +48,8 @@ public sealed class Homes : IAsyncDisposable
 
     public static TheoryDataRow<Home> EtcdRow => new(Home.Etcd) { Traits = { ["Category"] = ["External"] } };
 
-    public static TheoryData<Home> All { get; } = [Home.Embedded, Home.SqliteLogs, Home.HttpPort, Home.Server, EtcdRow];
+    public static TheoryData<Home> All { get; } =
+        [Home.Embedded, LongAttribute.Row(Home.SqliteLogs), LongAttribute.Row(Home.HttpPort), Home.Server, EtcdRow];
 
     public static TheoryData<Home> Remote { get; } = [Home.Server, EtcdRow];
 

@@ -55,7 +55,7 @@ public sealed class AuditTests
 
     [Theory]
     [InlineData("info")]
-    [InlineData("debug")]
+    [InlineData("debug", Traits = ["Category", "Long"])]
     public async Task A_server_records_administration_denials_and_the_tool_but_key_writes_only_at_debug_level(string level)
     {
         await using TestServer server = await TestServer.StartAsync("--bcrypt-cost=4", $"--log-level={level}");

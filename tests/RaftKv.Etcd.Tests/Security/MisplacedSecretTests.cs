@@ -44,6 +44,7 @@ public sealed class MisplacedSecretTests
         }
     }
 
+    [Long]
     [Fact]
     public async Task The_tool_does_not_print_a_secret_that_is_given_in_the_wrong_place()
     {

@@ -80,9 +80,9 @@ public sealed class WithdrawalTests
 
     [Theory]
     [InlineData("permission", "permission denied")]
-    [InlineData("role", "permission denied")]
-    [InlineData("user", "invalid auth token")]
-    [InlineData("password", "invalid auth token")]
+    [InlineData("role", "permission denied", Traits = ["Category", "Long"])]
+    [InlineData("user", "invalid auth token", Traits = ["Category", "Long"])]
+    [InlineData("password", "invalid auth token", Traits = ["Category", "Long"])]
     public async Task Open_streams_deliver_no_writes_made_after_their_access_was_revoked(string withdrawn, string reason)
     {
         await using TestServer server = await TestServer.StartAsync("--bcrypt-cost=4");

@@ -68,7 +68,7 @@ public sealed class JobOperationTests : IDisposable
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public void Running_a_failing_job_now_ends_its_backoff_and_adds_no_run(bool isExtraRun)
     {
         _fleet.Work = (_, _) => _fleet.Attempts.Count <= 6 ? throw new IOException("No printer.") : Task.CompletedTask;

@@ -79,7 +79,7 @@ public sealed class JobRunTests
 
     [Theory]
     [InlineData(1)]
-    [InlineData(3)]
+    [InlineData(3, Traits = ["Category", "Long"])]
     public async Task An_interrupted_run_restarts_with_the_same_due_time_and_a_higher_fencing_token(int members)
     {
         await using JobFleet fleet = await CreateAsync(members, "2031-01-02 01:59:59");
@@ -99,6 +99,7 @@ public sealed class JobRunTests
         Assert.Equal(tokens.Distinct().Order(), tokens);
     }
 
+    [Long]
     [Fact]
     public async Task A_run_that_finishes_during_shutdown_is_not_started_elsewhere()
     {
@@ -115,6 +116,7 @@ public sealed class JobRunTests
         Assert.Single(fleet.Attempts);
     }
 
+    [Long]
     [Fact]
     public async Task A_run_that_ignores_its_cancellation_commits_nothing_after_another_replica_has_taken_over()
     {
@@ -180,6 +182,7 @@ public sealed class JobRunTests
         Assert.Equal(2, fleet.Attempts.Count);
     }
 
+    [Long]
     [Fact]
     public async Task A_corrupt_job_state_is_reported_and_the_job_resumes_when_its_key_is_deleted()
     {

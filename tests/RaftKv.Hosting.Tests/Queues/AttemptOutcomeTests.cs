@@ -16,7 +16,7 @@ public sealed class AttemptOutcomeTests
 {
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public void A_full_store_costs_no_attempt_and_does_not_repeat_the_handlers(bool wrapsError) => SimulatedMember.Run(async member =>
     {
         List<int> attempts = [];
@@ -79,7 +79,7 @@ public sealed class AttemptOutcomeTests
 
     [Theory]
     [InlineData(15)]
-    [InlineData(40)]
+    [InlineData(40, Traits = ["Category", "Long"])]
     public void A_replica_that_was_cut_off_takes_its_last_attempt_back(int seconds) => SimulatedMember.Run(async member =>
     {
         (InterposedMember cutOff, List<int> attempts) = (new(member.Store), []);
@@ -178,7 +178,7 @@ public sealed class AttemptOutcomeTests
 
     [Theory]
     [InlineData("""{"hunter2": "text"}""")]
-    [InlineData("""{"a": hunter2}""")]
+    [InlineData("""{"a": hunter2}""", Traits = ["Category", "Long"])]
     [InlineData("""{"a": thunter2}""")]
     public void The_value_of_an_unreadable_item_is_in_no_log_and_no_reason(string json) => SimulatedMember.Run(async member =>
     {

@@ -139,7 +139,7 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
     [Theory]
     [InlineData("throws")]
     [InlineData("returns")]
-    [InlineData("hangs")]
+    [InlineData("hangs", Traits = ["Category", "Long"])]
     public async Task A_handler_that_times_out_fails_and_frees_its_slot(string whenCanceled)
     {
         await EnqueueAsync("a", "b");

@@ -5,6 +5,7 @@ namespace RaftKv.Node.Tests.Discovery;
 /// <summary><c>Peers</c> on a bare node, with an in-memory state machine that has no snapshots.</summary>
 public sealed class OwnMachineTests
 {
+    [Long]
     [Fact]
     public async Task A_node_that_starts_later_joins_and_gets_every_command()
     {

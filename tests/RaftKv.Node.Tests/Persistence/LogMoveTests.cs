@@ -13,7 +13,7 @@ public sealed class LogMoveTests
 
     [Theory]
     [InlineData(0)]
-    [InlineData(40)]
+    [InlineData(40, Traits = ["Category", "Long"])]
     public void A_power_cut_at_any_moment_of_a_move_loses_no_entry(int entries)
     {
         SimulatedDisk disk = new(new SplittableRandom(1));

@@ -10,7 +10,7 @@ public sealed class ApplyQueueTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public async Task Neither_commands_nor_checkpoints_run_on_the_thread_pool(bool besideApply)
     {
         using TestDirectory directory = new();
@@ -26,6 +26,7 @@ public sealed class ApplyQueueTests
         Assert.DoesNotContain(true, machine.AppliedByPool);
     }
 
+    [Long]
     [Fact]
     public async Task Only_quick_commands_are_applied_outside_the_apply_thread_and_all_stay_in_order()
     {

@@ -25,6 +25,7 @@ public sealed class ClusterIdentityTests
         Assert.All(cluster.Nodes, node => Assert.Equal(identity, node.Status.Raft.Configuration.Identity));
     }
 
+    [Long]
     [Fact]
     public async Task A_directory_of_another_cluster_with_the_same_name_is_refused_on_both_sides()
     {

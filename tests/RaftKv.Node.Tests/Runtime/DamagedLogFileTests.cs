@@ -11,6 +11,7 @@ public sealed class DamagedLogFileTests
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
+    [Long]
     [Fact]
     public async Task A_member_fetches_the_entries_that_its_log_lost_while_the_others_write()
     {
@@ -32,6 +33,7 @@ public sealed class DamagedLogFileTests
         Assert.Equal(3, (await RestartedAsync(cluster, 3)).Status.NodeId.Value);
     }
 
+    [Long]
     [Fact]
     public async Task A_member_that_lost_its_term_and_vote_rejects_requests_until_it_is_readmitted()
     {

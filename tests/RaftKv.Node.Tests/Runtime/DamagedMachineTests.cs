@@ -35,6 +35,7 @@ public sealed class DamagedMachineTests
         Assert.Contains("the list is cut", Assert.Single(cluster.Log.Lines(48)), StringComparison.Ordinal);
     }
 
+    [Long]
     [Fact]
     public async Task A_sole_member_with_damaged_state_and_a_released_log_refuses_to_start()
     {

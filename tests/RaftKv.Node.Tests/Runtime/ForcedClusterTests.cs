@@ -38,6 +38,7 @@ public sealed class ForcedClusterTests
             "an old member was refused");
     }
 
+    [Long]
     [Fact]
     public async Task Members_with_empty_directories_can_join_the_forced_cluster()
     {
@@ -61,6 +62,7 @@ public sealed class ForcedClusterTests
         Assert.Equal([1, 2], Values(cluster, 5));
     }
 
+    [Long]
     [Fact]
     public async Task A_running_member_cannot_be_forced()
     {

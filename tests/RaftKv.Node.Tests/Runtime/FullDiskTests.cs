@@ -43,6 +43,7 @@ public sealed class FullDiskTests
         Assert.Equal([[1], [2], [4]], after.Commands);
     }
 
+    [Long]
     [Fact]
     public async Task A_leader_with_a_full_disk_is_replaced_and_catches_up_when_space_is_freed()
     {

@@ -17,7 +17,7 @@ public sealed class JoinTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public async Task A_node_that_joins_through_a_follower_becomes_a_voter(bool secure)
     {
         using TestAuthority authority = new();
@@ -40,6 +40,7 @@ public sealed class JoinTests
         await Until.True(() => cluster.Log.Lines(JoinDone).Length == 1, "it is said once");
     }
 
+    [Long]
     [Fact]
     public async Task Any_member_can_look_up_a_node_ID_by_its_address()
     {
@@ -63,6 +64,7 @@ public sealed class JoinTests
             MemberLookup.FindAsync("orders", through.Address!, wanted, null, Token);
     }
 
+    [Long]
     [Fact]
     public async Task A_node_that_restarts_while_joining_is_added_exactly_once()
     {
@@ -85,6 +87,7 @@ public sealed class JoinTests
         Assert.Equal(4, cluster[1].Members.List().Count);
     }
 
+    [Long]
     [Fact]
     public async Task A_node_that_cannot_be_added_logs_the_reason_and_joins_once_it_can()
     {
@@ -101,6 +104,7 @@ public sealed class JoinTests
         await Until.True(() => IsVoter(cluster, 4, at: 4), "it votes");
     }
 
+    [Long]
     [Fact]
     public async Task A_node_with_the_certificate_of_another_member_cannot_join()
     {

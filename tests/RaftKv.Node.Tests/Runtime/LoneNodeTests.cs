@@ -60,6 +60,7 @@ public sealed class LoneNodeTests : IDisposable
         }
     }
 
+    [Long]
     [Fact]
     public async Task Pooled_requests_and_buffers_never_mix_up_results_even_with_cancellations()
     {

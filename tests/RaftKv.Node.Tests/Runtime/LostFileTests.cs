@@ -47,7 +47,7 @@ public sealed class LostFileTests
 
     [Theory]
     [InlineData(true)]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Category", "Long"])]
     public async Task A_deleted_log_is_refused_by_every_start_and_by_a_forced_new_cluster(bool hasMarker)
     {
         (_, Dictionary<string, byte[]> files) = await WriteAsync(isStore: true, hasCheckpoint: false);

@@ -9,6 +9,7 @@ public sealed class MembersGivenLaterTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
+    [Long]
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -30,6 +31,7 @@ public sealed class MembersGivenLaterTests
         }
     }
 
+    [Long]
     [Fact]
     public async Task Data_that_a_member_wrote_alone_is_kept_when_others_join()
     {
@@ -68,6 +70,7 @@ public sealed class MembersGivenLaterTests
         Assert.Equal([new NodeId(1)], cluster[1].Status.Raft.Configuration.Members());
     }
 
+    [Long]
     [Fact]
     public async Task A_standalone_store_cannot_join_another_cluster()
     {
@@ -80,6 +83,7 @@ public sealed class MembersGivenLaterTests
         Assert.Contains("holds a cluster that member 4 bootstrapped alone", refused.Message, StringComparison.Ordinal);
     }
 
+    [Long]
     [Fact]
     public async Task A_member_that_is_listed_later_logs_that_it_must_be_added_and_keeps_running()
     {

@@ -33,6 +33,7 @@ public sealed class MembershipTests
         Assert.Equal([1, 2, 3], cluster.Machine(3).Commands.Select(command => BitConverter.ToInt32(command)));
     }
 
+    [Long]
     [Fact]
     public async Task A_member_that_was_removed_while_down_stops_when_it_restarts()
     {
@@ -68,6 +69,7 @@ public sealed class MembershipTests
         }
     }
 
+    [Long]
     [Fact]
     public async Task A_moved_member_continues_at_its_new_address()
     {

@@ -31,6 +31,7 @@ public sealed class NodeHostTests
         Assert.Equal(20, cluster[1].Groups.Count);
     }
 
+    [Long]
     [Fact]
     public async Task Groups_can_have_different_subsets_of_the_hosts_as_members()
     {
@@ -47,6 +48,7 @@ public sealed class NodeHostTests
         Assert.Null(cluster[3].Find(new GroupId(5)));
     }
 
+    [Long]
     [Fact]
     public async Task Hosts_keep_the_acknowledged_writes_of_every_group_across_a_restart()
     {
@@ -141,6 +143,7 @@ public sealed class NodeHostTests
         Assert.Single(cluster.Machine(1, 1).Commands);
     }
 
+    [Long]
     [Fact]
     public async Task A_group_stops_and_restarts_while_the_others_continue()
     {
@@ -180,6 +183,7 @@ public sealed class NodeHostTests
         Assert.Equal(RaftKvError.Stopped, late.Error);
     }
 
+    [Long]
     [Fact]
     public async Task A_group_without_a_quorum_becomes_busy_and_does_not_block_other_groups()
     {
@@ -197,6 +201,7 @@ public sealed class NodeHostTests
         Assert.Equal(500, stuck.Count(write => write.IsCompletedSuccessfully));
     }
 
+    [Long]
     [Fact]
     public async Task A_group_that_a_host_has_left_can_be_forgotten_there_and_admitted_again()
     {

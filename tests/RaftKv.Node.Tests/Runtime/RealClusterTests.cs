@@ -27,6 +27,7 @@ public sealed class RealClusterTests
         }
     }
 
+    [Long]
     [Fact]
     public async Task A_lease_read_sees_every_earlier_write_across_leader_changes()
     {
@@ -58,6 +59,7 @@ public sealed class RealClusterTests
         Assert.Equal([BitConverter.GetBytes(1), BitConverter.GetBytes(2)], cluster.Machine(lost).Commands);
     }
 
+    [Long]
     [Fact]
     public async Task Every_write_succeeds_while_leadership_rotates_through_the_members()
     {
@@ -102,6 +104,7 @@ public sealed class RealClusterTests
         Assert.Equal((RaftKvError.NoLeader, WriteOutcome.NotApplied), (none.Error, none.Outcome));
     }
 
+    [Long]
     [Fact]
     public async Task A_cluster_restarts_with_everything_it_acknowledged()
     {
@@ -115,6 +118,7 @@ public sealed class RealClusterTests
         Assert.Equal(300, cluster.Machine(3).Commands.Length);
     }
 
+    [Long]
     [Fact]
     public async Task A_rolling_restart_under_writes_loses_or_duplicates_no_acknowledged_write()
     {
@@ -142,6 +146,7 @@ public sealed class RealClusterTests
         Assert.NotEmpty(acknowledged);
     }
 
+    [Long]
     [Fact]
     public async Task During_a_rolling_restart_every_write_succeeds_if_it_is_retried_when_not_applied()
     {

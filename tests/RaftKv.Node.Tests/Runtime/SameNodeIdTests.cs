@@ -11,6 +11,7 @@ public sealed class SameNodeIdTests
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
+    [Long]
     [Fact]
     public async Task A_duplicate_process_in_a_running_cluster_is_rejected_and_both_processes_report_it()
     {

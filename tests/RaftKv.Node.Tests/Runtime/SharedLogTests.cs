@@ -20,7 +20,7 @@ public sealed class SharedLogTests : IDisposable
     [InlineData("checkpointed", 1, 3)]
     [InlineData("never checkpointed", 1, 3)]
     [InlineData("stopped", 1, 3)]
-    [InlineData("never checkpointed", 20, 11)]
+    [InlineData("never checkpointed", 20, 11, Traits = ["Category", "Long"])]
     [InlineData("stopped", 20, 11)]
     public async Task The_log_stays_bounded_beside_a_quiet_group_which_keeps_its_commands(string kind, int commands, int segmentsMax)
     {

@@ -8,6 +8,7 @@ public sealed class SlowSurvivorTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
+    [Long]
     [Fact]
     public async Task Empty_members_do_not_bootstrap_while_a_survivor_is_slow_to_respond()
     {
@@ -29,6 +30,7 @@ public sealed class SlowSurvivorTests
         await UntilBothReportAsync(cluster, "stop member 1, recover");
     }
 
+    [Long]
     [Fact]
     public async Task A_quorum_eventually_bootstraps_despite_a_port_that_never_responds()
     {

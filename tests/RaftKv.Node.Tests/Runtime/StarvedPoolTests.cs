@@ -70,6 +70,7 @@ public sealed class StarvedPoolTests
         });
     }
 
+    [Long]
     [Fact]
     public async Task A_request_without_a_leader_times_out_while_the_thread_pool_is_starved()
     {

@@ -63,6 +63,7 @@ public sealed class UpgradeTests
         await leader.Members.ActivateFormatAsync(Token);
     }
 
+    [Long]
     [Fact]
     public async Task A_sole_member_activates_its_newest_format_immediately()
     {

@@ -12,6 +12,7 @@ public sealed class ConformanceTests
     [MemberData(nameof(Cases))]
     public Task Plain_TCP_passes_the_conformance_cases(string name) => TransportConformance.RunAsync(name, new TcpHarness(secure: false));
 
+    [Long]
     [Theory]
     [MemberData(nameof(Cases))]
     public Task TLS_passes_the_conformance_cases(string name) => TransportConformance.RunAsync(name, new TcpHarness(secure: true));

@@ -21,6 +21,7 @@ public sealed class FaultProxyTests : IAsyncDisposable
 
     public FaultProxyTests() => _cluster = new TestCluster(3, Front) { RequestTimeout = TimeSpan.FromSeconds(3) };
 
+    [Long]
     [Fact]
     public async Task Corrupted_and_dropped_bytes_are_rejected_and_counted_and_no_write_is_lost_or_duplicated()
     {
@@ -31,6 +32,7 @@ public sealed class FaultProxyTests : IAsyncDisposable
         await Until.True(() => Interlocked.Read(ref _counted) >= _cluster.Log.Lines(RefusedEvent).Length, "each refusal is counted");
     }
 
+    [Long]
     [Fact]
     public async Task A_leader_that_cannot_receive_is_replaced_without_losing_or_duplicating_writes() => await RunAsync(
         async () =>

@@ -41,6 +41,7 @@ public sealed class ListenerTests
         }
     }
 
+    [Long]
     [Fact]
     public async Task A_connection_that_was_reset_before_it_was_accepted_does_not_stop_the_member()
     {

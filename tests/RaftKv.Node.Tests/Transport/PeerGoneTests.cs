@@ -28,6 +28,7 @@ public sealed class PeerGoneTests
         Assert.Equal(leaseReads ? [] : [two.Id], one.Received.Gone.Distinct());
     }
 
+    [Long]
     [Fact]
     public async Task A_peer_is_not_gone_while_its_own_connection_is_open()
     {

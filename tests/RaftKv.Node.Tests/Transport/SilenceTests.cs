@@ -26,7 +26,7 @@ public sealed class SilenceTests : IAsyncDisposable
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public async Task Both_ends_close_a_connection_that_receives_nothing(bool isSecure)
     {
         using TestAuthority authority = new();
@@ -43,6 +43,7 @@ public sealed class SilenceTests : IAsyncDisposable
         await ArrivesAsync(one, two);
     }
 
+    [Long]
     [Fact]
     public async Task A_member_sends_keepalives_while_idle_or_under_back_pressure()
     {
@@ -61,6 +62,7 @@ public sealed class SilenceTests : IAsyncDisposable
         await Until.True(() => proxy.PassedBytes >= full + 4 * PeerFrameCodec.HeaderBytes, "signs of life come back");
     }
 
+    [Long]
     [Fact]
     public async Task An_idle_connection_to_a_build_without_keepalives_stays_open()
     {
@@ -80,6 +82,7 @@ public sealed class SilenceTests : IAsyncDisposable
         Assert.InRange(toTwo.PassedBytes - passed, 0, 1000);
     }
 
+    [Long]
     [Fact]
     public async Task A_fetch_from_a_frozen_member_fails_long_before_the_stall_timeout()
     {
@@ -94,6 +97,7 @@ public sealed class SilenceTests : IAsyncDisposable
         Assert.StartsWith("member 2 cannot be reached: ", await sink.Ended.WaitAsync(Until.WaitLimit), StringComparison.Ordinal);
     }
 
+    [Long]
     [Fact]
     public async Task A_fetch_waits_for_a_responsive_member_with_a_slow_disk()
     {
@@ -133,6 +137,7 @@ public sealed class SilenceTests : IAsyncDisposable
         Assert.Equal(listener.LocalEndPoint, moved.RemoteEndPoint);
     }
 
+    [Long]
     [Fact]
     public void A_member_is_dialed_at_its_last_address_during_a_dns_outage()
     {

@@ -67,9 +67,9 @@ public sealed class AutopilotTests
 
     [Theory]
     [InlineData(15, false)]
-    [InlineData(15, true)]
-    [InlineData(170, false)]
-    [InlineData(170, true)]
+    [InlineData(15, true, Traits = ["Category", "Long"])]
+    [InlineData(170, false, Traits = ["Category", "Long"])]
+    [InlineData(170, true, Traits = ["Category", "Long"])]
     public void Preferred_pods_get_no_votes_until_they_stop_crashing(int lifeSeconds, bool byZone)
     {
         SimulatedCluster cluster = byZone
@@ -107,6 +107,7 @@ public sealed class AutopilotTests
         }
     }
 
+    [Long]
     [Fact]
     public void Any_seventeen_of_twenty_replicas_can_stop_at_once()
     {

@@ -15,14 +15,14 @@ public sealed class DamagedLogTests
 
     [Theory]
     [InlineData("Entry")]
-    [InlineData("State")]
-    [InlineData("SegmentStart")]
-    [InlineData("GroupStart")]
+    [InlineData("State", Traits = ["Category", "Long"])]
+    [InlineData("SegmentStart", Traits = ["Category", "Long"])]
+    [InlineData("GroupStart", Traits = ["Category", "Long"])]
     [InlineData("Seal")]
-    [InlineData("Release")]
-    [InlineData("Oldest")]
-    [InlineData("Mark")]
-    [InlineData("Repair")]
+    [InlineData("Release", Traits = ["Category", "Long"])]
+    [InlineData("Oldest", Traits = ["Category", "Long"])]
+    [InlineData("Mark", Traits = ["Category", "Long"])]
+    [InlineData("Repair", Traits = ["Category", "Long"])]
     public void Damage_in_any_kind_of_record_is_repaired_under_writes_and_no_write_is_lost(string kind)
     {
         int damaged = 0;
@@ -208,6 +208,7 @@ public sealed class DamagedLogTests
         }
     }
 
+    [Long]
     [Fact]
     public void A_member_recovers_from_random_corruption_without_losing_writes()
     {

@@ -14,7 +14,7 @@ public sealed class FailoverTests
 
     [Theory]
     [InlineData(3, 0)]
-    [InlineData(5, 2)]
+    [InlineData(5, 2, Traits = ["Category", "Long"])]
     public void A_killed_leader_is_replaced_within_a_tick_and_waiting_requests_continue(int members, int splitVotesPercentMax)
     {
         int runs = Seeds.Rounds(100);

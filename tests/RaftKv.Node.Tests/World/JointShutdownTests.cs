@@ -16,7 +16,7 @@ public sealed class JointShutdownTests
     [InlineData(3, 0)]
     [InlineData(3, 1)]
     [InlineData(3, 2)]
-    [InlineData(5, 4)]
+    [InlineData(5, 4, Traits = ["Category", "Long"])]
     public void Members_stay_until_the_slowest_has_drained_and_then_all_exit_at_once(int members, int slowest)
     {
         SimulatedCluster cluster = Settled(1, members);

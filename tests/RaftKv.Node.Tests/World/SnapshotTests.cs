@@ -95,6 +95,7 @@ public sealed class SnapshotTests
         }
     }
 
+    [Long]
     [Fact]
     public void Installing_a_snapshot_is_atomic_across_a_crash_at_any_disk_operation()
     {

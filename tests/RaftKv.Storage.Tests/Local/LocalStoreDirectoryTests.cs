@@ -27,6 +27,7 @@ public sealed class LocalStoreDirectoryTests
         disk.Root.Lock().Dispose();
     }
 
+    [Long]
     [Fact]
     public void The_loss_of_any_one_file_after_a_crash_is_reported_or_loses_no_commit()
     {

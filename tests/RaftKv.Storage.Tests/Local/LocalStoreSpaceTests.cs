@@ -10,8 +10,8 @@ public sealed class LocalStoreSpaceTests
 {
     [Theory]
     [InlineData(true, 400)]
-    [InlineData(true, 4)]
-    [InlineData(false, 400)]
+    [InlineData(true, 4, Traits = ["Category", "Long"])]
+    [InlineData(false, 400, Traits = ["Category", "Long"])]
     public void The_files_stay_bounded_while_keys_are_overwritten_and_deleted(bool runsInline, int commitsPerOpen)
     {
         // The commits write 8 MB, of which 20 KB are live.
@@ -94,6 +94,7 @@ public sealed class LocalStoreSpaceTests
         }
     }
 
+    [Long]
     [Fact]
     public void Deletions_on_a_full_disk_can_fill_many_segments_of_the_log()
     {

@@ -55,6 +55,7 @@ public class BackgroundPageWriterTests
         AssertHolds(store, batch);
     }
 
+    [Long]
     [Fact]
     public void After_a_crash_the_store_equals_the_last_or_the_running_checkpoint()
     {

@@ -29,7 +29,7 @@ public sealed class BufferedVersionCleanerTests : IDisposable
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public void Overwriting_a_working_set_does_not_grow_the_store(bool restarts)
     {
         for (int round = 0; round < 20; round++)

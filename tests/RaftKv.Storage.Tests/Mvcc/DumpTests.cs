@@ -13,8 +13,8 @@ public class DumpTests
 
     [Theory]
     [InlineData(0)]
-    [InlineData(20)]
-    [InlineData(int.MaxValue)]
+    [InlineData(20, Traits = ["Category", "Long"])]
+    [InlineData(int.MaxValue, Traits = ["Category", "Long"])]
     public void A_store_that_is_loaded_from_its_dump_again_and_again_matches_the_model(int raisesFormatAt)
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
@@ -89,6 +89,7 @@ public class DumpTests
         Assert.Equal(0, export.Read(whole.Length, piece));
     }
 
+    [Long]
     [Fact]
     public void A_value_too_large_to_compress_is_dumped_and_loaded()
     {
@@ -113,6 +114,7 @@ public class DumpTests
         Assert.Empty(StoreInspector.Check(rebuilt.Root).Defects);
     }
 
+    [Long]
     [Fact]
     public void A_dump_can_be_opened_inspected_and_restored_like_a_store_file()
     {

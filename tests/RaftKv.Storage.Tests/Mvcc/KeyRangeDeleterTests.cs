@@ -32,7 +32,7 @@ public class KeyRangeDeleterTests(ITestOutputHelper output)
     // From the second round on, the history has an older tombstone between every two new tombstones.
     [Theory]
     [InlineData(1)]
-    [InlineData(3)]
+    [InlineData(3, Traits = ["Category", "Long"])]
     public void Deleting_a_range_needs_far_fewer_descents_than_keys(int rounds)
     {
         const int keys = 20_000;

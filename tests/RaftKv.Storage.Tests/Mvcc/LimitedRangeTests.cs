@@ -12,8 +12,8 @@ public class LimitedRangeTests
 
     [Theory]
     [InlineData(0)]
-    [InlineData(60)]
-    [InlineData(int.MaxValue)]
+    [InlineData(60, Traits = ["Category", "Long"])]
+    [InlineData(int.MaxValue, Traits = ["Category", "Long"])]
     public void A_count_at_a_past_revision_equals_the_number_of_keys_at_that_revision(int raisesFormatAt)
     {
         var random = new SplittableRandom((ulong)raisesFormatAt);

@@ -7,6 +7,7 @@ namespace RaftKv.Storage.Tests.Mvcc;
 /// <summary>Tests loading one store's versions into another store.</summary>
 public class LoadTests
 {
+    [Long]
     [Fact]
     public void A_store_loaded_from_exported_versions_equals_its_source_and_accepts_writes()
     {

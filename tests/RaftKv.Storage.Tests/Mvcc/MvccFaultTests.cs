@@ -43,6 +43,7 @@ public class MvccFaultTests
         }
     }
 
+    [Long]
     [Fact]
     public void A_lost_page_write_is_reported_and_never_read_as_data()
     {

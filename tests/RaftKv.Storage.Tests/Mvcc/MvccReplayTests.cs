@@ -91,6 +91,7 @@ public class MvccReplayTests
         Assert.False(store.CheckpointDue);
     }
 
+    [Long]
     [Fact]
     public void A_writer_that_outpaces_a_checkpoint_is_throttled_but_not_blocked()
     {

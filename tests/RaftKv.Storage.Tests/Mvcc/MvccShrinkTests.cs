@@ -95,6 +95,7 @@ public class MvccShrinkTests
         Assert.Empty(store.Check().Defects);
     }
 
+    [Long]
     [Fact]
     public void An_idle_store_releases_its_surplus_pages_and_writes_less_than_twice_its_size()
     {
@@ -114,6 +115,7 @@ public class MvccShrinkTests
         AssertHasNewest(store, 6);
     }
 
+    [Long]
     [Fact]
     public void A_background_thread_shrinks_an_idle_store_without_further_calls()
     {

@@ -13,6 +13,7 @@ public class OldReaderTests
     private const int BusyKeys = 50;
     private const int Puts = 4000;
 
+    [Long]
     [Fact]
     public void Puts_during_an_open_view_neither_grow_the_file_nor_trigger_checkpoints()
     {
@@ -30,6 +31,7 @@ public class OldReaderTests
         Assert.InRange(bytesBeside, 0, bytes * 3 / 2);
     }
 
+    [Long]
     [Theory]
     [InlineData(1)]
     [InlineData(4)]

@@ -18,6 +18,7 @@ public sealed class SmallCacheTests
     private readonly SplittableRandom _random = new(1);
     private readonly SimulatedDisk _disk = new(new SplittableRandom(2));
 
+    [Long]
     [Fact]
     public void One_batch_may_write_pages_all_over_a_file_that_is_much_larger_than_the_cache()
     {
@@ -115,6 +116,7 @@ public sealed class SmallCacheTests
         Assert.Equal(keys, result.Items.Count(pair => pair.Value.Length == 1));
     }
 
+    [Long]
     [Fact]
     public void A_large_batch_may_follow_many_small_ones_without_a_checkpoint()
     {

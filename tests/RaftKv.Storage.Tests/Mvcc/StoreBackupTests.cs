@@ -32,6 +32,7 @@ public class StoreBackupTests
         Assert.Throws<StorageCorruptException>(() => Copy(3, damage: true));
     }
 
+    [Long]
     [Fact]
     public void A_copy_with_any_bytes_changed_is_refused_or_holds_exactly_what_was_copied()
     {

@@ -110,6 +110,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
         Assert.False(SalvageDamaged(disk, models, 3).IsComplete);
     }
 
+    [Long]
     [Fact]
     public void The_reported_history_losses_match_the_unreadable_versions()
     {

@@ -12,7 +12,7 @@ public class WriteCostTests(ITestOutputHelper output)
     private const int RevisionsKept = 5000;
 
     [Theory]
-    [InlineData(2, 1.9)]
+    [InlineData(2, 1.9, Traits = ["Category", "Long"])]
     [InlineData(3, 0.11)]
     [InlineData(4, 0.11)]
     public void An_overwrite_in_a_store_that_fits_in_memory_writes_few_pages(int format, double pagesMax)
@@ -20,11 +20,12 @@ public class WriteCostTests(ITestOutputHelper output)
 
     [Theory]
     [InlineData(3, 1.5)]
-    [InlineData(4, 0.5)]
+    [InlineData(4, 0.5, Traits = ["Category", "Long"])]
     public void With_waiting_versions_an_overwrite_in_a_large_store_writes_half_a_page(int format, double pagesMax)
         => ExpectPages(format, 10 * Keys, pagesMax);
 
     // Only key names move between trees then. The versions keep waiting.
+    [Long]
     [Fact]
     public void An_overwrite_stays_cheap_when_the_waiting_keys_overflow_their_first_tree()
         => ExpectPages(format: 4, 10 * Keys, pagesMax: 0.45, lateKeysMax: Keys / 3);

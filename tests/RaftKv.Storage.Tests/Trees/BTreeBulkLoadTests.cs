@@ -86,6 +86,7 @@ public class BTreeBulkLoadTests
         Assert.Empty(new StoreIntegrityChecker(store.TreeStore).Run().Defects);
     }
 
+    [Long]
     [Fact]
     public void Every_crash_state_of_a_load_is_either_empty_or_complete()
     {

@@ -20,6 +20,7 @@ public class MemoryBudgetTests
     private const int ChangesPerRound = 150;
     private const int Accesses = 100;
 
+    [Long]
     [Fact]
     public void Under_random_load_on_a_store_several_times_the_budget_memory_stays_within_it()
     {
@@ -38,6 +39,7 @@ public class MemoryBudgetTests
         AssertWithin(store);
     }
 
+    [Long]
     [Fact]
     public void The_versioned_store_stays_within_its_budget_while_it_is_swept_shrunk_hashed_and_checked()
     {
@@ -73,6 +75,7 @@ public class MemoryBudgetTests
         Assert.True(store.MemoryBytes <= BudgetBytes, $"{store.MemoryBytes} bytes");
     }
 
+    [Long]
     [Fact]
     public void An_idle_cursor_pins_only_its_own_page()
     {
@@ -102,6 +105,7 @@ public class MemoryBudgetTests
         Assert.True(first.Key.SequenceEqual(Key(1001)));
     }
 
+    [Long]
     [Fact]
     public void Views_open_across_many_checkpoints_keep_their_snapshots_and_pin_no_memory()
     {

@@ -14,6 +14,7 @@ public class SpillTests
     private const int OperationsPerMoment = 40;
     private const int TinyCacheBytes = 1;    // rounded up to the minimum of 320 pages
 
+    [Long]
     [Fact]
     public void A_transaction_much_larger_than_the_cache_stays_within_the_cache_budget()
     {
@@ -57,6 +58,7 @@ public class SpillTests
         Assert.InRange(dirtyBytesMax, 1, cacheBytes / 4);
     }
 
+    [Long]
     [Fact]
     public void Large_transactions_match_a_sorted_dictionary_even_with_the_smallest_cache()
     {

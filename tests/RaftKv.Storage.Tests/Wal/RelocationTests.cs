@@ -13,7 +13,7 @@ public sealed class RelocationTests
 
     [Theory]
     [InlineData(100)]
-    [InlineData(20_000)]
+    [InlineData(20_000, Traits = ["Category", "Long"])]
     public void A_crash_at_any_point_keeps_every_entry_and_the_old_segments_are_freed(int bytes)
     {
         using WriteAheadLog log = Fill(bytes);

@@ -9,8 +9,8 @@ public sealed class WalFaultTests
 {
     [Theory]
     [InlineData(DiskFault.Full)]
-    [InlineData(DiskFault.Fail)]
-    [InlineData(DiskFault.FailAfter)]
+    [InlineData(DiskFault.Fail, Traits = ["Category", "Long"])]
+    [InlineData(DiskFault.FailAfter, Traits = ["Category", "Long"])]
     public void A_write_error_at_any_position_fails_only_its_batch_and_the_log_continues(DiskFault fault)
     {
         for (long position = 1; ; position++)

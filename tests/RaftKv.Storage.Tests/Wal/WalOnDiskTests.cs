@@ -43,7 +43,7 @@ public sealed class WalOnDiskTests : IDisposable
 
     [Theory]
     [InlineData(4000, true)]
-    [InlineData(20_000, false)]
+    [InlineData(20_000, false, Traits = ["Category", "Long"])]
     public void Space_is_zeroed_ahead_of_short_writes_but_not_of_long_writes(int payloadBytes, bool isWrittenAhead)
     {
         const int Entries = 150;

@@ -52,6 +52,7 @@ public sealed class LogStoreConformanceTests
     public void Writes_buffered_in_the_process_are_detected_with_real_files_on_every_platform() =>
         Assert.StartsWith(TooEarly, Fault(Durable, OnFiles(Flaw.WritesAtTheNextFlush)), StringComparison.Ordinal);
 
+    [Long]
     [Fact]
     public void The_durability_case_is_inconclusive_on_an_in_memory_file_system()
     {

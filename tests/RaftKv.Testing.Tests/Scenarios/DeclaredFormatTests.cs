@@ -8,6 +8,7 @@ namespace RaftKv.Testing.Tests.Scenarios;
 /// <summary>A simulated machine is handed commands of the formats that its workload declares, and of no others.</summary>
 public sealed class DeclaredFormatTests
 {
+    [Long]
     [Fact]
     public void A_state_machine_that_declares_no_formats_sees_only_the_first_format()
     {
@@ -17,6 +18,7 @@ public sealed class DeclaredFormatTests
         Assert.Equal([1], seen);
     }
 
+    [Long]
     [Theory]
     [InlineData(1, 2)]
     [InlineData(2, 2)]

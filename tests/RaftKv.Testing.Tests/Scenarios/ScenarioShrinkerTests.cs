@@ -21,6 +21,7 @@ public sealed class ScenarioShrinkerTests
         Assert.Equal(culprit.AtMicros + 1, story.RunMicros);
     }
 
+    [Long]
     [Fact]
     public void Shrinking_returns_a_passing_scenario_unchanged()
     {

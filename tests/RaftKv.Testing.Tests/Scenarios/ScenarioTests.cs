@@ -8,10 +8,21 @@ public sealed class ScenarioTests
 {
     private static readonly Simulation Store = StoreSimulation.Runner;
 
+    private static readonly string[] LongScenarios =
+    [
+        "a_cluster_is_forced_from_a_lagging_survivor",
+        "a_full_disk_between_two_backup_files",
+        "a_leader_with_a_full_disk_drops_the_history_that_a_read_needs",
+        "a_verdict_arrives_while_a_diverged_state_is_replaced",
+        "a_watched_member_exits_before_its_final_backup_ends",
+        "the_quorum_needs_a_slow_follower_that_installs_a_snapshot",
+    ];
+
     public static TheoryData<string> Found =>
     [
         .. Directory.EnumerateFiles(Path.Combine(AppContext.BaseDirectory, "Scenarios"), "*.txt")
-            .Select(Path.GetFileNameWithoutExtension).OfType<string>().Order(StringComparer.Ordinal),
+            .Select(Path.GetFileNameWithoutExtension).OfType<string>().Order(StringComparer.Ordinal)
+            .Select(static name => LongAttribute.Row(name, LongScenarios.Contains(name))),
     ];
 
     [Theory]
@@ -31,6 +42,7 @@ public sealed class ScenarioTests
         Assert.Equal(drawn.ToString(), Scenario.Parse(drawn.ToString()).ToString());
     }
 
+    [Long]
     [Fact]
     public void A_generated_scenario_and_its_parsed_text_produce_the_same_trace() =>
         Assert.Equal(Store.Run(9).TraceHash, Store.Run(Scenario.Parse(Store.Scenario(9).ToString())).TraceHash);

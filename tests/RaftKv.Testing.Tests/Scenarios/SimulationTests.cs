@@ -34,6 +34,7 @@ public sealed class SimulationTests
     [Fact]
     public void Store_invariants_hold_under_faults_with_a_few_seeds() => Store.Check(401, 400 + (ulong)Seeds.QuickRounds(QuickSeeds));
 
+    [Long]
     [Fact]
     public void Without_faults_every_call_is_answered()
     {

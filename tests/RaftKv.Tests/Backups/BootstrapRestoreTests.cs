@@ -13,7 +13,7 @@ public sealed class BootstrapRestoreTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public async Task Initial_members_restore_one_state_even_if_each_is_given_a_different_revision(bool byPeers)
     {
         await using Site site = new();
@@ -31,6 +31,7 @@ public sealed class BootstrapRestoreTests
         Assert.Single(stores.Select(store => store.Hash()).Distinct());
     }
 
+    [Long]
     [Fact]
     public async Task The_Restore_setting_is_ignored_on_restart_and_by_a_wiped_member()
     {
@@ -51,6 +52,7 @@ public sealed class BootstrapRestoreTests
         Assert.Equal(revision, stores[0].Status.Revision);
     }
 
+    [Long]
     [Fact]
     public async Task A_store_with_existing_data_warns_that_it_ignores_the_Restore_setting()
     {
@@ -104,6 +106,7 @@ public sealed class BootstrapRestoreTests
         Assert.Empty(Directory.GetFiles(Path.Combine(directory, "store", "restore")));
     }
 
+    [Long]
     [Fact]
     public async Task A_new_leader_resumes_the_restore_of_a_stopped_leader()
     {
@@ -127,6 +130,7 @@ public sealed class BootstrapRestoreTests
         }
     }
 
+    [Long]
     [Fact]
     public async Task A_restore_fails_if_a_member_without_the_setting_writes_while_the_backup_is_read()
     {

@@ -5,6 +5,7 @@ namespace RaftKv.Tests.Backups;
 /// <summary>Backups in a target that locks or archives files.</summary>
 public sealed class BucketRuleTests
 {
+    [Long]
     [Fact]
     public async Task A_locked_file_is_reported_once_as_a_pruning_failure_while_older_files_are_deleted()
     {
@@ -58,7 +59,7 @@ public sealed class BucketRuleTests
 
     [Theory]
     [InlineData(true)]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Category", "Long"])]
     public async Task An_archived_full_backup_is_reported_until_a_new_one_replaces_it(bool isRecognized)
     {
         await using Site site = new();

@@ -15,6 +15,7 @@ public sealed class CompressionTests : IAsyncDisposable
 
     private readonly Site _site = new();
 
+    [Long]
     [Fact]
     public async Task Full_backups_and_change_files_are_a_fraction_of_their_data_and_restore_it()
     {

@@ -96,7 +96,7 @@ public sealed class DownloadTests
     [Theory]
     [InlineData("list")]
     [InlineData("open")]
-    [InlineData("read")]
+    [InlineData("read", Traits = ["Category", "Long"])]
     public void A_call_that_hangs_is_cancelled_reported_and_retried(string hanging)
     {
         MemoryTarget files = new();
@@ -181,6 +181,7 @@ public sealed class DownloadTests
             static report => Assert.Matches("^has applied 0 of [0-9]+ change files, and has read [1-9]", report));
     }
 
+    [Long]
     [Fact]
     public async Task A_restore_through_the_Restore_setting_logs_failed_requests_and_completes()
     {

@@ -40,7 +40,7 @@ public sealed class EncryptionTests : IAsyncDisposable
 
     [Theory]
     [InlineData(null, "but no backup encryption key is set")]
-    [InlineData(New, "but the backup encryption key is ")]
+    [InlineData(New, "but the backup encryption key is ", Traits = ["Category", "Long"])]
     public async Task A_restore_without_the_key_fails_and_never_falls_back_to_older_plain_backups(string? key, string message)
     {
         await SaveAsync(null, null, "plain");
@@ -69,8 +69,8 @@ public sealed class EncryptionTests : IAsyncDisposable
 
     [Theory]
     [InlineData(null, New)]
-    [InlineData(Old, New)]
-    [InlineData(Old, null)]
+    [InlineData(Old, New, Traits = ["Category", "Long"])]
+    [InlineData(Old, null, Traits = ["Category", "Long"])]
     public async Task After_key_rotation_the_newest_state_is_restored_with_only_the_new_key(string? before, string? after)
     {
         long first = await SaveAsync(before, null, "before");
@@ -87,8 +87,8 @@ public sealed class EncryptionTests : IAsyncDisposable
 
     [Theory]
     [InlineData(null, false)]
-    [InlineData(New, false)]
-    [InlineData(null, true)]
+    [InlineData(New, false, Traits = ["Category", "Long"])]
+    [InlineData(null, true, Traits = ["Category", "Long"])]
     public async Task A_leader_without_the_recorded_key_saves_and_deletes_nothing(string? key, bool isRestored)
     {
         await SaveAsync(Old, null, "saved");
@@ -121,7 +121,7 @@ public sealed class EncryptionTests : IAsyncDisposable
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public async Task A_download_that_breaks_within_an_encrypted_part_is_resumed(bool canSeek)
     {
         MemoryTarget files = new() { CanSeek = canSeek };

@@ -9,7 +9,7 @@ public sealed class ExactStateTests
 {
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public async Task An_object_works_after_a_restore_to_a_revision_in_the_middle_of_a_file(bool isDeletedLater)
     {
         await using Site site = new();
@@ -93,6 +93,7 @@ public sealed class ExactStateTests
         Assert.Equal(2, (await (await site.OpenAsync(null, directory: options.DataDirectory)).GetAsync("key"))!.Version);
     }
 
+    [Long]
     [Fact]
     public async Task A_value_dropped_by_a_later_rule_is_restored_as_missing_rather_than_empty()
     {
@@ -109,7 +110,7 @@ public sealed class ExactStateTests
 
     [Theory]
     [InlineData(false, false, 256 << 20)]
-    [InlineData(true, false, 256 << 20)]
+    [InlineData(true, false, 256 << 20, Traits = ["Category", "Long"])]
     [InlineData(false, true, 0)]
     public async Task A_member_that_is_restored_for_Peers_keeps_the_history_bound(bool isFromOneFile, bool wasOlderThanPeers, long bound)
     {

@@ -16,7 +16,7 @@ public sealed class LeaseChangeTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public async Task Change_files_follow_the_leases_that_changed_and_restore_all_of_them(bool isBySetting)
     {
         await using Site site = new();

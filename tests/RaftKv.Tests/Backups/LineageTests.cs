@@ -11,7 +11,7 @@ public sealed class LineageTests
 {
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public async Task A_restore_drill_is_never_mistaken_for_the_successor_of_an_idle_cluster(bool hasSameName)
     {
         await using Site site = new();
@@ -41,9 +41,9 @@ public sealed class LineageTests
 
     [Theory]
     [InlineData(1, 3, 1)]
-    [InlineData(3, 1, 1)]
+    [InlineData(3, 1, 1, Traits = ["Category", "Long"])]
     [InlineData(1, 2, 5)]
-    [InlineData(1, 1, 0)]
+    [InlineData(1, 1, 0, Traits = ["Category", "Long"])]
     public async Task After_a_data_directory_is_rolled_back_a_restore_picks_the_live_branch(int abandonedFiles, int writesPerFile, int liveWrites)
     {
         await using Site site = new();
@@ -69,7 +69,7 @@ public sealed class LineageTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public async Task An_earlier_history_stays_restorable_if_a_newer_one_has_no_usable_full_backup(bool isDamaged)
     {
         await using Site site = new();

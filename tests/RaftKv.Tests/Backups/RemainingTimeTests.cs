@@ -16,7 +16,7 @@ public sealed class RemainingTimeTests
     [Theory]
     [InlineData("file")]
     [InlineData("folder")]
-    [InlineData("setting")]
+    [InlineData("setting", Traits = ["Category", "Long"])]
     public async Task Keys_and_leases_keep_their_remaining_TTL_across_a_backup_and_a_later_restore(string source)
     {
         await using Site site = new();
@@ -43,6 +43,7 @@ public sealed class RemainingTimeTests
         await Until.True(async () => await restored.CountAsync(KeyRange.All) == 0, "both keys expire");
     }
 
+    [Long]
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -6,6 +6,7 @@ namespace RaftKv.Tests.Backups;
 /// <summary>A store knows that it was restored, however little its revision was raised.</summary>
 public sealed class RestoreRecordTests
 {
+    [Long]
     [Theory]
     [InlineData(0)]
     [InlineData(100_000_000)]

@@ -11,6 +11,7 @@ namespace RaftKv.Tests.Backups;
 /// <summary>What comes back from the backups that a store saves by itself.</summary>
 public sealed class RestoreTests
 {
+    [Long]
     [Fact]
     public async Task Any_revision_is_restored_with_its_exact_content()
     {
@@ -59,7 +60,7 @@ public sealed class RestoreTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public async Task Leases_and_records_are_restored_and_restored_leases_can_be_revoked(bool isBySetting)
     {
         await using Site site = new();
@@ -85,8 +86,8 @@ public sealed class RestoreTests
 
     [Theory]
     [InlineData("file")]
-    [InlineData("folder")]
-    [InlineData("setting")]
+    [InlineData("folder", Traits = ["Category", "Long"])]
+    [InlineData("setting", Traits = ["Category", "Long"])]
     public async Task Every_restore_method_drops_the_alarms_and_member_list_of_the_old_cluster(string way)
     {
         await using Site site = new();
@@ -147,6 +148,7 @@ public sealed class RestoreTests
         Assert.Equal(TimeSpan.FromHours(1), (await restored.Leases.GetAsync(lease))!.TimeToLive);
     }
 
+    [Long]
     [Fact]
     public async Task Revisions_and_fencing_tokens_increase_across_repeated_restores_from_one_folder()
     {
@@ -177,7 +179,7 @@ public sealed class RestoreTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public async Task Two_clusters_can_share_a_folder_and_a_restore_must_then_specify_the_history(bool isClone)
     {
         await using Site site = new();
@@ -198,8 +200,8 @@ public sealed class RestoreTests
 
     [Theory]
     [InlineData("cut", "is cut off")]
-    [InlineData("changed", "is damaged")]
-    [InlineData("deleted", "lacks the file")]
+    [InlineData("changed", "is damaged", Traits = ["Category", "Long"])]
+    [InlineData("deleted", "lacks the file", Traits = ["Category", "Long"])]
     public async Task A_damaged_file_is_reported_with_the_last_restorable_revision(string harm, string output)
     {
         await using Site site = new();

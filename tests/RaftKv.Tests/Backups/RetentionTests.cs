@@ -9,7 +9,7 @@ public sealed class RetentionTests
 {
     [Theory]
     [InlineData(2)]
-    [InlineData(60 * 24)]
+    [InlineData(60 * 24, Traits = ["Category", "Long"])]
     public async Task A_clock_that_was_ahead_for_one_save_changes_neither_order_nor_retention(int hours)
     {
         await using Site site = new();
@@ -45,6 +45,7 @@ public sealed class RetentionTests
         Assert.Equal(await Site.ContentAsync(store, 2), await Site.ContentAsync(await site.RestoreAsync(site.Newest with { Revision = 2 })));
     }
 
+    [Long]
     [Fact]
     public async Task Manual_compactions_do_not_shorten_the_restore_window()
     {
@@ -88,6 +89,7 @@ public sealed class RetentionTests
         Assert.Equal([2, 2, 3, 3], outdated.Select(file => file.Revision).Order());
     }
 
+    [Long]
     [Fact]
     public async Task Failing_backups_become_overdue_even_if_the_last_one_was_saved_with_the_clock_ahead()
     {

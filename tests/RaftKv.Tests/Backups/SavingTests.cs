@@ -51,7 +51,7 @@ public sealed class SavingTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Long"])]
     public async Task A_clean_stop_saves_a_last_backup(bool isFirst)
     {
         await using Site site = new();
@@ -128,6 +128,7 @@ public sealed class SavingTests
         Assert.Empty(target.Files);
     }
 
+    [Long]
     [Fact]
     public async Task A_truncated_file_is_detected_in_a_target_whose_streams_cannot_seek()
     {
@@ -186,6 +187,7 @@ public sealed class SavingTests
         Assert.Single(site.Files("*.txt"));
     }
 
+    [Long]
     [Fact]
     public async Task Automatic_compaction_waits_for_the_changes_to_be_saved()
     {
@@ -225,8 +227,8 @@ public sealed class SavingTests
 
     [Theory]
     [InlineData("*-1-2-*.changes", false, "lacks files")]
-    [InlineData("*-1-2-*.changes", true, "is cut off")]
-    [InlineData("*.full", true, "is cut off")]
+    [InlineData("*-1-2-*.changes", true, "is cut off", Traits = ["Category", "Long"])]
+    [InlineData("*.full", true, "is cut off", Traits = ["Category", "Long"])]
     public async Task A_deleted_or_truncated_backup_file_is_logged_and_triggers_a_full_backup(string pattern, bool isCut, string output)
     {
         await using Site site = new();
@@ -251,8 +253,8 @@ public sealed class SavingTests
 
     [Theory]
     [InlineData("full", "No space left")]
-    [InlineData("hanging", "made no progress")]
-    [InlineData("garbling", "was read back")]
+    [InlineData("hanging", "made no progress", Traits = ["Category", "Long"])]
+    [InlineData("garbling", "was read back", Traits = ["Category", "Long"])]
     public async Task A_failing_target_is_reported_and_retried_without_blocking_writes_or_compaction(string harm, string output)
     {
         await using Site site = new();
@@ -282,6 +284,7 @@ public sealed class SavingTests
         Assert.Equal(await Site.ContentAsync(store), await Site.ContentAsync(await site.RestoreAsync(new RestoreOptions { Target = target })));
     }
 
+    [Long]
     [Fact]
     public async Task A_deleted_backup_folder_is_recreated_with_a_complete_backup()
     {
@@ -315,6 +318,7 @@ public sealed class SavingTests
         Assert.Equal(last, RestorePoint.Find(new RestoreOptions { Target = target }).Revision);
     }
 
+    [Long]
     [Fact]
     public async Task A_very_large_revision_is_saved_in_several_parts()
     {
@@ -329,6 +333,7 @@ public sealed class SavingTests
         Assert.Equal(await Site.ContentAsync(store), await Site.ContentAsync(await site.RestoreAsync(site.Newest)));
     }
 
+    [Long]
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

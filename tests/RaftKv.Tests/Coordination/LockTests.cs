@@ -203,6 +203,7 @@ public sealed class LockTests
         Assert.Null(await locks.TryAcquireAsync("a/b"));
     });
 
+    [Long]
     [Fact]
     public async Task A_lock_stays_exclusive_across_members_during_a_leadership_transfer()
     {

@@ -38,7 +38,7 @@ public sealed class QueueDelayTests
 
     [Theory]
     [InlineData(StoreRecovery.RevisionBump)]
-    [InlineData(0)]
+    [InlineData(0, Traits = ["Category", "Long"])]
     public async Task An_item_that_is_overdue_when_its_backup_is_restored_is_ready(long revisionBump)
     {
         using TemporaryFolder folder = new();

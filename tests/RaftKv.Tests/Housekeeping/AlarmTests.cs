@@ -64,6 +64,7 @@ public sealed class AlarmTests
         await store.PutAsync("k", "v", cancellationToken: Cancel);
     }
 
+    [Long]
     [Fact]
     public async Task With_AlarmsStay_an_automatic_alarm_does_not_clear_itself()
     {

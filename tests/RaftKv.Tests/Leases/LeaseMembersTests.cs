@@ -10,6 +10,7 @@ public sealed class LeaseMembersTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
+    [Long]
     [Fact]
     public async Task A_lease_is_kept_alive_through_any_member_and_outlives_a_change_of_leader()
     {
@@ -34,6 +35,7 @@ public sealed class LeaseMembersTests
         }
     }
 
+    [Long]
     [Fact]
     public async Task Leases_expire_while_the_last_member_of_a_full_shutdown_drains()
     {

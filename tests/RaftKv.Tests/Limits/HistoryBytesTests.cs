@@ -60,6 +60,7 @@ public sealed class HistoryBytesTests
         }
     }
 
+    [Long]
     [Fact]
     public async Task An_oversized_history_is_logged_once_and_the_warning_lasts_until_compaction()
     {
@@ -84,8 +85,8 @@ public sealed class HistoryBytesTests
 
     [Theory]
     [InlineData("founded by peers", true)]
-    [InlineData("grown", false)]
-    [InlineData("grown, and the first member has left", false)]
+    [InlineData("grown", false, Traits = ["Category", "Long"])]
+    [InlineData("grown, and the first member has left", false, Traits = ["Category", "Long"])]
     public async Task Only_a_cluster_bootstrapped_through_Peers_has_a_default_history_bound(string story, bool isBounded)
     {
         using TemporaryFolder folder = new();
@@ -115,6 +116,7 @@ public sealed class HistoryBytesTests
             () => store.HistoryMonitor.Policy.ReadLimitBytes() == 256 * Megabyte, "an object or an integration has bounded the small store");
     }
 
+    [Long]
     [Theory]
     [InlineData(7)]
     [InlineData(202612270001)]
@@ -136,6 +138,7 @@ public sealed class HistoryBytesTests
         await Until.True(async () => await store.Records.GetAsync(PredatesPeers) is not null, "the decision is recorded");
     }
 
+    [Long]
     [Fact]
     public async Task A_cluster_without_Peers_whose_IDs_look_generated_records_that_it_predates_Peers()
     {
@@ -149,6 +152,7 @@ public sealed class HistoryBytesTests
         await Until.True(async () => await store.Records.GetAsync(PredatesPeers) is not null, "the decision is recorded");
     }
 
+    [Long]
     [Fact]
     public async Task A_cluster_bootstrapped_through_Peers_keeps_the_default_bound_after_a_restart()
     {

@@ -14,7 +14,7 @@ public sealed class LargeStoreCostTests
     [Theory]
     [InlineData(20, false)]
     [InlineData(1, false)]
-    [InlineData(20, true)]
+    [InlineData(20, true, Traits = ["Category", "Long"])]
     public async Task A_descending_range_with_a_limit_reads_few_pages_alone_and_in_transactions(int limit, bool hasFilter)
     {
         SimulatedDisk disk = new(new SplittableRandom(1));

@@ -24,6 +24,7 @@ public sealed class LogSpaceTests
             await store.CompactAsync((await PutAsync(store, value)).Revision);
     }
 
+    [Long]
     [Fact]
     public async Task Commands_that_change_nothing_do_not_stay_in_the_log()
     {

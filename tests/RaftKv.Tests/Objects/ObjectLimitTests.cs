@@ -26,6 +26,7 @@ public sealed partial class ObjectLimitTests
             Assert.Equal(0, await replica.QueryAsync(state => state.Notes.Count));
     }
 
+    [Long]
     [Fact]
     public async Task A_command_that_does_not_return_is_reported_with_its_position()
     {
@@ -52,6 +53,7 @@ public sealed partial class ObjectLimitTests
         Assert.Same(before, await bank.QueryAsync(state => state));
     });
 
+    [Long]
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -19,6 +19,7 @@ public sealed class ObjectOutcomeTests
     private static readonly JournalBuild Old = new(IsFixed: false);
     private static readonly JournalBuild Fixed = new(IsFixed: true);
 
+    [Long]
     [Fact]
     public async Task A_replica_blocked_by_a_query_delays_only_its_own_rejected_command()
     {
@@ -180,6 +181,7 @@ public sealed class ObjectOutcomeTests
         Assert.Equal((revision + 2, 0), (store.Status.Revision, store.ReplicatedObjects.ActiveRunnerCount));
     }
 
+    [Long]
     [Fact]
     public async Task Queries_on_a_full_store_exclude_commands_whose_outcomes_cannot_be_recorded()
     {

@@ -22,6 +22,7 @@ public sealed class ObjectSimulationTests
         Assert.All(Enumerable.Range(21, 400), seed => Assert.Null(simulation.Run((ulong)seed).Failure));
     }
 
+    [Long]
     [Fact]
     public void A_seed_runs_the_same_way_twice()
     {

@@ -73,6 +73,7 @@ public sealed class ObjectSnapshotTests
         Assert.Equal((5, "late"), await Open(member.Store).QueryAsync(state => (state.Notes.Count, state.Notes[^1])));
     });
 
+    [Long]
     [Fact]
     public async Task Deleted_commands_and_snapshots_leave_the_store_and_its_history()
     {
@@ -113,6 +114,7 @@ public sealed class ObjectSnapshotTests
         Assert.Null(keeping.HistoryMonitor.Policy.CreateDefaultHistoryLimitRecord(usedBytes: 0));
     }
 
+    [Long]
     [Fact]
     public async Task A_store_that_grows_large_between_the_first_command_and_the_first_snapshot_is_still_bounded()
     {

@@ -149,6 +149,7 @@ public sealed class ReplicatedObjectTests
         Assert.Equal(3, await Open(second.Store).QueryAsync(state => state.Accounts["a"], serializable: true));
     }
 
+    [Long]
     [Fact]
     public async Task Calls_fail_with_NotOpen_until_the_store_is_opened()
     {

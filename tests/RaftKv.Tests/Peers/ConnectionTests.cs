@@ -37,6 +37,7 @@ public sealed class ConnectionTests
     }
 
     // Each connection takes a thread at both ends.
+    [Long]
     [Fact]
     public async Task A_learner_connects_only_to_the_leader_and_finds_the_next_leader()
     {

@@ -29,6 +29,7 @@ public sealed class RolesTests
         await Until.True(() => replicas.Lines.Any(line => line.Contains(reason, StringComparison.Ordinal)), "the leader of that time logs why");
     }
 
+    [Long]
     [Fact]
     public async Task Every_member_reports_the_number_of_failures_tolerated_in_its_metrics()
     {

@@ -112,6 +112,7 @@ public sealed class SessionTests : IDisposable
         }
     }
 
+    [Long]
     [Fact]
     public void Writes_beyond_the_response_cache_of_a_session_are_still_reported_as_applied()
     {

@@ -7,6 +7,7 @@ namespace RaftKv.Tests.Watch;
 /// <summary>A watch that keeps up gets every change, however soon it is compacted.</summary>
 public sealed class WatchCompactionTests
 {
+    [Long]
     [Fact]
     public void A_watch_on_a_paused_follower_gets_changes_that_were_compacted_meanwhile()
     {

@@ -14,9 +14,11 @@ public sealed class ObjectShapeTests
     [Fact]
     public Task Unsafe_state_shapes_are_detected_with_web_options_and_enum_names() => CheckAllAsync<WebJson>();
 
+    [Long]
     [Fact]
     public Task Unsafe_state_shapes_are_detected_with_default_values_omitted() => CheckAllAsync<SparseJson>();
 
+    [Long]
     [Fact]
     public Task Unsafe_state_shapes_are_detected_with_nulls_omitted_and_named_floating_point_values() => CheckAllAsync<LenientJson>();
 
