@@ -55,6 +55,7 @@ public sealed class InterruptedCommandTests
 
     [Theory]
     [InlineData(DirectoryKind.Store, "salvage")]
+    [InlineData(DirectoryKind.LocalStore, "salvage")]
     [InlineData(DirectoryKind.Survivor, "export")]
     [InlineData(DirectoryKind.TakenOver, "discard-etcd")]
     public async Task A_command_that_keeps_the_member_as_it_is_can_be_killed_and_repeated(DirectoryKind kind, string name)
