@@ -37,6 +37,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     private readonly CancellationTokenSource _clientClosedSource = new();
     private readonly TimeProvider _leaseClock;
     private readonly TimeSpan _requestTimeout;
+    private readonly ILogger _logger;
     private readonly ClientMetrics _metrics;
     private readonly EndpointBalancer _balancer;
     private readonly ClientAuthenticator _authenticator;
@@ -62,7 +63,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     {
         ArgumentNullException.ThrowIfNull(options);
         RaftKvClientOptions resolvedOptions = ConnectionStringParser.ExpandConnectionString(options);
-        ILogger log = (ILogger?)resolvedOptions.LoggerFactory?.CreateLogger<RaftKvClient>() ?? NullLogger.Instance;
+        ILogger log = _logger = (ILogger?)resolvedOptions.LoggerFactory?.CreateLogger<RaftKvClient>() ?? NullLogger.Instance;
         TimeProvider time = scheduler ?? TimeProvider.System;
         _leaseClock = scheduler ?? Node.ContinuousClock.Instance;
         _balancer = new EndpointBalancer(
@@ -99,6 +100,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     public ClusterAdministration Administration { get; }
 
     TimeProvider IRemoteStore.TimeProvider => _leaseClock;
+
+    ILogger IRemoteStore.Logger => _logger;
 
     bool IRemoteStore.IsPlainEtcd => _writer.AreSessionsUnsupported;
 

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Running;
 using RaftKv.Node.Telemetry;
@@ -11,10 +12,10 @@ namespace RaftKv.Hosting;
 /// <remarks>
 /// Register it like any hosted service: <c>services.AddHostedService&lt;Invoices&gt;()</c>. Another replica takes over immediately after a graceful
 /// shutdown, and after <see cref="TimeToLive"/> if the leader crashes, is paused or loses contact with the cluster. While the cluster is unavailable,
-/// the service waits. If <see cref="LeadAsync"/> throws because the cluster is unavailable, only the leadership ends. If it throws because a
-/// replicated object has a fault on this replica, the replica leaves the election until the object runs again. Any other exception releases the
-/// leadership, and is then handled as in any <see cref="BackgroundService"/>. A timer starts again with each leader, so for periodic work use
-/// an <see cref="IScheduledJob"/>.
+/// the service waits. If <see cref="LeadAsync"/> throws because the cluster is unavailable, or after its leadership has ended, the exception is
+/// logged and the replica campaigns again. If it throws because a replicated object has a fault on this replica, the replica leaves the election
+/// until the object runs again. Any other exception releases the leadership, and is then handled as in any <see cref="BackgroundService"/>. A timer
+/// starts again with each leader, so for periodic work use an <see cref="IScheduledJob"/>.
 /// </remarks>
 /// <param name="store">The store that runs the election.</param>
 public abstract class LeaderBackgroundService(IKeyValueStore store) : BackgroundService
@@ -64,7 +65,8 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
         if (!gate.AllowsWork($"The leader service {GetType().Name}"))
             return;
         byte[] replicaName = System.Text.Encoding.UTF8.GetBytes($"{Environment.MachineName}/{Environment.ProcessId}");
-        CrossAssemblyVersionElection election = new(Store, ElectionName, replicaName, new HoldOptions { TimeToLive = TimeToLive });
+        HoldOptions options = new() { TimeToLive = TimeToLive, HolderName = GetType().Name };
+        CrossAssemblyVersionElection election = new(Store, ElectionName, replicaName, options);
         while (!stoppingToken.IsCancellationRequested)
         {
             try
@@ -74,27 +76,31 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
                     // Pass the leadership on. One that began before the shutdown continues, because draining requests may depend on it.
                     if (gate.StoppingToken.IsCancellationRequested)
                         return;
-                    await RunLeadershipAsync(leadership).ConfigureAwait(false);
+                    if (!await TryLeadAsync(leadership, gate.Logger).ConfigureAwait(false))
+                        break;
                 }
             }
             catch (Exception failure) when (ObjectFaultRegistry.FindFaultCheck(failure) is { } faultPersists)
             {
                 // Do not stop the host, because the cluster would lose this member's vote. A replica whose object is running takes over the work.
                 HostingLog.TurnEnded(gate.Logger, GetType().Name, failure.Message);
-                do
-                    await Task.Delay(DelayBetweenCampaigns, TimeProvider.System, stoppingToken).ConfigureAwait(
-                        ConfigureAwaitOptions.SuppressThrowing);
-                while (faultPersists() && !stoppingToken.IsCancellationRequested);
+                while (faultPersists() && !stoppingToken.IsCancellationRequested)
+                    await PauseAsync().ConfigureAwait(false);
             }
-            catch (Exception failure) when (TransientFailureClassifier.IsTransient(Store, failure))
+            catch (Exception failure) when (IsTransient(failure))
             {
                 HostingLog.TurnEnded(gate.Logger, GetType().Name, failure.Message);
-                await Task.Delay(DelayBetweenCampaigns, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
+            await PauseAsync().ConfigureAwait(false);
         }
+
+        async Task PauseAsync() =>
+            await Task.Delay(DelayBetweenCampaigns, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private async Task RunLeadershipAsync(Leadership leadership)
+    private static bool IsTransient(Exception failure) => AttemptOutcome.CausesOf(failure).Any(TransientFailureClassifier.IsTransient);
+
+    private async Task<bool> TryLeadAsync(Leadership leadership, ILogger logger)
     {
         // The application's code may start traces.
         Activity.Current = null;
@@ -107,5 +113,12 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
         {
             // The leadership has ended. The caller campaigns again.
         }
+        catch (Exception failure) when (!leadership.IsHeld && !IsTransient(failure) && ObjectFaultRegistry.FindFaultCheck(failure) is null)
+        {
+            // gRPC and database drivers report cancellation with their own exception types.
+            HostingLog.FailedAfterLeadership(logger, GetType().Name, failure);
+            return false;
+        }
+        return true;
     }
 }

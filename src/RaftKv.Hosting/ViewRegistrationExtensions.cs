@@ -34,11 +34,7 @@ public static class ViewRegistrationExtensions
         {
             throw new ArgumentException($"The application already has a view of '{prefix}'. Add each prefix only once.", nameof(prefix));
         }
-        services.AddKeyedSingleton(prefix, (provider, _) =>
-        {
-            IKeyValueStore store = builder.GetStoreOrClient(provider);
-            return PrefixView<T>.OpenInBackground(store, prefix, type, failure => TransientFailureClassifier.IsTransient(store, failure));
-        });
+        services.AddKeyedSingleton(prefix, (provider, _) => PrefixView<T>.OpenInBackground(builder.GetStoreOrClient(provider), prefix, type));
         services.TryAddSingleton(ResolveView);
         services.AddSingleton<IHostedService>(provider => new ViewPreloadService(() => ResolveView(provider)));
         services.Configure<HealthCheckServiceOptions>(checks => checks.Registrations.Add(new HealthCheckRegistration(

@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization.Metadata;
 using RaftKv.Coordination;
+using RaftKv.Leases;
 using RaftKv.Transactions;
 
 namespace RaftKv;
@@ -13,6 +14,13 @@ public static class CoordinationCallExtensions
     {
         ArgumentNullException.ThrowIfNull(locks);
         return locks.AcquireAsync(name, options: null, cancellationToken);
+    }
+
+    /// <summary>Acquires a lock with the default options, or returns null if it is not free within a minute.</summary>
+    public static ValueTask<LockHandle?> AcquireOrDefaultAsync(this Locks locks, string name, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(locks);
+        return locks.AcquireOrDefaultAsync(name, options: null, cancellationToken);
     }
 
     /// <summary>Acquires a lock without waiting. Returns null if another caller holds it or is waiting for it.</summary>
@@ -34,6 +42,20 @@ public static class CoordinationCallExtensions
     {
         ArgumentNullException.ThrowIfNull(barriers);
         return barriers.SignalAndWaitAsync(name, participants, options: null, cancellationToken);
+    }
+
+    /// <summary>Atomically adds 1 to a counter, and returns its new value.</summary>
+    public static ValueTask<long> AddAsync(this Counters counters, string name, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(counters);
+        return counters.AddAsync(name, amount: 1, cancellationToken);
+    }
+
+    /// <summary>Creates a lease with a generated ID.</summary>
+    public static ValueTask<LeaseGrant> GrantAsync(this ILeases leases, TimeSpan timeToLive, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(leases);
+        return leases.GrantAsync(timeToLive, id: 0, cancellationToken);
     }
 
     /// <summary>Registers an instance with the default options.</summary>

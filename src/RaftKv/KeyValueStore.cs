@@ -103,6 +103,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     internal HistorySizeMonitor HistoryMonitor => _components.HistoryMonitor;
 
+    internal ILogger Logger => _components.Logger;
+
+    internal LockMetrics? LockMetrics => _components.LockMetrics;
+
     internal BackupScheduler? Backups => _components.Backups;
 
     internal ObjectHostServices ObjectHostServices => _components.ObjectScheduler.HostServices;

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.Logging;
 using RaftKv.Backups;
 using RaftKv.Calls;
 using RaftKv.Diagnostics;
@@ -34,6 +35,7 @@ internal sealed class StoreComponents
     public StoreComponents(LazyRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options)
     {
         (Node, Machine, _options) = (node, machine, options);
+        Logger = StoreLogMessages.CreateLogger(options);
         Validator = new StoreRequestValidator(options.KeyBytesMax, options.RequestBytesMax, options.TransactionOperationsMax);
         Reader = new StoreReader(machine, node);
         Memory = options.DivideMemoryBudget();
@@ -43,7 +45,7 @@ internal sealed class StoreComponents
         _admissionController = new WriteAdmissionController(node, machine, spaceMonitor, historyLimitPolicy.CanDropHistoryForWrites);
         Proposer = new StoreProposer(node, Validator, _admissionController, node.CallTimeout, Memory.RequestBytes);
         Alarms = new StoreAlarms(node, machine, Proposer);
-        HistoryMonitor = new HistorySizeMonitor(node, Reader, historyLimitPolicy, StoreLogMessages.CreateLogger(options));
+        HistoryMonitor = new HistorySizeMonitor(node, Reader, historyLimitPolicy, Logger);
         Records = new StoreRecords(Reader, Proposer);
         if (options.Backup is { } backupOptions)
             Backups = new BackupScheduler(node, machine, Reader, Records, new BackupSettings(options, backupOptions));
@@ -67,12 +69,12 @@ internal sealed class StoreComponents
         MemberFactsCollector factsCollector = new(node, machine, Reader, options, () => Status, AddDiagnosticFacts, () => Backups?.Status);
         Diagnostics = new StoreDiagnostics(node, options.ClusterId, factsCollector);
         machine.OnSnapshotDiskFull =
-            new SnapshotSpaceMonitor(node, machine, Diagnostics.QueryOtherStoreBytesAsync, StoreLogMessages.CreateLogger(options)).OnDiskFull;
+            new SnapshotSpaceMonitor(node, machine, Diagnostics.QueryOtherStoreBytesAsync, Logger).OnDiskFull;
         ObjectScheduler = new ObjectReplicaScheduler(CreateObjectHostServices());
         ObjectOperations = new ObjectOperations(ObjectScheduler);
         Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms) { Zone = options.Zone };
         ErasureConditionWaiter erasureWaiter = new(node, machine.ErasureProgressSignal);
-        _erasureStarter = new ErasureStarter(node, machine, Reader, Proposer, erasureWaiter, Backups, StoreLogMessages.CreateLogger(options));
+        _erasureStarter = new ErasureStarter(node, machine, Reader, Proposer, erasureWaiter, Backups, Logger);
         Erasure = new ErasureService(node, Reader, _erasureStarter, erasureWaiter, Backups, member => Diagnostics.NameOf(member));
         if (node.IsOpen)
             SubscribeToErasures();
@@ -80,7 +82,7 @@ internal sealed class StoreComponents
         node.OnOpened = () =>
         {
             _metrics = new StoreMetrics(machine, Watches, () => Leases.ExpiredCount, () => Backups?.Status, options, node.Status.NodeId);
-            StoreLogMessages.MemoryDivided(StoreLogMessages.CreateLogger(options), node.Status.NodeId, Memory);
+            StoreLogMessages.MemoryDivided(Logger, node.Status.NodeId, Memory);
             Leases.Start();
             SubscribeToErasures();
         };
@@ -101,6 +103,10 @@ internal sealed class StoreComponents
     public StoreProposer Proposer { get; }
 
     public StoreMemory Memory { get; }
+
+    public ILogger Logger { get; }
+
+    public LockMetrics? LockMetrics => _metrics?.Locks;
 
     public StoreAlarms Alarms { get; }
 
@@ -220,7 +226,7 @@ internal sealed class StoreComponents
         RevisionSignal = Machine.RevisionSignal,
         WaiterTaskOptions = Machine.WaiterTaskOptions,
         RequestTimeout = _options.RequestTimeout,
-        Logger = StoreLogMessages.CreateLogger(_options),
+        Logger = Logger,
         KeepsOldValues = _options.Backup is not null,
         WaitUntilOpenAsync = Node.OpenOnDemandAsync,
         GetStoreBytesUsed = () => Machine.Store.UsedBytes,

@@ -1,4 +1,5 @@
 using System.Net;
+using Grpc.Core;
 using RaftKv.Client.Settings;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Etcd.Tests.Support;
@@ -12,6 +13,19 @@ namespace RaftKv.Client.Tests;
 [Collection(nameof(WaitingTests))]
 public sealed class FailureTests(Homes homes)
 {
+    [Theory]
+    [InlineData(StatusCode.Unknown, "Exception was thrown by handler.", true)]
+    [InlineData(StatusCode.PermissionDenied, "etcdserver: permission denied", false)]
+    public async Task A_call_that_the_server_breaks_off_is_an_outage_but_a_refusal_is_not(StatusCode code, string text, bool isOutage)
+    {
+        await using ScriptedKeys server = await ScriptedKeys.StartAsync(_ => Task.FromResult(new Status(code, text)));
+        await using RaftKvClient client = TestClient.Connect(server.Address);
+
+        RaftKvException failure = await Assert.ThrowsAsync<RaftKvException>(async () => await client.GetAsync("key"));
+
+        Assert.Equal((isOutage, false), (TransientFailureClassifier.IsOutage(failure), TransientFailureClassifier.IsLeaseLost(failure)));
+    }
+
     private static readonly TimeSpan Short = TimeSpan.FromSeconds(1);
 
     [Fact]

@@ -48,6 +48,52 @@ public sealed class SharedServerTests
         Assert.Equal(RaftKvError.AccessDenied, (await Assert.ThrowsAsync<RaftKvException>(async () => await client.GetAsync("other/secret"))).Error);
     }
 
+    [External]
+    [Theory]
+    [InlineData("lock")]
+    [InlineData("shared lock")]
+    [InlineData("semaphore")]
+    public async Task A_waiter_behind_a_caching_proxy_proceeds_when_a_direct_client_releases(string kind)
+    {
+        await using TestServer server = await TestServer.StartAsync();
+        await using ReverseProxy proxy = await ReverseProxy.StartGrpcProxyAsync(server.Port);
+        await using RaftKvClient direct = TestClient.Connect(server.Url);
+        await using RaftKvClient proxied = TestClient.Connect(proxy.Url);
+        RaftKv.Tests.Coordination.Interposed waiter = new(proxied);
+        LockOptions options = new() { TimeToLive = TimeSpan.FromHours(1), WaitTimeout = Until.WaitLimit, Shared = kind == "shared lock" };
+        LockHandle held = await direct.Locks.AcquireAsync("lock", new LockOptions { TimeToLive = options.TimeToLive });
+        Task waiting = kind == "semaphore"
+            ? waiter.Semaphores.AcquireAsync("lock", 1, options).AsTask()
+            : waiter.Locks.AcquireAsync("lock", options).AsTask();
+        await Until.True(() => waiter.Calls.Contains("Watch"), "the waiter has read the wait queue");
+
+        await held.ReleaseAsync();
+
+        await waiting;
+        Assert.InRange(waiter.Calls.Count, 1, 20);
+    }
+
+    [External]
+    [Fact]
+    public async Task Live_settings_behind_a_caching_proxy_load_when_the_cached_revision_is_compacted()
+    {
+        await using TestServer server = await TestServer.StartAsync();
+        await using ReverseProxy proxy = await ReverseProxy.StartGrpcProxyAsync(server.Port);
+        await using RaftKvClient direct = TestClient.Connect(server.Url);
+        await using RaftKvClient proxied = TestClient.Connect(proxy.Url);
+        await proxied.RangeAsync(KeyRange.Prefix("settings/"));
+        await direct.PutAsync("settings/title", "old");
+        await direct.CompactAsync((await direct.PutAsync("settings/title", "new")).Revision);
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        new RaftKvBuilder(builder.Services.AddSingleton<IKeyValueStore>(proxied)).AddLiveConfiguration(builder.Configuration);
+        using IHost host = builder.Build();
+
+        await host.StartAsync();
+
+        await Until.True(() => builder.Configuration["title"] == "new", "the setting has arrived");
+        await host.StopAsync();
+    }
+
     [Fact]
     public async Task A_client_with_a_wrong_password_pauses_its_logins_and_recovers_when_the_password_is_right()
     {

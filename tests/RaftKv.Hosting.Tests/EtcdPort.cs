@@ -14,9 +14,9 @@ internal sealed class EtcdPort(WebApplication server, IPEndPoint address) : IAsy
 {
     public string Url => $"http://{address}";
 
-    public static async Task<EtcdPort> OpenAsync(KeyValueStore store, ILoggerFactory? log = null)
+    public static async Task<EtcdPort> OpenAsync(KeyValueStore store, ILoggerFactory? log = null, IPEndPoint? address = null)
     {
-        IPEndPoint address = FreePorts.Pick(1)[0];
+        address ??= FreePorts.Pick(1)[0];
         WebApplicationBuilder builder = WebApplication.CreateBuilder();
         builder.Services.AddSingleton(log ?? NullLoggerFactory.Instance).AddSingleton(store).AddEtcdApi();
         builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenEtcd(address));

@@ -6,7 +6,7 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Client.Calls;
 
 /// <summary>
-/// Provides the request headers, including the user's token. The token is fetched when a server first requires one, and again when it expires.
+/// Provides the request headers, including the user's token. The token is fetched before the first request, and again when a server rejects it.
 /// </summary>
 internal sealed class ClientAuthenticator(string? user, string? password, bool hasCertificate, TimeProvider time)
 {
@@ -18,19 +18,36 @@ internal sealed class ClientAuthenticator(string? user, string? password, bool h
     private readonly AsyncMutex _tokenRenewalLock = new(Scheduler.FromTimeProvider(time));
     private (int Count, long At, Status Status) _refusals;
     private AuthHeaders _headers = new(null);
-    private volatile bool _isAuthDisabled;
+    private volatile bool _logsInOnDemand;
 
     public bool HasUser => user is not null;
 
     /// <summary>The current request headers.</summary>
     public AuthHeaders CurrentHeaders => Volatile.Read(ref _headers);
 
-    /// <summary>Whether a server that gets these headers would use the client certificate's identity, and never ask for the user's token.</summary>
-    public bool MustLogInBeforeUsing(AuthHeaders headers) => hasCertificate && HasUser && !headers.HasToken && !_isAuthDisabled;
+    private bool MustLogInFirst => HasUser && !CurrentHeaders.HasToken && !_logsInOnDemand;
 
-    /// <summary>Returns the headers to use instead of the given ones. It logs in if <see cref="MustLogInBeforeUsing"/> says so.</summary>
-    public async ValueTask<AuthHeaders> LogInIfNeededAsync(AuthHeaders headers, EndpointConnection connection, CancellationToken cancellationToken) =>
-        MustLogInBeforeUsing(headers) ? await GetHeadersEnsuringLoginAsync(connection, cancellationToken).ConfigureAwait(false) : headers;
+    /// <summary>
+    /// Returns the headers for a request, and logs in before the first one. A server would audit a request without a token as denied, or run it as
+    /// the user of the client certificate.
+    /// </summary>
+    /// <exception cref="UnsentException">The login has failed, and the request must not be sent.</exception>
+    public async ValueTask<AuthHeaders> LogInIfNeededAsync(EndpointConnection connection, bool needsLeader, CancellationToken cancellationToken)
+    {
+        if (!MustLogInFirst)
+            return CurrentHeaders;
+        try
+        {
+            using IDisposable lockHandle = await _tokenRenewalLock.AcquireAsync(cancellationToken).ConfigureAwait(false);
+            if (MustLogInFirst)
+                await TryFirstLoginAsync(connection, needsLeader, cancellationToken).ConfigureAwait(false);
+            return CurrentHeaders;
+        }
+        catch (OperationCanceledException)
+        {
+            throw new UnsentException(Status.DefaultCancelled);
+        }
+    }
 
     /// <summary>Returns the headers for a request that cannot be retried. It logs in first if there is a user but no token.</summary>
     public async Task<AuthHeaders> GetHeadersEnsuringLoginAsync(EndpointConnection connection, CancellationToken cancellationToken)
@@ -41,9 +58,9 @@ internal sealed class ClientAuthenticator(string? user, string? password, bool h
             {
                 await RenewTokenAsync(CurrentHeaders, connection, cancellationToken).ConfigureAwait(false);
             }
-            catch (RpcException error) when (error.Status.Detail == "etcdserver: authentication is not enabled")
+            catch (RpcException error) when (IsAuthDisabled(error))
             {
-                _isAuthDisabled = true;
+                _logsInOnDemand = true;
             }
         }
         return CurrentHeaders;
@@ -56,15 +73,38 @@ internal sealed class ClientAuthenticator(string? user, string? password, bool h
     public async Task RenewTokenAsync(AuthHeaders rejectedHeaders, EndpointConnection connection, CancellationToken cancellationToken)
     {
         using IDisposable lockHandle = await _tokenRenewalLock.AcquireAsync(cancellationToken).ConfigureAwait(false);
-        if (CurrentHeaders != rejectedHeaders)
-            return;
+        if (CurrentHeaders == rejectedHeaders)
+            await LogInAsync(connection, metadata: null, cancellationToken).ConfigureAwait(false);
+    }
+
+    private static bool IsAuthDisabled(RpcException error) => error.Status.Detail == "etcdserver: authentication is not enabled";
+
+    // Without a certificate, a refused login does not fail the request, which may need no token. A local read does not wait for a leader either.
+    private async Task TryFirstLoginAsync(EndpointConnection connection, bool needsLeader, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await LogInAsync(connection, hasCertificate ? null : CurrentHeaders.LeaderRequiredMetadata, cancellationToken).ConfigureAwait(false);
+        }
+        catch (RpcException error)
+        {
+            RetryDecision decision = RpcErrorClassifier.Classify(error);
+            if (hasCertificate ? IsAuthDisabled(error) : decision.RetryMode != RetryMode.Later)
+                _logsInOnDemand = true;
+            else if (hasCertificate || needsLeader || decision.Error != RaftKvError.NoLeader)
+                throw new UnsentException(error.Status);
+        }
+    }
+
+    private async Task LogInAsync(EndpointConnection connection, Metadata? metadata, CancellationToken cancellationToken)
+    {
         if (_refusals.Count >= RefusalsBeforePause && time.GetElapsedTime(_refusals.At) < LoginPause)
             throw new RpcException(_refusals.Status);
         AuthenticateRequest request = new() { Name = user, Password = password };
         try
         {
             AuthenticateResponse response = await connection.AuthClient.AuthenticateAsync(
-                request, cancellationToken: cancellationToken).ConfigureAwait(false);
+                request, metadata, cancellationToken: cancellationToken).ConfigureAwait(false);
             _refusals = default;
             Volatile.Write(ref _headers, new AuthHeaders(response.Token));
         }

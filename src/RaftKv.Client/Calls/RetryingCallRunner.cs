@@ -69,8 +69,9 @@ internal sealed class RetryingCallRunner(
                 TimeSpan connectTimeout = pinnedEndpoint is null ? balancer.ProbeTimeout : requestTimeout;
                 if (!connection.IsConnected && kind != CallRetryKind.LeaseRenewal)
                     await connection.EnsureConnectedAsync(connectTimeout, deadline.Token).ConfigureAwait(false);
-                headers = await authenticator.LogInIfNeededAsync(headers, connection, deadline.Token).ConfigureAwait(false);
-                Metadata metadata = kind == CallRetryKind.LocalRead ? headers.LeaderOptionalMetadata : headers.LeaderRequiredMetadata;
+                bool needsLeader = kind != CallRetryKind.LocalRead;
+                headers = await authenticator.LogInIfNeededAsync(connection, needsLeader, deadline.Token).ConfigureAwait(false);
+                Metadata metadata = needsLeader ? headers.LeaderRequiredMetadata : headers.LeaderOptionalMetadata;
                 CallOptions options = new(metadata, cancellationToken: deadline.Token);
                 T response = await send(new CallAttempt(connection, options, mayHaveBeenApplied)).ConfigureAwait(false);
                 RecordSuccess(connection, kind, startedAt, attemptStartedAt);
@@ -80,8 +81,7 @@ internal sealed class RetryingCallRunner(
             {
                 error = e;
             }
-            catch (Exception e) when (e is IOException or HttpRequestException
-                || (e is OperationCanceledException && authenticator.MustLogInBeforeUsing(headers)))
+            catch (Exception e) when (e is IOException or HttpRequestException)
             {
                 // A broken stream does not always come with a status.
                 error = new RpcException(new Status(StatusCode.Unavailable, e.Message, e));
@@ -190,6 +190,9 @@ internal sealed class RetryingCallRunner(
         return new RaftKvException($"{connection.Address}: {reason}{trailingPeriod}{outcomeNote}{advice}", outcome, inner: error)
         {
             Error = decision.Error,
+            // A web server that is being disposed fails its last calls with a status that gives no reason.
+            IsServerFailure = RpcErrorClassifier.Classify(error)
+                is { Error: RaftKvError.Stopped } or { Error: RaftKvError.Unspecified, Outcome: WriteOutcome.Unknown },
         };
     }
 

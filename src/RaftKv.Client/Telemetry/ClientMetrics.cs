@@ -1,5 +1,5 @@
-using System.Diagnostics;
-using System.Diagnostics.Metrics;
+using RaftKv.Node.Telemetry;
+using static RaftKv.Node.Telemetry.TaggedMeter;
 
 namespace RaftKv.Client.Telemetry;
 
@@ -8,17 +8,17 @@ internal sealed class ClientMetrics : IDisposable
 {
     public const string MeterName = "RaftKv.Client";
 
-    private readonly Meter _meter = new(MeterName);
-    private readonly Histogram<double> _requestDuration;
-    private readonly Counter<long> _failedAttemptCounter;
-    private readonly Counter<long> _watchStreamsStarted;
+    private readonly TaggedMeter _meter = new(MeterName);
+    private readonly TaggedHistogram<double> _requestDuration;
+    private readonly TaggedCounter _failedAttemptCounter;
+    private readonly TaggedCounter _watchStreamsStarted;
     private int _activeWatchCount;
 
     public ClientMetrics()
     {
         _requestDuration = _meter.CreateHistogram<double>("raftkv.client.request.duration", "s");
-        _failedAttemptCounter = _meter.CreateCounter<long>("raftkv.client.failures", "{attempt}");
-        _watchStreamsStarted = _meter.CreateCounter<long>("raftkv.client.watch.streams", "{stream}");
+        _failedAttemptCounter = _meter.CreateCounter("raftkv.client.failures", "{attempt}");
+        _watchStreamsStarted = _meter.CreateCounter("raftkv.client.watch.streams", "{stream}");
         _meter.CreateObservableGauge("raftkv.client.watches", () => Volatile.Read(ref _activeWatchCount), "{watch}");
     }
 
@@ -42,7 +42,7 @@ internal sealed class ClientMetrics : IDisposable
 
     /// <summary>Counts a failed attempt. The request may still succeed at another endpoint.</summary>
     public void RecordFailedAttempt(string endPoint, RaftKvError error) =>
-        _failedAttemptCounter.Add(1, new TagList { { "raftkv.endpoint", endPoint }, { "raftkv.error", error.ToString() } });
+        _failedAttemptCounter.Add(1, new("raftkv.endpoint", endPoint), new("raftkv.error", error.ToString()));
 
     /// <summary>Counts a new watch stream.</summary>
     public void RecordWatchStreamStarted(string endPoint) =>

@@ -100,7 +100,7 @@ internal sealed class SharedStreamWatchGroup(
                 await RunWithTimeoutAsync(
                     async token =>
                     {
-                        headers = await authenticator.LogInIfNeededAsync(headers, connection, token).ConfigureAwait(false);
+                        headers = await authenticator.LogInIfNeededAsync(connection, needsLeader: true, token).ConfigureAwait(false);
                         await EndWatchesIfHistoryChangedAsync(connection, headers, token).ConfigureAwait(false);
                     },
                     stopToken).ConfigureAwait(false);

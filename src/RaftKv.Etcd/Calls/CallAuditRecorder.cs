@@ -56,8 +56,11 @@ internal sealed class CallAuditRecorder(KeyValueStore store, AccessChecker acces
             return;
         }
         entry ??= CreateEntryUnlessExempt(context, request);
+        // Every client with a password begins with a login. While authentication is off, that checks nothing.
+        if (entry is not null && request is AuthenticateRequest && status.Detail == EtcdErrorStatus.AuthNotEnabled.Detail)
+            _trail.RecordAtDebugLevel(entry, AuditResult.Failed, status.Detail);
         // Do not record the message of an unexpected error, because it may quote a value.
-        if (entry is not null)
+        else if (entry is not null)
             _trail.Record(entry, ResultOf(status), status.StatusCode == StatusCode.Unknown ? nameof(StatusCode.Unknown) : status.Detail);
     }
 

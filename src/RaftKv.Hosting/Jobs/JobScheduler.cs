@@ -123,7 +123,7 @@ internal sealed class JobScheduler(
         _unavailableReason = failure.Message;
         if (!_logFilter.ShouldLog(failure))
             return;
-        if (TransientFailureClassifier.IsTransient(store, failure))
+        if (TransientFailureClassifier.IsTransient(failure))
             JobLog.Unavailable(logger, job.Name, failure.Message);
         else
             JobLog.Blocked(logger, job.Name, failure);
@@ -142,7 +142,7 @@ internal sealed class JobScheduler(
             registration.StartKeyLossMonitor();
             // Stopping cancels the job, but keeps the registration until the job has returned, so that no other replica starts meanwhile.
             using CancellationTokenRegistration stopCallback = stoppingToken.UnsafeRegister(
-                static lease => ((HeldLease)lease!).CancelLostTokens(), registration.Lease);
+                static lease => ((HeldLease)lease!).CancelLostTokens(HoldEndReason.Stopping), registration.Lease);
             JobStatePlanner planner = new(job, _storeClock);
             bool staysRegistered = true;
             while (staysRegistered && registration.IsHeld && !drainingToken.IsCancellationRequested)

@@ -103,7 +103,7 @@ internal sealed class QueueWorker<T>(
             else if (outcome.Failure is not null)
                 LogInterruption(item, outcome.FailureToLog, abortToken);
         }
-        catch (Exception failure) when (!item.IsHeld || TransientFailureClassifier.IsOutage(store, failure))
+        catch (Exception failure) when (!item.IsHeld || TransientFailureClassifier.IsOutage(failure))
         {
             LogInterruption(item, failure, abortToken);
         }
@@ -129,7 +129,7 @@ internal sealed class QueueWorker<T>(
     // The reason tells the next handler that no process has crashed, so that it does not delay the item.
     private async Task ReleaseAtShutdownAsync(QueueItem item)
     {
-        item.WaitEntry.Lease.CancelLostTokens();
+        item.WaitEntry.Lease.CancelLostTokens(HoldEndReason.Stopping);
         try
         {
             await item.AbandonAsync(reason: DeliveryAttemptRecord.ShutdownReason).ConfigureAwait(false);

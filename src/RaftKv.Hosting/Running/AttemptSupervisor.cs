@@ -64,7 +64,7 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
                 return new AttemptOutcome(failure);
             if (ending == CallEnding.TimedOut)
                 return await RespondsAsync(probe).ConfigureAwait(false) ? AttemptOutcome.Failed(failure, null, addsRootCause: false) : new(failure);
-            if (AttemptOutcome.CausesOf(failure).FirstOrDefault(cause => TransientFailureClassifier.IsOutage(store, cause)) is not { } storeFailure)
+            if (AttemptOutcome.CausesOf(failure).FirstOrDefault(cause => TransientFailureClassifier.IsOutage(cause)) is not { } storeFailure)
                 return AttemptOutcome.Failed(failure, attempt.Span);
             ReportOutage(storeFailure);
             if (await WaitForStoreAsync(attempt, probe, unconfirmedOutages, drainingToken).ConfigureAwait(false))
@@ -163,7 +163,7 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
                 await attempt.Writes.CommitAsync(store, attempt.TryComplete).ConfigureAwait(false);
                 return;
             }
-            catch (RaftKvException failure) when (TransientFailureClassifier.IsOutage(store, failure) && attempt.Hold.IsHeld
+            catch (RaftKvException failure) when (TransientFailureClassifier.IsOutage(failure) && attempt.Hold.IsHeld
                 && (tries < CommitTriesMax || IsNeverCausedByWork(failure)))
             {
                 reportOutage(failure);

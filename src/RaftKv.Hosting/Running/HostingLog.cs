@@ -39,4 +39,10 @@ internal static partial class HostingLog
         "A new store is created in {Directory}, and the existing data in {Unused} is not used. The default directory is named after ClusterId and "
         + "NodeId. If you changed one of them and need that data, change it back")]
     public static partial void UnusedStore(ILogger logger, string directory, string unused);
+
+    [LoggerMessage(356, LogLevel.Warning, "{Service} threw an exception after its leadership had ended. That does not stop the application")]
+    public static partial void FailedAfterLeadership(ILogger logger, string service, Exception failure);
+
+    [LoggerMessage(357, LogLevel.Warning, "The live settings are no longer updated, and the last known values stay in effect: {Reason}")]
+    public static partial void SettingsEnded(ILogger logger, string reason);
 }

@@ -48,19 +48,21 @@ internal sealed class LiveSettingsWatcher(
         // and nobody could correct the key. The wait is bounded, because a service may block startup until a setting arrives.
         using (CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(appStarted, stoppingToken))
             await Task.Delay(StartupWaitMax, TimeProvider.System, linkedSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        while (true)
+        for (bool allowsStaleRead = true; ;)
         {
             try
             {
-                await LoadAndWatchAsync(stoppingToken).ConfigureAwait(false);
+                await LoadAndWatchAsync(allowsStaleRead, stoppingToken).ConfigureAwait(false);
             }
             catch (CompactedException)
             {
-                // The watch fell behind a compaction. Reload all settings.
+                // The watch fell behind a compaction. Reload all settings, but not from a proxy's cache, which would repeat the revision.
+                allowsStaleRead = false;
             }
-            catch (Exception error) when (stoppingToken.IsCancellationRequested || IsStoreStopped(error))
+            catch (Exception error) when (stoppingToken.IsCancellationRequested || TransientFailureClassifier.IsStoreClosed(error))
             {
-                // The store logs why it stopped.
+                if (!stoppingToken.IsCancellationRequested)
+                    HostingLog.SettingsEnded(logger, error.Message);
                 return;
             }
             catch (RaftKvException failure)
@@ -72,14 +74,11 @@ internal sealed class LiveSettingsWatcher(
         }
     }
 
-    private bool IsStoreStopped(Exception failure) => !TransientFailureClassifier.IsTransient(store, failure)
-        && failure is ObjectDisposedException or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed };
-
     // Starts with a serializable read. Stale settings are acceptable at first, and are available without a quorum.
-    private async Task LoadAndWatchAsync(CancellationToken stoppingToken)
+    private async Task LoadAndWatchAsync(bool allowsStaleRead, CancellationToken stoppingToken)
     {
         RangeResult rangeResult = await store.RangeAsync(
-            _watchedRange, new RangeOptions { Serializable = true }, stoppingToken).ConfigureAwait(false);
+            _watchedRange, new RangeOptions { Serializable = allowsStaleRead }, stoppingToken).ConfigureAwait(false);
         Dictionary<string, KeyValue> pairs = [];
         foreach (KeyValue pair in rangeResult.Items)
             pairs[KeyToBase64(pair.Key)] = pair;

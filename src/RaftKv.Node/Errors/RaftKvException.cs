@@ -18,4 +18,7 @@ public sealed class RaftKvException(string message, WriteOutcome outcome, NodeId
 
     /// <summary>The reason for the failure, as a code that programs can check.</summary>
     public RaftKvError Error { get; init; } = RaftKvError.Unspecified;
+
+    /// <summary>Whether a client's server has stopped or broken off the call. The client itself is still usable.</summary>
+    internal bool IsServerFailure { get; init; } = inner is RaftKvException { IsServerFailure: true };
 }

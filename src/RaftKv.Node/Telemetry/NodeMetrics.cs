@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
 using RaftKv.Node.Limits;
 using RaftKv.Raft;
+using static RaftKv.Node.Telemetry.TaggedMeter;
 
 namespace RaftKv.Node.Telemetry;
 
@@ -16,61 +17,58 @@ internal sealed class NodeMetrics : IDisposable
 {
     public const string MeterName = "RaftKv.Node";
 
-    private readonly Meter _meter;
-    private readonly Counter<long> _proposals;
-    private readonly Counter<long> _reads;
-    private readonly Counter<long> _refusedRequests;
-    private readonly Counter<long> _elections;
-    private readonly Counter<long> _leaderChanges;
-    private readonly Counter<long> _faults;
-    private readonly Counter<long> _messageDrops;
-    private readonly Counter<long> _connectionsRefused;
-    private readonly Counter<long> _repairedEntries;
-    private readonly Counter<long> _comparedStateSlices;
-    private readonly Counter<long> _stateRebuilds;
-    private readonly Counter<long> _snapshotFetches;
-    private readonly Counter<long> _membershipDecisions;
-    private readonly Counter<long> _bytesSent;
-    private readonly Counter<long> _bytesReceived;
-    private readonly Histogram<double> _proposalSeconds;
-    private readonly Histogram<double> _readSeconds;
-    private readonly Histogram<double> _commitSeconds;
-    private readonly Histogram<double> _applySeconds;
-    private readonly Histogram<double> _logWriteSeconds;
-    private readonly Histogram<long> _applyBatchSize;
-    private readonly Histogram<long> _logWriteBytes;
+    private readonly TaggedMeter _meter;
+    private readonly TaggedCounter _proposals;
+    private readonly TaggedCounter _reads;
+    private readonly TaggedCounter _refusedRequests;
+    private readonly TaggedCounter _elections;
+    private readonly TaggedCounter _leaderChanges;
+    private readonly TaggedCounter _faults;
+    private readonly TaggedCounter _messageDrops;
+    private readonly TaggedCounter _connectionsRefused;
+    private readonly TaggedCounter _repairedEntries;
+    private readonly TaggedCounter _comparedStateSlices;
+    private readonly TaggedCounter _stateRebuilds;
+    private readonly TaggedCounter _snapshotFetches;
+    private readonly TaggedCounter _membershipDecisions;
+    private readonly TaggedCounter _bytesSent;
+    private readonly TaggedCounter _bytesReceived;
+    private readonly TaggedHistogram<double> _proposalSeconds;
+    private readonly TaggedHistogram<double> _readSeconds;
+    private readonly TaggedHistogram<double> _commitSeconds;
+    private readonly TaggedHistogram<double> _applySeconds;
+    private readonly TaggedHistogram<double> _logWriteSeconds;
+    private readonly TaggedHistogram<long> _applyBatchSize;
+    private readonly TaggedHistogram<long> _logWriteBytes;
     private readonly TimeProvider _clock;
 
     public NodeMetrics(RaftNodeOptions options)
     {
         _clock = options.TimeProvider;
         FlushLatency = new FlushLatencyTracker(_clock);
-        _meter = new Meter(new MeterOptions(MeterName)
-        {
-            Tags = [new("raftkv.cluster", options.ClusterId), new("raftkv.node", options.NodeId.Value)],
-        });
-        _proposals = _meter.CreateCounter<long>("raftkv.proposals", "{proposal}");
-        _reads = _meter.CreateCounter<long>("raftkv.reads", "{read}");
-        _refusedRequests = _meter.CreateCounter<long>("raftkv.refusals", "{request}");
-        _elections = _meter.CreateCounter<long>("raftkv.elections", "{election}");
-        _leaderChanges = _meter.CreateCounter<long>("raftkv.leader.changes", "{change}");
-        _faults = _meter.CreateCounter<long>("raftkv.faults", "{fault}");
-        _messageDrops = _meter.CreateCounter<long>("raftkv.peer.drops", "{event}");
-        _connectionsRefused = _meter.CreateCounter<long>("raftkv.connection.refusals", "{connection}");
-        _repairedEntries = _meter.CreateCounter<long>("raftkv.log.mended", "{entry}");
-        _comparedStateSlices = _meter.CreateCounter<long>("raftkv.state.attested", "{slice}");
-        _stateRebuilds = _meter.CreateCounter<long>("raftkv.state.rebuilt", "{rebuild}");
-        _snapshotFetches = _meter.CreateCounter<long>("raftkv.state.fetched", "{transfer}");
-        _membershipDecisions = _meter.CreateCounter<long>("raftkv.membership.decisions", "{decision}");
-        _bytesSent = _meter.CreateCounter<long>("raftkv.peer.sent", "By");
-        _bytesReceived = _meter.CreateCounter<long>("raftkv.peer.received", "By");
+        _meter = TaggedMeter.ForMember(MeterName, options.ClusterId, options.NodeId);
+        _proposals = _meter.CreateCounter("raftkv.proposals", "{proposal}");
+        _reads = _meter.CreateCounter("raftkv.reads", "{read}");
+        _refusedRequests = _meter.CreateCounter("raftkv.refusals", "{request}");
+        _elections = _meter.CreateCounter("raftkv.elections", "{election}");
+        _leaderChanges = _meter.CreateCounter("raftkv.leader.changes", "{change}");
+        _faults = _meter.CreateCounter("raftkv.faults", "{fault}");
+        _messageDrops = _meter.CreateCounter("raftkv.peer.drops", "{event}");
+        _connectionsRefused = _meter.CreateCounter("raftkv.connection.refusals", "{connection}");
+        _repairedEntries = _meter.CreateCounter("raftkv.log.mended", "{entry}");
+        _comparedStateSlices = _meter.CreateCounter("raftkv.state.attested", "{slice}");
+        _stateRebuilds = _meter.CreateCounter("raftkv.state.rebuilt", "{rebuild}");
+        _snapshotFetches = _meter.CreateCounter("raftkv.state.fetched", "{transfer}");
+        _membershipDecisions = _meter.CreateCounter("raftkv.membership.decisions", "{decision}");
+        _bytesSent = _meter.CreateCounter("raftkv.peer.sent", "By");
+        _bytesReceived = _meter.CreateCounter("raftkv.peer.received", "By");
         _proposalSeconds = _meter.CreateHistogram<double>("raftkv.proposal.duration", "s");
         _readSeconds = _meter.CreateHistogram<double>("raftkv.read.duration", "s");
         _commitSeconds = _meter.CreateHistogram<double>("raftkv.commit.duration", "s");
         _applySeconds = _meter.CreateHistogram<double>("raftkv.apply.duration", "s");
         _logWriteSeconds = _meter.CreateHistogram<double>("raftkv.log.write.duration", "s");
-        _applyBatchSize = _meter.CreateHistogram<long>("raftkv.apply.batch", "{entry}");
-        _logWriteBytes = _meter.CreateHistogram<long>("raftkv.log.write.size", "By");
+        _applyBatchSize = _meter.CreateHistogram<long>("raftkv.apply.batch", "{entry}", lowest: 1, highest: 100_000);
+        _logWriteBytes = _meter.CreateHistogram<long>("raftkv.log.write.size", "By", lowest: 10, highest: 100_000_000);
     }
 
     public FlushLatencyTracker FlushLatency { get; }

@@ -58,7 +58,7 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
                 await startupStep().ConfigureAwait(false);
                 return;
             }
-            catch (Exception failure) when (TransientFailureClassifier.IsTransient(Store, failure))
+            catch (Exception failure) when (TransientFailureClassifier.IsTransient(failure))
             {
                 string reason = StoreEnvironment.EmbeddedStoreOf(Store)?.Status.NotReadyReason ?? failure.Message;
                 if (TimeProvider.System.GetElapsedTime(startTimestamp) >= timeout)

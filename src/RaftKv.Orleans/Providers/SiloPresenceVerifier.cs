@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Runtime;
-using RaftKv.Coordination;
 using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
 using RaftKv.Watch;
@@ -80,7 +79,7 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
             catch (Exception failure) when (failure is RaftKvException or CompactedException or ObjectDisposedException or OperationCanceledException)
             {
                 // Do not log the failure. Orleans' periodic heartbeat gets the same error and logs it.
-                if (!TransientFailureClassifier.IsTransient(_store, failure))
+                if (!TransientFailureClassifier.IsTransient(failure))
                     return;
             }
             await Task.Delay(PollDelayMax, _timeProvider, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

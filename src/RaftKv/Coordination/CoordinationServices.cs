@@ -19,8 +19,9 @@ internal sealed class CoordinationServices
         RestoredLeaseVerifier restoredLeaseVerifier = new(store, timeProvider);
         LocalKeyLockTable keyLocks = new(store, timeProvider);
         ContentionBackoff backoff = new(store, timeProvider);
-        Locks = new Locks(timeProvider, CreateWaitQueue);
-        Semaphores = new Semaphores(timeProvider, CreateWaitQueue);
+        LockTelemetry lockTelemetry = new(store, timeProvider);
+        Locks = new Locks(lockTelemetry, CreateWaitQueue);
+        Semaphores = new Semaphores(lockTelemetry, CreateWaitQueue);
         Elections = new Elections(store, timeProvider, restoredLeaseVerifier, CreateWaitQueue);
         Barriers = new Barriers(store, timeProvider, leasePool, waiterLimiter, CreateWaitQueue);
         Counters = new Counters(store, timeProvider, keyLocks, backoff);

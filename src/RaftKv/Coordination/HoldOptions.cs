@@ -11,4 +11,7 @@ public class HoldOptions
     /// delayed after a holder crashes.
     /// </value>
     public TimeSpan TimeToLive { get; init; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>The subject of the log messages about a leadership.</summary>
+    internal string HolderName { get; init; } = "This process";
 }

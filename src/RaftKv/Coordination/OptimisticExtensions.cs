@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using RaftKv.Coordination;
+using RaftKv.Transactions;
 
 namespace RaftKv;
 
@@ -29,18 +30,40 @@ public static class OptimisticExtensions
         return CoordinationServices.GetOrCreateFor(store).TransactionRunner.RunAsync(function, cancellationToken);
     }
 
-    /// <inheritdoc cref="TransactAsync{T}"/>
+    /// <inheritdoc cref="TransactAsync{T}(IKeyValueStore, Func{OptimisticTransaction, Task{T}}, CancellationToken)"/>
     public static async ValueTask TransactAsync(
         this IKeyValueStore store, Func<OptimisticTransaction, Task> function, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(function);
-        await store.TransactAsync(
-            async transaction =>
-            {
-                await function(transaction).InPlace();
-                return true;
-            },
-            cancellationToken).InPlace();
+        await store.TransactAsync(WithResult(function), cancellationToken).InPlace();
+    }
+
+    /// <summary>Runs a function as an optimistic transaction that commits only while a lock, a leadership or another hold is valid.</summary>
+    /// <param name="hold">The hold. The transaction uses its store.</param>
+    /// <param name="function">Reads and writes through the transaction. It must have no other side effects, because it may run again.</param>
+    /// <param name="cancellationToken">Cancels the call. A commit that is in flight may still be applied.</param>
+    /// <returns>What the function returned in the attempt that committed.</returns>
+    /// <exception cref="RaftKvException">
+    /// With <see cref="RaftKvError.LeaseNotFound"/>, the hold was released or lost, and nothing was written. Other failures are those of the store's
+    /// optimistic transactions.
+    /// </exception>
+    public static ValueTask<T> TransactAsync<T>(
+        this Hold hold, Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(hold);
+        ArgumentNullException.ThrowIfNull(function);
+        return CoordinationServices.GetOrCreateFor(hold.WaitEntry.Store).TransactionRunner.RunAsync(function, TryCommitAsync, cancellationToken);
+
+        async Task<bool> TryCommitAsync(Transaction commit) =>
+            await CommitExtensions.NullIfResponseLostAsync(hold.TransactAsync(commit, cancellationToken)).InPlace() is null or { Succeeded: true };
+    }
+
+    /// <inheritdoc cref="TransactAsync{T}(Hold, Func{OptimisticTransaction, Task{T}}, CancellationToken)"/>
+    public static async ValueTask TransactAsync(
+        this Hold hold, Func<OptimisticTransaction, Task> function, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(function);
+        await hold.TransactAsync(WithResult(function), cancellationToken).InPlace();
     }
 
     /// <summary>Updates one JSON value in an optimistic transaction. The key keeps its lease.</summary>
@@ -75,4 +98,10 @@ public static class OptimisticExtensions
             }
         }
     }
+
+    private static Func<OptimisticTransaction, Task<bool>> WithResult(Func<OptimisticTransaction, Task> function) => async transaction =>
+    {
+        await function(transaction).InPlace();
+        return true;
+    };
 }

@@ -40,9 +40,6 @@ internal sealed class WatchedRangeCache<TCopy>(
     /// <summary>The message of the last failure that was retried, or null.</summary>
     public string? RetriedFailureMessage => Volatile.Read(ref _retriedFailureMessage);
 
-    /// <summary>Decides which failures are retried.</summary>
-    public Func<RaftKvException, bool> IsTransient { get; init; } = static failure => TransientErrors.Contains(failure.Error);
-
     /// <summary>The reason why the updates have ended, or null while they continue.</summary>
     public Exception? WatchEndReason => Volatile.Read(ref _watchEndReason);
 
@@ -125,7 +122,7 @@ internal sealed class WatchedRangeCache<TCopy>(
                 // The watch was interrupted for so long that its revision was compacted.
                 needsReload = true;
             }
-            catch (RaftKvException failure) when (IsTransient(failure) && !_stopSource.IsCancellationRequested)
+            catch (RaftKvException failure) when (TransientFailureClassifier.IsTransient(failure) && !_stopSource.IsCancellationRequested)
             {
                 Volatile.Write(ref _retriedFailureMessage, failure.Message);
                 await Task.Delay(RetryDelay, timeProvider, _stopSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -1,7 +1,8 @@
-using System.Diagnostics.Metrics;
 using RaftKv.Machine;
+using RaftKv.Node.Telemetry;
 using RaftKv.Raft;
 using RaftKv.Watch;
+using static RaftKv.Node.Telemetry.TaggedMeter;
 
 namespace RaftKv.Housekeeping;
 
@@ -10,16 +11,14 @@ internal sealed class StoreMetrics : IDisposable
 {
     public const string MeterName = "RaftKv";
 
-    private readonly Meter _meter;
+    private readonly TaggedMeter _meter;
 
     public StoreMetrics(
         KeyValueStateMachine machine, WatchHub watchHub, Func<long> getExpiredLeaseCount, Func<BackupStatus?> getBackupStatus,
         KeyValueStoreOptions options, NodeId localNodeId)
     {
-        _meter = new Meter(new MeterOptions(MeterName)
-        {
-            Tags = [new("raftkv.cluster", options.ClusterId), new("raftkv.node", localNodeId.Value)],
-        });
+        _meter = TaggedMeter.ForMember(MeterName, options.ClusterId, localNodeId);
+        Locks = new LockMetrics(_meter);
         _meter.CreateObservableGauge("raftkv.store.size", () => machine.Store.FileBytes, "By");
         _meter.CreateObservableGauge("raftkv.store.used", () => machine.Store.UsedBytes, "By");
         _meter.CreateObservableGauge("raftkv.store.revision", () => machine.Store.Revision, "{revision}");
@@ -33,8 +32,8 @@ internal sealed class StoreMetrics : IDisposable
             _meter.CreateObservableGauge("raftkv.backup.age", () => getBackupStatus()?.Age.TotalSeconds ?? 0, "s");
             _meter.CreateObservableGauge("raftkv.backup.failing", () => getBackupStatus()?.Failure is null ? 0 : 1, "{failure}");
         }
-        Histogram<double> grantedTtlHistogram = _meter.CreateHistogram<double>("raftkv.lease.granted", "s");
-        Counter<long> endedLeaseCounter = _meter.CreateCounter<long>("raftkv.lease.ended", "{lease}");
+        TaggedHistogram<double> grantedTtlHistogram = _meter.CreateHistogram<double>("raftkv.lease.granted", "s", lowest: 0.1m, highest: 1_000_000);
+        TaggedCounter endedLeaseCounter = _meter.CreateCounter("raftkv.lease.ended", "{lease}");
         machine.LeasesChanged += changes =>
         {
             foreach (LeaseChange change in changes)
@@ -46,6 +45,8 @@ internal sealed class StoreMetrics : IDisposable
             }
         };
     }
+
+    public LockMetrics Locks { get; }
 
     public void Dispose() => _meter.Dispose();
 }

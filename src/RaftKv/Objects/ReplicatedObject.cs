@@ -98,7 +98,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
             {
                 queryResult = await QueryAsync(RunQuery, serializable: true, cancellationToken).ConfigureAwait(false);
             }
-            catch (RaftKvException failure) when (TransientErrors.Contains(failure.Error))
+            catch (RaftKvException failure) when (TransientFailureClassifier.IsTransient(failure))
             {
                 // Transient failure. Loading the state later signals a change, which runs the query again.
             }

@@ -200,7 +200,7 @@ internal sealed class QueueWorkload : FeatureWorkload
         catch (RaftKvException failure)
         {
             item.StoreErrors++;
-            if (TransientFailureClassifier.IsOutage(store, failure))
+            if (TransientFailureClassifier.IsOutage(failure))
                 throw;
             throw new IOException($"It failed at {_app.Now}");
         }

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using RaftKv.Coordination;
 
 namespace RaftKv.Tests.Coordination;
@@ -6,6 +7,8 @@ namespace RaftKv.Tests.Coordination;
 internal sealed class InterposedClient(KeyValueStore member) : Interposed(member), IRemoteStore
 {
     public TimeProvider TimeProvider { get; } = member.TimeProvider;
+
+    public ILogger Logger { get; } = member.Logger;
 
     public bool IsPlainEtcd => false;
 

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Microsoft.Extensions.Logging;
 
 namespace RaftKv.Coordination;
 
@@ -40,7 +41,7 @@ public sealed class Elections
         ArgumentNullException.ThrowIfNull(options);
         DistributedWaitQueue waitQueue = GetWaitQueue(name);
         CoordinationRules.ValidateOptions(options);
-        return RunElectionLoopAsync(waitQueue, value.ToArray(), options.TimeToLive, stopping);
+        return RunElectionLoopAsync(waitQueue, value.ToArray(), options, stopping);
     }
 
     /// <summary>Returns the current leader, or null if there is none.</summary>
@@ -76,7 +77,7 @@ public sealed class Elections
             }
             // While there is a leader, changes of the other candidates' keys do not matter.
             KeyRange watchedKeys = leaderPair is null ? waitQueue.Keys : KeyRange.Single(leaderPair.Key);
-            await KeyChangeWaiter.WaitForChangeAsync(_store, watchedKeys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
+            await KeyChangeWaiter.WaitForChangeOrRetryAsync(_store, watchedKeys, revision, _timeProvider, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -91,18 +92,19 @@ public sealed class Elections
     }
 
     private async IAsyncEnumerable<Leadership> RunElectionLoopAsync(
-        DistributedWaitQueue waitQueue, ReadOnlyMemory<byte> value, TimeSpan timeToLive, [EnumeratorCancellation] CancellationToken stopping)
+        DistributedWaitQueue waitQueue, ReadOnlyMemory<byte> value, HoldOptions options, [EnumeratorCancellation] CancellationToken stopping)
     {
         while (!stopping.IsCancellationRequested)
         {
-            if (await CampaignAsync(waitQueue, value, timeToLive, stopping).ConfigureAwait(false) is not { } entry)
+            if (await CampaignAsync(waitQueue, value, options.TimeToLive, stopping).ConfigureAwait(false) is not { } entry)
                 continue;
             Leadership leadership = new(entry);
+            _ = LogLeadershipAsync(options.HolderName, waitQueue.Name, entry);
             try
             {
                 // Stopping only notifies the loop body. The instance stays the leader until the body returns.
                 using CancellationTokenRegistration registration = stopping.UnsafeRegister(
-                    static lease => ((HeldLease)lease!).CancelLostTokens(), entry.Lease);
+                    static lease => ((HeldLease)lease!).CancelLostTokens(HoldEndReason.Stopping), entry.Lease);
                 yield return leadership;
             }
             finally
@@ -110,6 +112,18 @@ public sealed class Elections
                 await leadership.DisposeAsync().ConfigureAwait(false);
             }
         }
+    }
+
+    // The end is logged when it happens, because the loop body may return much later.
+    private async Task LogLeadershipAsync(string candidate, string election, WaitQueueEntry entry)
+    {
+        ILogger logger = StoreEnvironment.LoggerOf(_store);
+        CoordinationLog.LeadershipStarted(logger, candidate, election, entry.CreateRevision);
+        HoldEndReason reason = await entry.Lease.Ended.InPlace();
+        if (reason.IsLoss)
+            CoordinationLog.LeadershipLost(logger, candidate, election, entry.CreateRevision, reason.Text);
+        else
+            CoordinationLog.LeadershipEnded(logger, candidate, election, entry.CreateRevision, reason.Text);
     }
 
     private async ValueTask<WaitQueueEntry?> CampaignAsync(

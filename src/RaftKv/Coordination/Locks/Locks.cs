@@ -8,11 +8,11 @@ namespace RaftKv.Coordination;
 /// </remarks>
 public sealed class Locks
 {
-    private readonly TimeProvider _timeProvider;
+    private readonly LockTelemetry _telemetry;
     private readonly Func<string, DistributedWaitQueue> _getWaitQueue;
 
-    internal Locks(TimeProvider timeProvider, Func<string, DistributedWaitQueue> getWaitQueue) =>
-        (_timeProvider, _getWaitQueue) = (timeProvider, getWaitQueue);
+    internal Locks(LockTelemetry telemetry, Func<string, DistributedWaitQueue> getWaitQueue) =>
+        (_telemetry, _getWaitQueue) = (telemetry, getWaitQueue);
 
     /// <summary>Acquires a lock, and waits if it is taken.</summary>
     /// <param name="name">The lock's name.</param>
@@ -64,9 +64,7 @@ public sealed class Locks
 
     private ValueTask<(WaitQueueEntry? WaitEntry, bool IsBlockedLocally)> WaitToAcquireAsync(
         string name, LockOptions settings, TimeSpan timeout, CancellationToken cancellationToken) =>
-        _getWaitQueue(name).WaitToAcquireAsync(
-            AcquisitionRuleFor(settings), AcquisitionRuleFor(settings).WaiterKeyValue, settings.TimeToLive, new WaitDeadline(_timeProvider, timeout),
-            cancellationToken);
+        _telemetry.AcquireAndTrackAsync(_getWaitQueue(name), AcquisitionRuleFor(settings), settings.TimeToLive, timeout, cancellationToken);
 
     private static AcquisitionRule AcquisitionRuleFor(LockOptions options) => options.Shared ? AcquisitionRule.Shared : AcquisitionRule.Exclusive;
 

@@ -3,11 +3,11 @@ namespace RaftKv.Coordination;
 /// <summary>Distributed semaphores, which limit the number of concurrent holders. Waiters are served in arrival order.</summary>
 public sealed class Semaphores
 {
-    private readonly TimeProvider _timeProvider;
+    private readonly LockTelemetry _telemetry;
     private readonly Func<string, DistributedWaitQueue> _getWaitQueue;
 
-    internal Semaphores(TimeProvider timeProvider, Func<string, DistributedWaitQueue> getWaitQueue) =>
-        (_timeProvider, _getWaitQueue) = (timeProvider, getWaitQueue);
+    internal Semaphores(LockTelemetry telemetry, Func<string, DistributedWaitQueue> getWaitQueue) =>
+        (_telemetry, _getWaitQueue) = (telemetry, getWaitQueue);
 
     /// <summary>Acquires a slot of a semaphore, and waits if none is free.</summary>
     /// <param name="name">The semaphore's name.</param>
@@ -38,9 +38,8 @@ public sealed class Semaphores
         CoordinationRules.ValidatePositiveCount(countMax, nameof(countMax));
         WaitOptions settings = options ?? WaitOptions.Default;
         CoordinationRules.ValidateOptions(settings);
-        (WaitQueueEntry? entry, _) = await _getWaitQueue(name).WaitToAcquireAsync(
-            AcquisitionRule.WithHolderLimit(countMax), default, settings.TimeToLive, new WaitDeadline(_timeProvider, settings.WaitTimeout),
-            cancellationToken).InPlace();
+        (WaitQueueEntry? entry, _) = await _telemetry.AcquireAndTrackAsync(
+            _getWaitQueue(name), AcquisitionRule.WithHolderLimit(countMax), settings.TimeToLive, settings.WaitTimeout, cancellationToken).InPlace();
         return entry is null ? null : new SemaphoreHandle(entry, name);
     }
 }

@@ -71,7 +71,7 @@ internal sealed class UnfinishedAttemptResolver(QueueContext context, QueueKeyLa
             catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
             {
                 // If the store is closed or denies access, the attempts count, as after a crash.
-                if (!TransientFailureClassifier.IsOutage(context.Store, failure))
+                if (!TransientFailureClassifier.IsOutage(failure))
                     return;
             }
             await context.Probe.WaitUntilAvailableAsync(keyLayout.PausedKey, StoreProbe.RetryInterval, deadline: deadline).InPlace();

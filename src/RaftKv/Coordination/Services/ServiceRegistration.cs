@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.Logging;
 using RaftKv.Node.Telemetry;
 
 namespace RaftKv.Coordination;
@@ -11,11 +12,17 @@ public sealed class ServiceRegistration : IAsyncDisposable
     private readonly ReadOnlyMemory<byte> _value;
     private readonly TimeSpan _timeToLive;
     private readonly TimeProvider _timeProvider;
+    private readonly ILogger _logger;
+    private readonly StoreFailureLogFilter _logFilter;
     private readonly CancellationTokenSource _stopSource = new();
     private Task _renewalLoop = Task.CompletedTask;
 
-    internal ServiceRegistration(DistributedWaitQueue waitQueue, ReadOnlyMemory<byte> value, TimeSpan timeToLive, TimeProvider timeProvider) =>
+    internal ServiceRegistration(
+        IKeyValueStore store, DistributedWaitQueue waitQueue, ReadOnlyMemory<byte> value, TimeSpan timeToLive, TimeProvider timeProvider)
+    {
         (_waitQueue, _value, _timeToLive, _timeProvider) = (waitQueue, value, timeToLive, timeProvider);
+        (_logger, _logFilter) = (StoreEnvironment.LoggerOf(store), new StoreFailureLogFilter(store));
+    }
 
     /// <summary>Unregisters the instance.</summary>
     /// <remarks>
@@ -30,6 +37,8 @@ public sealed class ServiceRegistration : IAsyncDisposable
     internal async ValueTask StartAsync(CancellationToken cancellationToken) =>
         _renewalLoop = KeepRegisteredAsync(await RegisterAsync(cancellationToken).InPlace());
 
+    internal void StartInBackground() => _renewalLoop = KeepRegisteredAsync(entry: null);
+
     private async ValueTask<WaitQueueEntry> RegisterAsync(CancellationToken cancellationToken)
     {
         WaitDeadline noDeadline = new(_timeProvider, Timeout.InfiniteTimeSpan);
@@ -37,27 +46,45 @@ public sealed class ServiceRegistration : IAsyncDisposable
             .WaitEntry!;
     }
 
-    private async Task KeepRegisteredAsync(WaitQueueEntry entry)
+    // No caller would see an exception, so this also outlasts errors that an operator must correct, such as a missing permission.
+    private async ValueTask<WaitQueueEntry> RegisterWithRetriesAsync()
+    {
+        _logFilter.Reset();
+        while (true)
+        {
+            try
+            {
+                return await RegisterAsync(_stopSource.Token).InPlace();
+            }
+            catch (RaftKvException failure) when (!TransientFailureClassifier.IsStoreClosed(failure))
+            {
+                if (_logFilter.ShouldLog(failure))
+                    CoordinationLog.RegistrationDelayed(_logger, _waitQueue.Name, failure.Message);
+            }
+            await CoordinationRules.DelayRetryAsync(_timeProvider, _stopSource.Token).InPlace();
+        }
+    }
+
+    private async Task KeepRegisteredAsync(WaitQueueEntry? entry)
     {
         TraceSuppressor.Suppress();
         try
         {
             while (true)
             {
+                entry ??= await RegisterWithRetriesAsync().InPlace();
                 await WaitForRegistrationLossAsync(entry).InPlace();
                 await entry.ReleaseAsync().InPlace();
-                entry = await CoordinationRules.RetryTransientFailuresAsync(
-                    () => RegisterAsync(_stopSource.Token), _timeProvider, _stopSource.Token).InPlace();
+                entry = null;
             }
         }
         catch (OperationCanceledException) when (_stopSource.IsCancellationRequested)
         {
             // The registration was disposed.
         }
-        catch (RaftKvException)
+        catch (Exception failure)
         {
-            // The store was closed, or its member has stopped with a fault. The store reports this to its owner, and the instance is no longer
-            // listed.
+            CoordinationLog.RegistrationEnded(_logger, _waitQueue.Name, failure.Message);
         }
     }
 

@@ -19,7 +19,10 @@ public sealed class Services
     /// <param name="value">The value to publish, such as an address.</param>
     /// <param name="options">How long a crashed instance stays listed.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <remarks>If the lease expires while the process is paused or disconnected, the instance registers again automatically.</remarks>
+    /// <remarks>
+    /// If the lease expires while the process is paused or disconnected, the instance registers again automatically. In an application with a host,
+    /// use <c>AddServiceRegistration</c>, which also waits for a cluster that is still starting.
+    /// </remarks>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public async ValueTask<ServiceRegistration> RegisterAsync(
@@ -27,7 +30,7 @@ public sealed class Services
     {
         HoldOptions holdOptions = options ?? HoldOptions.Default;
         CoordinationRules.ValidateOptions(holdOptions);
-        ServiceRegistration registration = new(WaitQueueOf(name), value.ToArray(), holdOptions.TimeToLive, _timeProvider);
+        ServiceRegistration registration = new(_store, WaitQueueOf(name), value.ToArray(), holdOptions.TimeToLive, _timeProvider);
         await registration.StartAsync(cancellationToken).InPlace();
         return registration;
     }
@@ -44,6 +47,14 @@ public sealed class Services
     /// <exception cref="RaftKvException">The store was closed, or its member has stopped with a fault.</exception>
     public IAsyncEnumerable<IReadOnlyList<ServiceInstance>> ObserveAsync(string name, CancellationToken cancellationToken = default) =>
         ObserveAsync(WaitQueueOf(name), cancellationToken);
+
+    /// <summary>Like <see cref="RegisterAsync"/>, but the first attempt is retried like any later one.</summary>
+    internal ServiceRegistration RegisterInBackground(string name, byte[] value, TimeSpan timeToLive)
+    {
+        ServiceRegistration registration = new(_store, WaitQueueOf(name), value, timeToLive, _timeProvider);
+        registration.StartInBackground();
+        return registration;
+    }
 
     /// <summary>Registers an instance once, for a caller that must know when the registration is lost.</summary>
     internal async ValueTask<WaitQueueEntry> RegisterOnceAsync(string name, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
@@ -64,7 +75,7 @@ public sealed class Services
             (IReadOnlyList<ServiceInstance> instances, long revision) = await CoordinationRules.RetryTransientFailuresAsync(
                 () => ReadInstancesAsync(waitQueue, cancellationToken), _timeProvider, cancellationToken).ConfigureAwait(false);
             yield return instances;
-            await KeyChangeWaiter.WaitForChangeAsync(_store, waitQueue.Keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
+            await KeyChangeWaiter.WaitForChangeOrRetryAsync(_store, waitQueue.Keys, revision, _timeProvider, cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -12,7 +12,7 @@ public sealed class PrefixView<T> : IAsyncDisposable
     private readonly WatchedRangeCache<PrefixSnapshot<T>> _rangeCache;
     private readonly string _prefix;
 
-    private PrefixView(IKeyValueStore store, string prefix, JsonTypeInfo<T> type, Func<RaftKvException, bool> isTransient)
+    private PrefixView(IKeyValueStore store, string prefix, JsonTypeInfo<T> type)
     {
         _prefix = prefix;
         _rangeCache = new(
@@ -21,10 +21,7 @@ public sealed class PrefixView<T> : IAsyncDisposable
             (previous, changes, revision) =>
                 PrefixSnapshot<T>.ApplyChanges(previous, changes.Select(change => (change.Key[prefix.Length..], change.Pair)), revision, type),
             StoreEnvironment.TimeProviderOf(store),
-            nameof(PrefixView<>))
-        {
-            IsTransient = isTransient,
-        };
+            nameof(PrefixView<>));
     }
 
     /// <summary>The latest values, all from the same revision.</summary>
@@ -70,15 +67,14 @@ public sealed class PrefixView<T> : IAsyncDisposable
     internal static async Task<PrefixView<T>> OpenAsync(
         IKeyValueStore store, string prefix, JsonTypeInfo<T> type, CancellationToken cancellationToken)
     {
-        PrefixView<T> view = new(store, prefix, type, static failure => TransientErrors.Contains(failure.Error));
+        PrefixView<T> view = new(store, prefix, type);
         await view._rangeCache.StartAsync(cancellationToken).InPlace();
         return view;
     }
 
-    internal static PrefixView<T> OpenInBackground(
-        IKeyValueStore store, string prefix, JsonTypeInfo<T> type, Func<RaftKvException, bool> isTransient)
+    internal static PrefixView<T> OpenInBackground(IKeyValueStore store, string prefix, JsonTypeInfo<T> type)
     {
-        PrefixView<T> view = new(store, prefix, type, isTransient);
+        PrefixView<T> view = new(store, prefix, type);
         view._rangeCache.StartInBackground();
         return view;
     }

@@ -1,6 +1,6 @@
 namespace RaftKv.Coordination;
 
-/// <summary>Validates the options of holds, and classifies their failures.</summary>
+/// <summary>Validates the options of holds, and retries their requests.</summary>
 internal static class CoordinationRules
 {
     // With a shorter time to live, a single slow write could make the hold expire.
@@ -45,11 +45,9 @@ internal static class CoordinationRules
         };
     }
 
-    /// <summary>Whether a failed keep-alive is final: the lease is gone, or the member has stopped.</summary>
-    public static bool IsPermanentFailure(Exception failure) => failure is ObjectDisposedException or RaftKvException
-    {
-        Error: RaftKvError.LeaseNotFound or RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed
-    };
+    /// <summary>Waits between two attempts.</summary>
+    public static Task DelayRetryAsync(TimeProvider timeProvider, CancellationToken cancellationToken) =>
+        Task.Delay(RetryDelay, timeProvider, CancellationToken.None).WaitAsync(cancellationToken);
 
     /// <summary>Retries a request after a delay, for as long as it fails with a transient error.</summary>
     public static async ValueTask<T> RetryTransientFailuresAsync<T>(
@@ -62,9 +60,9 @@ internal static class CoordinationRules
             {
                 return await request().InPlace();
             }
-            catch (RaftKvException failure) when (TransientErrors.Contains(failure.Error))
+            catch (RaftKvException failure) when (TransientFailureClassifier.IsTransient(failure))
             {
-                await Task.Delay(RetryDelay, timeProvider, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
+                await DelayRetryAsync(timeProvider, cancellationToken).InPlace();
             }
         }
     }

@@ -32,6 +32,8 @@ internal sealed class DistributedWaitQueue(
         Lost,
     }
 
+    public string Name => name;
+
     /// <summary>The range of the wait queue. It may also contain the application's records, and the queues of longer names.</summary>
     public KeyRange Keys => KeyRange.Prefix(_prefix);
 
@@ -200,13 +202,13 @@ internal sealed class DistributedWaitQueue(
         WaitQueueEntry entry, AcquisitionRequest request, CancellationToken cancellationToken)
     {
         (AcquisitionRule rule, _, WaitDeadline deadline, WaiterConcurrencyLimiter.AdmissionTicket ticket) = request;
-        long seenRevision = entry.CreateRevision;
+        long revisionMin = entry.CreateRevision;
         while (true)
         {
             // Older keys can be deleted but never added. A stale read is therefore safe, provided that it includes the caller's own key.
             (List<KeyValue>? predecessors, long revision) = await ReadPredecessorsAsync(
                 rule, entry, allowsStaleRead: true, cancellationToken).InPlace();
-            if (revision < seenRevision)
+            if (revision < revisionMin)
                 (predecessors, revision) = await ReadPredecessorsAsync(rule, entry, allowsStaleRead: false, cancellationToken).InPlace();
             if (predecessors is null)
                 return (WaitResult.Lost, null);
@@ -223,10 +225,14 @@ internal sealed class DistributedWaitQueue(
                 predecessor.NextLocalWaiter = entry;
                 if (await deadline.WaitForReleaseAsync(predecessor, cancellationToken).InPlace() == entry)
                     return (WaitResult.Acquired, null);
+                revisionMin = revision;
             }
             else
+            {
                 await deadline.WaitForChangeAsync(store, awaitedChange.Keys, revision, awaitedChange.OnlyDeletes, cancellationToken).InPlace();
-            seenRevision = revision;
+                // The next read must be newer than the last, or it lacks the change. A caching proxy would repeat the last one forever.
+                revisionMin = deadline.IsExpired ? revision : revision + 1;
+            }
         }
     }
 

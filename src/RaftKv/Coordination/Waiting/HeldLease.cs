@@ -8,8 +8,10 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
 {
     private readonly CancellationTokenSource _internalLostSource = new();
     private readonly CancellationTokenSource _holderLostSource = new();
+    private readonly TaskCompletionSource<HoldEndReason> _endedSignal = new();
     private readonly ExecutionContext? _holderContext = ExecutionContext.Capture();
     private long _renewalSentAt = sentAt;
+    private HoldEndReason? _endReason;
 
     public long Id => id;
 
@@ -29,6 +31,9 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
 
     /// <summary>Canceled when the hold ends, for the holder. The token changes immediately, and callbacks run on the thread pool.</summary>
     public CancellationToken HolderLostToken => _holderLostSource.Token;
+
+    /// <summary>Completes after both tokens are canceled, with the first reason. Continuations run inline.</summary>
+    public Task<HoldEndReason> Ended => _endedSignal.Task;
 
     /// <summary>
     /// Whether the lease cannot have expired yet. A tenth of the time to live is reserved for clock drift and for notifying the holder.
@@ -52,9 +57,15 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
     }
 
     /// <summary>Notifies the holder that the hold has ended.</summary>
-    public void CancelLostTokens()
+    public void CancelLostTokens(HoldEndReason reason)
     {
+        // After a process pause, a release or a deleted key can be noticed before the timer has found the real cause.
+        Interlocked.CompareExchange(ref _endReason, IsSurelyUnexpired ? reason : HoldEndReason.NotRenewed, null);
         _ = _holderLostSource.CancelAsync();
-        InlineCompletionRunner.RunAsLibraryThread(store, _internalLostSource.Cancel);
+        InlineCompletionRunner.RunAsLibraryThread(store, () =>
+        {
+            _internalLostSource.Cancel();
+            _endedSignal.TrySetResult(_endReason);
+        });
     }
 }

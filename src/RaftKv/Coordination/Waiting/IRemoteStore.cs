@@ -1,9 +1,13 @@
+using Microsoft.Extensions.Logging;
+
 namespace RaftKv.Coordination;
 
 /// <summary>The network client. Coordination over it uses the client's clock, and the scheduler behind that clock.</summary>
 internal interface IRemoteStore
 {
     TimeProvider TimeProvider { get; }
+
+    ILogger Logger { get; }
 
     /// <summary>Whether the server offers only etcd's API. This is known after the first write.</summary>
     bool IsPlainEtcd { get; }

@@ -38,6 +38,20 @@ internal static class KeyChangeWaiter
         }
     }
 
+    /// <summary>Like <see cref="WaitForChangeAsync"/>, but if an outage ends the watch, it returns when the caller should read again.</summary>
+    public static async ValueTask WaitForChangeOrRetryAsync(
+        IKeyValueStore store, KeyRange keys, long afterRevision, TimeProvider timeProvider, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await WaitForChangeAsync(store, keys, afterRevision, onlyDeletes: false, cancellationToken).InPlace();
+        }
+        catch (RaftKvException failure) when (TransientFailureClassifier.IsOutage(failure))
+        {
+            await CoordinationRules.DelayRetryAsync(timeProvider, cancellationToken).InPlace();
+        }
+    }
+
     /// <summary>Creates the exception for a wait whose watch has ended with its store.</summary>
     public static RaftKvException StoreClosedError(ObjectDisposedException disposedException) =>
         new("The store was closed.", WriteOutcome.NotApplied, inner: disposedException) { Error = RaftKvError.Stopped };

@@ -60,11 +60,11 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
     }
 
     /// <summary>Stops renewing a lease, and notifies its holder.</summary>
-    public void StopRenewingAndNotify(HeldLease lease)
+    public void StopRenewingAndNotify(HeldLease lease, HoldEndReason reason)
     {
         lock (_lock)
             _heldLeases.Remove(lease);
-        lease.CancelLostTokens();
+        lease.CancelLostTokens(reason);
     }
 
     /// <summary>Returns a lease to the pool. It must have no attached keys, and no writes in flight.</summary>
@@ -88,7 +88,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
     /// </summary>
     public async ValueTask DiscardAndRevokeAsync(HeldLease lease)
     {
-        StopRenewingAndNotify(lease);
+        StopRenewingAndNotify(lease, HoldEndReason.Released);
         try
         {
             await RevokeAsync(lease.Id).WaitAsync(RevokeTimeout, timeProvider).InPlace();
@@ -174,7 +174,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
                 SetTimers(_heldLeases.Min(CheckIntervalFor));
         }
         foreach (HeldLease lease in lostLeases)
-            lease.CancelLostTokens();
+            lease.CancelLostTokens(HoldEndReason.NotRenewed);
         foreach (HeldLease lease in leasesToRenew)
             lease.RunInHolderContext(() => _ = KeepAliveAsync(lease));
         foreach (HeldLease lease in leasesToMonitor)
@@ -185,7 +185,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
     {
         TraceSuppressor.Suppress();
         long sentAt = _leaseClock.GetTimestamp();
-        bool isLeaseLost = false;
+        HoldEndReason? loss = null;
         KeyLossMonitor? monitor = null;
         try
         {
@@ -199,15 +199,16 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
         {
             // Other failures are retried until the lease runs out.
-            isLeaseLost = CoordinationRules.IsPermanentFailure(failure);
+            if (TransientFailureClassifier.IsLeaseLost(failure))
+                loss = TransientFailureClassifier.IsStoreClosed(failure) ? HoldEndReason.StoreClosed : HoldEndReason.LeaseGone;
         }
         lock (_lock)
         {
             lease.IsRenewing = false;
-            isLeaseLost = isLeaseLost && _heldLeases.Remove(lease);
+            loss = loss is not null && _heldLeases.Remove(lease) ? loss : null;
         }
-        if (isLeaseLost)
-            lease.CancelLostTokens();
+        if (loss is not null)
+            lease.CancelLostTokens(loss);
         else if (monitor is not null)
             await monitor.CheckOwnershipAsync().InPlace();
     }

@@ -1,3 +1,5 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using RaftKv.Node;
 using RaftKv.Node.Threads;
 
@@ -42,6 +44,10 @@ internal static class StoreEnvironment
     /// <summary>The clock that times holds. It continues while the machine is suspended.</summary>
     public static TimeProvider TimeProviderOf(IKeyValueStore store) =>
         EmbeddedStoreOf(store)?.TimeProvider ?? (UnwrapDecorators(store) as IRemoteStore)?.TimeProvider ?? ContinuousClock.Instance;
+
+    /// <summary>The log of the member or client. A store of an unknown kind has none.</summary>
+    public static ILogger LoggerOf(IKeyValueStore store) =>
+        EmbeddedStoreOf(store)?.Logger ?? (UnwrapDecorators(store) as IRemoteStore)?.Logger ?? NullLogger.Instance;
 
     /// <summary>The application's clock by which the store expires leases, if one was configured.</summary>
     public static TimeProvider? CustomLeaseClockOf(IKeyValueStore store) => EmbeddedStoreOf(store)?.CustomLeaseClock;

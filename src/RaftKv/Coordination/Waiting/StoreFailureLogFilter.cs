@@ -15,9 +15,9 @@ internal sealed class StoreFailureLogFilter(IKeyValueStore store)
     {
         if (_startupGrace.Excuses(failure))
             return false;
-        if (sharedProbe is not null && TransientFailureClassifier.IsOutage(store, failure))
+        if (sharedProbe is not null && TransientFailureClassifier.IsOutage(failure))
             return sharedProbe.RecordFailure();
-        string reason = TransientFailureClassifier.IsTransient(store, failure) ? TransientReason : failure.Message;
+        string reason = TransientFailureClassifier.IsTransient(failure) ? TransientReason : failure.Message;
         return Interlocked.Exchange(ref _lastLoggedReason, reason) != reason;
     }
 

@@ -92,7 +92,7 @@ internal sealed class StoreProbe(IKeyValueStore store, TimeProvider timeProvider
         }
         catch (Exception failure)
         {
-            return !TransientFailureClassifier.IsOutage(store, failure);
+            return !TransientFailureClassifier.IsOutage(failure);
         }
     }
 }

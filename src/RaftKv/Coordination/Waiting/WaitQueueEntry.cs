@@ -50,7 +50,7 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
         if (Volatile.Read(ref _isReleased) != 0)
             return;
         _isLost = true;
-        leasePool.StopRenewingAndNotify(lease);
+        leasePool.StopRenewingAndNotify(lease, HoldEndReason.KeyGone);
     }
 
     /// <summary>Registers the entry, so that other callers in this process can wait for it.</summary>
@@ -73,7 +73,7 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
     {
         if (Interlocked.Exchange(ref _isReleased, 1) != 0)
             return;
-        lease.CancelLostTokens();
+        lease.CancelLostTokens(HoldEndReason.Released);
         SignalReleased(successor: null);
         await leasePool.ReturnAsync(lease).InPlace();
     }
@@ -85,7 +85,7 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
     {
         if (Interlocked.Exchange(ref _isReleased, 1) != 0)
             return ReleaseOutcome.ReleasedBefore;
-        lease.CancelLostTokens();
+        lease.CancelLostTokens(HoldEndReason.Released);
         ReleaseOutcome outcome = ReleaseOutcome.Lost;
         try
         {

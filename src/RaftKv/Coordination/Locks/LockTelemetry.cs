@@ -1,0 +1,75 @@
+using Microsoft.Extensions.Logging;
+using RaftKv.Housekeeping;
+
+namespace RaftKv.Coordination;
+
+/// <summary>Measures the locks and semaphore slots of one store, and logs one warning for those that are lost together.</summary>
+internal sealed class LockTelemetry(IKeyValueStore store, TimeProvider timeProvider)
+{
+    private const int ExamplesMax = 3;
+
+    // In an outage, leases run out one after another. The warning waits for an interval without a loss, but only for so many intervals.
+    private const int SummaryIntervalsMax = 10;
+    private static readonly TimeSpan SummaryInterval = TimeSpan.FromSeconds(1);
+
+    private readonly ILogger _logger = StoreEnvironment.LoggerOf(store);
+    private readonly Lock _lock = new();
+    private List<string> _examples = [];
+    private int _lostCount;
+
+    // Null until an embedded store has opened.
+    private LockMetrics? Metrics => StoreEnvironment.EmbeddedStoreOf(store) is { } member ? member.LockMetrics : LockMetrics.OfClients;
+
+    /// <summary>Calls <see cref="DistributedWaitQueue.WaitToAcquireAsync"/>, and follows the hold until it ends.</summary>
+    public async ValueTask<(WaitQueueEntry? WaitEntry, bool IsBlockedLocally)> AcquireAndTrackAsync(
+        DistributedWaitQueue waitQueue, AcquisitionRule rule, TimeSpan timeToLive, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        long startedAt = timeProvider.GetTimestamp();
+        string outcome = "failed";
+        try
+        {
+            (WaitQueueEntry? entry, bool isBlockedLocally) = await waitQueue.WaitToAcquireAsync(
+                rule, rule.WaiterKeyValue, timeToLive, new WaitDeadline(timeProvider, timeout), cancellationToken).InPlace();
+            outcome = entry is null ? "timeout" : "acquired";
+            if (entry is not null)
+                _ = TrackAsync(waitQueue.Name, entry.Lease);
+            return (entry, isBlockedLocally);
+        }
+        finally
+        {
+            Metrics?.RecordWait(timeProvider.GetElapsedTime(startedAt), outcome);
+        }
+    }
+
+    private async Task TrackAsync(string name, HeldLease lease)
+    {
+        LockMetrics? metrics = Metrics;
+        metrics?.RecordAcquired();
+        HoldEndReason reason = await lease.Ended.InPlace();
+        metrics?.RecordEnded(reason.IsLoss);
+        if (!reason.IsLoss || !_logger.IsEnabled(LogLevel.Warning))
+            return;
+        lock (_lock)
+        {
+            if (_examples.Count < ExamplesMax)
+                _examples.Add($"{name} ({reason.Text})");
+            if (++_lostCount > 1)
+                return;
+        }
+        await LogSummaryAsync().InPlace();
+    }
+
+    private async Task LogSummaryAsync()
+    {
+        int count = 0;
+        for (int interval = 0; interval < SummaryIntervalsMax && count != Volatile.Read(ref _lostCount); interval++)
+        {
+            count = Volatile.Read(ref _lostCount);
+            await Task.Delay(SummaryInterval, timeProvider, CancellationToken.None).InPlace();
+        }
+        List<string> examples;
+        lock (_lock)
+            (count, examples, _lostCount, _examples) = (_lostCount, _examples, 0, []);
+        CoordinationLog.LocksLost(_logger, count, string.Join(", ", examples));
+    }
+}
