@@ -35,7 +35,7 @@ internal sealed class OfflineMemberFiles : IDisposable
     /// <summary>The option that names the data directory.</summary>
     public static Option<string> DataDirOption() => new("--data-dir")
     {
-        Description = "the data directory of a stopped server or application, a store's backup file, or a .full file of a backup folder",
+        Description = "the data directory of a stopped server, application or LocalStore, a store's backup file, or a .full file of a backup folder",
         Required = true,
     };
 

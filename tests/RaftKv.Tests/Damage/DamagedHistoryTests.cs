@@ -11,7 +11,7 @@ namespace RaftKv.Tests.Damage;
 
 /// <summary>A damaged old version does not stop a member that has the only copy of the data.</summary>
 [Long]
-public sealed class DamagedHistoryTests
+public sealed class DamagedHistoryTests : IDisposable
 {
     private const string Advice = "raftkv salvage";
 
@@ -146,6 +146,8 @@ public sealed class DamagedHistoryTests
 
         Assert.Contains(Advice, error.Message);
     }
+
+    public void Dispose() => _log.Dispose();
 
     private static async Task PutAllAsync(KeyValueStore store, string generation)
     {
