@@ -25,6 +25,7 @@ public sealed class OutcomeTests(Homes homes)
         Assert.Null(await store.GetAsync("huge"));
     }
 
+    [Long]
     [Theory]
     [InlineData("too many connections", RaftKvError.Busy, WriteOutcome.Unknown)]
     [InlineData("grpc: trying to send message larger than max (9 vs. 8)", RaftKvError.AnswerTooLarge, WriteOutcome.Applied)]
@@ -53,6 +54,7 @@ public sealed class OutcomeTests(Homes homes)
         Assert.Equal((RaftKvError.AnswerTooLarge, WriteOutcome.Unknown), (failed.Error, failed.Outcome));
     }
 
+    [Long]
     [Fact]
     public async Task Writes_skip_endpoints_that_drop_connection_attempts_or_are_frozen()
     {

@@ -55,6 +55,7 @@ public sealed class BadInputTests
         await OpenOnceAsync(folder, id: 1, cluster: "blue");
     }
 
+    [Long]
     [Fact]
     public async Task A_directory_that_a_live_process_holds_is_refused()
     {

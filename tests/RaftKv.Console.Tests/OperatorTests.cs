@@ -42,6 +42,7 @@ public sealed class OperatorTests
             "the console shows what the files take");
     }
 
+    [Long]
     [Fact]
     public async Task The_charts_sample_rate_latency_and_size_without_writing_to_the_store()
     {

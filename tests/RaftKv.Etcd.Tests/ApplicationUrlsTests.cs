@@ -119,6 +119,7 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
         Assert.Equal(HttpStatusCode.OK, await PostAsync(_etcd, "/v3/kv/range", 0));
     }
 
+    [Long]
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -131,6 +132,7 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
         Assert.Equal(HttpStatusCode.OK, await PostAsync(_own, "/v3/kv/range", 0));
     }
 
+    [Long]
     [Theory]
     [InlineData("urls", true)]
     [InlineData("urls", false)]
@@ -169,6 +171,7 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
         Assert.Equal(7, await StreamsMaxAsync(_etcd));
     }
 
+    [Long]
     [Fact]
     public async Task The_APIs_own_server_shares_no_endpoints_or_limits_with_the_application()
     {

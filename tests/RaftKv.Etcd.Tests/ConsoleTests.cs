@@ -55,6 +55,7 @@ public sealed class ConsoleTests
         Assert.Contains("\"members\":", await root.GetStringAsync(status), StringComparison.Ordinal);
     }
 
+    [Long]
     [Fact]
     public async Task The_console_shows_the_name_of_a_server_beside_its_ID()
     {
@@ -64,6 +65,7 @@ public sealed class ConsoleTests
         Assert.Matches("\"name\":\"[^ \"]+ \\([0-9a-f]+\\)\"", await browser.GetStringAsync($"{server.Url}/console/api/status"));
     }
 
+    [Long]
     [Fact]
     public async Task The_console_is_disabled_by_default()
     {

@@ -46,6 +46,7 @@ public sealed class LocalStoreToolTests : IDisposable
         Assert.Equal(["first", "third"], SalvagedValues());
     }
 
+    [Long]
     [Theory]
     [InlineData("local-store")]
     [InlineData("store.db")]

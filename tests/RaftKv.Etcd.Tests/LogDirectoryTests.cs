@@ -50,6 +50,7 @@ public sealed class LogDirectoryTests : IDisposable
         Assert.Equal(2, await PutAsync("b", Wal("wal")));
     }
 
+    [Long]
     [Fact]
     public async Task A_log_moves_out_of_the_data_directory_once_its_WAL_folder_exists()
     {
@@ -63,9 +64,10 @@ public sealed class LogDirectoryTests : IDisposable
         Assert.Equal((true, false), (HoldsLog("wal/raftkv"), HoldsLog("data/member")));
     }
 
+    [Long]
     [Theory]
     [InlineData("data")]
-    [InlineData("data/member/wal", Traits = ["Category", "Long"])]
+    [InlineData("data/member/wal")]
     public async Task A_WAL_directory_among_the_data_files_of_the_member_is_ignored(string location)
     {
         await PutAsync("a", Wal(location));

@@ -39,6 +39,7 @@ public sealed class MemberFolderTests : IDisposable
         "--heartbeat-interval=20", "--election-timeout=200",
     ];
 
+    [Long]
     [Theory]
     [MemberData(nameof(Pasts))]
     public async Task A_restored_member_folder_is_served(Past past)

@@ -9,6 +9,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>The server does not add to an overload, by its log or by making clients retry in vain.</summary>
 public sealed class OverloadTests
 {
+    [Long]
     [Fact]
     public async Task Slow_requests_are_all_counted_but_not_all_logged()
     {

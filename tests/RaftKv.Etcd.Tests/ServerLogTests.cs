@@ -86,6 +86,7 @@ public sealed class ServerLogTests : IDisposable
         Assert.Equal("a", (string)JsonNode.Parse(parts[4])!["name"]!);
     }
 
+    [Long]
     [Fact]
     public async Task A_full_log_is_rotated_and_compressed_and_the_oldest_files_are_deleted()
     {

@@ -34,6 +34,7 @@ public sealed class TakeoverSpaceTests : IDisposable
         Assert.InRange(await UsedBytesAsync(seat) / (double)check["store bytes"]!, 0.98, 1.02);
     }
 
+    [Long]
     [Theory]
     [InlineData(1_500_000, "--activate-formats=true")]
     [InlineData(4_000_000, HoldsBack)]
@@ -53,6 +54,7 @@ public sealed class TakeoverSpaceTests : IDisposable
         Assert.Equal(before, Listing());
     }
 
+    [Long]
     [Fact]
     public async Task A_server_that_holds_formats_back_converts_its_store_only_after_a_restart_without_the_flag()
     {

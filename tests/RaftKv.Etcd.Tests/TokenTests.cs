@@ -73,6 +73,7 @@ public sealed class TokenTests
         Assert.Equal("etcdserver: invalid auth token", await RefusalAsync(channel, header, "Bearer nobody"));
     }
 
+    [Long]
     [Fact]
     public async Task An_authenticated_read_only_transaction_needs_a_single_read_barrier()
     {

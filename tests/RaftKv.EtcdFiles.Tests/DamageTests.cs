@@ -44,6 +44,7 @@ public sealed class DamageTests
         Assert.InRange(damaged.Offset, end - 600, end);
     }
 
+    [Long]
     [Fact]
     public void A_randomly_corrupted_file_is_read_or_rejected_with_a_one_line_error()
     {

@@ -25,6 +25,7 @@ public sealed class HealthTests
         Assert.Equal(["live", "quorum", "ready"], report.Entries.Values.SelectMany(entry => entry.Tags).Order());
     }
 
+    [Long]
     [Fact]
     public async Task Failing_backups_degrade_the_backup_check_until_one_succeeds()
     {

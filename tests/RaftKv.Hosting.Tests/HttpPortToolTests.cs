@@ -9,8 +9,9 @@ public sealed class HttpPortToolTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
+    [Long]
     [Theory]
-    [InlineData(HttpProtocols.Http1AndHttp2, "http", Traits = ["Category", "Long"])]
+    [InlineData(HttpProtocols.Http1AndHttp2, "http")]
     [InlineData(HttpProtocols.Http2, "https")]
     public async Task The_tool_reaches_all_members_through_one_URL_and_needs_the_secret(HttpProtocols protocols, string scheme)
     {

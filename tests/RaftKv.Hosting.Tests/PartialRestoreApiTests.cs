@@ -8,6 +8,7 @@ namespace RaftKv.Hosting.Tests;
 /// <summary>The etcd API of a member that is already open when a restore begins.</summary>
 public sealed class PartialRestoreApiTests
 {
+    [Long]
     [Fact]
     public async Task During_a_restore_the_API_is_live_but_not_ready_and_serves_no_key()
     {

@@ -12,6 +12,7 @@ public sealed class SessionTests
 {
     private static readonly TimeSpan Idle = TimeSpan.FromMinutes(20);
 
+    [Long]
     [Fact]
     public async Task A_session_survives_an_application_restart()
     {

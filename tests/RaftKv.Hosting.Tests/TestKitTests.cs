@@ -93,6 +93,7 @@ public sealed class TestKitTests
         Assert.NotNull(next);
     }
 
+    [Long]
     [Fact]
     public async Task Lock_timeouts_and_loss_detection_work_while_a_fake_clock_is_frozen()
     {
@@ -154,6 +155,7 @@ public sealed class TestKitTests
         await cluster.DisposeAsync();
     }
 
+    [Long]
     [Fact]
     public async Task Advancing_the_clock_from_a_pool_thread_expires_keys_in_a_cluster_immediately()
     {

@@ -6,6 +6,7 @@ namespace RaftKv.Released.Tests;
 /// <summary>A backup chain of an earlier release restores at every revision that was saved, also after this build has continued it.</summary>
 public sealed class ReleasedBackupTests
 {
+    [Long]
     [Theory]
     [MemberData(nameof(ReleasedFiles.ReleasesWithObjects), MemberType = typeof(ReleasedFiles))]
     public async Task Every_saved_revision_restores_with_its_keys_leases_and_objects(string release)
@@ -15,6 +16,7 @@ public sealed class ReleasedBackupTests
         await RestoresEverySavedRevisionAsync(files);
     }
 
+    [Long]
     [Theory]
     [MemberData(nameof(ReleasedFiles.ReleasesWithObjects), MemberType = typeof(ReleasedFiles))]
     public async Task The_backup_chain_continues_after_the_upgrade(string release)

@@ -32,6 +32,7 @@ public sealed class ReleasedClusterTests
         }
     }
 
+    [Long]
     [Theory]
     [MemberData(nameof(ReleasedFiles.ReleasesWithObjects), MemberType = typeof(ReleasedFiles))]
     public async Task A_Peers_cluster_opens_with_all_its_data_and_the_same_members(string release)

@@ -8,6 +8,7 @@ namespace RaftKv.Released.Tests;
 /// <summary>Due dates, pauses and requested runs of an earlier release keep their meaning.</summary>
 public sealed class ReleasedReminderTests
 {
+    [Long]
     [Theory]
     [MemberData(nameof(ReleasedFiles.ReleasesWithPauses), MemberType = typeof(ReleasedFiles))]
     public async Task A_queue_keeps_its_pause_and_the_dates_and_IDs_of_its_items(string release)

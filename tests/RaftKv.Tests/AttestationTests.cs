@@ -31,6 +31,7 @@ public sealed class AttestationTests
         Assert.Equal(trio.Stores[(odd + 1) % 3].Hash(writes), trio.Stores[odd].Hash(writes));
     }
 
+    [Long]
     [Fact(Timeout = 900_000)]
     public async Task A_member_without_a_recent_checkpoint_makes_one_to_rebuild_another_member()
     {

@@ -47,6 +47,7 @@ public sealed class ConnectionProviderTests
         }
     }
 
+    [Long]
     [Fact]
     public async Task A_provider_that_throws_is_logged_once_and_retried()
     {

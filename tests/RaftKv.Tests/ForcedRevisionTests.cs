@@ -33,9 +33,10 @@ public sealed class ForcedRevisionTests
         await Assert.ThrowsAsync<CompactedException>(async () => await forced.GetAsync("counter", new ReadOptions { Revision = lostToken }));
     }
 
+    [Long]
     [Theory]
     [InlineData(true)]
-    [InlineData(false, Traits = ["Category", "Long"])]
+    [InlineData(false)]
     public async Task A_crash_at_any_step_keeps_the_conditional_writes_and_raises_the_revision_of_the_new_cluster_only(bool repeatsCall)
     {
         SimulatedDisk survivor = await WriteSurvivorAsync();

@@ -7,6 +7,7 @@ namespace RaftKv.Tests;
 /// <summary>Calls that need a format which a new cluster is about to activate.</summary>
 public sealed class FormatWaitTests
 {
+    [Long]
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -62,6 +62,7 @@ public sealed class LogDirectoryTests : IDisposable
         await HasKeyAsync("data", "unmounted");
     }
 
+    [Long]
     [Theory]
     [InlineData("used")]
     [InlineData("inner")]

@@ -55,6 +55,7 @@ public sealed class LongReadTests
         Assert.All(await Task.WhenAll(reads), pair => Assert.True(pair.Value.Span.SequenceEqual(value)));
     }
 
+    [Long]
     [Fact]
     public async Task Enumerating_an_old_revision_reads_each_page_about_once()
     {

@@ -59,6 +59,7 @@ public sealed class StarvedPoolTests
     }
 
     // A request is completed on a thread of the library's, which must not be held up by whoever awaits it.
+    [Long]
     [Fact]
     public async Task Application_code_continues_on_the_thread_pool()
     {

@@ -5,6 +5,7 @@ namespace RaftKv.Tests;
 /// <summary>A file that the system cannot look up for a moment is not taken for absent, and nothing is made in its place.</summary>
 public sealed class UnreachableFilesTests
 {
+    [Long]
     [Fact]
     public async Task A_failed_lookup_of_any_file_fails_the_open_and_loses_no_data()
     {

@@ -37,6 +37,7 @@ public sealed class AwaitTests
         Offenders.None(Accesses.Where(access => access.Name.Identifier.Text == "InPlace" && IsInIterator(access))
             .Select(access => $"{Locate(access)}: use ConfigureAwait(false), because the caller's loop body runs next"));
 
+    [Long]
     [Fact]
     public void Only_async_iterators_and_listed_code_continue_on_the_thread_pool() =>
         RequireListed(access => access.Name.Identifier.Text == "ConfigureAwait" && !IsInIterator(access), MayUseThreadPool);

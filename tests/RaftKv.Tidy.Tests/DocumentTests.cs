@@ -12,6 +12,7 @@ public sealed partial class DocumentTests
         "TimeProvider", "WatchRangeAsync", "AllowBackgroundDistributedCacheOperations", "DistributedCacheHardTimeout",
     ];
 
+    [Long]
     [Fact]
     public void Every_type_or_member_that_a_document_names_exists_in_the_source()
     {

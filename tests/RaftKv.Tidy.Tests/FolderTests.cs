@@ -9,6 +9,7 @@ namespace RaftKv.Tidy;
 /// </summary>
 public sealed class FolderTests
 {
+    [Long]
     [Fact]
     public void Folders_of_a_project_have_no_dependency_cycles()
     {

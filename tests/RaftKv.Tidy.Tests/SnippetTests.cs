@@ -29,6 +29,7 @@ public sealed partial class SnippetTests
 
     private static readonly CSharpParseOptions Syntax = CSharpParseOptions.Default.WithFeatures([new("InterceptorsNamespaces", "Microsoft")]);
 
+    [Long]
     [Fact]
     public void Every_program_that_a_document_shows_compiles()
     {

@@ -8,6 +8,7 @@ public sealed class QueueIsolationTests(Homes homes)
 {
     private static readonly WaitOptions NoWait = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = Homes.LeaseTime };
 
+    [Long]
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
     public async Task A_queue_neither_delivers_nor_changes_keys_that_it_did_not_write(Home home)
     {

@@ -38,11 +38,12 @@ public sealed class SurvivorTests : IDisposable
         Assert.False(File.Exists(Named("1/store/store.db")));
     }
 
+    [Long]
     [Theory]
     [InlineData(DirectoryKind.KilledStore)]
-    [InlineData(DirectoryKind.RestoredStore, Traits = ["Category", "Long"])]
-    [InlineData(DirectoryKind.LogElsewhere, Traits = ["Category", "Long"])]
-    [InlineData(DirectoryKind.CheckpointedCounter, Traits = ["Category", "Long"])]
+    [InlineData(DirectoryKind.RestoredStore)]
+    [InlineData(DirectoryKind.LogElsewhere)]
+    [InlineData(DirectoryKind.CheckpointedCounter)]
     [InlineData(DirectoryKind.CounterWithEmptyStore)]
     [InlineData(DirectoryKind.Groups)]
     public async Task The_tool_recognizes_each_state_machine_and_raises_the_revision_of_stores(DirectoryKind kind)

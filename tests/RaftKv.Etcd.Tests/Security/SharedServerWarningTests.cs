@@ -13,6 +13,7 @@ namespace RaftKv.Etcd.Tests.Security;
 /// <summary>The API's port requires client certificates. Source: docs/operating/etcd.md, "Share the application's server".</summary>
 public sealed class SharedServerWarningTests
 {
+    [Long]
     [Theory]
     [InlineData("Kestrel:Endpoints")]
     [InlineData("Listen")]

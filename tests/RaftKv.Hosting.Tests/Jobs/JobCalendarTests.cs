@@ -63,6 +63,7 @@ public sealed class JobCalendarTests
         Assert.Equal([Time("2031-01-01 13:00"), Time("2031-01-01 14:00"), Time("2031-01-01 15:00")], fleet.ListCompleted());
     }
 
+    [Long]
     [Theory]
     [InlineData(1, MissedRuns.RunOnce)]
     [InlineData(3, MissedRuns.RunOnce)]

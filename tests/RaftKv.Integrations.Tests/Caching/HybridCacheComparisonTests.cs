@@ -157,6 +157,7 @@ public abstract class HybridCacheComparisonTests(bool isOurs) : IAsyncLifetime
         Assert.Equal(("old", isOurs ? 0 : 1), (await call, await CountAsync("a")));
     }
 
+    [Long]
     [Fact]
     public async Task A_canceled_caller_does_not_fail_the_others_but_only_Microsofts_cache_keeps_its_factory_running()
     {

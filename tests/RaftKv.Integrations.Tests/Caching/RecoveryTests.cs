@@ -27,6 +27,7 @@ public sealed class RecoveryTests : IAsyncLifetime
         await _test.DisposeAsync();
     }
 
+    [Long]
     [Theory]
     [InlineData(true, false)]
     [InlineData(true, true)]

@@ -36,6 +36,7 @@ public abstract class SiloPresenceVerifierTests(bool isRemote) : ProviderTests(i
         Assert.Equal([1, 2], await LivePortsAsync());
     }
 
+    [Long]
     [Theory]
     [InlineData(StoreRecovery.RevisionBump)]
     [InlineData(100_000_000)]

@@ -61,6 +61,7 @@ public sealed class FailingServiceTests
         await Assert.ThrowsAsync<IOException>(() => target.OpenAsync("a", default));
     }
 
+    [Long]
     [Theory]
     [InlineData(Service.S3, false, "access is denied (AccessDenied)")]
     [InlineData(Service.Azure, false, "access is denied (AccessDenied)")]

@@ -32,6 +32,7 @@ public sealed class PeersScenarioTests
         world.UntilWritten(bystander, "the other founders have begun, and the bystander has joined");
     }
 
+    [Long]
     [Theory]
     [MemberData(nameof(Timings))]
     public void A_moved_leaders_address_is_recorded_even_if_its_followers_connected_without_a_probe(ulong seed)
@@ -59,6 +60,7 @@ public sealed class PeersScenarioTests
         bool IsRecorded(SimulatedReplica replica) => leader.Driver!.Status.Configuration.AddressOf(replica.Node.Id) == replica.Address;
     }
 
+    [Long]
     [Theory]
     [MemberData(nameof(Timings))]
     public void A_restored_copy_stays_separate_when_the_original_probes_it(ulong seed)

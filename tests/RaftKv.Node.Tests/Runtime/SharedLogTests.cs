@@ -16,11 +16,12 @@ public sealed class SharedLogTests : IDisposable
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
+    [Long]
     [Theory]
     [InlineData("checkpointed", 1, 3)]
     [InlineData("never checkpointed", 1, 3)]
     [InlineData("stopped", 1, 3)]
-    [InlineData("never checkpointed", 20, 11, Traits = ["Category", "Long"])]
+    [InlineData("never checkpointed", 20, 11)]
     [InlineData("stopped", 20, 11)]
     public async Task The_log_stays_bounded_beside_a_quiet_group_which_keeps_its_commands(string kind, int commands, int segmentsMax)
     {

@@ -43,6 +43,7 @@ public sealed class FaultProxyTests : IAsyncDisposable
                 () => _cluster.Nodes.Any(node => node != deaf && node.Status.Raft.Role == Role.Leader), "another member leads");
         });
 
+    [Long]
     [Fact]
     public async Task Delayed_bytes_and_broken_connections_lose_no_write() => await RunAsync(
         async () =>

@@ -55,6 +55,7 @@ public sealed class SelfSignedTlsHandshakeTests : IAsyncDisposable
         Assert.StartsWith("the TLS handshake failed", Connect(Start(null, null, encrypts: false).Address, Old, null, true), StringComparison.Ordinal);
     }
 
+    [Long]
     [Theory]
     [InlineData(false, false)]
     [InlineData(false, true)]

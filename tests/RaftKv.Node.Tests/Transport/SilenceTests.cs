@@ -24,9 +24,10 @@ public sealed class SilenceTests : IAsyncDisposable
 
     private readonly List<IAsyncDisposable> _open = [];
 
+    [Long]
     [Theory]
     [InlineData(false)]
-    [InlineData(true, Traits = ["Category", "Long"])]
+    [InlineData(true)]
     public async Task Both_ends_close_a_connection_that_receives_nothing(bool isSecure)
     {
         using TestAuthority authority = new();

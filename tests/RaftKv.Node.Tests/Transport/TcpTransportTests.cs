@@ -277,6 +277,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     }
 
     // A thread that holds the send lock while another flushes must check the queue afterwards, or must not take the lock.
+    [Long]
     [Fact]
     public async Task Flushed_messages_are_sent_while_another_thread_reads_the_peer_formats()
     {

@@ -25,6 +25,7 @@ public sealed class TlsKeyImporterTests : IDisposable
         Assert.Equal((_certificate.Thumbprint, true), (usable.Thumbprint, usable.HasPrivateKey));
     }
 
+    [Long]
     [Fact]
     public void Without_a_user_profile_the_key_goes_into_the_store_of_the_machine()
     {

@@ -63,6 +63,7 @@ public sealed class AttestationTests
         cluster.WriteUntil(() => cluster.Told(odd, "was rebuilt") == 1 && cluster.IsWhole(odd));
     }
 
+    [Long]
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -183,6 +184,7 @@ public sealed class AttestationTests
         cluster.WriteUntil(() => cluster.Told(odd, "was rebuilt") == 4 && cluster.IsWhole(odd));
     }
 
+    [Long]
     [Fact]
     public void A_fully_verified_state_resets_the_limit_on_rebuilds()
     {
@@ -246,6 +248,7 @@ public sealed class AttestationTests
         cluster.WriteUntil(() => cluster.Cluster.Nodes.All(node => cluster.Told(node, "is sound") > 0));
     }
 
+    [Long]
     [Fact]
     public void Lagging_crashed_or_slow_members_are_not_declared_diverged()
     {

@@ -49,6 +49,7 @@ public sealed class AutopilotTests
         Write(cluster);
     }
 
+    [Long]
     [Fact]
     public void No_voter_loses_its_vote_when_all_disks_are_equally_slow()
     {
@@ -65,11 +66,12 @@ public sealed class AutopilotTests
         }
     }
 
+    [Long]
     [Theory]
     [InlineData(15, false)]
-    [InlineData(15, true, Traits = ["Category", "Long"])]
-    [InlineData(170, false, Traits = ["Category", "Long"])]
-    [InlineData(170, true, Traits = ["Category", "Long"])]
+    [InlineData(15, true)]
+    [InlineData(170, false)]
+    [InlineData(170, true)]
     public void Preferred_pods_get_no_votes_until_they_stop_crashing(int lifeSeconds, bool byZone)
     {
         SimulatedCluster cluster = byZone
@@ -89,6 +91,7 @@ public sealed class AutopilotTests
         cluster.RunUntil(() => pods.All(pod => Members(pod).IsVoter(pod.Id)), 400 * Second);
     }
 
+    [Long]
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
@@ -152,6 +155,7 @@ public sealed class AutopilotTests
         UntilOnlyTheRunningVote(cluster);
     }
 
+    [Long]
     [Fact]
     public void Votes_spread_over_the_zones()
     {

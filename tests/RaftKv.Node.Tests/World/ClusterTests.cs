@@ -108,6 +108,7 @@ public sealed class ClusterTests
         cluster.RunUntil(() => cluster.Leader is { } leader && leader != broken && leader.Driver!.Leader == leader.Id);
     }
 
+    [Long]
     [Fact]
     public void The_log_is_retained_until_all_members_have_it()
     {

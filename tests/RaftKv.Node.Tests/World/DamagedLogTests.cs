@@ -13,16 +13,17 @@ public sealed class DamagedLogTests
 {
     private const int SeedCount = 6;
 
+    [Long]
     [Theory]
     [InlineData("Entry")]
-    [InlineData("State", Traits = ["Category", "Long"])]
-    [InlineData("SegmentStart", Traits = ["Category", "Long"])]
-    [InlineData("GroupStart", Traits = ["Category", "Long"])]
+    [InlineData("State")]
+    [InlineData("SegmentStart")]
+    [InlineData("GroupStart")]
     [InlineData("Seal")]
-    [InlineData("Release", Traits = ["Category", "Long"])]
-    [InlineData("Oldest", Traits = ["Category", "Long"])]
-    [InlineData("Mark", Traits = ["Category", "Long"])]
-    [InlineData("Repair", Traits = ["Category", "Long"])]
+    [InlineData("Release")]
+    [InlineData("Oldest")]
+    [InlineData("Mark")]
+    [InlineData("Repair")]
     public void Damage_in_any_kind_of_record_is_repaired_under_writes_and_no_write_is_lost(string kind)
     {
         int damaged = 0;

@@ -12,9 +12,10 @@ public sealed class FailoverTests
 {
     private const long TickMicros = 100_000;
 
+    [Long]
     [Theory]
     [InlineData(3, 0)]
-    [InlineData(5, 2, Traits = ["Category", "Long"])]
+    [InlineData(5, 2)]
     public void A_killed_leader_is_replaced_within_a_tick_and_waiting_requests_continue(int members, int splitVotesPercentMax)
     {
         int runs = Seeds.Rounds(100);

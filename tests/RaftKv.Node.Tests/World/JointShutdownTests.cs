@@ -144,6 +144,7 @@ public sealed class JointShutdownTests
         cluster.RunUntil(() => !two[0].IsWorking, Second / 20);
     }
 
+    [Long]
     [Theory]
     [InlineData(false, 33)]
     [InlineData(true, 4)]

@@ -9,6 +9,7 @@ public sealed class LostFileClusterTests
 {
     private const int Writes = 12;
 
+    [Long]
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

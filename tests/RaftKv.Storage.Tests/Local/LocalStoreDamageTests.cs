@@ -84,6 +84,7 @@ public sealed class LocalStoreDamageTests
     }
 
     // Only a mark follows the last commit, as after a close whose checkpoint found the disk full.
+    [Long]
     [Theory]
     [InlineData(1, 0)]
     [InlineData(1, 20)]

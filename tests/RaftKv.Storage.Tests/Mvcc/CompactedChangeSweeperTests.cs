@@ -15,6 +15,7 @@ public class CompactedChangeSweeperTests
     private static readonly RangeQuery All = new() { Key = new byte[1], RangeEnd = new byte[1] };
     private static readonly byte[] Key = [1];
 
+    [Long]
     [Theory]
     [InlineData(1, 0)]
     [InlineData(3, 0)]

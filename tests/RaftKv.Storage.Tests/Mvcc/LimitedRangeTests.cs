@@ -95,6 +95,7 @@ public class LimitedRangeTests
         Assert.InRange(disk.Reads - before, 0, 20);
     }
 
+    [Long]
     [Theory]
     [InlineData(0)]
     [InlineData(30)]

@@ -23,6 +23,7 @@ public class OldReaderTests
         Assert.InRange(bytesBeside, 0, bytes * 5 / 4);
     }
 
+    [Long]
     [Fact]
     public void Views_of_different_ages_keep_their_snapshots()
     {

@@ -51,6 +51,7 @@ public class PackedValueTests
         Assert.Equal(isCompressed, store.UsedBytes < length);
     }
 
+    [Long]
     [Theory]
     [InlineData(1000, false, 1.15)]
     [InlineData(2100, false, 1.1)]

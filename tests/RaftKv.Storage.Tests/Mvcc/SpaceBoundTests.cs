@@ -32,6 +32,7 @@ public sealed class SpaceBoundTests
 
     public static TheoryData<Pattern> Patterns => [.. Enum.GetValues<Pattern>()];
 
+    [Long]
     [Theory]
     [MemberData(nameof(Patterns))]
     public void The_store_stays_within_its_bound_and_levels_off(Pattern pattern)

@@ -18,9 +18,10 @@ public class WriteCostTests(ITestOutputHelper output)
     public void An_overwrite_in_a_store_that_fits_in_memory_writes_few_pages(int format, double pagesMax)
         => ExpectPages(format, Keys, pagesMax);
 
+    [Long]
     [Theory]
     [InlineData(3, 1.5)]
-    [InlineData(4, 0.5, Traits = ["Category", "Long"])]
+    [InlineData(4, 0.5)]
     public void With_waiting_versions_an_overwrite_in_a_large_store_writes_half_a_page(int format, double pagesMax)
         => ExpectPages(format, 10 * Keys, pagesMax);
 

@@ -97,6 +97,7 @@ public class SpillTests
         }
     }
 
+    [Long]
     [Fact]
     public void Every_crash_state_with_spilled_pages_equals_the_last_or_the_running_checkpoint()
     {

@@ -23,6 +23,7 @@ public sealed class WalCorruptionTests
         }
     }
 
+    [Long]
     [Fact]
     public void Corruption_in_a_killed_log_is_reported_and_truncates_at_most_the_last_write()
     {

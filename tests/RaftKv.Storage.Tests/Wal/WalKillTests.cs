@@ -7,6 +7,7 @@ namespace RaftKv.Storage.Tests.Wal;
 /// <summary>Kills a process without a power failure. The next process reads unflushed data from the system's cache, and appends after it.</summary>
 public sealed class WalKillTests
 {
+    [Long]
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

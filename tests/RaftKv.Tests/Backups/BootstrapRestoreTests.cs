@@ -11,9 +11,10 @@ public sealed class BootstrapRestoreTests
 {
     private const string MoveAsideAdvice = "move their data directories aside";
 
+    [Long]
     [Theory]
     [InlineData(false)]
-    [InlineData(true, Traits = ["Category", "Long"])]
+    [InlineData(true)]
     public async Task Initial_members_restore_one_state_even_if_each_is_given_a_different_revision(bool byPeers)
     {
         await using Site site = new();
@@ -190,6 +191,7 @@ public sealed class BootstrapRestoreTests
             Assert.Equal(await Site.ContentAsync(old), await Site.ContentAsync(store));
     }
 
+    [Long]
     [Fact]
     public async Task A_cluster_that_has_no_keys_restores_after_a_restart_with_the_missing_settings()
     {

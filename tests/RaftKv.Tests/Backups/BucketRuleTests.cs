@@ -33,6 +33,7 @@ public sealed class BucketRuleTests
         await Until.True(() => store.BackupStatus!.PruningFailure is null && Fulls(files).Length == 1, "the idle store deletes the rest");
     }
 
+    [Long]
     [Fact]
     public async Task A_deletion_that_hangs_does_not_stop_the_backups()
     {

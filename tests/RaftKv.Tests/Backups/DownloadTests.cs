@@ -39,6 +39,7 @@ public sealed class DownloadTests
         Assert.Equal(content, await Site.ContentAsync(await site.RestoreAsync(new RestoreOptions { Target = target })));
     }
 
+    [Long]
     [Fact]
     public void Reading_ahead_is_bounded_in_files_and_in_bytes()
     {
@@ -93,10 +94,11 @@ public sealed class DownloadTests
         Assert.InRange(_reports.Count, 15, 31);
     }
 
+    [Long]
     [Theory]
     [InlineData("list")]
     [InlineData("open")]
-    [InlineData("read", Traits = ["Category", "Long"])]
+    [InlineData("read")]
     public void A_call_that_hangs_is_cancelled_reported_and_retried(string hanging)
     {
         MemoryTarget files = new();

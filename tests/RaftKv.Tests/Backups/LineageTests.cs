@@ -9,9 +9,10 @@ namespace RaftKv.Tests.Backups;
 /// <summary>Whose state a restore gets when drills, copies and restored clusters have saved to one target.</summary>
 public sealed class LineageTests
 {
+    [Long]
     [Theory]
     [InlineData(false)]
-    [InlineData(true, Traits = ["Category", "Long"])]
+    [InlineData(true)]
     public async Task A_restore_drill_is_never_mistaken_for_the_successor_of_an_idle_cluster(bool hasSameName)
     {
         await using Site site = new();
@@ -39,11 +40,12 @@ public sealed class LineageTests
         Assert.Equal("production", (await (await site.RestoreAsync(site.Newest with { History = history })).GetAsync("who"))!.ValueText);
     }
 
+    [Long]
     [Theory]
     [InlineData(1, 3, 1)]
-    [InlineData(3, 1, 1, Traits = ["Category", "Long"])]
+    [InlineData(3, 1, 1)]
     [InlineData(1, 2, 5)]
-    [InlineData(1, 1, 0, Traits = ["Category", "Long"])]
+    [InlineData(1, 1, 0)]
     public async Task After_a_data_directory_is_rolled_back_a_restore_picks_the_live_branch(int abandonedFiles, int writesPerFile, int liveWrites)
     {
         await using Site site = new();
@@ -67,9 +69,10 @@ public sealed class LineageTests
         Assert.Equal("abandoned", (await abandoned.GetAsync("key"))!.ValueText);
     }
 
+    [Long]
     [Theory]
     [InlineData(false)]
-    [InlineData(true, Traits = ["Category", "Long"])]
+    [InlineData(true)]
     public async Task An_earlier_history_stays_restorable_if_a_newer_one_has_no_usable_full_backup(bool isDamaged)
     {
         await using Site site = new();

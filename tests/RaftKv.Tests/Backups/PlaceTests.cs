@@ -37,6 +37,7 @@ public sealed class PlaceTests
         }
     }
 
+    [Long]
     [Theory]
     [InlineData("data/backups", true)]
     [InlineData("other/../data/a/b", true)]

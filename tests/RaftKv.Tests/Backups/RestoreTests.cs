@@ -117,6 +117,7 @@ public sealed class RestoreTests
         Assert.Equal(2, (await restored.GetAsync("key"))!.Version);
     }
 
+    [Long]
     [Fact]
     public async Task Restoring_a_revision_inside_a_file_omits_dropped_values_and_keeps_the_time_to_live_of_a_revoked_lease()
     {
@@ -177,9 +178,10 @@ public sealed class RestoreTests
         }
     }
 
+    [Long]
     [Theory]
     [InlineData(false)]
-    [InlineData(true, Traits = ["Category", "Long"])]
+    [InlineData(true)]
     public async Task Two_clusters_can_share_a_folder_and_a_restore_must_then_specify_the_history(bool isClone)
     {
         await using Site site = new();
@@ -228,6 +230,7 @@ public sealed class RestoreTests
         Assert.Equal((2, 1), (report.Ranges[^1].LastRevision, report.Defects.Count));
     }
 
+    [Long]
     [Fact]
     public async Task A_restore_skips_a_damaged_full_backup_and_uses_the_previous_one()
     {
@@ -243,6 +246,7 @@ public sealed class RestoreTests
         Assert.Equal(content, await Site.ContentAsync(await site.RestoreAsync(site.Newest)));
     }
 
+    [Long]
     [Fact]
     public async Task If_the_newest_change_files_are_missing_the_revision_and_history_in_the_error_can_be_restored()
     {

@@ -205,6 +205,7 @@ public sealed class SavingTests
         Assert.InRange(range.LastRevision, store.Status.CompactedRevision, store.Status.Revision);
     }
 
+    [Long]
     [Fact]
     public async Task Compacting_unsaved_revisions_is_logged_and_triggers_a_full_backup()
     {
@@ -225,10 +226,11 @@ public sealed class SavingTests
         Assert.Throws<RaftKvException>(() => RestorePoint.Find(site.Newest with { Revision = lost }));
     }
 
+    [Long]
     [Theory]
     [InlineData("*-1-2-*.changes", false, "lacks files")]
-    [InlineData("*-1-2-*.changes", true, "is cut off", Traits = ["Category", "Long"])]
-    [InlineData("*.full", true, "is cut off", Traits = ["Category", "Long"])]
+    [InlineData("*-1-2-*.changes", true, "is cut off")]
+    [InlineData("*.full", true, "is cut off")]
     public async Task A_deleted_or_truncated_backup_file_is_logged_and_triggers_a_full_backup(string pattern, bool isCut, string output)
     {
         await using Site site = new();

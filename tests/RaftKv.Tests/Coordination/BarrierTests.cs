@@ -95,6 +95,7 @@ public sealed class BarrierTests
         await barriers.SignalAndWaitAsync("b", 1, hasty);
     });
 
+    [Long]
     [Fact]
     public void A_burst_of_participants_shares_leases_and_one_watch_and_limits_concurrent_requests() => SimulatedMember.Run(async member =>
     {

@@ -50,6 +50,7 @@ public sealed class BurstTests
         Assert.Contains("KeepAlive", store.Calls);
     });
 
+    [Long]
     [Fact]
     public void A_burst_does_not_starve_another_process() => SimulatedMember.Run(async member =>
     {

@@ -28,6 +28,7 @@ public sealed class CostTests
 
     public static MatrixTheoryData<string, bool> Cases => new(Bounds.Keys, [false, true]);
 
+    [Long]
     [Theory, MemberData(nameof(Cases))]
     public void Reads_and_writes_per_participant_stay_constant_with_ten_times_the_participants(string primitive, bool hasManyProcesses)
     {

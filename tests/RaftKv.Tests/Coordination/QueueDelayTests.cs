@@ -83,6 +83,7 @@ public sealed class QueueDelayTests
 
     public static MatrixTheoryData<int, int, bool> WrongClocks => new([-1, 1], [0, 1], [false, true]);
 
+    [Long]
     [Theory, MemberData(nameof(WrongClocks))]
     public void One_wrong_clock_of_three_makes_an_item_neither_early_nor_late(int hours, int producer, bool isDate) =>
         SimulatedMember.Run(3, null, async member =>

@@ -10,6 +10,7 @@ public sealed class QueuePollingTests
 {
     private static readonly DateTimeOffset Start = new(2027, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
+    [Long]
     [Theory]
     [InlineData(0)]
     [InlineData(50)]
@@ -53,6 +54,7 @@ public sealed class QueuePollingTests
     }
 
     // Each range costs etcd time in proportion to the remaining keys, and a filter by revision makes it load them.
+    [Long]
     [Fact]
     public void Requeuing_all_dead_letters_reads_them_in_few_ranges() => SimulatedMember.Run(async member =>
     {

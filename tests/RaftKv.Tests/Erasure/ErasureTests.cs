@@ -33,6 +33,7 @@ public sealed class ErasureTests
         Assert.DoesNotContain(world.Cluster.Nodes, Holds);
     }
 
+    [Long]
     [Fact]
     public void A_member_without_disk_space_reports_that_keeps_serving_and_finishes_when_space_is_free()
     {
@@ -54,6 +55,7 @@ public sealed class ErasureTests
         Assert.False(Holds(tight));
     }
 
+    [Long]
     [Fact]
     public void A_power_failure_at_any_disk_operation_of_an_erasure_loses_nothing_and_the_restart_finishes_it()
     {

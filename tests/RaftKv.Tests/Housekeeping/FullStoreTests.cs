@@ -26,6 +26,7 @@ public sealed class FullStoreTests
 
     private KeyValueStore Store => _world.Store(Member);
 
+    [Long]
     [Fact]
     public void A_queue_that_has_filled_the_store_is_drained_with_its_results_and_retries()
     {

@@ -10,6 +10,7 @@ public sealed class HistoryAgeTests
     private const long Second = 1_000_000;
     private const int RetentionSeconds = 32;
 
+    [Long]
     [Theory]
     [InlineData(1, 0)]
     [InlineData(1, RetentionSeconds)]

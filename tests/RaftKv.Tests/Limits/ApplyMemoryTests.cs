@@ -55,6 +55,7 @@ public sealed class ApplyMemoryTests : IDisposable
         Assert.Equal(2 + Keys + 1, view.Revision);
     }
 
+    [Long]
     [Theory]
     [InlineData(SortBy.ModRevision)]
     [InlineData(SortBy.Key)]

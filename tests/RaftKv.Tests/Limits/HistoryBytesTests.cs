@@ -16,6 +16,7 @@ public sealed class HistoryBytesTests
     private const int Megabyte = 1024 * 1024;
     private const string PredatesPeers = "raftkv/older-than-peers";
 
+    [Long]
     [Theory]
     [InlineData(2, 200)]
     [InlineData(4, 200)]
@@ -39,6 +40,7 @@ public sealed class HistoryBytesTests
         Assert.InRange((double)measured / (used - store.UsedBytes), format == 2 ? 0.45 : 0.8, 1.1);
     }
 
+    [Long]
     [Fact]
     public void The_history_stays_within_HistoryBytesMax_after_a_leader_change()
     {

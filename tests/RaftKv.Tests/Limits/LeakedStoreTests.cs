@@ -15,6 +15,7 @@ public sealed class LeakedStoreTests
 
     private readonly SimulatedDisk _disk = new(new SplittableRandom(1));
 
+    [Long]
     [Fact]
     public async Task A_store_above_its_quota_frees_the_space_and_accepts_puts_again()
     {

@@ -56,6 +56,7 @@ public sealed class MemoryBudgetTests
             line => line.Contains("budget of 192 MiB: CacheBytes 48 MiB, WatchCacheBytes 6 MiB, MemoryBytesMax 72 MiB", StringComparison.Ordinal));
     }
 
+    [Long]
     [Fact]
     public void Large_writes_beyond_the_request_budget_are_rejected_before_they_are_copied()
     {

@@ -9,6 +9,7 @@ public sealed class SlowHashTests
 {
     private const long Second = 1_000_000;
 
+    [Long]
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -41,6 +41,7 @@ public sealed class ObjectOutcomeTests
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => rejected);
     }
 
+    [Long]
     [Fact]
     public async Task A_recompiled_build_opens_a_restore_of_every_revision_around_a_rejected_command()
     {
@@ -61,6 +62,7 @@ public sealed class ObjectOutcomeTests
         }
     }
 
+    [Long]
     [Fact]
     public void Old_replicas_keep_serving_while_a_fixed_leader_sends_commands_they_cannot_apply_and_after_it_dies()
     {
@@ -139,6 +141,7 @@ public sealed class ObjectOutcomeTests
         Assert.Equal((revision, 0), (store.Status.Revision, store.ReplicatedObjects.ActiveRunnerCount));
     }
 
+    [Long]
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -163,6 +166,7 @@ public sealed class ObjectOutcomeTests
         Assert.Contains(replicas, replica => replica.Warning?.Contains("another replica had a different state", StringComparison.Ordinal) == true);
     }
 
+    [Long]
     [Fact]
     public void Replicas_that_agree_compare_their_states_once_without_storing_a_snapshot()
     {

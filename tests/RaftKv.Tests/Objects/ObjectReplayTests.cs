@@ -28,6 +28,7 @@ public sealed class ObjectReplayTests
             Run(_replicas[0].SnapshotAsync());
     }
 
+    [Long]
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -43,6 +44,7 @@ public sealed class ObjectReplayTests
         Assert.Equal([false, true, false], _replicas.Select(static replica => replica.Warning is not null));
     }
 
+    [Long]
     [Fact]
     public void Killing_and_upgrading_one_replica_after_another_keeps_the_acknowledged_state()
     {
@@ -55,6 +57,7 @@ public sealed class ObjectReplayTests
         }
     }
 
+    [Long]
     [Theory]
     [InlineData("timer")]
     [InlineData("call")]
@@ -75,6 +78,7 @@ public sealed class ObjectReplayTests
         Assert.NotNull(_replicas[1].Warning);
     }
 
+    [Long]
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -30,10 +30,12 @@ public sealed class ObjectSimulationTests
         Assert.All<ulong>([1, 2, 3], seed => Assert.Equal(simulation.Run(seed).TraceHash, simulation.Run(seed).TraceHash));
     }
 
+    [Long]
     [Fact]
     public void A_command_that_reads_the_clock_fails_the_simulation() =>
         Assert.Contains("is not deterministic", new Simulation(() => new BankWorkload(readsClock: true)).Run(3).Failure, StringComparison.Ordinal);
 
+    [Long]
     [Fact]
     public void An_idle_object_is_reduced_to_one_snapshot_and_then_writes_nothing()
     {

@@ -21,6 +21,7 @@ public sealed class ObjectUpgradeSimulationTests
     [Fact(Explicit = true), Long]
     public void Outcome_invariants_hold_for_many_seeds() => RunOutcomes(ManySeeds());
 
+    [Long]
     [Fact]
     public void A_seed_runs_the_same_way_twice()
     {

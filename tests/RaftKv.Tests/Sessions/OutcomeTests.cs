@@ -11,6 +11,7 @@ public sealed class OutcomeTests
 {
     private static readonly KeyValueStoreOptions Patient = new() { RequestTimeout = TimeSpan.FromMinutes(1) };
 
+    [Long]
     [Fact]
     public async Task Optimistic_transactions_whose_conflicts_exceed_the_memory_budget_are_retried()
     {

@@ -90,6 +90,7 @@ public sealed class SessionTests : IDisposable
         Assert.Equal(StoreCommandStatus.Applied, Apply(Operation.Put("k", "v"), new WriteDeduplicationStamp(2, 0, 2, CreatesSession: false)).Status);
     }
 
+    [Long]
     [Fact]
     public void Sessions_with_many_slots_are_evicted_sooner()
     {

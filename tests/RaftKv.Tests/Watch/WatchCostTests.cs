@@ -10,6 +10,7 @@ namespace RaftKv.Tests.Watch;
 /// <summary>Watches cost by what they match, and those that catch up share the reading.</summary>
 public sealed class WatchCostTests
 {
+    [Long]
     [Fact]
     public void Matching_a_change_against_ten_times_as_many_ranges_takes_less_than_twice_the_steps()
     {
@@ -31,6 +32,7 @@ public sealed class WatchCostTests
         Assert.InRange(Steps(20_000), 3000, Math.Min(2 * Steps(2000), 3000 * 50));
     }
 
+    [Long]
     [Fact]
     public async Task Watches_that_resume_far_behind_share_history_scans()
     {
@@ -87,6 +89,7 @@ public sealed class WatchCostTests
         }
     }
 
+    [Long]
     [Fact]
     public async Task An_oversized_revision_ends_only_the_watches_whose_events_exceed_the_memory_budget()
     {

@@ -11,6 +11,7 @@ public sealed class ObjectShapeTests
     [Fact]
     public Task Unsafe_state_shapes_are_detected_with_default_options() => CheckAllAsync<PlainJson>();
 
+    [Long]
     [Fact]
     public Task Unsafe_state_shapes_are_detected_with_web_options_and_enum_names() => CheckAllAsync<WebJson>();
 
