@@ -225,8 +225,9 @@ public static class ClusterRecovery
         GroupsLeft = [.. inspections.Where(inspection => inspection.SkipReason is not null).Select(inspection => inspection.Group)],
     };
 
-    private static RaftKvException NotMemberDirectoryError(string path) =>
-        DirectoryErrors.WrongDirectory($"The directory {path} is not a member's data directory, or has lost the file {IdentityFile.FileName}.");
+    private static RaftKvException NotMemberDirectoryError(string path) => DirectoryErrors.WrongDirectory(
+        $"The directory {path} is not a member's data directory, or has lost the file {IdentityFile.FileName}. Correct the path, or put that file "
+        + $"back. If it is lost, use another survivor or a backup. {NodeErrorFactory.SalvageAdvice}");
 
     private static RaftKvException InvalidOptionsError(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };

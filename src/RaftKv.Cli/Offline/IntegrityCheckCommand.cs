@@ -13,6 +13,9 @@ namespace RaftKv.Cli.Offline;
 /// <summary><c>raftkv check</c>: reads every byte of a member's log and store, and checks that they fit together.</summary>
 internal static class IntegrityCheckCommand
 {
+    private const string DamagedStoreRemedy = "Keep this directory. If the other members have a quorum, start the member with an empty one. "
+        + "Otherwise restore a backup, or copy the readable data with raftkv salvage.";
+
     public static Command Create(CommandOutputWriter output, BackupKeyFileOptions keyFileOptions)
     {
         Option<string> dataDirOption = OfflineMemberFiles.DataDirOption();
@@ -35,20 +38,24 @@ internal static class IntegrityCheckCommand
                 CheckReport report = StoreInspector.Check(storeDirectory, progress => output.ShowProgress(name, progress.Done, progress.Total));
                 defects.AddRange(report.Defects.Select(defect => files.Stores.Count > 1 ? $"{name}: {defect}" : defect));
             }
+            bool isMemberStoreDamaged = defects.Count > 0 && !files.IsBackup;
             if (walVerification is { IsSound: true })
                 defects.AddRange(files.FindStateDefects(walVerification));
             if (!files.IsBackup && OfflineMemberFiles.FindStoreDirectory(files.Path) != files.Path && FindServerDefect(files.Path) is { } error)
                 defects.Add(error);
             string[] logDefects = logLoss is null ? [.. (walVerification?.Damage ?? []).Select(damage => damage.ToString())] : [logLoss];
             bool isIntact = logDefects.Length == 0 && defects.Count == 0;
-            output.Write(parsed.GetValue(formatOption)!, new JsonObject
+            JsonObject result = new()
             {
                 ["sound"] = isIntact,
                 ["stores checked"] = files.Stores.Count,
                 ["log checked"] = walVerification is not null,
                 ["log"] = new JsonArray([.. logDefects.Select(defect => JsonValue.Create(defect))]),
                 ["store"] = new JsonArray([.. defects.Select(defect => JsonValue.Create(defect))]),
-            });
+            };
+            if (isMemberStoreDamaged)
+                result["remedy"] = DamagedStoreRemedy;
+            output.Write(parsed.GetValue(formatOption)!, result);
             return isIntact ? 0 : 1;
         });
         return keyFileOptions.AddTo(command);

@@ -99,6 +99,7 @@ internal static class SalvageCommand
         string lostEntriesText = loss.Entries == 0
             ? ""
             : $"; {loss.Entries} entries from {FormatKey(loss.FirstKey, "the start")} to {FormatKey(loss.EndKey, "the end")}";
-        return $"{loss.Part} in {loss.File} at byte {loss.Offset}: {loss.Reason}{lostEntriesText}";
+        string effect = loss.Part == StoreSalvagePart.Changes ? " (only history, no current value)" : "";
+        return $"{loss.Part} in {loss.File} at byte {loss.Offset}: {loss.Reason}{lostEntriesText}{effect}";
     }
 }

@@ -72,7 +72,7 @@ public sealed class LocalStore : IDisposable
         PlatformValidator.ThrowIfUnsupported();
         IStorageDirectory? directory = options.ReadOnly ? OsDirectory.OpenReadOnly(path)
             : options.CreateIfMissing ? OsDirectory.Open(path) : OsDirectory.OpenExisting(path);
-        return OpenIn(directory ?? throw LocalDirectory.NoStore(path), options);
+        return OpenIn(directory ?? throw LocalDirectory.NoStore(Path.GetFullPath(path)), options);
     }
 
     /// <summary>Reads a key.</summary>

@@ -142,6 +142,7 @@ public sealed class AdviceTests : IDisposable
         byte[] bytes = await File.ReadAllBytesAsync(Named("data/store/store.db"));
         bytes[bytes.AsSpan().IndexOf(Encoding.ASCII.GetBytes(value[50_000..50_016]))] ^= 1;
         await File.WriteAllBytesAsync(Named("data/store/store.db"), bytes);
+        await AdvisesAsync("raftkv salvage", RecoveryCommand.RunToolAsync(["check", DataFlag]));
         await AdvisesAsync("--accept-damage", ForceAsync());
         Assert.False((await ForceAsync("--accept-damage")).IsRefusal);
         await Tool.RunAsync("salvage", DataFlag, $"--output={_member.Output}");
