@@ -259,6 +259,25 @@ public sealed class MembershipTests
 
     private static bool IsMember(SimulatedNode node) => node.Driver is { StopReason: null } && Members(node).IsMember(node.Id);
 
+    [Fact]
+    public void A_change_that_a_new_leader_overwrites_ends_at_once_so_that_it_can_be_retried()
+    {
+        SimulatedCluster cluster = Led(seed: 1, members: 3, out SimulatedNode deposed);
+        NodeId[] others = [.. cluster.Nodes.Select(node => node.Id).Where(id => id != deposed.Id)];
+        NodeId added = cluster.AddNode().Id;
+        MembershipChange change = MembershipChange.Add(added, SimulatedCluster.AddressOf(added));
+        cluster.Network.Isolate(deposed.Id, [.. others, added]);
+        SimulatedMembership request = deposed.Change(change);
+        cluster.RunUntil(() => Members(deposed).IsMember(added) && cluster.Leader is { } leader && leader != deposed);
+
+        cluster.Network.Heal();
+        cluster.RunUntil(() => request.IsOver);
+
+        Assert.Equal((RaftKvError.Timeout, WriteOutcome.Unknown), (request.Failure!.Error, request.Failure.Outcome));
+        Assert.Contains("The leader changed", request.Failure.Message, StringComparison.Ordinal);
+        Change(cluster, cluster.Node(request.Failure.LeaderHint!.Value), change);
+    }
+
     private static SimulatedCluster Led(ulong seed, int members, out SimulatedNode leader)
     {
         SimulatedCluster cluster = new(

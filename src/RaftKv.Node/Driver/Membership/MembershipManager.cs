@@ -209,6 +209,12 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
             ProposeChange(request, core);
         else if (!request.WasAppended)
             FailRequest(request, RaftKvError.NotLeader, $"Member {_options.Self} is no longer the leader.", WriteOutcome.NotApplied, core.Leader);
+        else if (!Configuration.IsJoint && IsConfigurationCommitted(core.Commit))
+        {
+            // A new leader has overwritten the entry, so the caller must ask that leader. Another member may still have the entry.
+            FailRequest(
+                request, RaftKvError.Timeout, "The leader changed before the membership change was committed.", WriteOutcome.Unknown, core.Leader);
+        }
     }
 
     private void QueueAnnouncement(NodeId node)
