@@ -16,6 +16,11 @@ internal static class Requires
 
     public static void SharedSecret() => NoWine("Wine lacks PBKDF2, which derives the key from a shared secret.");
 
+    public static void BackupEncryption() => NoWine("Wine lacks PBKDF2, which derives the key of encrypted backups.");
+
+    public static void IanaTimeZones() =>
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows needs ICU for IANA time zones, and the tests use invariant globalization.");
+
     public static void SymbolicLinks() => Assert.SkipWhen(OperatingSystem.IsWindows(), "Symbolic links need a privilege on Windows.");
 
     /// <summary>The RaftKv.Cli.dll of a release, by default of the last one (tests/Released/README.md).</summary>

@@ -21,6 +21,7 @@ public sealed class BackupChainFileTests : IDisposable
     [InlineData(Key)]
     public async Task A_full_backup_is_checked_inspected_and_salvaged(string? key)
     {
+        Requires.BackupEncryption();
         string full = await BackUpAsync(key);
         string named = $"--data-dir={full}";
 
@@ -42,6 +43,7 @@ public sealed class BackupChainFileTests : IDisposable
     [InlineData(Key)]
     public async Task A_file_that_a_command_cannot_use_is_refused_with_advice(string? key)
     {
+        Requires.BackupEncryption();
         string full = await BackUpAsync(key);
         (string changes, string renamed) = (Directory.GetFiles(PathOf("backups"), "*.changes")[0], PathOf("newest.full"));
         File.Copy(full, renamed);
@@ -57,6 +59,7 @@ public sealed class BackupChainFileTests : IDisposable
     [Fact]
     public async Task A_damaged_single_backup_is_restored_after_the_salvage_that_the_error_recommends()
     {
+        Requires.BackupEncryption();
         await BackUpAsync(key: null);
         using MemoryStream backup = new();
         await using (KeyValueStore store = await KeyValueStore.OpenAsync(new() { DataDirectory = PathOf("app"), RequestTimeout = Until.WaitLimit }))

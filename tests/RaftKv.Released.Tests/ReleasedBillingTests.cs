@@ -12,6 +12,7 @@ public sealed class ReleasedBillingTests
     [MemberData(nameof(ReleasedFiles.ReleasesWithJobs), MemberType = typeof(ReleasedFiles))]
     public async Task A_packed_store_keeps_its_data_and_its_erasure_and_continues_its_encrypted_backups(string release)
     {
+        Requires.BackupEncryption();
         using ReleasedFiles files = new(release, "packed", "encrypted");
         string expected;
         await using (KeyValueStore store = await KeyValueStore.OpenAsync(Layout.Packed(files.PathOf(""))))
@@ -32,6 +33,7 @@ public sealed class ReleasedBillingTests
     [MemberData(nameof(ReleasedFiles.ReleasesWithJobs), MemberType = typeof(ReleasedFiles))]
     public async Task Every_saved_revision_of_an_encrypted_chain_restores(string release)
     {
+        Requires.BackupEncryption();
         using ReleasedFiles files = new(release, "encrypted");
         long[] revisions = files.SavedRevisions("encrypted");
 

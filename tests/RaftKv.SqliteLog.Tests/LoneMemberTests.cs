@@ -52,6 +52,7 @@ public sealed class LoneMemberTests : IDisposable
     [InlineData(false, Traits = ["Category", "Long"])]
     public async Task An_erasure_cleans_a_log_store_that_supports_it_and_reports_any_other(bool isErasable)
     {
+        Requires.NoWine("Wine cannot rename over an open file.");
         await using KeyValueStore store = await OpenAsync("data", isErasable ? Sqlite : folder => new WatchedStore(Sqlite(folder)));
         await store.PutAsync("customer", "Jane Doe");
         await store.DeleteAsync("customer");

@@ -3,6 +3,8 @@ namespace RaftKv.Hosting.Tests.Jobs;
 /// <summary>What a job logs about its schedule at startup.</summary>
 public sealed class CronDialectTests
 {
+    public CronDialectTests() => Requires.IanaTimeZones();
+
     [Theory]
     [InlineData("0 0 9 ? * 2-6", "Quartz")]
     [InlineData("0 0 9 ? * 6L", "Quartz")]

@@ -90,6 +90,7 @@ public sealed class JobCalendarTests
     [InlineData("2031-10-24 12:00", "2031-10-25 02:30 +02:00", "2031-10-26 02:30 +02:00", "2031-10-27 02:30 +01:00")]
     public void A_time_that_daylight_saving_skips_or_repeats_runs_once(string start, string before, string change, string after)
     {
+        Requires.IanaTimeZones();
         using SimulatedJobFleet fleet = new(members: 1, start);
         fleet.Register = static store => store.AddJob<SimulatedJobFleet.Report>("report", "30 2 * * *", "Europe/Berlin", MissedRuns.RunAll);
         fleet.Start();

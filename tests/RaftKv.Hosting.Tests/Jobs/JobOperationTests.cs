@@ -51,6 +51,7 @@ public sealed class JobOperationTests : IDisposable
     [Fact]
     public void Extra_runs_have_due_times_of_their_own_and_leave_the_schedule_alone()
     {
+        Requires.IanaTimeZones();
         _fleet.Register = static store => store.AddJob<SimulatedJobFleet.Report>("report", "0 3 * * *", "Europe/Berlin");
         _fleet.Start();
         // The operator's clock shows exactly a later due time.

@@ -62,6 +62,7 @@ public sealed class JobScheduleTests
     [InlineData("0 0 * * *", "America/Santiago", "2031-09-06")]
     public void The_latest_missed_time_is_correct_around_a_daylight_saving_change(string cron, string zone, string start)
     {
+        Requires.IanaTimeZones();
         JobSchedule schedule = Create(new ScheduleDefinition { Cron = cron, TimeZone = zone });
         List<DateTimeOffset> all = [schedule.NextDueTime(Time(start))!.Value];
         while (all[^1] < Time(start).AddDays(5))
@@ -103,6 +104,7 @@ public sealed class JobScheduleTests
     [Fact]
     public void A_state_of_format_version_1_is_read_and_written_unchanged()
     {
+        Requires.IanaTimeZones();
         JobState state = Read(Version1);
 
         Assert.Equal((Time("2031-01-04 01:00"), 2, "IOException: No printer."), (state.Pending, state.Failures, state.LastFailure?.Error));

@@ -21,8 +21,11 @@ public sealed class JobTimeZoneTests
     ];
 
     [Fact]
-    public void A_zone_with_negative_daylight_saving_time_loses_no_due_time() =>
+    public void A_zone_with_negative_daylight_saving_time_loses_no_due_time()
+    {
+        Requires.IanaTimeZones();
         Assert.Empty(FindMistakes(TimeZoneInfo.FindSystemTimeZoneById("Europe/Dublin"), 2027));
+    }
 
     // After 2037, zone files describe the changes by a rule instead of a list.
     [Long]
@@ -44,6 +47,7 @@ public sealed class JobTimeZoneTests
     [InlineData("@daily")]
     public void An_ordinary_zone_has_the_due_times_that_earlier_releases_took_from_Cronos(string cron)
     {
+        Requires.IanaTimeZones();
         TimeZoneInfo zone = TimeZoneInfo.FindSystemTimeZoneById("Europe/Berlin");
         JobSchedule schedule = JobScheduleTests.Create(new ScheduleDefinition { Cron = cron, TimeZone = zone.Id });
         CronExpression released = CronExpression.Parse(cron, cron.Split(' ').Length == 6 ? CronFormat.IncludeSeconds : CronFormat.Standard);

@@ -12,6 +12,7 @@ public sealed class ScenarioShrinkerTests
     [Fact]
     public void Shrinking_keeps_only_the_steps_that_cause_the_failure()
     {
+        Requires.BackupEncryption();
         Scenario drawn = Store.Scenario(3);
         ScenarioStep culprit = new(drawn.RunMicros / 2, "crush 2");
         Scenario failing = drawn.With([.. drawn.Steps.Append(culprit).OrderBy(step => step.AtMicros)]);

@@ -11,6 +11,8 @@ public sealed class EncryptedBackupFormatTests
 
     private static readonly BackupKeyRing Keys = new("0123456789abcdef0123456789abcdef", null);
 
+    public EncryptedBackupFormatTests() => Requires.BackupEncryption();
+
     [Fact]
     public void A_file_that_another_implementation_wrote_from_the_documented_format_is_decrypted() => Assert.Equal("hello"u8.ToArray(), Decrypt(
         Convert.FromHexString("524b424b00010000c3731240a709eec3000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1fc3cfb3d2"

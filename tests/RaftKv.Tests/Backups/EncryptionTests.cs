@@ -19,6 +19,7 @@ public sealed class EncryptionTests : IAsyncDisposable
     [Fact]
     public async Task No_backup_contains_a_key_or_a_value_and_each_is_restored_with_the_key()
     {
+        Requires.BackupEncryption();
         await SaveAsync(null, null, _marker);
         Assert.Contains(_site.Files("*"), path => HasMarker(File.ReadAllBytes(path)));
         Directory.Delete(_site.Folder, recursive: true);
@@ -43,6 +44,7 @@ public sealed class EncryptionTests : IAsyncDisposable
     [InlineData(New, "but the backup encryption key is ", Traits = ["Category", "Long"])]
     public async Task A_restore_without_the_key_fails_and_never_falls_back_to_older_plain_backups(string? key, string message)
     {
+        Requires.BackupEncryption();
         await SaveAsync(null, null, "plain");
         await SaveAsync(Old, null, "encrypted");
         using MemoryStream single = new();
@@ -73,6 +75,7 @@ public sealed class EncryptionTests : IAsyncDisposable
     [InlineData(Old, null, Traits = ["Category", "Long"])]
     public async Task After_key_rotation_the_newest_state_is_restored_with_only_the_new_key(string? before, string? after)
     {
+        Requires.BackupEncryption();
         long first = await SaveAsync(before, null, "before");
         await SaveAsync(after, before, "after");
 
@@ -91,6 +94,7 @@ public sealed class EncryptionTests : IAsyncDisposable
     [InlineData(null, true, Traits = ["Category", "Long"])]
     public async Task A_leader_without_the_recorded_key_saves_and_deletes_nothing(string? key, bool isRestored)
     {
+        Requires.BackupEncryption();
         await SaveAsync(Old, null, "saved");
         if (isRestored)
         {
@@ -111,6 +115,7 @@ public sealed class EncryptionTests : IAsyncDisposable
     [Fact]
     public async Task After_the_key_is_lost_backups_resume_with_a_new_key_in_an_empty_folder()
     {
+        Requires.BackupEncryption();
         await SaveAsync(Old, null, "before");
         Directory.Delete(_site.Folder, recursive: true);
 
@@ -124,6 +129,7 @@ public sealed class EncryptionTests : IAsyncDisposable
     [InlineData(true, Traits = ["Category", "Long"])]
     public async Task A_download_that_breaks_within_an_encrypted_part_is_resumed(bool canSeek)
     {
+        Requires.BackupEncryption();
         MemoryTarget files = new() { CanSeek = canSeek };
         KeyValueStore store = await OpenAsync(Old, null, _site.Backup with { Folder = null, Target = files });
         await store.PutAsync("large", RandomNumberGenerator.GetBytes(1_000_000));
@@ -148,6 +154,7 @@ public sealed class EncryptionTests : IAsyncDisposable
     [Fact]
     public async Task A_restore_with_a_key_warns_once_about_plain_files()
     {
+        Requires.BackupEncryption();
         await SaveAsync(null, null, "plain");
 
         await _site.OpenAsync(Empty(New, _site.Newest));

@@ -112,6 +112,7 @@ public sealed class PartialListingTests
     [Fact]
     public async Task A_leader_without_the_key_does_not_take_an_empty_listing_for_a_target_without_backups()
     {
+        Requires.BackupEncryption();
         await using Site site = new();
         MemoryTarget files = new();
         string directory = site.NewDirectory();
