@@ -75,7 +75,7 @@ public sealed class LostFileClusterTests
             {
                 // A state that is ahead of the log may be another cluster's, so only an operator may discard it.
                 bool mayRefuse = losses.Any(loss => loss is { IsOfLog: true, IsOlderCopy: true } or { Path: "log.created" });
-                if (!mayRefuse || !failure.Message.Contains("empty the data directory", StringComparison.Ordinal))
+                if (!mayRefuse || !failure.Message.Contains("move the data directory aside", StringComparison.Ordinal))
                     failures.Add($"{string.Join(", ", losses.AsEnumerable())}: {failure.Message}");
             }
         }
