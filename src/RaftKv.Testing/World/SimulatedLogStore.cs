@@ -27,7 +27,7 @@ internal sealed class SimulatedLogStore : ILogStore
     private readonly bool _hasLostFlushes;
     private long _endOffset;
 
-    private SimulatedLogStore(IStorageDirectory root)
+    public SimulatedLogStore(IStorageDirectory root)
     {
         _file = root.Exists(JournalFilePath) ? root.Open(JournalFilePath) : root.Create(JournalFilePath);
         root.Flush();
