@@ -9,6 +9,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using RaftKv.Cli.Settings;
 using RaftKv.Etcd;
 using RaftKv.Etcd.Listening;
+using RaftKv.Node.Transport;
 
 namespace RaftKv.Cli;
 
@@ -43,7 +44,7 @@ internal sealed class ClientPortBinder(ServerSettings settings, EtcdTls? tls)
         IPEndPoint bindAddress = isWildcardAddress
             ? new IPEndPoint(Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any, ipEndPoint.Port)
             : ipEndPoint;
-        Socket socket = new(bindAddress.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        ListenerSocket socket = new(bindAddress.AddressFamily);
         try
         {
             if (isWildcardAddress && Socket.OSSupportsIPv6)

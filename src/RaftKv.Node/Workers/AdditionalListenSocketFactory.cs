@@ -49,7 +49,7 @@ internal static class AdditionalListenSocketFactory
 
     private static Socket Listen(IPEndPoint endPoint)
     {
-        Socket socket = new(endPoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        ListenerSocket socket = new(endPoint.AddressFamily);
         try
         {
             socket.Bind(endPoint);

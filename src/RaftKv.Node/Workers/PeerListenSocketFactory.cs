@@ -43,7 +43,7 @@ internal static class PeerListenSocketFactory
         {
             if (socket is null)
             {
-                socket = new Socket(endPoint!.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+                socket = new ListenerSocket(endPoint!.AddressFamily);
                 if (isDualStack && endPoint.Address.Equals(IPAddress.IPv6Any))
                     socket.DualMode = true;
                 socket.Bind(endPoint);
