@@ -65,7 +65,7 @@ public sealed class RaftKvClientOptions
     /// <value>Bytes of keys and values per watch; default 4 MiB. A single response from the server can exceed it.</value>
     public int WatchBufferBytes { get; set; } = 4 * 1024 * 1024;
 
-    /// <summary>The factory for the client's logger, which reports unreachable endpoints. docs/operating/metrics.md lists the events.</summary>
+    /// <summary>The factory for the client's logger, which reports unreachable endpoints. docs/reference/metrics.md lists the events.</summary>
     /// <value>Default null, for no logging. <see cref="ClientExtensions.AddRaftKvClient"/> sets the application's factory.</value>
     public ILoggerFactory? LoggerFactory { get; set; }
 

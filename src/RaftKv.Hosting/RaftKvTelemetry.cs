@@ -1,6 +1,6 @@
 namespace RaftKv.Hosting;
 
-/// <summary>The names of RaftKv's meters and activity source. docs/operating/metrics.md lists the instruments.</summary>
+/// <summary>The names of RaftKv's meters and activity source. docs/reference/metrics.md lists the instruments.</summary>
 /// <remarks>
 /// With OpenTelemetry: <c>builder.Services.AddOpenTelemetry().WithMetrics(metrics => metrics.AddMeter(RaftKvTelemetry.Meters)).WithTracing(traces =>
 /// traces.AddSource(RaftKvTelemetry.ActivitySource))</c>.

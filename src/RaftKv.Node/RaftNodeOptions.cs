@@ -284,7 +284,7 @@ public sealed class RaftNodeOptions
     /// Each use has its own share. When a share is exhausted, requests fail with <see cref="RaftKvError.Busy"/>, messages to a peer are dropped and
     /// sent again later, connections are not read, or entries wait in the log to be applied. A stuck group or peer leaves memory for the others. Each
     /// state machine always gets one batch of at least one entry. Too small: requests are rejected under load, and more entries are read back from
-    /// the log. docs/operating/limits.md explains how to choose the limit, and what else uses memory.
+    /// the log. docs/reference/limits.md explains how to choose the limit, and what else uses memory.
     /// </remarks>
     public long MemoryBytesMax { get; init; } = 256L * 1024 * 1024;
 

@@ -164,7 +164,7 @@ public sealed class MemoryLimitTests : IAsyncLifetime
         }
         catch (RpcException reset) when (reset.Status.DebugException?.GetBaseException() is HttpProtocolException { ErrorCode: EnhanceYourCalm })
         {
-            // On a busy machine, this process can stall for so long that the server takes a call's memory back (docs/operating/limits.md).
+            // On a busy machine, this process can stall for so long that the server takes a call's memory back (docs/reference/limits.md).
             return false;
         }
     }

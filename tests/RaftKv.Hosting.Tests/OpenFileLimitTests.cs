@@ -2,7 +2,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>Source: docs/operating/limits.md. eng/verify-release checks the same of the native program.</summary>
+/// <summary>Source: docs/reference/limits.md. eng/verify-release checks the same of the native program.</summary>
 [Long]
 public sealed class OpenFileLimitTests
 {

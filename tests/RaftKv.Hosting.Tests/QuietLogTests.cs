@@ -15,7 +15,7 @@ using static RaftKv.Hosting.Tests.ViewTests;
 namespace RaftKv.Hosting.Tests;
 
 /// <summary>
-/// Source: docs/operating/metrics.md: a warning means that someone should act. Each replica runs a job, a queue handler, a view, a replicated object
+/// Source: docs/reference/metrics.md: a warning means that someone should act. Each replica runs a job, a queue handler, a view, a replicated object
 /// and backups, in virtual time.
 /// </summary>
 public sealed class QuietLogTests : IDisposable

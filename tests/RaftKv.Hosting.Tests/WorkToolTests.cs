@@ -11,7 +11,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>Source: docs/operating/background-work.md, with <c>raftkv</c>.</summary>
+/// <summary>Source: docs/reference/tool.md, with <c>raftkv</c>.</summary>
 [Long]
 public sealed class WorkToolTests
 {

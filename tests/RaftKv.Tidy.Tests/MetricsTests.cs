@@ -2,10 +2,10 @@ using System.Text.RegularExpressions;
 
 namespace RaftKv.Tidy;
 
-/// <summary>docs/operating/metrics.md and the source agree on what can be observed.</summary>
+/// <summary>docs/reference/metrics.md and the source agree on what can be observed.</summary>
 public sealed partial class MetricsTests
 {
-    private const string Page = "docs/operating/metrics.md";
+    private const string Page = "docs/reference/metrics.md";
 
     [Fact]
     public void The_documented_metrics_activities_and_tags_match_the_source()

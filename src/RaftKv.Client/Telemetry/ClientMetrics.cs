@@ -3,7 +3,7 @@ using static RaftKv.Node.Telemetry.TaggedMeter;
 
 namespace RaftKv.Client.Telemetry;
 
-/// <summary>The metrics of one client, under the meter <c>RaftKv.Client</c>. docs/operating/metrics.md describes each.</summary>
+/// <summary>The metrics of one client, under the meter <c>RaftKv.Client</c>. docs/reference/metrics.md describes each.</summary>
 internal sealed class ClientMetrics : IDisposable
 {
     public const string MeterName = "RaftKv.Client";

@@ -6,7 +6,7 @@ using static RaftKv.Node.Telemetry.TaggedMeter;
 namespace RaftKv.Node.Telemetry;
 
 /// <summary>
-/// The metrics of one host and its groups, under the meter <c>RaftKv.Node</c>. docs/operating/metrics.md describes each. Without a listener, a
+/// The metrics of one host and its groups, under the meter <c>RaftKv.Node</c>. docs/reference/metrics.md describes each. Without a listener, a
 /// request costs only reading the clock.
 /// </summary>
 /// <remarks>

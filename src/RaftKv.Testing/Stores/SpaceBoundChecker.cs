@@ -2,7 +2,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Testing.Stores;
 
-/// <summary>Checks the bound on a store's space in use (docs/operating/limits.md). It applies once a compaction has finished.</summary>
+/// <summary>Checks the bound on a store's space in use (docs/reference/limits.md). It applies once a compaction has finished.</summary>
 internal static class SpaceBoundChecker
 {
     private const int VersionOverheadBytes = 40;

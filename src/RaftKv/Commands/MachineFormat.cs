@@ -32,7 +32,7 @@ internal static class MachineFormat
     /// <summary>Commands that may use the space reserve while the store is full.</summary>
     public const int Eighth = 8;
 
-    /// <summary>The format of release 0.5. docs/operating/upgrading.md lists what it enables.</summary>
+    /// <summary>The format of release 0.5. docs/reference/old-releases.md lists what it enables.</summary>
     public const int Ninth = 9;
 
     /// <summary>The newest format that this build supports.</summary>

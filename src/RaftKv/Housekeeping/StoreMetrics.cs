@@ -6,7 +6,7 @@ using static RaftKv.Node.Telemetry.TaggedMeter;
 
 namespace RaftKv.Housekeeping;
 
-/// <summary>The metrics of one store, under the meter <c>RaftKv</c>. docs/operating/metrics.md describes each.</summary>
+/// <summary>The metrics of one store, under the meter <c>RaftKv</c>. docs/reference/metrics.md describes each.</summary>
 internal sealed class StoreMetrics : IDisposable
 {
     public const string MeterName = "RaftKv";

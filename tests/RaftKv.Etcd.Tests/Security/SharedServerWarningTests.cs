@@ -10,7 +10,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Security;
 
-/// <summary>The API's port requires client certificates. Source: docs/operating/etcd.md, "Share the application's server".</summary>
+/// <summary>The API's port requires client certificates. Source: docs/reference/etcd.md, "Share the application's server".</summary>
 public sealed class SharedServerWarningTests
 {
     [Long]

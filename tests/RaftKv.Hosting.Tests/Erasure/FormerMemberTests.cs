@@ -6,7 +6,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests.Erasure;
 
-/// <summary>Source: docs/operating/erasure.md, "Members that have left".</summary>
+/// <summary>Source: docs/reference/erasure.md, "Members that have left".</summary>
 public sealed class FormerMemberTests
 {
     [Long]

@@ -3,10 +3,10 @@ using RaftKv.Client;
 
 namespace RaftKv.Hosting.Tests.Spellings;
 
-/// <summary>docs/settings.md lists exactly the settings that exist, with their defaults.</summary>
+/// <summary>docs/reference/settings.md lists exactly the settings that exist, with their defaults.</summary>
 public sealed class SettingsPageTests
 {
-    private static readonly string Page = File.ReadAllText(Path.Combine(PackageFeed.Root, "docs/settings.md")).ReplaceLineEndings("\n");
+    private static readonly string Page = File.ReadAllText(Path.Combine(PackageFeed.Root, "docs/reference/settings.md")).ReplaceLineEndings("\n");
 
     [Fact]
     public void The_settings_page_lists_every_application_setting()

@@ -2,7 +2,7 @@ using RaftKv.Node.Discovery;
 
 namespace RaftKv.Node.Tests.Discovery;
 
-/// <summary>Source: docs/operating/metrics.md, events 131 and 142.</summary>
+/// <summary>Source: docs/reference/metrics.md, events 131 and 142.</summary>
 public sealed class WaitWarningTests
 {
     [Fact]

@@ -5,7 +5,7 @@ using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: docs/operating/metrics.md.</summary>
+/// <summary>Source: docs/reference/metrics.md.</summary>
 public sealed class TelemetryTests : IDisposable
 {
     private const string Name = "RaftKv.Node";

@@ -8,7 +8,7 @@ namespace RaftKv.Storage.Tests.Mvcc;
 /// <remarks>RAFTKV_ROUNDS multiplies the number of seeds; default 1.</remarks>
 public sealed class SpaceBoundTests
 {
-    // The constants of the bound in docs/operating/limits.md.
+    // The constants of the bound in docs/reference/limits.md.
     private const int VersionOverheadBytes = 40;
     private const int FixedBytes = 64 << 10;
 

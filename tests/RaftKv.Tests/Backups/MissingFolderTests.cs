@@ -7,7 +7,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Backups;
 
-/// <summary>A real backup folder that disappears under a simulated cluster. Source: docs/operating/backups.md.</summary>
+/// <summary>A real backup folder that disappears under a simulated cluster. Source: docs/reference/backups.md.</summary>
 public sealed class MissingFolderTests : IDisposable
 {
     private readonly TemporaryFolder _root = new();
