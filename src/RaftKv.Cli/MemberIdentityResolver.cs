@@ -41,7 +41,7 @@ internal static class MemberIdentityResolver
         using (DirectoryErrors.LockOrThrow(store))
         {
             // The store's identity is the commit point. Release 0.5 also left the name behind when it refused to force a cluster.
-            if ((IdentityFile.ReadPending(store) ?? IdentityFile.Read(store)) is not { } storeIdentity)
+            if (IdentityFile.ReadLatest(store) is not { } storeIdentity)
                 return identity;
             if (storeIdentity.ClusterId != identity.NextStoreName)
             {
@@ -86,11 +86,12 @@ internal static class MemberIdentityResolver
     private static async Task<MemberIdentity> CreateAsync(ServerSettings settings, ICertificateSource? certificates)
     {
         using IStorageDirectory store = OsDirectory.OpenReadOnly(DataDirectoryLayout.StorePath(settings.DataDirectory));
-        DataDirectorySeeder.RequireSeedingFinished(store);
+        if (DataDirectorySeeder.IsUnfinished(store))
+            throw StartRefusals.UnfinishedRestore(store.Path);
         MemberIdentity identity = settings.JoinsExistingCluster
             ? await QueryPeersForIdentityAsync(settings, certificates).ConfigureAwait(false)
             : CreateBootstrapIdentity(settings);
-        if ((IdentityFile.ReadPending(store) ?? IdentityFile.Read(store)) is { } storeIdentity)
+        if (IdentityFile.ReadLatest(store) is { } storeIdentity)
         {
             identity = storeIdentity.NodeId.Value == identity.NodeId
                 ? identity with { StoreName = storeIdentity.ClusterId }

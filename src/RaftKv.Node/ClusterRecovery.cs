@@ -183,15 +183,13 @@ public static class ClusterRecovery
         IStorageDirectory root = directory.Root;
         if (!NodeOptionsValidator.IsValidClusterId(newClusterId))
             throw InvalidOptionsError("The new cluster's name must be 1 to 64 printable ASCII characters without spaces.");
-        NodeIdentity latestIdentity = IdentityFile.ReadPending(root) ?? IdentityFile.Read(root) ?? throw NotMemberDirectoryError(root.Path);
+        NodeIdentity latestIdentity = IdentityFile.ReadLatest(root) ?? throw NotMemberDirectoryError(root.Path);
         directory.OpenLogLocation(usesRecordedLog ? new RaftNodeOptions { LogDirectory = LogDirectory.RecordedPath(root, latestIdentity) } : options);
-        if (IdentityFile.ReadPending(root) is not null && latestIdentity.ClusterId == newClusterId)
-        {
-            string oldClusterId = IdentityFile.Read(root)?.ClusterId ?? newClusterId;
-            ForceNewClusterOperation.ResumeIfInterrupted(directory, options);
+        DirectoryFacts facts = StartFactReader.ReadDirectory(root, options);
+        string oldClusterId = IdentityFile.Read(root)?.ClusterId ?? newClusterId;
+        ForceNewClusterOperation.ResumeIfInterrupted(directory, facts, options);
+        if (facts.HasUnfinishedForce && latestIdentity.ClusterId == newClusterId)
             return CreateResult(oldClusterId, latestIdentity, []);
-        }
-        ForceNewClusterOperation.ResumeIfInterrupted(directory, options);
         NodeIdentity currentIdentity = IdentityFile.Read(root)!;
         if (currentIdentity.ClusterId == newClusterId)
         {

@@ -82,7 +82,7 @@ public sealed class NodeHost : IAsyncDisposable
             throw InvalidOptionsError("Peers and PeerSource work only for a node with one group. A NodeHost needs Members.");
         cancellationToken.ThrowIfCancellationRequested();
         HostRuntime runtime = await DedicatedThreadContext.RunOnNewThreadAsync(
-            "RaftKv opening", () => StorageExceptionTranslator.Run(() => HostRuntime.Open(options))).InPlace();
+            "RaftKv opening", () => StorageExceptionTranslator.Run(() => MemberStarter.OpenHost(options))).InPlace();
         runtime.EnableSharedLogCompaction();
         runtime.Start();
         NodeHost host = new(options, runtime);
@@ -175,7 +175,7 @@ public sealed class NodeHost : IAsyncDisposable
         NodeId[] initialMembers = InitialConfigurationFactory.ResolveMembers(group, members, _options);
         ReserveGroupId(group, "is already running on this host");
         GroupRuntime Open() =>
-            StorageExceptionTranslator.Run(() => new GroupRuntime(group, initialMembers, _options, _runtime, openMachine, ownsHost: false))
+            StorageExceptionTranslator.Run(() => MemberStarter.OpenGroup(_runtime, group, initialMembers, _options, openMachine, ownsHost: false))
                 .RequireSupportedLogFormat();
         try
         {

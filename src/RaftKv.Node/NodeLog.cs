@@ -1,5 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
+using RaftKv.Node.Start;
 using RaftKv.Raft;
 
 namespace RaftKv.Node;
@@ -96,6 +97,9 @@ internal static partial class NodeLog
         "Node {Node} has an empty data directory, but a member of an existing cluster has dialed it; it waits for that cluster's leader instead of "
         + "bootstrapping a new cluster. For a new cluster, stop the old one's members, and empty the directory again")]
     public static partial void RejoinsExistingCluster(ILogger logger, NodeId node);
+
+    [LoggerMessage(16, LogLevel.Information, "Node {Node}, group {Group} starts with the plan: {Plan}")]
+    public static partial void StartPlanned(ILogger logger, NodeId node, GroupId group, StartPlan plan);
 
     [LoggerMessage(40, LogLevel.Warning, "Node {Node} found damage in its log: {File}, offset {Offset}: {What}")]
     public static partial void DamageFound(ILogger logger, NodeId node, string file, long offset, string what);

@@ -278,25 +278,17 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     // Opens a host that runs only this group.
     private static GroupRuntime OpenSingleGroupHost(RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> openMachine)
     {
-        HostRuntime? host = null;
+        HostRuntime host = StorageExceptionTranslator.Run(() => MemberStarter.OpenHost(options));
         try
         {
-            host = StorageExceptionTranslator.Run(() => HostRuntime.Open(options));
-            RaftNodeOptions groupOptions = StorageExceptionTranslator.Run(() => SoleMemberBootstrapGuard.DecideHowToStart(host));
-            GroupRuntime group = StorageExceptionTranslator.Run(() => new GroupRuntime(
-                default, groupOptions.ConfiguredMembersOrSelf(), groupOptions, host,
-                log => SoleMemberBootstrapGuard.RefuseSecondCluster(host, log, host.CreateStateMachineFactory(default, openMachine)(log)),
+            return StorageExceptionTranslator.Run(() => MemberStarter.OpenGroup(
+                host, default, host.Options.ConfiguredMembersOrSelf(), host.Options, host.CreateStateMachineFactory(default, openMachine),
                 ownsHost: true)).RequireSupportedLogFormat();
-            SoleMemberBootstrapGuard.StopWhenClaimed(group);
-            return group;
         }
         catch
         {
-            if (host is not null)
-            {
-                host.WorkThreads.RunAsync(host.CloseAsync).Wait();
-                host.UnlockDirectory();
-            }
+            host.WorkThreads.RunAsync(host.CloseAsync).Wait();
+            host.UnlockDirectory();
             throw;
         }
     }

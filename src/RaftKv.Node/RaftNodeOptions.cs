@@ -29,7 +29,6 @@ public sealed class RaftNodeOptions
     private readonly LogFormatRange? _supportedLogFormats;
     private NodeId _nodeId = new(1);
     private bool _ignoresPeersSetting;
-    private bool _hasFoundExistingCluster;
     private readonly IReadOnlyDictionary<NodeId, EndPoint> _members = new Dictionary<NodeId, EndPoint>();
 
     /// <summary>This member's ID within the cluster.</summary>
@@ -412,7 +411,7 @@ public sealed class RaftNodeOptions
     public TimeProvider GetClock() => TimerThreadTimeProvider.ReplaceIfSystemClock(TimeProvider);
 
     /// <summary>Whether a node with an empty directory starts without a configuration and waits to be added.</summary>
-    internal bool WaitsToJoin => JoinsExisting || JoinThrough is not null || UsesDiscovery || _hasFoundExistingCluster;
+    internal bool WaitsToJoin => JoinsExisting || JoinThrough is not null || UsesDiscovery;
 
     /// <summary>Whether membership is automatic.</summary>
     internal bool UsesDiscovery => !_ignoresPeersSetting && (Peers is not null || PeerSource is not null);
@@ -425,14 +424,6 @@ public sealed class RaftNodeOptions
     {
         RaftNodeOptions copy = (RaftNodeOptions)MemberwiseClone();
         copy._ignoresPeersSetting = true;
-        return copy;
-    }
-
-    /// <summary>Returns a copy for a node that has found its cluster, and so waits to join it.</summary>
-    internal RaftNodeOptions WithoutBootstrap()
-    {
-        RaftNodeOptions copy = (RaftNodeOptions)MemberwiseClone();
-        copy._hasFoundExistingCluster = true;
         return copy;
     }
 

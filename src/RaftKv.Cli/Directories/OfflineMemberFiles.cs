@@ -101,10 +101,13 @@ internal sealed class OfflineMemberFiles : IDisposable
 
     /// <summary>Returns the error that a start would report if the log that <see cref="OpenLog"/> returned is lost, or null.</summary>
     public string? DescribeLostLog(IStorageDirectory logFolder) =>
-        LostLogGuard.IsLogLost(_root!, logFolder) ? LostLogGuard.DescribeLoss(_root!, logFolder) : null;
+        StartFactReader.ReadLog(_root!, logFolder, otherMembers: 0).Log == LogCondition.Missing ? LostLogGuard.DescribeLoss(_root!, logFolder) : null;
 
     /// <inheritdoc cref="StoppedMemberChecker.FindStateDefects"/>
     public List<string> FindStateDefects(WalVerification log) => StoppedMemberChecker.FindStateDefects(_root!, log);
+
+    /// <inheritdoc cref="StartForecast"/>
+    public string ForecastStart(IStorageDirectory? logFolder, WalVerification? log) => StartForecast.For(_root!, logFolder, log);
 
     /// <summary>Describes a lost log or identity, or a state that does not fit the log. Returns null if there is no such defect.</summary>
     public string? DescribeLostFiles(string? walDirectory) =>

@@ -4,6 +4,8 @@ using RaftKv.Cli.Directories;
 using RaftKv.Cli.Settings;
 using RaftKv.Cli.Takeover;
 using RaftKv.Cli.Tools;
+using RaftKv.Node.Start;
+using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Storage.Wal;
@@ -29,9 +31,7 @@ internal static class IntegrityCheckCommand
             using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(dataDirOption)!, () => keyFileOptions.ReadKeys(parsed));
             IStorageDirectory? walDirectory = files.OpenLog(parsed.GetValue(walDirOption));
             string? logLoss = walDirectory is null ? null : files.DescribeLostLog(walDirectory);
-            WalVerification? walVerification = walDirectory is not null && logLoss is null
-                ? WalInspector.Verify(walDirectory, progress => output.ShowProgress("log", progress.SegmentsDone, progress.Segments))
-                : null;
+            WalVerification? walVerification = walDirectory is not null && logLoss is null ? VerifyLog(walDirectory, output) : null;
             List<string> defects = [];
             foreach ((string name, IStorageDirectory storeDirectory) in files.Stores)
             {
@@ -41,8 +41,10 @@ internal static class IntegrityCheckCommand
             bool isMemberStoreDamaged = defects.Count > 0 && !files.IsBackup;
             if (walVerification is { IsSound: true })
                 defects.AddRange(files.FindStateDefects(walVerification));
-            if (!files.IsBackup && OfflineMemberFiles.FindStoreDirectory(files.Path) != files.Path && FindServerDefect(files.Path) is { } error)
-                defects.Add(error);
+            bool isServer = !files.IsBackup && OfflineMemberFiles.FindStoreDirectory(files.Path) != files.Path;
+            string? serverDefect = isServer ? FindServerDefect(files.Path) : null;
+            if (serverDefect is not null)
+                defects.Add(serverDefect);
             string[] logDefects = logLoss is null ? [.. (walVerification?.Damage ?? []).Select(damage => damage.ToString())] : [logLoss];
             bool isIntact = logDefects.Length == 0 && defects.Count == 0;
             JsonObject result = new()
@@ -53,12 +55,26 @@ internal static class IntegrityCheckCommand
                 ["log"] = new JsonArray([.. logDefects.Select(defect => JsonValue.Create(defect))]),
                 ["store"] = new JsonArray([.. defects.Select(defect => JsonValue.Create(defect))]),
             };
+            if (!files.IsBackup)
+                result["start"] = serverDefect is null ? files.ForecastStart(walDirectory, walVerification) : "depends on the server's own files";
             if (isMemberStoreDamaged)
                 result["remedy"] = DamagedStoreRemedy;
             output.Write(parsed.GetValue(formatOption)!, result);
             return isIntact ? 0 : 1;
         });
         return keyFileOptions.AddTo(command);
+    }
+
+    private static WalVerification VerifyLog(IStorageDirectory folder, CommandOutputWriter output)
+    {
+        try
+        {
+            return WalInspector.Verify(folder, progress => output.ShowProgress("log", progress.SegmentsDone, progress.Segments));
+        }
+        catch (StorageCorruptException damage)
+        {
+            throw new IOException($"{damage.Message.TrimEnd('.')}. A start would {StartForecast.ForUnreadableLog()}.", damage);
+        }
     }
 
     // Reads the files that a starting server reads before its store.

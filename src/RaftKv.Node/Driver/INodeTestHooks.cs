@@ -9,6 +9,9 @@ internal interface INodeTestHooks
     /// <summary>The member ID and the random number for an empty directory. Production draws them, which a seed could not repeat.</summary>
     (NodeId Member, ulong Incarnation) NewIdentity { get; }
 
+    /// <summary>The number that distinguishes this opening of the log from earlier ones.</summary>
+    long LogOpenId { get; }
+
     /// <summary>The pool for proposals.</summary>
     EnvelopePool EnvelopePool { get; }
 

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using RaftKv.Node.Driver;
+using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Storage.Wal;
@@ -32,20 +33,35 @@ public sealed class EntryRepair
     /// <exception cref="RaftKvException">Data is missing, and no other member could provide it.</exception>
     public GroupDamage Examine(NodeId self, LogPosition machine)
     {
+        _ = PrepareRepair(self, machine);
+        return Damage;
+    }
+
+    /// <summary>Does the work of <see cref="Examine"/>, and returns the plan that it has followed.</summary>
+    internal StartPlan PrepareRepair(NodeId self, LogPosition machine)
+    {
         _stateReplacement.ResolveUntrustedState(machine);
         if (Damage.IsNone)
-            return Damage;
+            return new StartPlan(StartAction.Resume);
         Configuration configuration = _groupLog.LatestReadableConfiguration(_groupLog.LastConfigurationIndex);
-        bool isSoleMember = configuration.Members() is [var soleMember] && soleMember == self;
-        bool logSupportsRepair = _groupLog.Log.CanRepair;
-        if ((isSoleMember || !logSupportsRepair) && TryRelease(machine))
-            return Damage;
-        bool canPeersRepair = !isSoleMember && ((logSupportsRepair && !Damage.IsDoubtful) || HasQuorumWithout(configuration, [self]));
-        // A log that does not support repair is discarded, like one that lost its tail.
-        if (canPeersRepair && !logSupportsRepair && !Damage.IsDoubtful)
+        LogDamageFacts facts = new(
+            IsExtentKnown: !Damage.IsDoubtful,
+            CheckpointHasEntries: IncludesAllHoles(machine),
+            AcceptsEntries: _groupLog.Log.CanRepair,
+            IsSoleMember: configuration.Members() is [var soleMember] && soleMember == self,
+            OthersHaveQuorum: HasQuorumWithout(configuration, [self]));
+        StartPlan plan = StartPolicy.PlanLogDamage(facts);
+        if (plan.Reason == StartReason.CheckpointHasEntries && !TryRelease(machine))
+            plan = StartPolicy.PlanLogDamage(facts with { CheckpointHasEntries = false });
+        if (plan.IsRefusal)
+            throw NodeErrorFactory.IrreparableLog(Damage.Places);
+        if (plan.Reason == StartReason.LostWrites && !Damage.IsDoubtful)
             Doubt();
-        return Damage.IsNone || canPeersRepair ? Damage : throw NodeErrorFactory.IrreparableLog(Damage.Places);
+        return plan;
     }
+
+    private bool IncludesAllHoles(LogPosition machineDurable) => Damage.Holes.All(hole => hole.Last <= machineDurable.Index)
+        && machineDurable.Index.Value <= _groupLog.Log.LastIndex(_groupLog.WalGroupId);
 
     /// <summary>Whether the group still has a quorum without the given members.</summary>
     internal static bool HasQuorumWithout(Configuration configuration, IReadOnlyCollection<NodeId> excludedMembers)
@@ -110,9 +126,7 @@ public sealed class EntryRepair
     /// <returns>Whether the damage is gone.</returns>
     public bool TryRelease(LogPosition machineDurable)
     {
-        long durableIndex = machineDurable.Index.Value;
-        if (Damage.IsDoubtful || Damage.Holes.Any(hole => hole.Last.Value > durableIndex)
-            || durableIndex > _groupLog.Log.LastIndex(_groupLog.WalGroupId))
+        if (Damage.IsDoubtful || !IncludesAllHoles(machineDurable))
             return false;
         try
         {

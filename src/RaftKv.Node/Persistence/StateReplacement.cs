@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Storage.Wal;
@@ -106,13 +107,22 @@ public sealed class StateReplacement
         _groupLog.RefreshDamage();
     }
 
-    /// <summary>Whether the state machine's files were deleted or replaced by older ones, so that the log no longer continues them.</summary>
-    internal bool IsStateLost(NodeId self, LogPosition machineApplied) =>
-        !_groupLog.State.NeedsStateRebuild && _groupLog.State.IsStateBehindLog(self, machineApplied);
+    /// <summary>Compares an opened state with the log.</summary>
+    internal StateCondition CompareState(NodeId self, LogPosition machineApplied) => _groupLog.State.NeedsStateRebuild
+        ? StateCondition.Distrusted
+        : _groupLog.State.CompareState(self, machineApplied, new LogIndex(_groupLog.Log.LastIndex(_groupLog.WalGroupId)));
 
-    /// <summary>Treats a lost state as untrusted, if another member can replace it. Returns whether it does.</summary>
-    internal bool DistrustIfLost(NodeId self, LogPosition machineApplied) =>
-        _isStateLost = _groupLog.Damage.IsNone && IsStateLost(self, machineApplied) && IsPossible(self);
+    /// <summary>
+    /// Decides about the state once the log is intact, and treats a lost state that can be rebuilt as untrusted. After a refusal,
+    /// <see cref="EntryStore.Restore"/> throws the error.
+    /// </summary>
+    internal StartPlan PrepareRebuild(NodeId self, LogPosition machineApplied, bool supportsSnapshots)
+    {
+        StateCondition state = _groupLog.Damage.IsNone ? CompareState(self, machineApplied) : StateCondition.Fits;
+        StartPlan plan = StartPolicy.PlanState(new StateFacts(state, state == StateCondition.BehindLog && supportsSnapshots && IsPossible(self)));
+        _isStateLost = plan is { Action: StartAction.Repair, Reason: StartReason.LostState };
+        return plan;
+    }
 
     /// <summary>
     /// Calls <see cref="ResolvePendingInstall"/>. Then, if the state machine is empty and no entry has been released, lets the state be rebuilt from

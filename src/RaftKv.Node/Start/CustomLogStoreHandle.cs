@@ -36,8 +36,10 @@ internal sealed class CustomLogStoreHandle : IDisposable
     /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
     public static CustomLogStoreHandle Open(IStorageDirectory dataDirectory, NodeIdentity? identity, RaftNodeOptions options)
     {
-        if (identity?.ExternalLogLocation is { CustomStoreLogIdentity: null } location)
+        LogLocationFacts facts = new(StartFactReader.RecordedLogPlace(identity), LogPlace.CustomStore);
+        if (StartPolicy.PlanLogLocation(facts).IsRefusal)
         {
+            LogLocation location = identity!.ExternalLogLocation!;
             throw DirectoryErrors.WrongDirectory(
                 $"The log of the member in {dataDirectory.Path} is in {location.Path}. Before you set OpenLog, move those files to "
                 + $"{Path.Combine(dataDirectory.Path, LogDirectory.DefaultFolderName)} and start the member once without LogDirectory and OpenLog.");
@@ -51,7 +53,7 @@ internal sealed class CustomLogStoreHandle : IDisposable
             handle._logFolderLock = options.LogDirectory is null ? null : DirectoryErrors.LockOrThrow(folder);
             handle._store = OpenStore(options.OpenLog!, folder.Path);
             handle._openedLog = WriteAheadLog.OpenExisting(handle._store, dataDirectory);
-            handle.VerifyLogBelongsToNode(identity);
+            handle.VerifyLogBelongsToNode(identity, facts);
             return handle;
         }
         catch
@@ -121,13 +123,16 @@ internal sealed class CustomLogStoreHandle : IDisposable
         ?? throw new StorageFailedException(
             $"The log store {DisplayName} lost data that it had just flushed: the log was empty when it was read back.");
 
-    private void VerifyLogBelongsToNode(NodeIdentity? identity)
+    private void VerifyLogBelongsToNode(NodeIdentity? identity, LogLocationFacts facts)
     {
-        if (identity?.ExternalLogLocation is { } location && _openedLog is null)
-            throw DirectoryErrors.LogMissing(_dataDirectory, location, $"the log store {DisplayName} is empty");
-        if (_openedLog is null || _openedLog.Identity == identity?.ExternalLogLocation?.CustomStoreLogIdentity
-            || (identity is { ExternalLogLocation: null } && IsLogFromInterruptedStart(identity)))
+        LogOwner owner = _openedLog is null ? LogOwner.Nobody
+            : _openedLog.Identity == identity?.ExternalLogLocation?.CustomStoreLogIdentity ? LogOwner.ThisMember
+            : identity is { ExternalLogLocation: null } && IsLogFromInterruptedStart(identity) ? LogOwner.UnfinishedMove
+            : LogOwner.OtherMember;
+        if (StartPolicy.PlanLogLocation(facts with { Owner = owner, HasLog = _openedLog is not null }) is not { IsRefusal: true } refusal)
             return;
+        if (refusal.Reason == StartReason.LogNotAtItsLocation)
+            throw DirectoryErrors.LogMissing(_dataDirectory, identity!.ExternalLogLocation!, $"the log store {DisplayName} is empty");
         string remedy = identity?.ExternalLogLocation is null
             ? "Use an empty log store. Keep this one until you are sure that nothing needs its log."
             : "Use the log store that the member had before.";

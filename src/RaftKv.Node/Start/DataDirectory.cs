@@ -7,7 +7,7 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Start;
 
-/// <summary>A node's data directory, locked by this process and verified to belong to this node.</summary>
+/// <summary>A node's data directory, locked by this process.</summary>
 /// <remarks>
 /// It contains <c>identity</c> and <c>LOCK</c>, the log in <c>wal</c> unless that is stored elsewhere, group 0's state machine in <c>store</c>, and
 /// group N's in <c>groups/N</c>.
@@ -26,32 +26,6 @@ internal sealed class DataDirectory : IDisposable
         _root = root;
         _ownsRoot = ownsRoot;
         _directoryLock = directoryLock;
-    }
-
-    /// <summary>Opens, locks and verifies a directory. A directory without an identity gets one from <see cref="GetOrCreateIdentity"/>.</summary>
-    /// <exception cref="RaftKvException">
-    /// Another process has locked the directory, or it belongs to another node. Nothing in it was changed.
-    /// </exception>
-    public static DataDirectory Open(RaftNodeOptions options)
-    {
-        if (options.Storage is null)
-            ForeignDataDirectoryGuard.ThrowIfServerOrEtcdData(options.DataDirectory!);
-        DataDirectory directory = LockWithoutVerifying(
-            options.Storage ?? OsDirectory.Open(options.DataDirectory!), ownsRoot: options.Storage is null);
-        try
-        {
-            ForeignDataDirectoryGuard.ThrowIfLocalStore(directory.Root);
-            DataDirectorySeeder.RequireSeedingFinished(directory.Root);
-            directory.VerifyIdentity(options);
-            directory.OpenLogLocation(options);
-            ForceNewClusterOperation.ResumeIfInterrupted(directory, options);
-            return directory;
-        }
-        catch
-        {
-            directory.Dispose();
-            throw;
-        }
     }
 
     /// <summary>Locks a directory without verifying its content.</summary>
@@ -104,22 +78,21 @@ internal sealed class DataDirectory : IDisposable
             _customLogStore = CustomLogStoreHandle.Open(_root, identity, options);
     }
 
-    /// <summary>Detects a lost log or identity, whose absence would look like a first start. Call it before anything is created.</summary>
-    /// <param name="peerCount">The number of other members that could readmit this member.</param>
+    /// <summary>Decides about a lost log or identity, whose absence would look like a first start. Call it before anything is created.</summary>
+    /// <param name="otherMembers">The number of other members that could readmit this member.</param>
     /// <exception cref="RaftKvException">A file is lost, and cannot be repaired. Nothing was changed.</exception>
-    public void CheckForLostFiles(int peerCount)
+    public StartPlan PlanLog(int otherMembers)
     {
         NodeIdentity? identity = IdentityFile.Read(_root);
         // Opening a custom log store has already checked that it holds the recorded log.
-        if (identity?.ExternalLogLocation?.CustomStoreLogIdentity is not null)
-            return;
-        // A custom log store would receive a copy of the new log, without the evidence of the loss.
-        bool isRepairable = identity is not null && _customLogStore is null;
-        LostLogGuard.PrepareRepairOrThrow(_root, CurrentLogFolder(identity), isRepairable ? peerCount : 0);
-        // A new identity is a new incarnation, which only a quorum of other members could admit.
-        if (identity is null && peerCount < 2 && WalInspector.HasLog(CurrentLogFolder(identity)))
-            throw RaftGroupLog.DamagedLogError(DirectoryErrors.DescribeLostIdentity(_root.Path));
+        StartPlan plan = StartPolicy.PlanLog(StartFactReader.RecordedLogPlace(identity) == LogPlace.CustomStore
+            ? new LogFacts(LogCondition.Present, otherMembers)
+            : StartFactReader.ReadLog(_root, CurrentLogFolder(identity), otherMembers) with { MovesToCustomStore = _customLogStore is not null });
+        return plan.IsRefusal ? throw StartRefusals.ForLog(plan.Reason, _root, CurrentLogFolder(identity)) : plan;
     }
+
+    /// <summary>Treats a lost log like an unreadable one, so that its groups wait to be readmitted.</summary>
+    public void RecordLostLog() => MarkerFile.Create(CurrentLogFolder(IdentityFile.Read(_root)), OpenedLog.LostLogFileName);
 
     /// <summary>Moves the log to the location that <see cref="OpenLogLocation"/> has checked, and records that location.</summary>
     public void RelocateLog(NodeIdentity identity, WalOptions options)
@@ -140,7 +113,7 @@ internal sealed class DataDirectory : IDisposable
     /// <exception cref="RaftKvException">The log is lost.</exception>
     public WriteAheadLog OpenLogAtCurrentLocation()
     {
-        CheckForLostFiles(peerCount: 0);
+        _ = PlanLog(otherMembers: 0);
         NodeIdentity? identity = IdentityFile.Read(_root);
         return identity?.ExternalLogLocation is not null && _customLogStore is not null
             ? _customLogStore.OpenLog()
@@ -187,26 +160,6 @@ internal sealed class DataDirectory : IDisposable
     private IStorageDirectory CurrentLogFolder(NodeIdentity? identity) => identity?.ExternalLogLocation is null
         ? _defaultLogFolder ??= _root.OpenDirectory(LogDirectory.DefaultFolderName)
         : _logDirectory!.LogFolder;
-
-    private void VerifyIdentity(RaftNodeOptions options)
-    {
-        if ((IdentityFile.ReadPending(_root) ?? IdentityFile.Read(_root)) is not { } storedIdentity)
-            return;
-        if (storedIdentity.ClusterId != options.ClusterId)
-        {
-            throw DirectoryErrors.WrongDirectory($"The directory {_root.Path} belongs to cluster {storedIdentity.ClusterId}, "
-                + $"not to {options.ClusterId}. Correct the cluster's name, or use another directory.");
-        }
-        if (storedIdentity.NodeId != options.NodeId && !options.UsesDiscovery)
-        {
-            // Such a large ID was generated, not configured.
-            string advice = storedIdentity.NodeId.Value > int.MaxValue
-                ? "If the directory was used with Peers, set Peers again."
-                : "Correct the node's ID, or use another directory.";
-            throw DirectoryErrors.WrongDirectory(
-                $"The directory {_root.Path} belongs to node {storedIdentity.NodeId}, not to node {options.NodeId}. {advice}");
-        }
-    }
 
     // Twelve digits are readable, fit a JavaScript number, and collide in about one of 10^8 clusters of 100 members.
     private static NodeId GenerateNodeId() =>

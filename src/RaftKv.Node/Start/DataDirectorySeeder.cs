@@ -94,16 +94,8 @@ internal static class DataDirectorySeeder
         root.DeleteMatchingDurably(static name => name == IdentityFile.FileName);
     }
 
-    /// <summary>Rejects a directory whose creation failed or was interrupted, because a member would start there without its state.</summary>
-    /// <exception cref="RaftKvException">The directory is unfinished.</exception>
-    public static void RequireSeedingFinished(IStorageDirectory root)
-    {
-        if (root.Exists(IncompleteMarkerFileName) && !root.Exists(IdentityFile.FileName))
-        {
-            throw DirectoryErrors.WrongDirectory(
-                $"A restore into {root.Path} has failed or was interrupted. Repeat it. To start empty instead, use another directory.");
-        }
-    }
+    /// <summary>Whether a directory's creation has failed or was interrupted. A member would start there without its state.</summary>
+    public static bool IsUnfinished(IStorageDirectory root) => root.Exists(IncompleteMarkerFileName) && !root.Exists(IdentityFile.FileName);
 
     // Deletes only what an interrupted call has left, and writes the marker for this call.
     private static void PrepareDirectory(DataDirectory directory, IStorageDirectory logFolder, IReadOnlyCollection<FoundedGroup> groups)

@@ -28,21 +28,24 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
 
     /// <summary>Completes a move that a crash interrupted after the commit point. Does nothing otherwise.</summary>
     /// <param name="directory">The directory, whose log has been located.</param>
+    /// <param name="facts">The facts about it.</param>
     /// <param name="options">The member's options.</param>
-    public static void ResumeIfInterrupted(DataDirectory directory, RaftNodeOptions options)
+    /// <returns>The plan that was carried out.</returns>
+    public static StartPlan ResumeIfInterrupted(DataDirectory directory, DirectoryFacts facts, RaftNodeOptions options)
     {
-        if (IdentityFile.ReadPending(directory.Root) is not { } nextIdentity)
-            return;
-        if (options.StoreRecovery is null && directory.Root.List().Any(IsRaiseMarker))
-        {
-            throw DirectoryErrors.WrongDirectory(
-                $"Forcing the new cluster {nextIdentity.ClusterId} in {directory.Root.Path} was interrupted before the revision of its key-value "
-                + "store was raised. Repeat raftkv force-new-cluster or StoreRecovery.ForceNewCluster with that name.");
-        }
+        StartPlan plan = StartPolicy.PlanOperation(facts);
+        if (plan.IsRefusal)
+            throw StartRefusals.ForDirectory(plan.Reason, facts, directory.Root, options);
+        if (plan.Action != StartAction.FinishOperation)
+            return plan;
         using WriteAheadLog log = directory.OpenLogAtCurrentLocation();
-        ForceNewClusterOperation operation = new(directory, log, nextIdentity.NodeId, options);
+        ForceNewClusterOperation operation = new(directory, log, IdentityFile.ReadPending(directory.Root)!.NodeId, options);
         operation.CompleteMove(operation.InspectGroups(readAppliedPosition: null));
+        return plan;
     }
+
+    /// <summary>Whether an interrupted move has yet to raise the revision of a store.</summary>
+    public static bool HasRevisionToRaise(IStorageDirectory root) => root.Exists(IdentityFile.PendingFileName) && root.List().Any(IsRaiseMarker);
 
     /// <summary>Inspects every group in the log.</summary>
     /// <param name="readAppliedPosition">Returns a group's last applied entry. If null, only the library's own state files are read.</param>

@@ -70,6 +70,10 @@ internal static class IdentityFile
     /// <exception cref="RaftKvException">The directory was written by a later version.</exception>
     public static NodeIdentity? ReadPending(IStorageDirectory directory) => Read(directory, PendingFileName);
 
+    /// <summary>Reads the pending identity, or else the current one.</summary>
+    /// <inheritdoc cref="ReadPending"/>
+    public static NodeIdentity? ReadLatest(IStorageDirectory directory) => ReadPending(directory) ?? Read(directory);
+
     /// <summary>Returns when the identity was written, in Unix seconds, or 0 if the directory is not on a real file system.</summary>
     public static long LastWriteUnixSeconds(IStorageDirectory directory) =>
         new FileInfo(Path.Combine(directory.Path, FileName)) is { Exists: true } file

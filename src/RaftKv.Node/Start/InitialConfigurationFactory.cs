@@ -53,13 +53,9 @@ internal static class InitialConfigurationFactory
                 format: group.Follows is null ? options.SupportedLogFormats.Min : options.SupportedLogFormats.Max);
     }
 
-    /// <summary>
-    /// Returns a configuration of the given members with their configured addresses, or an empty one for a node that waits to be added.
-    /// </summary>
+    /// <summary>Returns a configuration of the given members with their configured addresses.</summary>
     public static Configuration Create(NodeId[] members, RaftNodeOptions options)
     {
-        if (options.WaitsToJoin)
-            return Configuration.Empty;
         List<MemberAddress> addresses = [];
         foreach (NodeId member in members)
         {

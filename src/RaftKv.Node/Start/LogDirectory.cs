@@ -33,7 +33,8 @@ internal sealed class LogDirectory : IDisposable
     /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
     public static LogDirectory Open(IStorageDirectory dataDirectory, NodeIdentity? identity, string? path)
     {
-        if (identity?.ExternalLogLocation is { CustomStoreLogIdentity: not null })
+        LogPlace configured = path is null ? LogPlace.DataDirectory : LogPlace.OtherFolder;
+        if (StartPolicy.PlanLogLocation(new LogLocationFacts(StartFactReader.RecordedLogPlace(identity), configured)).IsRefusal)
         {
             throw DirectoryErrors.WrongDirectory(
                 $"The member in {dataDirectory.Path} keeps its log in a custom log store. Open it with the same OpenLog as before.");
@@ -174,44 +175,46 @@ internal sealed class LogDirectory : IDisposable
 
     private void VerifyOwnership(NodeIdentity? identity)
     {
-        LogOwnerFile? owner = LogOwnerFile.Read(LogFolder);
-        if (owner is not null && owner.Incarnation != identity?.Incarnation)
+        LogOwnerFile? ownerFile = LogOwnerFile.Read(LogFolder);
+        LogOwner owner = ownerFile is null ? LogOwner.Nobody
+            : ownerFile.Incarnation != identity?.Incarnation ? LogOwner.OtherMember
+            : ownerFile.IsMoveComplete ? LogOwner.ThisMember
+            : LogOwner.UnfinishedMove;
+        LogLocationFacts facts = new(
+            StartFactReader.RecordedLogPlace(identity), _isDefaultLocation ? LogPlace.DataDirectory : LogPlace.OtherFolder, owner,
+            HasLog: ListLogFiles(LogFolder).Length > 0);
+        if (StartPolicy.PlanLogLocation(facts) is not { IsRefusal: true } refusal)
+            return;
+        throw refusal.Reason switch
         {
-            if (owner.DataDirectory == _dataDirectory.Path && identity is { ExternalLogLocation: null })
-            {
-                throw DirectoryErrors.WrongDirectory(
-                    $"The log directory {LogFolder.Path} belongs to the data that was in {_dataDirectory.Path} before it was replaced, "
-                    + "for example by a restore. Put that data back; or, to continue with the current data, move the files out of "
-                    + $"{LogFolder.Path}.");
-            }
-            string remedy = identity switch
-            {
-                null => $"{_dataDirectory.Path} is empty, or has lost the file {IdentityFile.FileName}: mount its disk, put that file back, or give "
-                    + "this member another log directory.",
-                { ExternalLogLocation: { } recordedLocation } =>
-                    $"The log of the member in {_dataDirectory.Path} was last in {recordedLocation.Path}.",
-                _ => $"Give the member in {_dataDirectory.Path} another log directory.",
-            };
-            if (identity?.ExternalLogLocation is null)
-                remedy += $" If the data that belongs to that log is lost permanently, move the files out of {LogFolder.Path}.";
-            throw DirectoryErrors.WrongDirectory(
-                $"The log directory {LogFolder.Path} belongs to another data directory, which was last at {owner.DataDirectory}. {remedy}");
-        }
-        bool hasLog = ListLogFiles(LogFolder).Length > 0;
-        if (identity?.ExternalLogLocation is { } location && (owner is null || !hasLog))
-        {
-            string problemText = hasLog
+            StartReason.LogOfOtherMember => DirectoryErrors.WrongDirectory(DescribeOtherOwner(identity, ownerFile!)),
+            StartReason.LogNotAtItsLocation => DirectoryErrors.LogMissing(_dataDirectory, identity!.ExternalLogLocation!, facts.HasLog
                 ? $"the log in {LogFolder.Path} lacks the file that names its owner"
-                : $"{LogFolder.Path} holds no log segments (*.wal)";
-            throw DirectoryErrors.LogMissing(_dataDirectory, location, problemText);
-        }
-        if (identity?.ExternalLogLocation is null && !_isDefaultLocation && (owner is null ? hasLog : owner.IsMoveComplete))
-        {
-            throw DirectoryErrors.WrongDirectory(
+                : $"{LogFolder.Path} holds no log segments (*.wal)"),
+            _ => DirectoryErrors.WrongDirectory(
                 $"The log directory {LogFolder.Path} holds a log that {_dataDirectory.Path} does not own. Specify an empty log directory. "
                 + $"Any log in {Path.Combine(_dataDirectory.Path, DefaultFolderName)} is then moved there."
-                + (identity is null ? $" If it is this member's log, put back the lost file {IdentityFile.FileName} instead." : ""));
+                + (identity is null ? $" If it is this member's log, put back the lost file {IdentityFile.FileName} instead." : "")),
+        };
+    }
+
+    private string DescribeOtherOwner(NodeIdentity? identity, LogOwnerFile owner)
+    {
+        if (owner.DataDirectory == _dataDirectory.Path && identity is { ExternalLogLocation: null })
+        {
+            return $"The log directory {LogFolder.Path} belongs to the data that was in {_dataDirectory.Path} before it was replaced, "
+                + $"for example by a restore. Put that data back; or, to continue with the current data, move the files out of {LogFolder.Path}.";
         }
+        string remedy = identity switch
+        {
+            null => $"{_dataDirectory.Path} is empty, or has lost the file {IdentityFile.FileName}: mount its disk, put that file back, or give "
+                + "this member another log directory.",
+            { ExternalLogLocation: { } recordedLocation } => $"The log of the member in {_dataDirectory.Path} was last in {recordedLocation.Path}.",
+            _ => $"Give the member in {_dataDirectory.Path} another log directory.",
+        };
+        if (identity?.ExternalLogLocation is null)
+            remedy += $" If the data that belongs to that log is lost permanently, move the files out of {LogFolder.Path}.";
+        return $"The log directory {LogFolder.Path} belongs to another data directory, which was last at {owner.DataDirectory}. {remedy}";
     }
 
     private void CopyOrCreateLog(WalOptions options)

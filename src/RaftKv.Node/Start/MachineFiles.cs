@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
@@ -38,7 +39,8 @@ public static class MachineFiles
         {
             return Open(directory(), open);
         }
-        catch (StorageCorruptException damage) when (store.Replacement.IsPossible(self))
+        catch (StorageCorruptException damage)
+            when (!StartPolicy.PlanState(new StateFacts(StateCondition.Damaged, store.Replacement.IsPossible(self))).IsRefusal)
         {
             store.Replacement.Distrust();
             using (IStorageDirectory stateFolder = directory())

@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using RaftKv.Node.Start;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Wal;
@@ -35,7 +36,7 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
         {
             log = WriteAheadLog.Open(directory, options);
         }
-        catch (StorageCorruptException corruption) when (others >= 2)
+        catch (StorageCorruptException corruption) when (!StartPolicy.PlanLog(new LogFacts(LogCondition.Unreadable, others)).IsRefusal)
         {
             Quarantine(directory);
             corruptionError = corruption;
@@ -57,7 +58,8 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
         ArgumentNullException.ThrowIfNull(log);
 
         // Fail before recording the damage, which would overwrite data that an operator might still recover by hand.
-        if (others < 2 && log.Recovery.Damage.FirstOrDefault(damage => !damage.LossIsKnown) is { } damageOfUnknownExtent)
+        if (log.Recovery.Damage.FirstOrDefault(damage => !damage.LossIsKnown) is { } damageOfUnknownExtent
+            && StartPolicy.PlanLog(new LogFacts(LogCondition.LostWrites, others)).IsRefusal)
         {
             log.Dispose();
             throw NodeErrorFactory.IrreparableLog(

@@ -19,25 +19,21 @@ internal static class StoppedMemberChecker
         List<string> defects = self == NodeId.None ? [DirectoryErrors.DescribeLostIdentity(root.Path)] : [];
         if (SecondClusterMarker.Exists(root) && !DataDirectorySeeder.WasSeeded(root))
             defects.Add(SecondClusterMarker.CreateError(root, self, wasRestored: false).Message);
+        return [.. defects, .. ReadGroups(root, log).Select(static group => group.Defect).OfType<string>()];
+    }
+
+    /// <summary>Compares the state of each group with an intact log.</summary>
+    public static IEnumerable<StoppedGroup> ReadGroups(IStorageDirectory root, WalVerification log)
+    {
         foreach (long groupId in log.Groups.Select(group => group.Group).Where(id => id < WalGroupIdMapper.FirstReservedId))
         {
             long walGroupId = WalGroupIdOf(log, groupId);
-            // A state that is being replaced need not fit the log.
-            if (DecodeState(log, walGroupId) is not { PendingInstall: null, NeedsStateRebuild: false, MayHaveLostData: false } state)
+            if (DecodeState(log, walGroupId) is not { } state)
                 continue;
-            long lastIndex = log.Groups.Single(group => group.Group == walGroupId).LastIndex;
-            try
-            {
-                if (ReadStatePosition(root, new GroupId(groupId)) is var (path, applied)
-                    && state.DescribeStateMismatch(self, applied, new LogIndex(lastIndex), path) is { } mismatch)
-                    defects.Add(mismatch);
-            }
-            catch (StorageCorruptException damage)
-            {
-                defects.Add($"{StateFileLocator.FolderPath(root, new GroupId(groupId))}: {damage.Message}");
-            }
+            LogIndex lastIndex = new(log.Groups.Single(group => group.Group == walGroupId).LastIndex);
+            (StateCondition condition, string? defect) = CompareState(root, new GroupId(groupId), state, lastIndex);
+            yield return new StoppedGroup(condition, defect, state.LogBasePosition == LogPosition.Zero, state.MayHaveLostData);
         }
-        return defects;
     }
 
     /// <summary>Whether an intact log has commands of a group after an index.</summary>
@@ -49,6 +45,24 @@ internal static class StoppedMemberChecker
         // A log that begins after the index has released entries that may have been commands.
         return groupInfo.FirstIndex > index + 1 || log.Segments.SelectMany(segment => WalInspector.Records(logFolder, segment.File)).Any(record =>
             record is { Type: nameof(WalRecordType.Entry), Kind: (byte)EntryKind.Command } && record.Group == walGroupId && record.Index > index);
+    }
+
+    private static (StateCondition, string? Defect) CompareState(IStorageDirectory root, GroupId group, PersistedGroupState log, LogIndex lastIndex)
+    {
+        // A state that is being replaced need not fit the log.
+        if (log is not { PendingInstall: null, NeedsStateRebuild: false, MayHaveLostData: false })
+            return (log.NeedsStateRebuild ? StateCondition.Distrusted : StateCondition.Fits, null);
+        NodeId self = IdentityFile.Read(root)?.NodeId ?? NodeId.None;
+        try
+        {
+            return ReadStatePosition(root, group) is var (path, applied)
+                ? (log.CompareState(self, applied, lastIndex), log.DescribeStateMismatch(self, applied, lastIndex, path))
+                : (StateCondition.Fits, null);
+        }
+        catch (StorageCorruptException damage)
+        {
+            return (StateCondition.Damaged, $"{StateFileLocator.FolderPath(root, group)}: {damage.Message}");
+        }
     }
 
     private static long WalGroupIdOf(WalVerification log, long groupId) =>

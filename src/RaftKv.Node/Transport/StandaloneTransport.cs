@@ -6,13 +6,15 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Transport;
 
 /// <summary>The transport of a standalone member.</summary>
-internal sealed class StandaloneTransport : ITransport
+internal sealed class StandaloneTransport : IHostTransport
 {
     private StandaloneTransport()
     {
     }
 
     public static StandaloneTransport Instance { get; } = new();
+
+    public bool IsStandalone => true;
 
     public bool KeepsMessages => false;
 

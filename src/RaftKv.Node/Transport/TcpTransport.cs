@@ -12,7 +12,7 @@ namespace RaftKv.Node.Transport;
 /// The TCP transport. Messages use one connection for each pair of members and direction, and each snapshot transfer uses another.
 /// docs/internals/wire.md has the format.
 /// </summary>
-public sealed class TcpTransport : ITransport, IMembershipForwarder, IAsyncDisposable
+public sealed class TcpTransport : ITransport, IHostTransport, IMembershipForwarder, IAsyncDisposable
 {
     private const int IdleThreadsMax = 4;
 
@@ -74,8 +74,11 @@ public sealed class TcpTransport : ITransport, IMembershipForwarder, IAsyncDispo
     /// <summary>Sends and serves discovery probes.</summary>
     internal DiscoveryProbeProtocol ProbeProtocol { get; }
 
-    /// <summary>Describes which peers are unreachable and why. Empty if all are reachable.</summary>
-    internal string DescribeUnreachablePeers() => string.Join(' ', _senders.Where(pair => pair.Value.UnreachableReason is not null)
+    DiscoveryProbeProtocol IHostTransport.ProbeProtocol => ProbeProtocol;
+
+    IMembershipForwarder IHostTransport.MembershipForwarder => this;
+
+    string IHostTransport.DescribeUnreachablePeers() => string.Join(' ', _senders.Where(pair => pair.Value.UnreachableReason is not null)
         .Select(pair => $"Member {pair.Key} at {MemberEndPoint.ToText(pair.Value.PeerAddress)} cannot be reached: "
             + $"{pair.Value.UnreachableReason?.TrimEnd('.')}."));
 
@@ -204,8 +207,7 @@ public sealed class TcpTransport : ITransport, IMembershipForwarder, IAsyncDispo
     /// <inheritdoc/>
     public void StopFetching(GroupId group) => _snapshotFetchManager.CancelFetch(group);
 
-    /// <summary>Keeps connections open to these peers only. Others are connected while there is something to send to them.</summary>
-    internal void SetAlwaysConnectedPeers(IReadOnlyCollection<NodeId> peers)
+    void IHostTransport.SetAlwaysConnectedPeers(IReadOnlyCollection<NodeId> peers)
     {
         lock (_lock)
         {

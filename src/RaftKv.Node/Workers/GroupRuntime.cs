@@ -30,13 +30,12 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     /// <summary>Assembles a group without starting it.</summary>
     /// <param name="id">The group's ID.</param>
-    /// <param name="members">The initial members.</param>
     /// <param name="options">The group's options.</param>
     /// <param name="host">The host that runs the group.</param>
-    /// <param name="openStateMachine">Opens the state machine. It may inspect the group's part of the log.</param>
+    /// <param name="entryStore">The group's part of the log.</param>
+    /// <param name="machine">The state machine.</param>
     /// <param name="ownsHost">Whether the host exists only for this group and closes with it.</param>
-    public GroupRuntime(
-        GroupId id, NodeId[] members, RaftNodeOptions options, HostRuntime host, Func<EntryStore, IStateMachine> openStateMachine, bool ownsHost)
+    public GroupRuntime(GroupId id, RaftNodeOptions options, HostRuntime host, EntryStore entryStore, IStateMachine machine, bool ownsHost)
     {
         Id = id;
         _host = host;
@@ -44,15 +43,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         StatusPublisher = new NodeStatusPublisher(host.Logger, host.Metrics, options.NodeId, id);
         ProposalLimiter = new AdaptiveRequestLimiter(options.PendingProposalsMax, host.MemoryBudget.RequestQuota);
         ReadLimiter = new AdaptiveRequestLimiter(options.PendingReadsMax, host.MemoryBudget.RequestQuota);
-        EntryStore entryStore = new(host.Log, id, InitialConfigurationFactory.Create(members, options));
-        PersistedMembership? persistedMembership = entryStore.MembershipInLog;
-        IsConfiguredInitialMember = persistedMembership is { HasUnchangedMembers: true }
-            && persistedMembership.LatestConfiguration.IsMember(options.NodeId)
-            && !host.HasBootstrapProposalFile;
-        ValidateConfiguredMembers(entryStore, persistedMembership, members, options);
-        IStateMachine machine = Machine = openStateMachine(entryStore);
-        entryStore.StatePath = StateFileLocator.FilePath(host.RootDirectory, id, machine);
-        StateFileLocator.RecordLocation(host.RootDirectory, id, machine);
+        Machine = machine;
         _revisionedMachine = machine as IRevisionedMachine;
         EnvelopePool = machine.KeepsCommands ? null : host.EnvelopePool;
         CommitLatencyTracker commitLatencyTracker = new(host.Metrics);
@@ -78,11 +69,14 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
             options.TestHooks);
         _driverRunner.PublishStatus();
         if (options.JoinThrough is not null && !_driverFactory.WasMemberAtDriverCreation)
-            _joinWorker = new ClusterJoinWorker(this, host.Transport, host.Services, options, options.Address ?? host.ListenEndPoint!);
+            _joinWorker = new(this, host.Transport.MembershipForwarder!, host.Services, options, options.Address ?? host.ListenEndPoint!);
     }
 
     /// <summary>Whether, at opening, the group still had its initial members, and these were configured instead of discovered.</summary>
-    public bool IsConfiguredInitialMember { get; }
+    public required bool IsConfiguredInitialMember { get; init; }
+
+    /// <inheritdoc cref="NodeDriverFactory.RecoveryPlan"/>
+    public StartPlan RecoveryPlan => _driverFactory.RecoveryPlan;
 
     public GroupId Id { get; }
 
@@ -207,16 +201,6 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         await _disposeTask.InPlace();
         if (wasAlreadyClosing)
             await closeStateMachine().InPlace();
-    }
-
-    private void ValidateConfiguredMembers(
-        EntryStore entryStore, PersistedMembership? persistedMembership, NodeId[] configuredMembers, RaftNodeOptions options)
-    {
-        InitialMembersValidator.ThrowIfMismatched(
-            persistedMembership, configuredMembers, options, entryStore.Incarnation(_host.Incarnation),
-            unknownMembers => NodeLog.MembersUnknown(_host.Logger, options.NodeId, Id, unknownMembers));
-        foreach (Configuration persistedConfiguration in persistedMembership?.Configurations ?? [])
-            _host.IdentityTracker.OnConfigurationChanged(Id, persistedConfiguration);
     }
 
     // A faulted group releases its resources automatically.

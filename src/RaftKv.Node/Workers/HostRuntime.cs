@@ -114,7 +114,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     /// <summary>This process's incarnation (<see cref="RaftOptions.Incarnation"/>).</summary>
     public long Incarnation { get; }
 
-    public ITransport Transport { get; }
+    public IHostTransport Transport { get; }
 
     public PeerRegistry Peers { get; }
 
@@ -147,7 +147,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     public IReadOnlyList<MemoryQuotaUsage> GetMemoryUsage() =>
     [
         new("requests", MemoryBudget.RequestQuota.BytesMax, MemoryBudget.RequestQuota.UsedBytes),
-        new("peers", MemoryBudget.SendQueuesBytesMax, (Transport as TcpTransport)?.QueuedBytes ?? 0),
+        new("peers", MemoryBudget.SendQueuesBytesMax, Transport.QueuedBytes),
         new("received", MemoryBudget.ReceivedMessageQuota.BytesMax, MemoryBudget.ReceivedMessageQuota.UsedBytes),
         new("unwritten", MemoryBudget.EntryLimiter.UnwrittenBytesMax, MemoryBudget.EntryLimiter.UnwrittenBytes),
         new("entries", MemoryBudget.EntryLimiter.CachedBytesMax, MemoryBudget.EntryLimiter.CachedBytes),
@@ -173,45 +173,8 @@ internal sealed class HostRuntime : IHostMetricsSource
     /// <summary>Why the host has failed, or null. It is set before the groups are notified, so a group that starts meanwhile finds it.</summary>
     public RaftKvException? Fault => _fault;
 
-    /// <summary>Whether this node has taken part in a bootstrap through discovery.</summary>
-    public bool HasBootstrapProposalFile => BootstrapProposalFile.Exists(_directory.Root);
-
-    /// <summary>Opens all resources without starting anything.</summary>
-    public static HostRuntime Open(RaftNodeOptions options)
-    {
-        Stack<IDisposable> openedResources = [];
-        try
-        {
-            DataDirectory directory = DataDirectory.Open(options);
-            openedResources.Push(directory);
-            directory.CheckForLostFiles(CountPeers(options, IdentityFile.Read(directory.Root)));
-            Socket? listener = PeerListenSocketFactory.Open(options);
-            if (listener is not null)
-                openedResources.Push(listener);
-            List<Socket> additionalListeners = AdditionalListenSocketFactory.Open(listener, options);
-            additionalListeners.ForEach(openedResources.Push);
-            NodeIdentity identity = directory.GetOrCreateIdentity(options);
-            options = options.WithNodeId(identity.NodeId);
-            WalOptions logOptions = new() { KeepWhatFollowsDamage = true, SegmentBytes = options.LogSegmentBytes, SpareSegmentsMax = 1 };
-            logOptions = options.TestHooks?.Intercept(logOptions) ?? logOptions;
-            directory.RelocateLog(identity, logOptions);
-            long openId = Scheduler.FromTimeProvider(options.TimeProvider).NextRandom();
-            OpenedLog openedLog = directory.OpenLog(logOptions, CountPeers(options, identity), openId);
-            openedResources.Push(openedLog.Log);
-            LostLogGuard.RecordLogCreated(directory.Root);
-            HostRuntime runtime = new(
-                options, directory, identity.DeriveRaftIncarnation(openedLog.Log.Identity), openedLog.Log, listener, additionalListeners);
-            if (openedLog.Unreadable is { } corruptionError)
-                NodeLog.LogSetAside(runtime.Logger, options.NodeId, corruptionError.Message);
-            return runtime;
-        }
-        catch
-        {
-            foreach (IDisposable resource in openedResources)
-                resource.Dispose();
-            throw;
-        }
-    }
+    /// <summary>What the start has decided about the data directory.</summary>
+    public required StartPlan StartPlan { get; init; }
 
     /// <summary>Returns a function that opens a group's state machine in the group's directory.</summary>
     public Func<EntryStore, IStateMachine> CreateStateMachineFactory(GroupId group, Func<IStorageDirectory, IStateMachine> openMachine) => store =>
@@ -237,17 +200,16 @@ internal sealed class HostRuntime : IHostMetricsSource
     {
         if (_tickTimer is not null)
             return;
-        (Transport as TcpTransport)?.Start();
         if (Discovery is null)
             Peers.AttachTransport(Transport);
-        (Transport as CustomTransportAdapter)?.Start();
+        Transport.Start();
         Loop.Start(Transport, LogWriteWorker);
         _tickTimer = _clock.CreateTimer(static host => ((HostRuntime)host!).Tick(), this, _tickInterval, _tickInterval);
     }
 
     /// <summary>Describes which members are unreachable and why. Empty if all are reachable.</summary>
     public string DescribeUnreachablePeers() => Discovery?.WaitReason is not { Length: > 0 } waitReason
-        ? (Transport as TcpTransport)?.DescribeUnreachablePeers() ?? (Transport as CustomTransportAdapter)?.DescribeUnreachablePeers() ?? ""
+        ? Transport.DescribeUnreachablePeers()
         : ClusterConflictMessage is { } conflict ? $"{waitReason} There is a conflict: {conflict}."
         : waitReason;
 
@@ -265,8 +227,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         // Voters stay connected to each other, so that an election can start at once. A learner connects only to the leader, so its thread count does
         // not grow with the cluster.
         if (Discovery is not null)
-            (Transport as TcpTransport)?.SetAlwaysConnectedPeers(
-                configuration.IsVoter(_self) ? [.. configuration.Members().Where(configuration.IsVoter)] : []);
+            Transport.SetAlwaysConnectedPeers(configuration.IsVoter(_self) ? [.. configuration.Members().Where(configuration.IsVoter)] : []);
     }
 
     public void AddGroup(IHostedGroup group)
@@ -292,8 +253,6 @@ internal sealed class HostRuntime : IHostMetricsSource
         await Services.CheckpointThreads.StopAsync().ConfigureAwait(true);
         if (Transport is IAsyncDisposable transport)
             await transport.DisposeAsync().ConfigureAwait(true);
-        else
-            (Transport as IDisposable)?.Dispose();
         await _loopThread.StopAsync().ConfigureAwait(true);
         Log.Dispose();
         Metrics.Dispose();
@@ -306,14 +265,6 @@ internal sealed class HostRuntime : IHostMetricsSource
     /// <summary>Releases the directory's lock.</summary>
     public void UnlockDirectory() => _directory.Dispose();
 
-    // A member that joined has no configured members, but it does have peers. The exception is a standalone store that now uses discovery: it keeps
-    // ID 1, and may have the only copy of the log.
-    private static int CountPeers(RaftNodeOptions options, NodeIdentity? identity)
-    {
-        bool hasJoinedCluster = options.UsesDiscovery ? identity?.NodeId.Value != 1 && options.Voters > 1 : options.WaitsToJoin;
-        return hasJoinedCluster ? 2 : options.Members.Count - 1;
-    }
-
     // Describes the first group, which is usually the only one.
     private MemberDataAgeAndRevision? GetDataAgeAndRevision(long createdAtUnixSeconds) =>
         (FindGroup(default) ?? Groups.MinBy(group => group.Id)) is { WhenRecovered.IsCompleted: true } firstGroup
@@ -324,7 +275,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     private void Tick()
     {
         Loop.PostTick();
-        (Transport as CustomTransportAdapter)?.Tick();
+        Transport.Tick();
         Discovery?.Tick();
         LogCompactor?.QueueCompactionIfLogChanged();
         StateMachineReadThreads.AddThreadIfBlocked();
@@ -366,7 +317,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         _faultCompletion.TrySetResult(reason);
     }
 
-    private ITransport OpenTransport(RaftNodeOptions options, Socket? listener, List<Socket> additionalListeners)
+    private IHostTransport OpenTransport(RaftNodeOptions options, Socket? listener, List<Socket> additionalListeners)
     {
         Action<NodeId, EndPoint> onNonPeerConnected = Discovery is { } discovery ? discovery.OnNonPeerConnected : Peers.OnNonPeerConnected;
         TransportToLoopAdapter receiver = new(Loop, onNonPeerConnected, Metrics, FindGroup) { Formats = options.SupportedLogFormats };
@@ -377,11 +328,11 @@ internal sealed class HostRuntime : IHostMetricsSource
             : CreateTcpTransport(options, listener, additionalListeners, receiver);
     }
 
-    private ITransport OpenCustomTransport(RaftNodeOptions options, Func<TransportSetup, ITransport> openTransport, ITransportReceiver receiver)
+    private IHostTransport OpenCustomTransport(RaftNodeOptions options, Func<TransportSetup, ITransport> openTransport, ITransportReceiver receiver)
     {
         // The simulator's network models TCP, including its handshake.
         if (options.TestHooks is not null)
-            return Open(receiver);
+            return (IHostTransport)Open(receiver);
         if (options.SharedSecret is not null || options.Certificates is not null)
             NodeLog.CredentialsUnused(Logger, options.NodeId);
         CustomTransportOptions adapterOptions = new()

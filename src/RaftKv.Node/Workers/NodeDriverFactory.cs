@@ -1,5 +1,6 @@
 using RaftKv.Node.Driver;
 using RaftKv.Node.Persistence;
+using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
@@ -17,6 +18,9 @@ internal sealed class NodeDriverFactory(
     /// <summary>Whether this member belonged to the group, according to its own log, when the last driver was created.</summary>
     public bool WasMemberAtDriverCreation { get; private set; }
 
+    /// <summary>What the last driver created does about its log and its state.</summary>
+    public StartPlan RecoveryPlan { get; private set; }
+
     /// <summary>The incarnation of the last driver created.</summary>
     public long LastDriverIncarnation { get; private set; }
 
@@ -29,14 +33,8 @@ internal sealed class NodeDriverFactory(
     /// <exception cref="RaftKvException">The log cannot be repaired.</exception>
     public NodeDriver CreateDriver()
     {
-        GroupDamage damage = entryStore.Repair.Examine(options.NodeId, machineRunner.DurablePosition);
-        if (machineRunner.SupportsSnapshots && entryStore.Replacement.DistrustIfLost(options.NodeId, machineRunner.InitialPosition))
-        {
-            NodeLog.DamageReported(
-                host.Logger, options.NodeId, id, $"{entryStore.StatePath ?? "the state"} is missing or too old for the log",
-                "It rejects requests until the state is rebuilt from another member's.");
-        }
-        bool isIntact = damage.IsNone && !entryStore.Replacement.IsDistrusted;
+        RecoveryPlan = PrepareRecovery();
+        bool isIntact = RecoveryPlan.Action != StartAction.Repair;
         RaftRestore restoredState = isIntact
             ? entryStore.Restore(options.NodeId, machineRunner.InitialPosition)
             : entryStore.Repair.RestoreMeanwhile(machineRunner.InitialPosition);
@@ -50,7 +48,7 @@ internal sealed class NodeDriverFactory(
             Self = options.NodeId,
             Group = id,
             Incarnation = incarnation,
-            Damage = damage,
+            Damage = entryStore.Repair.Damage,
             IsDistrusted = entryStore.Replacement.IsDistrusted,
             Rebuilds = entryStore.Replacement.Rebuilds,
             AttestationTicks = machineRunner.SupportsConsistencyChecks ? (int)Math.Ceiling(options.AttestationInterval / options.TickInterval) : 0,
@@ -63,7 +61,7 @@ internal sealed class NodeDriverFactory(
             IsRemoved = options.AutomaticVoterCount == 0 && entryStore.Repair.IsRemoved(options.NodeId, machineRunner.InitialPosition),
             Voters = options.AutomaticVoterCount,
             CampaignsAtStartup = options.AutomaticVoterCount > 0 && options.ElectionDelayTicks == 0,
-            IsStandalone = host.Transport is Transport.StandaloneTransport,
+            IsStandalone = host.Transport.IsStandalone,
             Zone = options.Zone,
             PodOrdinal = PodOrdinalParser.OrdinalOf(options),
             MembersChanged = configuration => host.OnConfigurationChanged(id, configuration),
@@ -71,7 +69,7 @@ internal sealed class NodeDriverFactory(
             Outages = () => publisher.ExplainNoLeader(host.DescribeUnreachablePeers()),
             TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
             IsAwaitingHasDataReport = host.IdentityTracker.IsHandshakePending,
-            MayLackLeaseReads = options.LeaseReads && host.Transport is Transport.CustomTransportAdapter adapter ? adapter.MayLackLeaseReads : null,
+            MayLackLeaseReads = options.LeaseReads ? host.Transport.MayLackLeaseReads : null,
             Session = sessionId,
             RequestTicks = (int)Math.Ceiling(options.RequestTimeout / options.TickInterval),
             StopTicks = (int)Math.Ceiling(options.StopTimeout / options.TickInterval),
@@ -93,6 +91,19 @@ internal sealed class NodeDriverFactory(
         WasMemberAtDriverCreation = driverOptions.AdmittedAt is not null || !isIntact;
         INodeObserver observer = options.TestHooks?.Intercept(publisher, core, driverOptions) ?? publisher;
         return new NodeDriver(driverOptions, core, logSink, machineRunner.ApplySink, host.Transport, observer);
+    }
+
+    private StartPlan PrepareRecovery()
+    {
+        StartPlan logPlan = entryStore.Repair.PrepareRepair(options.NodeId, machineRunner.DurablePosition);
+        StartPlan statePlan = entryStore.Replacement.PrepareRebuild(options.NodeId, machineRunner.InitialPosition, machineRunner.SupportsSnapshots);
+        if (statePlan is { Action: StartAction.Repair, Reason: StartReason.LostState })
+        {
+            NodeLog.DamageReported(
+                host.Logger, options.NodeId, id, $"{entryStore.StatePath ?? "the state"} is missing or too old for the log",
+                "It rejects requests until the state is rebuilt from another member's.");
+        }
+        return logPlan.Then(statePlan);
     }
 
     private void ReportCommittedConfiguration(Configuration configuration, long incarnation)

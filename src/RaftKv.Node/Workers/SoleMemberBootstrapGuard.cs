@@ -1,5 +1,4 @@
 using RaftKv.Node.Driver;
-using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
@@ -18,46 +17,20 @@ internal static class SoleMemberBootstrapGuard
     private static readonly TimeSpan ListenDuration =
         TimeSpan.FromMilliseconds(AppContext.TryGetSwitch("RaftKv.ListenBriefly", out bool isBrief) && isBrief ? 1 : 1250);
 
-    /// <summary>Returns the options for the host's only group. To decide whether it bootstraps or joins, this may start the host and block.</summary>
-    public static RaftNodeOptions DecideHowToStart(HostRuntime host) =>
-        DecideHowToStart(
-            host, mayHaveKnownAddress: host.Transport is TcpTransport or CustomTransportAdapter && host.Options.Listen is not { Port: 0 });
-
-    /// <inheritdoc cref="DecideHowToStart(HostRuntime)"/>
-    public static RaftNodeOptions DecideHowToStart(HostRuntime host, bool mayHaveKnownAddress)
-    {
-        RaftNodeOptions options = host.Options;
-        bool wouldBootstrapAlone = options is { WaitsToJoin: false, Members.Count: <= 1 } && host.Log.State(group: 0).IsEmpty;
-        if (!wouldBootstrapAlone || !mayHaveKnownAddress || SecondClusterMarker.Exists(host.RootDirectory) || !ListenForCluster(host))
-            return options;
-        NodeLog.RejoinsExistingCluster(host.Logger, options.NodeId);
-        return options.WithoutBootstrap();
-    }
-
-    /// <summary>Refuses a member that another cluster has claimed, unless it was restored and that cluster no longer dials it.</summary>
-    /// <exception cref="RaftKvException">The directory holds a second cluster.</exception>
-    public static IStateMachine RefuseSecondCluster(HostRuntime host, EntryStore log, IStateMachine machine)
-    {
-        if (!SecondClusterMarker.Exists(host.RootDirectory))
-            return machine;
-        bool wasRestored = WasRestored(host, machine, log.Repair.Damage.IsNone ? log.ReadCommands() : []);
-        if (!wasRestored || ListenForCluster(host))
-            throw SecondClusterMarker.CreateError(host.RootDirectory, host.Options.NodeId, wasRestored);
-        SecondClusterMarker.Delete(host.RootDirectory);
-        return machine;
-    }
-
-    private static bool WasRestored(HostRuntime host, IStateMachine machine, IEnumerable<ReadOnlyMemory<byte>> commandsInLog) =>
+    /// <summary>Whether the cluster was restored on purpose, and not bootstrapped by accident.</summary>
+    public static bool WasRestored(HostRuntime host, IStateMachine machine, IEnumerable<ReadOnlyMemory<byte>> commandsInLog) =>
         DataDirectorySeeder.WasSeeded(host.RootDirectory) || (machine as IStoreStateMachine)?.HasRecordedRestore(commandsInLog) == true;
 
-    // Returns whether a member of an existing cluster has dialed this one.
-    private static bool ListenForCluster(HostRuntime host)
+    /// <summary>Starts the host and blocks. Returns whether a member of an existing cluster has dialed this one.</summary>
+    public static bool ListenForCluster(HostRuntime host)
     {
         host.Start();
         // The other members dial in real time, even if the application gives this member a clock that stands still.
         TimeProvider realTime = TimerThreadTimeProvider.ReplaceIfSystemClock(TimeProvider.System);
         Task dialed = host.IdentityTracker.WhenDialedByMemberWithData;
-        Task.WaitAny(dialed, InterruptibleDelay.WaitAsync(ListenDuration, realTime, CancellationToken.None).AsTask());
+        // Simulated members dial as soon as the transport has started.
+        if (host.Options.TestHooks is null)
+            Task.WaitAny(dialed, InterruptibleDelay.WaitAsync(ListenDuration, realTime, CancellationToken.None).AsTask());
         return dialed.IsCompleted;
     }
 
@@ -65,9 +38,6 @@ internal static class SoleMemberBootstrapGuard
     public static void StopWhenClaimed(GroupRuntime group)
     {
         HostRuntime host = group.Host;
-        // With Peers, another deployment may dial an address that one of its members once had.
-        if (host.Options.UsesDiscovery)
-            return;
         host.IdentityTracker.OnClaimedByOtherCluster = () =>
         {
             bool wasRestored = false;

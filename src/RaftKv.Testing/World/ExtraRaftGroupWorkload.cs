@@ -47,8 +47,8 @@ internal sealed class ExtraRaftGroupWorkload
         })
         { CheckpointBytes = _profile.CheckpointBytes };
         int openCount = 0;
-        _runtime = new GroupRuntime(
-            id, _profile.IsSingleMember ? [node.Id] : options.ConfiguredMembersOrSelf(), options, host, host.CreateStateMachineFactory(id, _ =>
+        _runtime = MemberStarter.OpenGroup(
+            host, id, _profile.IsSingleMember ? [node.Id] : options.ConfiguredMembersOrSelf(), options, host.CreateStateMachineFactory(id, _ =>
         {
             if (++openCount > 1)
                 ReportViolation(id, "has a corrupt checkpoint, and the simulation did not cause the corruption");

@@ -103,7 +103,8 @@ public sealed class SimulatedClusterOptions
 
     /// <summary>The options of a member's process. Timeouts that this class does not set have their default number of ticks.</summary>
     internal RaftNodeOptions CreateNodeOptions(
-        SimulatedNode node, bool isInitialMember, TimeProvider scheduler, INodeTestHooks? testHooks, Func<TransportSetup, ITransport>? openTransport)
+        SimulatedNode node, bool isInitialMember, TimeProvider scheduler, INodeTestHooks? testHooks, Func<TransportSetup, ITransport>? openTransport,
+        Func<string, ILogStore>? openLog = null)
     {
         TimeSpan tickInterval = TimeSpan.FromMicroseconds(TickMicros);
         TimeSpan ScaleToTickInterval(TimeSpan defaultValue) => tickInterval * (defaultValue / NodeDefaults.TickInterval);
@@ -137,6 +138,7 @@ public sealed class SimulatedClusterOptions
             ReleaseEntriesMin = ReleaseEntriesMin,
             TimeProvider = scheduler,
             OpenTransport = openTransport,
+            OpenLog = openLog,
             TestHooks = testHooks,
             LoggerFactory = LoggerFactory,
         };

@@ -60,16 +60,11 @@ internal sealed class SimulatedLogStore : ILogStore
         HardState,
     }
 
-    /// <summary>Opens the log in the store of a member's disk, or creates it.</summary>
-    public static WriteAheadLog OpenLog(IStorageDirectory root, long identity)
+    /// <summary>Checks the log that the member has just opened in this store.</summary>
+    public void CheckLossWasDetected(WriteAheadLog log)
     {
-        SimulatedLogStore store = new(root);
-        if (store._endOffset == 0)
-            WriteAheadLog.Create(store, identity);
-        WriteAheadLog log = WriteAheadLog.OpenExisting(store, root)!;
-        return store._hasLostFlushes && log.Recovery.Damage.Count == 0
-            ? throw new SimulationException("The member did not detect that its log store had lost flushed writes.")
-            : log;
+        if (_hasLostFlushes && log.Recovery.Damage.Count == 0)
+            throw new SimulationException("The member did not detect that its log store had lost flushed writes.");
     }
 
     /// <summary>

@@ -10,7 +10,6 @@ using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Raft.Messages;
 using RaftKv.Storage;
-using RaftKv.Storage.Disk;
 using RaftKv.Storage.Wal;
 
 namespace RaftKv.Testing.World;
@@ -41,34 +40,38 @@ internal sealed class SimulatedProcess
         (_cluster, _node) = (cluster, node);
         Scheduler = new SimulatedProcessScheduler(cluster, node, this, random.Fork("scheduler"));
         _testHooks = new SimulationNodeTestHooks(cluster, node, this);
+        SimulatedLogStore? logStore = null;
         RaftNodeOptions options = cluster.Options.CreateNodeOptions(node, isInitialMember, Scheduler, _testHooks, setup =>
         {
             _transportSetup = setup;
             return Transport = cluster.Options.Peers is null
                 ? new SimulatedTransport(cluster, node, this)
                 : new SimulatedPeersTransport(cluster, node, this, random.Fork("probes"));
-        });
-        _host = cluster.Options is { Peers: null, ForcedClusterId: null } || node.UsesCustomLogStore
-            ? OpenHostWithoutIdentityFile(options)
-            : HostRuntime.Open(options);
+        }, node.UsesCustomLogStore ? _ => logStore = new SimulatedLogStore(node.Disk.Root) : null);
+        _host = MemberStarter.OpenHost(options);
+        logStore?.CheckLossWasDetected(_host.Log);
 
         // A meter stays registered until it is disposed of, and would keep every simulated process alive.
         _host.Metrics.Dispose();
-        if (isInitialMember && node.FindDialingMember() is { } dialer)
+        try
         {
-            _host.IdentityTracker.RecordHello(dialer.GetOwnIdentityToSend(node.Id));
-            options = SoleMemberBootstrapGuard.DecideHowToStart(_host, mayHaveKnownAddress: true);
+            _mainGroup = MemberStarter.OpenGroup(
+                _host, default, options.ConfiguredMembersOrSelf(), options, store => Machine = OpenMachine(store), ownsHost: true);
+            ConfigurationAtStart = Core.Status.Configuration;
+            RaftNode = new SimulatedRaftNode(cluster, node, this, new RaftNode(options, _mainGroup), random.Fork("requests"));
+            for (int groupNumber = 0; isInitialMember && groupNumber < cluster.Options.ExtraGroupCount; groupNumber++)
+            {
+                RaftNodeOptions optionsWithoutTestHooks = cluster.Options.CreateNodeOptions(
+                    node, isInitialMember, Scheduler, testHooks: null, openTransport: null);
+                ExtraGroups.Add(
+                    new ExtraRaftGroupWorkload(groupNumber, cluster, node, _host, optionsWithoutTestHooks, random.Fork($"group {groupNumber}")));
+            }
         }
-        _mainGroup = new GroupRuntime(
-            default, options.ConfiguredMembersOrSelf(), options, _host, store => Machine = OpenMachine(store), ownsHost: true);
-        ConfigurationAtStart = Core.Status.Configuration;
-        RaftNode = new SimulatedRaftNode(cluster, node, this, new RaftNode(options, _mainGroup), random.Fork("requests"));
-        for (int groupNumber = 0; isInitialMember && groupNumber < cluster.Options.ExtraGroupCount; groupNumber++)
+        catch
         {
-            RaftNodeOptions optionsWithoutTestHooks = cluster.Options.CreateNodeOptions(
-                node, isInitialMember, Scheduler, testHooks: null, openTransport: null);
-            ExtraGroups.Add(
-                new ExtraRaftGroupWorkload(groupNumber, cluster, node, _host, optionsWithoutTestHooks, random.Fork($"group {groupNumber}")));
+            // A host that has listened first has a running timer.
+            _hasEnded = true;
+            throw;
         }
         if (ExtraGroups.Count > 0)
             _host.EnableSharedLogCompaction();
@@ -199,32 +202,11 @@ internal sealed class SimulatedProcess
             _node.Crash();
     }
 
-    // Tests prepare and inspect such disks directly, and the simulated log store keeps its own files.
-    private HostRuntime OpenHostWithoutIdentityFile(RaftNodeOptions options)
-    {
-        DataDirectory directory = DataDirectory.LockWithoutVerifying(_node.Disk.Root, ownsRoot: false);
-        WriteAheadLog log = OpenLog(directory.Root);
-        return new HostRuntime(options, directory, log.Identity, log, null, []);
-    }
-
-    private WriteAheadLog OpenLog(IStorageDirectory root)
-    {
-        WalOptions options = _cluster.Options.WalOptionsFor(_node.Id, _node.BootNumber);
-        int peerCount = (_cluster.Options.Peers?.Voters ?? _cluster.Options.Members) - 1;
-        if (_node.UsesCustomLogStore)
-            return OpenedLog.Of(SimulatedLogStore.OpenLog(root, options.Identity), peerCount, _node.BootNumber).Log;
-        IStorageDirectory logFolder = root.OpenDirectory(DataDirectoryNames.LogFolder);
-        LostLogGuard.PrepareRepairOrThrow(root, logFolder, peerCount);
-        WriteAheadLog log = OpenedLog.Open(logFolder, options, peerCount, _node.BootNumber).Log;
-        LostLogGuard.RecordLogCreated(root);
-        return log;
-    }
-
     // Reports a lost state like a damaged one. Its automatic rebuild would otherwise hide a log that was released too early.
     private IStateMachine OpenMachine(EntryStore store)
     {
         IStateMachine machine = OpenMachineFiles(store);
-        if (store.Replacement.IsStateLost(_node.Id, machine.Applied))
+        if (store.Replacement.CompareState(_node.Id, machine.Applied) == StateCondition.BehindLog)
         {
             string description = $"the state ends at {machine.Applied}, but the log begins after {store.Base}";
             _cluster.TraceEvent(_node.Id, description);
@@ -233,14 +215,26 @@ internal sealed class SimulatedProcess
         return machine;
     }
 
-    private IStateMachine OpenMachineFiles(EntryStore store) => MachineFiles.Open(
-        store,
-        _node.Id,
-        () => _host.RootDirectory.OpenDirectory(DataDirectoryNames.StoreFolder),
-        files => _cluster.Options.OpenMachine(_node.Id, files),
-        damage =>
+    // The member opens the files a second time only after it has set the damaged ones aside.
+    private IStateMachine OpenMachineFiles(EntryStore store)
+    {
+        StorageCorruptException? damage = null;
+        return _host.CreateStateMachineFactory(default, files =>
         {
-            _cluster.TraceEvent(_node.Id, $"sets its machine's files aside: {damage.Message}");
-            _cluster.OnStateQuarantined?.Invoke(_node, damage);
-        });
+            if (damage is not null)
+            {
+                _cluster.TraceEvent(_node.Id, $"sets its machine's files aside: {damage.Message}");
+                _cluster.OnStateQuarantined?.Invoke(_node, damage);
+            }
+            try
+            {
+                return _cluster.Options.OpenMachine(_node.Id, files);
+            }
+            catch (StorageCorruptException error)
+            {
+                damage = error;
+                throw;
+            }
+        })(store);
+    }
 }

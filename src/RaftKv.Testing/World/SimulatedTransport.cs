@@ -9,7 +9,7 @@ using RaftKv.Testing.Network;
 namespace RaftKv.Testing.World;
 
 /// <summary>A simulated process's end of the network.</summary>
-internal class SimulatedTransport(SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process) : ITransport
+internal class SimulatedTransport(SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process) : IHostTransport
 {
     private NodeId[] _peers = [];
 
@@ -22,6 +22,8 @@ internal class SimulatedTransport(SimulatedCluster cluster, SimulatedNode node, 
     public virtual IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => cluster.GetFormatsOfRunningMembers();
 
     private SimulatedNetwork? Network => process.HasEnded ? null : cluster.Network;
+
+    public void Start() => process.IdentityTracker.RecordHello(node.FindDialingMember()?.GetOwnIdentityToSend(node.Id));
 
     public void Send(Message message)
     {

@@ -15,8 +15,10 @@ internal sealed class SimulationNodeTestHooks(SimulatedCluster cluster, Simulate
     /// <summary>The core of the current driver.</summary>
     public RaftCore Core { get; private set; } = null!;
 
-    // The log's identity makes the incarnation unique.
-    public (NodeId Member, ulong Incarnation) NewIdentity => (node.Id, 1UL << 62);
+    // It uses other bits than the log's identity, with which it is combined.
+    public (NodeId Member, ulong Incarnation) NewIdentity => (node.Id, (ulong)((1L << 62) | (node.BootNumber << 46) | (node.Id.Value << 16)));
+
+    public long LogOpenId => node.BootNumber;
 
     public EnvelopePool EnvelopePool { get; } = new(poisons: true);
 

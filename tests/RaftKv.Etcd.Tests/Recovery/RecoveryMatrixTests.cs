@@ -51,6 +51,8 @@ public sealed class RecoveryMatrixTests
             || path.EndsWith(".wal", StringComparison.Ordinal) || path.StartsWith(Path.Combine(member.Data, "log"), StringComparison.Ordinal));
         if (!changed.All(IsAllowed))
             return $"changes {string.Join(", ", changed)}: {result.Text}";
+        if (command.Name == "check" && start.Data == Outcome.AllData && result.Text.Contains("start: refuse", StringComparison.Ordinal))
+            return $"forecasts a refusal, but the member starts: {result.Text}";
         if (result.IsRefusal)
             return changed.Length > 0 && await member.StartAsync() is var later && later.Data != start.Data ? $"refuses, and then: {later}" : null;
         if (command.Name == "check" && start.IsRefusal && !result.Text.Contains("log checked: false", StringComparison.Ordinal))

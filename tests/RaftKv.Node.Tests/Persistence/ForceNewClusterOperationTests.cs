@@ -150,7 +150,7 @@ public sealed class ForceNewClusterOperationTests
     private static bool IsNew(IStorageDirectory root, LogPosition applied = default)
     {
         using (DataDirectory directory = DataDirectory.LockWithoutVerifying(root, ownsRoot: false))
-            ForceNewClusterOperation.ResumeIfInterrupted(directory, new RaftNodeOptions());
+            ForceNewClusterOperation.ResumeIfInterrupted(directory, StartFactReader.ReadDirectory(root, options: null), new RaftNodeOptions());
         bool isNew = IdentityFile.Read(root)!.ClusterId == "orders-2";
         Assert.Equal(isNew ? Old with { ClusterId = "orders-2" } : Old, IdentityFile.Read(root));
         using IStorageDirectory files = root.OpenDirectory("wal");

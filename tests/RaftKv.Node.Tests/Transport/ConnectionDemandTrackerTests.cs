@@ -20,7 +20,7 @@ public sealed class ConnectionDemandTrackerTests
         two.Start((1, one.Address));
         three.Start((1, one.Address));
         TcpTransport from = one.Start();
-        from.SetAlwaysConnectedPeers([three.Id]);
+        ((IHostTransport)from).SetAlwaysConnectedPeers([three.Id]);
         from.UpdatePeers(TcpMember.Map((2, two.Address), (3, three.Address)));
         for (int round = 1; round <= 2; round++)
         {

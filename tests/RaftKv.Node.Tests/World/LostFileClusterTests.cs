@@ -67,14 +67,21 @@ public sealed class LostFileClusterTests
         {
             (SimulatedCluster cluster, SimulatedNode node, _) = Write(hasCheckpoint);
             node.RestoreDisk(FileLoss.Apply(files, losses));
+            if (losses.Any(loss => loss is { Path: "identity", Content: [] }))
+            {
+                node.Start();
+                Assert.Contains("the identity file has an invalid length", node.StartFailure?.Message, StringComparison.Ordinal);
+                continue;
+            }
             try
             {
                 RestartUntilRepaired(cluster, node);
             }
             catch (Exception failure) when (failure is RaftKvException or SimulationException)
             {
-                // A state that is ahead of the log may be another cluster's, so only an operator may discard it.
-                bool mayRefuse = losses.Any(loss => loss is { IsOfLog: true, IsOlderCopy: true } or { Path: "log.created" });
+                // A state that is ahead of the log, or has neither log nor identity, may be another cluster's. Only an operator may discard it.
+                bool mayRefuse = losses.Any(loss => loss is { IsOfLog: true, IsOlderCopy: true } or { Path: "log.created" })
+                    || (losses.Any(loss => loss.IsOfLog) && losses.Any(loss => loss.Path == "identity"));
                 if (!mayRefuse || !failure.Message.Contains("move the data directory aside", StringComparison.Ordinal))
                     failures.Add($"{string.Join(", ", losses.AsEnumerable())}: {failure.Message}");
             }

@@ -1,4 +1,5 @@
 using RaftKv.Diagnostics;
+using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
@@ -39,7 +40,8 @@ internal sealed class DuplicateBootstrapGuard
     public DuplicateBootstrapGuard(DriverContext context, RaftStatus initialStatus)
     {
         (_context, _initialConfiguration) = (context, initialStatus.Configuration);
-        _isGuardLifted = initialStatus.Last.Index != LogIndex.Zero || !_initialConfiguration.IsVoter(initialStatus.Self);
+        _isGuardLifted = !StartPolicy.QueriesOtherMembers(
+            _initialConfiguration.IsVoter(initialStatus.Self), hasEntries: initialStatus.Last.Index != LogIndex.Zero);
         if (_isGuardLifted)
             return;
         _membersYetToRespond.UnionWith(_initialConfiguration.Members().Where(member => member != initialStatus.Self));

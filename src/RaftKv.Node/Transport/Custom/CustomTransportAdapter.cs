@@ -10,7 +10,7 @@ namespace RaftKv.Node.Transport;
 /// Stands between a host and the application's <see cref="ITransport"/>, in both directions. It adds the handshake and the membership requests of the
 /// TCP transport, as datagrams, and blocks the traffic with members of other clusters. Thread-safe.
 /// </summary>
-internal sealed class CustomTransportAdapter : ITransport, ITransportReceiver, IMembershipForwarder, IAsyncDisposable
+internal sealed class CustomTransportAdapter : IHostTransport, ITransportReceiver, IMembershipForwarder, IAsyncDisposable
 {
     private const int HelloRoundsPerElectionTimeout = 3;
 
@@ -45,6 +45,8 @@ internal sealed class CustomTransportAdapter : ITransport, ITransportReceiver, I
 
     public bool HasPeerWithoutLeaseReads => _transport.HasPeerWithoutLeaseReads;
 
+    public IMembershipForwarder MembershipForwarder => this;
+
     public LogFormatRange? Formats => _receiver.Formats;
 
     /// <summary>Greets the peers, and starts to accept what they send.</summary>
@@ -54,7 +56,6 @@ internal sealed class CustomTransportAdapter : ITransport, ITransportReceiver, I
         _handshake.GreetNewPeers();
     }
 
-    /// <summary>Called at each tick of the host, by one thread at a time.</summary>
     public void Tick()
     {
         if (++_tickCount % _ticksPerRound != 0)

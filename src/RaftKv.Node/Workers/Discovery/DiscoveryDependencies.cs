@@ -11,5 +11,5 @@ namespace RaftKv.Node.Workers;
 /// <param name="PostInput">Posts an input to the driver.</param>
 /// <param name="StoppingToken">Cancelled when the node begins to stop.</param>
 internal sealed record DiscoveryDependencies(
-    IHostedGroup Group, ITransport Transport, Func<long> GetIncarnation, Func<bool> HasCommittedIdentity, Action<NodeInput> PostInput,
+    IHostedGroup Group, IHostTransport Transport, Func<long> GetIncarnation, Func<bool> HasCommittedIdentity, Action<NodeInput> PostInput,
     CancellationToken StoppingToken);

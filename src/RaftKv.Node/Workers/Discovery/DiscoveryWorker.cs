@@ -77,7 +77,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
         };
         _dependencies = dependencies;
         _network = dependencies.Transport as IDiscoveryNetwork
-            ?? new TcpDiscoveryNetwork(_options, _onlyAddressFamily, _host.Clock, (TcpTransport)dependencies.Transport, dependencies.StoppingToken);
+            ?? new TcpDiscoveryNetwork(_options, _onlyAddressFamily, _host.Clock, dependencies.Transport.ProbeProtocol!, dependencies.StoppingToken);
         _finder = new PeerFinder(options, this, new SplittableRandom((ulong)_host.Scheduler.NextRandom()));
         RunFinderUnderLock(static finder => finder.Step());
     }

@@ -10,10 +10,11 @@ namespace RaftKv.Node.Workers;
 /// <param name="options">The node's options.</param>
 /// <param name="family">The only address family that this node listens on, or null for both.</param>
 /// <param name="clock">The clock.</param>
-/// <param name="transport">The node's transport.</param>
+/// <param name="probes">Sends the probes.</param>
 /// <param name="stoppingToken">Cancelled when the node begins to stop.</param>
 internal sealed class TcpDiscoveryNetwork(
-    RaftNodeOptions options, AddressFamily? family, TimeProvider clock, TcpTransport transport, CancellationToken stoppingToken) : IDiscoveryNetwork
+    RaftNodeOptions options, AddressFamily? family, TimeProvider clock, DiscoveryProbeProtocol probes, CancellationToken stoppingToken)
+    : IDiscoveryNetwork
 {
     private readonly PeerResolver _resolver = new(options.PeerSource ?? options.ParsedPeers!, family, clock);
 
@@ -37,7 +38,7 @@ internal sealed class TcpDiscoveryNetwork(
 
     public void StartProbe(string address, PeerDiscoveryReport request, Action<PeerDiscoveryReport?, string> onCompleted) => _workerPool.Enqueue(() =>
     {
-        (PeerDiscoveryReport? response, string localAddressOrFailure) = transport.ProbeProtocol.Probe(ParseEndPoint(address), request, stoppingToken);
+        (PeerDiscoveryReport? response, string localAddressOrFailure) = probes.Probe(ParseEndPoint(address), request, stoppingToken);
         onCompleted(response, localAddressOrFailure);
     });
 

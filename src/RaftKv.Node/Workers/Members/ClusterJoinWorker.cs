@@ -10,7 +10,7 @@ namespace RaftKv.Node.Workers;
 /// request is idempotent, so the next start recovers from a crash at any point.
 /// </summary>
 internal sealed class ClusterJoinWorker(
-    IHostedGroup group, ITransport transport, HostServices host, RaftNodeOptions options, EndPoint localAddress)
+    IHostedGroup group, IMembershipForwarder forwarder, HostServices host, RaftNodeOptions options, EndPoint localAddress)
 {
     private readonly Backoff _backoff = Backoff.ForPeerReconnects((ulong)host.Scheduler.NextRandom());
     private readonly MembershipRequest _request = new(group.Id, MembershipChange.Add(options.NodeId, localAddress));
@@ -45,8 +45,7 @@ internal sealed class ClusterJoinWorker(
         // The leader responds within its own request timeout, which may be longer than this node's.
         using CancellationTokenSource timeoutSource = new(2 * options.RequestTimeout, host.Clock);
         using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeoutSource.Token, stopping);
-        return await ((TcpTransport)transport).SendMembershipRequestAsync(
-            _leader, _contactAddress, _request, linkedCancellation.Token).ConfigureAwait(true);
+        return await forwarder.SendMembershipRequestAsync(_leader, _contactAddress, _request, linkedCancellation.Token).ConfigureAwait(true);
     }
 
     // Follows only one redirect from the known member, because a deposed leader's hint is unreliable.

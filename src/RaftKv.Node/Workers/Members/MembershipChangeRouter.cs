@@ -6,7 +6,7 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Workers;
 
 /// <summary>Routes membership changes to the leader: to the local driver if this member leads, and otherwise over the network.</summary>
-internal sealed class MembershipChangeRouter(IHostedGroup group, ITransport transport, TimeProvider clock, RaftNodeOptions options)
+internal sealed class MembershipChangeRouter(IHostedGroup group, IHostTransport transport, TimeProvider clock, RaftNodeOptions options)
 {
     /// <summary>Completes when the change is committed.</summary>
     /// <exception cref="RaftKvException">The change failed or its outcome is unknown. The exception's outcome says which.</exception>
@@ -32,7 +32,7 @@ internal sealed class MembershipChangeRouter(IHostedGroup group, ITransport tran
                 failure = CreateError(failure.Error, failure.Message, WriteOutcome.Unknown, failure.LeaderHint);
             bool isTransient = failure.Error is RaftKvError.NotLeader or RaftKvError.Timeout;
             // A member without a transport is the only one, and becomes the leader shortly after its start.
-            bool canReachLeader = transport is StandaloneTransport || FindForwarder(failure.LeaderHint) is not null;
+            bool canReachLeader = transport.IsStandalone || FindForwarder(failure.LeaderHint) is not null;
             if (!isTransient || timeoutSource.IsCancellationRequested || !canReachLeader)
                 throw failure;
             await InterruptibleDelay.WaitAsync(backoff.NextDelay(), clock, linkedCancellation.Token).InPlace();
@@ -87,7 +87,7 @@ internal sealed class MembershipChangeRouter(IHostedGroup group, ITransport tran
 
     // Returns null if no request can reach the leader. The caller then gets the leader's ID at once, and can make the change there.
     private IMembershipForwarder? FindForwarder(NodeId? leader) =>
-        transport is IMembershipForwarder forwarder && (leader is not { } member || forwarder.CanForwardTo(member)) ? forwarder : null;
+        transport.MembershipForwarder is { } forwarder && (leader is not { } member || forwarder.CanForwardTo(member)) ? forwarder : null;
 
     private async Task<RaftKvException?> ForwardToLeaderAsync(
         IMembershipForwarder forwarder, NodeId leader, EndPoint address, MembershipChange change, CancellationToken token)

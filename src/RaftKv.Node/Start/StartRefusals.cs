@@ -1,0 +1,63 @@
+using RaftKv.Node.Persistence;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Node.Start;
+
+/// <summary>Turns the refusals of <see cref="StartPolicy"/> into errors that name the files and the next step.</summary>
+internal static class StartRefusals
+{
+    public static Exception ForDirectory(StartReason reason, DirectoryFacts facts, IStorageDirectory root, RaftNodeOptions options) => reason switch
+    {
+        StartReason.LocalStore => LocalStore(root.Path),
+        StartReason.UnfinishedRestore => UnfinishedRestore(root.Path),
+        StartReason.UnreadableIdentity => facts.ReadError!,
+        _ => DirectoryErrors.WrongDirectory(DescribeIdentity(reason, IdentityFile.ReadLatest(root)!, root.Path, options)),
+    };
+
+    public static RaftKvException ServerData(string path) => DirectoryErrors.WrongDirectory(
+        $"The directory {path} holds the data of raftkv serve or of etcd, which an application cannot open. Use an empty directory, or create "
+        + "the application's directory from a snapshot: raftkv snapshot restore FILE --embedded --data-dir=NEW.");
+
+    public static RaftKvException LocalStore(string path) => DirectoryErrors.WrongDirectory(
+        $"The directory {path} holds a LocalStore, which a member cannot open. Use another directory. To move the data, read it with "
+        + "LocalStore and write it to the new store.");
+
+    public static RaftKvException UnfinishedRestore(string path) => DirectoryErrors.WrongDirectory(
+        $"A restore into {path} has failed or was interrupted. Repeat it. To start empty instead, use another directory.");
+
+    public static RaftKvException ForLog(StartReason reason, IStorageDirectory root, IStorageDirectory logFolder) => RaftGroupLog.DamagedLogError(
+        reason == StartReason.LostIdentity ? DirectoryErrors.DescribeLostIdentity(root.Path) : LostLogGuard.DescribeLoss(root, logFolder));
+
+    public static RaftKvException ForGroup(StartReason reason, Configuration recorded, NodeId[] unknownMembers, RaftNodeOptions options)
+    {
+        string directory = options.DataDirectory ?? options.Storage!.Path;
+        if (reason == StartReason.BootstrappedAlone)
+        {
+            return DirectoryErrors.WrongDirectory(
+                $"The directory {directory} holds a cluster that member {options.NodeId} bootstrapped alone, and cannot join another "
+                + "one. To keep its data, remove JoinsExisting and JoinThrough. To join, start the member with another, empty directory.");
+        }
+        (NodeId first, string members) = (recorded.Members()[0], MemberListFormatter.Format(recorded.Members()));
+        string addressAdvice = recorded.AddressOf(first) is null ? $"give member {first} its address with ClusterMembers.MoveAsync, " : "";
+        return DirectoryErrors.WrongDirectory(
+            $"The directory {directory} holds a cluster bootstrapped with {members}, "
+            + $"but Members also lists {MemberListFormatter.Format(unknownMembers)}, which would bootstrap a second cluster. To keep the data, "
+            + $"leave only {members} in Members, {addressAdvice}and add the others with ClusterMembers.AddAsync or JoinThrough. "
+            + "For a new, empty cluster, give all members other directories.");
+    }
+
+    private static string DescribeIdentity(StartReason reason, NodeIdentity identity, string path, RaftNodeOptions options) => reason switch
+    {
+        StartReason.OtherCluster => $"The directory {path} belongs to cluster {identity.ClusterId}, not to {options.ClusterId}. "
+            + "Correct the cluster's name, or use another directory.",
+        StartReason.OtherMember => $"The directory {path} belongs to node {identity.NodeId}, not to node {options.NodeId}. "
+            // Such a large ID was generated, not configured.
+            + (identity.NodeId.Value > int.MaxValue
+                ? "If the directory was used with Peers, set Peers again."
+                : "Correct the node's ID, or use another directory."),
+        _ => $"Forcing the new cluster {identity.ClusterId} in {path} was interrupted before the revision of its key-value "
+            + "store was raised. Repeat raftkv force-new-cluster or StoreRecovery.ForceNewCluster with that name.",
+    };
+}

@@ -1,0 +1,184 @@
+using static RaftKv.Node.Start.StartAction;
+using static RaftKv.Node.Start.StartReason;
+
+namespace RaftKv.Node.Start;
+
+/// <summary>Decides how a member starts. It reads and writes nothing: <c>MemberStarter</c> has the facts gathered, and carries the plans out.</summary>
+/// <remarks>
+/// The stages run in the order of this file, because opening one thing reveals the facts about the next. Stages 1 to 4 run once for the data
+/// directory, and the others for each group. In each stage, the first rule that applies wins. Resume means that the stage has no objection.
+/// <para>A file that cannot be read never counts as missing: the start fails with the system's error. The files LOCK, log.created and
+/// store.created are recreated if only they are missing.</para>
+/// </remarks>
+internal static class StartPolicy
+{
+    // A member that has lost its log or its identity has forgotten its votes. Only a quorum without it can readmit it, which takes two others.
+    private const int OthersToReadmit = 2;
+
+    /// <summary>Stage 1: is this the member's directory?</summary>
+    public static StartPlan PlanDirectory(DirectoryFacts facts) => facts switch
+    {
+        // Starting empty would hide the data that the user meant. Next step: use another directory, or convert the data.
+        { HasServerData: true } => new(Refuse, ServerData),
+        { HasLocalStore: true } => new(Refuse, LocalStore),
+
+        // The file "founding" exists, and "identity" does not. Next step: repeat the restore.
+        { HasUnfinishedRestore: true } => new(Refuse, UnfinishedRestore),
+
+        // Next step: put an intact "identity" back, or correct the settings.
+        { Identity: IdentityCondition.Unreadable } => new(Refuse, UnreadableIdentity),
+        { Identity: IdentityCondition.OtherCluster } => new(Refuse, OtherCluster),
+        { Identity: IdentityCondition.OtherMember } => new(Refuse, OtherMember),
+
+        // Stage 4 decides about a missing identity.
+        _ => new(Resume),
+    };
+
+    /// <summary>Stage 2: is the log where the settings say? A log in wal/ is moved to a newly configured place.</summary>
+    public static StartPlan PlanLogLocation(LogLocationFacts facts) => facts switch
+    {
+        // Next step: restore the previous OpenLog or LogDirectory.
+        { Recorded: LogPlace.CustomStore, Configured: not LogPlace.CustomStore } => new(Refuse, LogIsInCustomStore),
+        { Recorded: LogPlace.OtherFolder, Configured: LogPlace.CustomStore } => new(Refuse, LogIsInOtherFolder),
+
+        // The place may be opened. This stage then runs again.
+        { Owner: LogOwner.Unknown } => new(Resume),
+
+        // A member whose "identity" is missing cannot recognize its own log in LogDirectory or a custom store, so it ends here too.
+        { Owner: LogOwner.OtherMember } => new(Refuse, LogOfOtherMember),
+
+        // The log or its file "owner" is missing from LogDirectory, or the custom store is empty. The disk may only be unmounted, so other members
+        // never repair this. Next step: mount the disk, or replace the whole directory.
+        { Recorded: not LogPlace.DataDirectory } and ({ Owner: LogOwner.Nobody } or { HasLog: false }) => new(Refuse, LogNotAtItsLocation),
+
+        // The move would overwrite a log. Next step: name an empty place.
+        { Recorded: LogPlace.DataDirectory, Configured: not LogPlace.DataDirectory }
+            and ({ Owner: LogOwner.Nobody, HasLog: true } or { Owner: LogOwner.ThisMember }) => new(Refuse, UnownedLog),
+        _ => new(Resume),
+    };
+
+    /// <summary>Stage 3: was a forced new cluster interrupted? The file "identity.next" shows that it has taken effect.</summary>
+    public static StartPlan PlanOperation(DirectoryFacts facts) => facts switch
+    {
+        // Next step: repeat raftkv force-new-cluster.
+        { HasUnfinishedForce: true, CannotRaiseRevision: true } => new(Refuse, UnfinishedForce),
+        { HasUnfinishedForce: true } => new(FinishOperation, UnfinishedForce),
+        _ => new(Resume),
+    };
+
+    /// <summary>Stage 4: has the member lost its log or its identity?</summary>
+    /// <remarks>
+    /// The log is Missing if wal/ has no segment, although "log.created" exists, or "identity" and files in store/ do. Otherwise a directory without
+    /// a log counts as new. A repair keeps the old files as *.wal.damaged, and the member waits until the others have readmitted it. The next step
+    /// after a refusal is to put the files back, to rejoin with an empty directory, or to restore a backup.
+    /// </remarks>
+    public static StartPlan PlanLog(LogFacts facts)
+    {
+        bool canBeReadmitted = facts.OtherMembers >= OthersToReadmit;
+        return facts switch
+        {
+            // A custom log store would receive a copy of the new log, without the evidence of the loss.
+            { Log: LogCondition.Missing } => RepairIf(canBeReadmitted && facts is { HasIdentity: true, MovesToCustomStore: false }, LostLog),
+            { Log: LogCondition.Unreadable } => RepairIf(canBeReadmitted, UnreadableLog),
+            { Log: LogCondition.LostWrites } => RepairIf(canBeReadmitted, LostWrites),
+
+            // The member keeps its log, and takes a new identity.
+            { Log: LogCondition.Present, HasIdentity: false } => RepairIf(canBeReadmitted, LostIdentity),
+            _ => new(Resume),
+        };
+    }
+
+    /// <summary>Counts the other members for stage 4. The log cannot be asked there, so the settings decide.</summary>
+    public static int CountOtherMembers(MemberSetting setting, int listedMembers, int voters, bool isMemberOne) => setting switch
+    {
+        // A store that ran alone and then got Peers keeps ID 1, and may have the only copy.
+        MemberSetting.Discovers when isMemberOne || voters == 1 => 0,
+
+        // The number is unknown, so the member tries a repair.
+        MemberSetting.Discovers or MemberSetting.Joins => OthersToReadmit,
+        _ => Math.Max(0, listedMembers - 1),
+    };
+
+    /// <summary>Stage 5: who are the group's members?</summary>
+    public static StartPlan PlanGroup(GroupFacts facts) => facts switch
+    {
+        // Next step: remove the setting, or join with an empty directory.
+        { IsInLog: true, Setting: MemberSetting.Joins, WasAlwaysAlone: true } => new(Refuse, BootstrappedAlone),
+        { IsInLog: true, Setting: MemberSetting.Joins or MemberSetting.Discovers } => new(Resume),
+
+        // The unknown members could bootstrap a second cluster. Next step: add them instead of listing them. A few only cause a warning.
+        { IsInLog: true, Unknown: UnknownShare.HalfOrMore } => new(Refuse, UnknownMembers),
+        { IsInLog: true, Unknown: UnknownShare.Few } => new(Resume, UnknownMembers),
+        { IsInLog: true } => new(Resume),
+
+        // From here on, the log has nothing of the group, as in an empty directory. With Peers, BootstrapPolicy decides the rest.
+        { Setting: MemberSetting.Discovers } => new(Discover),
+        { Setting: MemberSetting.Joins } => new(Join),
+
+        // A member that lists only itself may have lost its disk after its cluster had grown. The others then still dial it.
+        { Heard: Heard.Cluster } => new(Join, DialedByCluster),
+        { Setting: MemberSetting.Alone, CanBeDialed: true, IsSecondCluster: false, Heard: Heard.NotListened } => new(ListenFirst),
+        { ReplacesLostLog: true } => new(Repair, LostLog),
+
+        // Nothing is bootstrapped before the remaining stages and QueriesOtherMembers allow it.
+        _ => new(Bootstrap),
+    };
+
+    /// <summary>Stage 6, only if the file "second-cluster" exists: another cluster's leader has claimed this member while it was alone.</summary>
+    public static StartPlan PlanSecondCluster(bool wasRestored, Heard heard) => (wasRestored, heard) switch
+    {
+        // A restored cluster was made on purpose. It runs, and the file is deleted, once the old cluster no longer dials it.
+        (true, Heard.NotListened) => new(ListenFirst, SecondCluster),
+        (true, Heard.Nobody) => new(Resume),
+
+        // Next step: stop the old cluster if this one was restored. Otherwise rejoin with an empty directory, or force a new cluster.
+        _ => new(Refuse, SecondCluster),
+    };
+
+    /// <summary>Stage 7, only if the group's log is damaged, lacks a segment, or replaces a lost one. Stage 8 follows after the repair.</summary>
+    public static StartPlan PlanLogDamage(LogDamageFacts facts) => facts switch
+    {
+        // The entries cannot be fetched, but they are no longer needed, so the log is released past them.
+        { IsExtentKnown: true, CheckpointHasEntries: true } and ({ IsSoleMember: true } or { AcceptsEntries: false }) =>
+            new(Resume, CheckpointHasEntries),
+
+        // Any other member can send the entries. Next step after a refusal: put an intact file back, or restore a backup.
+        { IsExtentKnown: true, AcceptsEntries: true } => RepairIf(!facts.IsSoleMember, LostEntries),
+
+        // The member starts a new log, but only once the others have a leader without it.
+        _ => RepairIf(facts is { IsSoleMember: false, OthersHaveQuorum: true }, LostWrites),
+    };
+
+    /// <summary>Stage 8: does the state (store/store.db, store/checkpoint, or an application's files) fit the log?</summary>
+    /// <remarks>
+    /// A missing state is an empty one. It fits a log that still begins at entry 1, which is then applied again. Otherwise it is behind the log. A
+    /// state can be rebuilt from a complete log, or from the snapshot of another member that is no witness.
+    /// </remarks>
+    public static StartPlan PlanState(StateFacts facts) => facts.State switch
+    {
+        // This shows before stage 6, when the state is opened. A repair keeps the files as *.damaged.
+        StateCondition.Damaged => RepairIf(facts.CanBeRebuilt, DamagedState),
+        StateCondition.Distrusted => new(Repair, DamagedState),
+
+        // Next step after a refusal: put the files back, or restore a backup.
+        StateCondition.BehindLog => RepairIf(facts.CanBeRebuilt, LostState),
+
+        // The log is missing or too old, or the state is another cluster's.
+        StateCondition.AheadOfLog => new(Refuse, StateAheadOfLog),
+        _ => new(Resume),
+    };
+
+    /// <summary>
+    /// Whether a member asks the others for an existing cluster before it helps to elect a first leader (<c>DuplicateBootstrapGuard</c>). It cannot
+    /// tell a first start from a lost directory. If one of them has the cluster, it waits to be readmitted.
+    /// </summary>
+    public static bool QueriesOtherMembers(bool isVoter, bool hasEntries) => isVoter && !hasEntries;
+
+    /// <summary>
+    /// Whether a member stops if another cluster's leader claims it while it is alone (<c>SoleMemberBootstrapGuard</c>). With Peers, another
+    /// deployment may dial an address that one of its members once had.
+    /// </summary>
+    public static bool StopsWhenClaimed(MemberSetting setting, bool isOnlyGroup) => isOnlyGroup && setting != MemberSetting.Discovers;
+
+    private static StartPlan RepairIf(bool isPossible, StartReason reason) => new(isPossible ? Repair : Refuse, reason);
+}

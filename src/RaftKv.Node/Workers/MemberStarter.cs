@@ -1,0 +1,143 @@
+using System.Net.Sockets;
+using RaftKv.Node.Persistence;
+using RaftKv.Node.Start;
+using RaftKv.Node.Threads;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>Carries out the plans of <see cref="StartPolicy"/>, stage by stage. Every member is opened here, also in the simulator.</summary>
+/// <remarks>Some facts show only while a log or a state is being opened. The class that opens it then asks the policy itself.</remarks>
+internal static class MemberStarter
+{
+    /// <summary>Runs the stages for the data directory, and opens all of a host's resources without starting anything.</summary>
+    /// <exception cref="RaftKvException">The start is refused.</exception>
+    public static HostRuntime OpenHost(RaftNodeOptions options)
+    {
+        DataDirectory directory = LockDirectory(options);
+        Stack<IDisposable> openedResources = new([directory]);
+        try
+        {
+            DirectoryFacts facts = StartFactReader.ReadDirectory(directory.Root, options);
+            if (StartPolicy.PlanDirectory(facts) is { IsRefusal: true } refusal)
+                throw StartRefusals.ForDirectory(refusal.Reason, facts, directory.Root, options);
+            directory.OpenLogLocation(options);
+            StartPlan operationPlan = ForceNewClusterOperation.ResumeIfInterrupted(directory, facts, options);
+            StartPlan logPlan = directory.PlanLog(StartFactReader.CountOtherMembers(options, IdentityFile.Read(directory.Root)));
+            if (logPlan.Reason == StartReason.LostLog)
+                directory.RecordLostLog();
+            return OpenResources(options, directory, operationPlan.Then(logPlan), openedResources);
+        }
+        catch
+        {
+            foreach (IDisposable resource in openedResources)
+                resource.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Runs the stages for one group, and assembles it without starting it. To listen first, this starts the host and blocks.</summary>
+    /// <param name="host">The host that runs the group.</param>
+    /// <param name="id">The group's ID.</param>
+    /// <param name="members">The configured members.</param>
+    /// <param name="options">The group's options.</param>
+    /// <param name="openMachine">Opens the state machine. It may inspect the group's part of the log.</param>
+    /// <param name="ownsHost">Whether the host exists only for this group and closes with it.</param>
+    /// <exception cref="RaftKvException">The start is refused.</exception>
+    public static GroupRuntime OpenGroup(
+        HostRuntime host, GroupId id, NodeId[] members, RaftNodeOptions options, Func<EntryStore, IStateMachine> openMachine, bool ownsHost)
+    {
+        EntryStore log = new(host.Log, id, Configuration.Empty);
+        PersistedMembership? recorded = log.MembershipInLog;
+        GroupFacts facts = StartFactReader.ReadGroup(log, recorded, members, options, host.Incarnation) with
+        {
+            CanBeDialed = ownsHost && !host.Transport.IsStandalone && options.Listen is not { Port: 0 },
+            IsSecondCluster = ownsHost && SecondClusterMarker.Exists(host.RootDirectory),
+        };
+        StartPlan plan = PlanWithListening(host, heard => StartPolicy.PlanGroup(facts with { Heard = heard }));
+        NodeId[] unknownMembers = [.. members.Except(recorded?.LatestConfiguration.Members() ?? members).Order()];
+        if (plan.IsRefusal)
+            throw StartRefusals.ForGroup(plan.Reason, recorded!.LatestConfiguration, unknownMembers, options);
+        if (plan.Reason == StartReason.UnknownMembers)
+            NodeLog.MembersUnknown(host.Logger, options.NodeId, id, string.Join(", ", unknownMembers));
+        if (plan.Reason == StartReason.DialedByCluster)
+            NodeLog.RejoinsExistingCluster(host.Logger, options.NodeId);
+        if (plan.Action is StartAction.Bootstrap or StartAction.Repair)
+            log = new EntryStore(host.Log, id, InitialConfigurationFactory.Create(members, options));
+        foreach (Configuration configuration in recorded?.Configurations ?? [])
+            host.IdentityTracker.OnConfigurationChanged(id, configuration);
+
+        IStateMachine machine = openMachine(log);
+        if (facts.IsSecondCluster)
+            ResumeSecondCluster(host, log, machine);
+        log.StatePath = StateFileLocator.FilePath(host.RootDirectory, id, machine);
+        StateFileLocator.RecordLocation(host.RootDirectory, id, machine);
+
+        // The last two stages run whenever the group creates a driver, because they are repeated after each repair.
+        GroupRuntime group = new(id, options, host, log, machine, ownsHost)
+        {
+            IsConfiguredInitialMember = recorded is { HasUnchangedMembers: true } && recorded.LatestConfiguration.IsMember(options.NodeId)
+                && !BootstrapProposalFile.Exists(host.RootDirectory),
+        };
+        if (StartPolicy.StopsWhenClaimed(facts.Setting, ownsHost))
+            SoleMemberBootstrapGuard.StopWhenClaimed(group);
+        plan = host.StartPlan.Then(plan).Then(group.RecoveryPlan);
+        NodeLog.StartPlanned(host.Logger, options.NodeId, id, plan);
+        return group;
+    }
+
+    // A server's directory is recognized without the lock, because locking creates a file.
+    private static DataDirectory LockDirectory(RaftNodeOptions options)
+    {
+        if (options.Storage is not null)
+            return DataDirectory.LockWithoutVerifying(options.Storage, ownsRoot: false);
+        string path = options.DataDirectory!;
+        return StartPolicy.PlanDirectory(new DirectoryFacts(ForeignDataDirectoryGuard.HasOnlyServerData(path))).IsRefusal
+            ? throw StartRefusals.ServerData(path)
+            : DataDirectory.LockWithoutVerifying(OsDirectory.Open(path), ownsRoot: true);
+    }
+
+    private static HostRuntime OpenResources(RaftNodeOptions options, DataDirectory directory, StartPlan plan, Stack<IDisposable> openedResources)
+    {
+        Socket? listener = PeerListenSocketFactory.Open(options);
+        if (listener is not null)
+            openedResources.Push(listener);
+        List<Socket> additionalListeners = AdditionalListenSocketFactory.Open(listener, options);
+        additionalListeners.ForEach(openedResources.Push);
+        NodeIdentity identity = directory.GetOrCreateIdentity(options);
+        options = options.WithNodeId(identity.NodeId);
+        WalOptions logOptions = new() { KeepWhatFollowsDamage = true, SegmentBytes = options.LogSegmentBytes, SpareSegmentsMax = 1 };
+        logOptions = options.TestHooks?.Intercept(logOptions) ?? logOptions;
+        directory.RelocateLog(identity, logOptions);
+        long openId = options.TestHooks?.LogOpenId ?? Scheduler.FromTimeProvider(options.TimeProvider).NextRandom();
+        (WriteAheadLog log, Exception? unreadable) = directory.OpenLog(logOptions, StartFactReader.CountOtherMembers(options, identity), openId);
+        openedResources.Push(log);
+        LostLogGuard.RecordLogCreated(directory.Root);
+        HostRuntime host = new(options, directory, identity.DeriveRaftIncarnation(log.Identity), log, listener, additionalListeners)
+        {
+            StartPlan = unreadable is null ? plan : new StartPlan(StartAction.Repair, StartReason.UnreadableLog),
+        };
+        if (unreadable is not null)
+            NodeLog.LogSetAside(host.Logger, options.NodeId, unreadable.Message);
+        return host;
+    }
+
+    private static void ResumeSecondCluster(HostRuntime host, EntryStore log, IStateMachine machine)
+    {
+        bool wasRestored = SoleMemberBootstrapGuard.WasRestored(host, machine, log.Repair.Damage.IsNone ? log.ReadCommands() : []);
+        if (PlanWithListening(host, heard => StartPolicy.PlanSecondCluster(wasRestored, heard)).IsRefusal)
+            throw SecondClusterMarker.CreateError(host.RootDirectory, host.Options.NodeId, wasRestored);
+        SecondClusterMarker.Delete(host.RootDirectory);
+    }
+
+    private static StartPlan PlanWithListening(HostRuntime host, Func<Heard, StartPlan> decide)
+    {
+        StartPlan plan = decide(Heard.NotListened);
+        return plan.Action == StartAction.ListenFirst
+            ? decide(SoleMemberBootstrapGuard.ListenForCluster(host) ? Heard.Cluster : Heard.Nobody)
+            : plan;
+    }
+}
