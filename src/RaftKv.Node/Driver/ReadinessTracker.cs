@@ -33,8 +33,8 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents c
             return "The member is stopping.";
         if (components.Membership.Configuration.IsWitness(context.Options.Self))
             return WitnessErrorText.Message;
-        if (components.ActiveRepair is LogRepairTask)
-            return "The member's damaged log is being repaired.";
+        if (components.ActiveRepair is LogRepairTask logRepair)
+            return logRepair.StallReason ?? "The member's damaged log is being repaired.";
         if (components.ActiveRepair is not null || components.DivergenceDetector.IsStateDivergedOrCorrupt)
             return "The member's state is being rebuilt from another member.";
         if (context.State.Leader == NodeId.None || _catchUpTracker.HasLostLeader)

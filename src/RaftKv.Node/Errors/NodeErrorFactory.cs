@@ -1,3 +1,4 @@
+using RaftKv.Diagnostics;
 using RaftKv.Raft;
 using RaftKv.Storage;
 
@@ -60,8 +61,15 @@ internal static class NodeErrorFactory
 
     public static RaftKvException RejectedByWitness() => new(WitnessErrorText.Message, WriteOutcome.NotApplied) { Error = RaftKvError.Witness };
 
-    public static RaftKvException RepairingLog() => new(
-        "The member's log is damaged and is being repaired from the other members. Send requests to another member meanwhile.",
+    /// <summary>What to do if no leader appears that could readmit a member.</summary>
+    public static string DescribeStalledRepair(NodeId node) =>
+        $"Member {node} has lost all or part of its log, and waits for a leader that the other voters elect without it. Start them. If they are no "
+        + "quorum, as in a cluster of two voters, stop this member and replace its log's folder with the current, intact one. Damaged files "
+        + "are kept in that folder, possibly as *.damaged. If the log is lost permanently, restore a backup, or "
+        + QuorumLossDiagnosis.RecoveryAdvice("an intact voter");
+
+    public static RaftKvException RepairingLog(string? stallReason) => new(
+        stallReason ?? "The member's log is damaged and is being repaired from the other members. Send requests to another member meanwhile.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Repairing };
 
     public static RaftKvException RebuildingState() => new(

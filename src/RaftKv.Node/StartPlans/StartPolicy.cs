@@ -3,7 +3,7 @@ using static RaftKv.Node.Start.StartReason;
 
 namespace RaftKv.Node.Start;
 
-/// <summary>Decides how a member starts. It reads and writes nothing: <c>MemberStarter</c> has the facts gathered, and carries the plans out.</summary>
+/// <summary>Decides how a member starts. It reads and writes nothing: <c>MemberStarter</c> carries the plans out.</summary>
 /// <remarks>
 /// The stages run in the order of this file, because opening one thing reveals the facts about the next. Stages 1 to 4 run once for the data
 /// directory, and the others for each group. In each stage, the first rule that applies wins. Resume means that the stage has no objection.

@@ -23,7 +23,9 @@ public sealed class StartPolicyTests
         ];
 
         (StartPlan Plan, bool ShowsData)[] starts = [.. stages.Aggregate((earlier, later) =>
-            [.. from first in earlier.Distinct() from next in later.Distinct() select (first.Plan.Then(next.Plan), first.ShowsData || next.ShowsData)])];
+            from first in earlier.Distinct()
+            from next in later.Distinct()
+            select (first.Plan.Then(next.Plan), first.ShowsData || next.ShowsData))];
 
         Assert.Contains((new StartPlan(StartAction.Bootstrap), false), starts);
         Assert.DoesNotContain(starts, start => start is { ShowsData: true, Plan.Action: StartAction.Bootstrap });

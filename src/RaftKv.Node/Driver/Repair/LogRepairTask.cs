@@ -37,12 +37,16 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
     private bool _isWritingRepair;
     private bool _hasTriedLogRelease;
 
-    public override RaftKvException RequestRejectionError => NodeErrorFactory.RepairingLog();
+    public override RaftKvException RequestRejectionError => NodeErrorFactory.RepairingLog(StallReason);
+
+    /// <summary>The way out, once the member has waited too long for a leader. Otherwise null.</summary>
+    public string? StallReason { get; private set; }
 
     protected override void AdvanceRepair()
     {
         if (_isWritingRepair || IsFinished)
             return;
+        UpdateStallReason();
         if (_options.IsRemoved)
         {
             StopReason = NodeErrorFactory.RemovedFromCluster(_options.Self);
@@ -99,6 +103,15 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
             return false;
         OnRepairWritten(repairDone.Damage);
         return true;
+    }
+
+    // The list of members may be lost with the log. The member then cannot tell voters that are down from too few voters, so it keeps waiting.
+    private void UpdateStallReason()
+    {
+        if (!IsIrreparable || !HasTimedOut || RecentLeader.Node != NodeId.None)
+            StallReason = null;
+        else if (StallReason is null)
+            context.Observer.Stalled(StallReason = NodeErrorFactory.DescribeStalledRepair(_options.Self));
     }
 
     private void OnRepairWritten(GroupDamage remainingDamage)
