@@ -41,14 +41,14 @@ internal static class StartPolicy
         { Recorded: LogPlace.CustomStore, Configured: not LogPlace.CustomStore } => new(Refuse, LogIsInCustomStore),
         { Recorded: LogPlace.OtherFolder, Configured: LogPlace.CustomStore } => new(Refuse, LogIsInOtherFolder),
 
-        // The place may be opened. This stage then runs again.
+        // The place has not been opened yet. It may be, and this stage then runs again.
         { Owner: LogOwner.Unknown } => new(Resume),
 
         // A member whose "identity" is missing cannot recognize its own log in LogDirectory or a custom store, so it ends here too.
         { Owner: LogOwner.OtherMember } => new(Refuse, LogOfOtherMember),
 
         // The log or its file "owner" is missing from LogDirectory, or the custom store is empty. The disk may only be unmounted, so other members
-        // never repair this. Next step: mount the disk, or replace the whole directory.
+        // never repair this. Next step: mount the disk, or move both directories aside and start empty.
         { Recorded: not LogPlace.DataDirectory } and ({ Owner: LogOwner.Nobody } or { HasLog: false }) => new(Refuse, LogNotAtItsLocation),
 
         // The move would overwrite a log. Next step: name an empty place.
@@ -145,12 +145,14 @@ internal static class StartPolicy
         // Any other member can send the entries. Next step after a refusal: put an intact file back, or restore a backup.
         { IsExtentKnown: true, AcceptsEntries: true } => RepairIf(!facts.IsSoleMember, LostEntries),
 
-        // The member starts a new log, but only once the others have a leader without it.
+        // The other voters must be enough for a quorum, whether they run now or not. Once they have a leader, the member starts a new log that
+        // continues its state.
         _ => RepairIf(facts is { IsSoleMember: false, OthersHaveQuorum: true }, LostWrites),
     };
 
-    /// <summary>Stage 8: does the state (store/store.db, store/checkpoint, or an application's files) fit the log?</summary>
+    /// <summary>Stage 8: does the state fit the log?</summary>
     /// <remarks>
+    /// The state is store/store.db for a key-value store, store/checkpoint for a state machine in memory, or else the application's own files.
     /// A missing state is an empty one. It fits a log that still begins at entry 1, which is then applied again. Otherwise it is behind the log. A
     /// state can be rebuilt from a complete log, or from the snapshot of another member that is no witness.
     /// </remarks>
