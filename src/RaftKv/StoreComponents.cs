@@ -53,7 +53,7 @@ internal sealed class StoreComponents
         _maintenanceScheduler = new MaintenanceScheduler(node, machine, spaceMonitor, Proposer, HistoryMonitor, Reader, options)
         {
             LimitCompactionRevision = Backups is null ? null : Backups.LimitCompactionRevision,
-            OnTick = new StalledRestoreMonitor(node, machine.RestoreGate, StoreLogMessages.CreateLogger(options)).Tick,
+            OnTick = new StalledRestoreMonitor(node, machine.RestoreGate, Logger).Tick,
             OnLeaderTick = FormerMemberCleaner.MergeOldestRecordsIfNeeded,
         };
         TimeProvider? leaseClock = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System ? null : options.TimeProvider);
