@@ -272,7 +272,10 @@ public sealed class KeyValueStoreOptions
     public TimeSpan RemoveMemberAfter { get; init; } = NodeDefaults.RemoveMemberAfter;
 
     /// <summary>How often the members compare a few megabytes of their stores. A member whose store differs from the majority's is rebuilt.</summary>
-    /// <value>Default 5 s; 0 to disable; at most one day. With a longer interval, it takes longer to compare the whole store.</value>
+    /// <value>
+    /// Default 5 s; 0 to disable; at most one day. With a longer interval, it takes longer to compare the whole store. After an expensive part of the
+    /// history, the members wait for up to 60 intervals.
+    /// </value>
     [ConfigurationKeyName(OptionSectionParser.UnbindableKeyName)]
     public TimeSpan AttestationInterval { get; init; } = NodeDefaults.AttestationInterval;
 

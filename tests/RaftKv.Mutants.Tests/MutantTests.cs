@@ -66,6 +66,7 @@ public sealed class MutantTests
         mutant.Project == "RaftKv.Raft" && !mutant.Name.StartsWith("Progress", StringComparison.Ordinal) ? RunSchedule(seed)
         : mutant.Project == "RaftKv.Etcd" ? RunDeadlines(seed)
         : mutant.Name.StartsWith("OnlyCopy", StringComparison.Ordinal) ? DamagedHistoryStory.Run(seed, Node.MemberKind.Learner)
+        : mutant.Name.StartsWith("Attestation", StringComparison.Ordinal) ? ExpensiveHistoryStory.Run(seed)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
         : mutant.Name.StartsWith("PartialRestore", StringComparison.Ordinal) ? PartialRestoreStory.Run(seed)
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? OutcomeStory.Run(seed)

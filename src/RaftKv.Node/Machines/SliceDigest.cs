@@ -29,4 +29,7 @@ public readonly struct SliceDigest
 
     /// <summary>Where the next slice begins. Empty after the last slice.</summary>
     public ReadOnlyMemory<byte> Next { get; }
+
+    /// <summary>The pause after this slice, or null for none. Only the leader's takes effect.</summary>
+    internal SlicePause? Pause { get; init; }
 }

@@ -258,20 +258,28 @@ public sealed class MvccReadTransaction : IDisposable
     /// <param name="bytesMax">The approximate size of the slice's keys and values. A slice has at least one entry.</param>
     /// <param name="next">Where the next slice begins; empty when this was the last one.</param>
     /// <exception cref="StorageCorruptException">A page is damaged.</exception>
-    public byte[] HashSlice(ReadOnlySpan<byte> from, long bytesMax, out byte[] next)
+    public byte[] HashSlice(ReadOnlySpan<byte> from, long bytesMax, out byte[] next) => HashSlice(from, bytesMax, out next, out _);
+
+    /// <summary>Computes the hash of a slice, and counts the work.</summary>
+    internal byte[] HashSlice(ReadOnlySpan<byte> from, long bytesMax, out byte[] next, out HistoryScanCost historyCost)
     {
         VersionReader versionReader = VersionReader;
         _reader.Pin();
         try
         {
             using MvccSliceHasher hasher = new(versionReader, bytesMax);
-            return hasher.Compute(from, out next);
+            byte[] digest = hasher.Compute(from, out next);
+            historyCost = hasher.HistoryCost;
+            return digest;
         }
         finally
         {
             _reader.Unpin();
         }
     }
+
+    /// <summary>From now on, this transaction does not evict the application's pages from the cache (<see cref="ScanPageBuffer"/>).</summary>
+    internal void BeginBackgroundScan() => _reader.BeginBackgroundScan();
 
     /// <summary>Ends the transaction.</summary>
     public void Dispose()

@@ -43,6 +43,7 @@ internal sealed class HistorySizeMeter(long stepBytes)
     public bool MeasureNextStep(MvccReadTransaction view)
     {
         OnCompacted(view.CompactedRevision);
+        view.BeginBackgroundScan();
         long bytes = view.MeasureHistory(_nextRevision, stepBytes, out long nextRevision);
         lock (_lock)
         {

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using RaftKv.Commands;
+using RaftKv.Housekeeping;
 using RaftKv.Node;
 using RaftKv.Storage;
 using RaftKv.Storage.Mvcc;
@@ -9,14 +10,19 @@ namespace RaftKv.Machine;
 
 /// <summary>A slice of the store as of one batch. While the slice is open, the store is neither replaced nor closed.</summary>
 /// <remarks>
-/// Slices cover the keys and their history (<see cref="MvccReadTransaction.HashSlice"/>), and then the blobs: leases, records and sessions. A
+/// Slices cover the keys and their history (<see cref="MvccSliceHasher"/>), and then the blobs: leases, records and sessions. A
 /// position among the blobs is the byte 3, followed by the name of the preceding blob. Each name and blob is hashed with a 4-byte little-endian
 /// length prefix.
 /// </remarks>
 internal sealed class StoreSliceHasher : IMachineSlice
 {
-    // A few milliseconds of work.
     public const long SliceBytes = 4 * 1024 * 1024;
+
+    // At the default interval, these lookups take less CPU time than everything else that an idle member does.
+    private const int LookupsPerInterval = 2048;
+
+    // Limits how long a pass can take, whatever the history contains.
+    private const int PauseIntervalsMax = 60;
 
     private const byte BlobCursorMarker = 3;
     private const int BlobsPerPage = 256;
@@ -49,6 +55,7 @@ internal sealed class StoreSliceHasher : IMachineSlice
 
     public SliceDigest Compute()
     {
+        _view.BeginBackgroundScan();
         SliceDigest digest = HashSlice();
         _machine.AttestationCursor.NextSliceStart = digest.Next.ToArray();
         return digest;
@@ -60,13 +67,23 @@ internal sealed class StoreSliceHasher : IMachineSlice
         {
             if (_startCursor.Span is [BlobCursorMarker, .. var afterBlobName])
                 return HashBlobs(afterBlobName.ToArray());
-            byte[] digest = _view.HashSlice(_startCursor.Span, SliceBytes, out byte[] nextCursor);
-            return new SliceDigest(digest, nextCursor.Length == 0 && _includesBlobs ? [BlobCursorMarker] : nextCursor);
+            byte[] digest = _view.HashSlice(_startCursor.Span, SliceBytes, out byte[] nextCursor, out HistoryScanCost cost);
+            return new SliceDigest(digest, nextCursor.Length == 0 && _includesBlobs ? [BlobCursorMarker] : nextCursor) { Pause = PauseFor(cost) };
         }
         catch (InvariantViolationException violation)
         {
             throw new StorageCorruptException(MvccStore.FileName, 0, violation.Message);
         }
+    }
+
+    private SlicePause? PauseFor(HistoryScanCost cost)
+    {
+        int intervals = (int)Math.Min(cost.Lookups / LookupsPerInterval, PauseIntervalsMax);
+        // The pass must outrun the writes, or it would never reach the end of the history and return to the current keys.
+        long lastRevision = _view.Revision + (cost.Revisions / 2);
+        // MaintenanceScheduler clears the alarm after a time that assumes one slice in each interval.
+        return intervals <= 1 ? null : new SlicePause(
+            intervals, () => _machine.RevisionSignal.Revision > lastRevision || _machine.Alarms.Any(static alarm => alarm.Kind == AlarmKind.Corrupt));
     }
 
     private SliceDigest HashBlobs(ReadOnlyMemory<byte> afterBlobName)

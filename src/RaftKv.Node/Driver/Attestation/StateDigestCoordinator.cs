@@ -52,7 +52,7 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
             BeginTerm(core.Term, nowTick);
         // An idle group stops comparing after one whole pass, so that it can quiesce.
         bool hasWork = _isComparisonPassRunning || appliedIndex > _lastSliceLogIndex;
-        if (nowTick < _nextRoundTick || _awaitsLocalDigest || !hasWork
+        if (nowTick < _nextRoundTick || _awaitsLocalDigest || !hasWork || IsPausing(nowTick)
             || StateDigestRound.CountNonWitnesses(_configuration, _configuration.Members()) < 2)
             return;
         if (_rounds.Count == 0)
@@ -82,6 +82,7 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
         if (round == _rounds[^1])
         {
             _awaitsLocalDigest = false;
+            round.Pause = localDigest.Pause;
             _hasLogGrownDuringPass |= !localDigest.From.IsEmpty && localDigest.Position.Index != _lastSliceLogIndex.Next;
             (_nextSliceStart, _lastSliceLogIndex) = (localDigest.Next, localDigest.Position.Index);
             bool isPassComplete = _nextSliceStart.IsEmpty;
@@ -107,6 +108,11 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
             SendMajorityDigest(from, round);
         return hadMajority ? default : round.MajorityDigest;
     }
+
+    // Digests that differ are settled at the full rate. The first interval of a pause is the usual one, which ends at _nextRoundTick.
+    private bool IsPausing(long nowTick) =>
+        _rounds is [.., { Pause: { } pause } lastRound] && nowTick < _nextRoundTick + ((pause.Intervals - 1L) * options.AttestationTicks)
+        && !StatesDifferWithoutMajority && !lastRound.NeedsMoreDigestsToDecide(_configuration) && !pause.MustEnd();
 
     private void RecordDigest(NodeId from, ReadOnlyMemory<byte> digest, StateDigestRound round)
     {

@@ -15,6 +15,9 @@ internal sealed class StateDigestRound(LogPosition position, ReadOnlyMemory<byte
     /// <summary>The digest that a majority has reported. Empty until there is one.</summary>
     public ReadOnlyMemory<byte> MajorityDigest { get; private set; }
 
+    /// <summary>The pause that the leader's state machine has requested after this slice, or null.</summary>
+    public SlicePause? Pause { get; set; }
+
     /// <summary>Whether the lack of a majority has already been reported.</summary>
     public bool IsNoMajorityReported { get; private set; }
 

@@ -25,4 +25,7 @@ public sealed class AttestedInput(LogPosition position, ReadOnlyMemory<byte> fro
 
     /// <summary>Why the slice cannot be read, or null if it can.</summary>
     public string? Damage { get; } = damage;
+
+    /// <inheritdoc cref="SliceDigest.Pause"/>
+    internal SlicePause? Pause { get; } = digest?.Pause;
 }

@@ -24,6 +24,7 @@ internal sealed class ChangeCursor(VersionReader versionReader, KeyInterval? key
     private int _changeCount;
     private int _currentChangeIndex;
     private bool _hasUnreadChanges;
+    private long _keyLookupCount;
 
     // The location of bytes that were copied from a page into the buffer. A length of 0 means none.
     private readonly record struct BufferSlice(int Start, int Length, bool IsOverflow);
@@ -50,6 +51,9 @@ internal sealed class ChangeCursor(VersionReader versionReader, KeyInterval? key
     public VersionRecord Version => Kind == ChangeKind.Delete
         ? new VersionRecord { ModRevision = Revision, SubRevision = SubRevision }
         : ParseRecord(_changes[_currentChangeIndex].Version);
+
+    /// <inheritdoc cref="HistoryScanCost.Lookups"/>
+    public long LookupCount => _keyLookupCount + _pastVersionFinder.LookupCount;
 
     /// <summary>Moves to the first change at or after a revision and order.</summary>
     public bool SeekAtLeast(long revision, int subRevision)
@@ -144,11 +148,12 @@ internal sealed class ChangeCursor(VersionReader versionReader, KeyInterval? key
             return;
         versionReader.PageReader.Pin();
         (long, int) position = (change.Revision, change.SubRevision);
-        change.IsNewestVersionOfKey = versionReader.TryGetNewest(BytesOf(change.Key), out VersionRecord foundVersion)
-            && foundVersion.Position == position;
+        _keyLookupCount++;
+        (long, int)? newestPosition = versionReader.TryGetNewest(BytesOf(change.Key), out VersionRecord foundVersion) ? foundVersion.Position : null;
+        change.IsNewestVersionOfKey = newestPosition == position;
         if (!change.IsNewestVersionOfKey)
-            Invariant.Check(
-                _pastVersionFinder.TryFindAtOrBefore(BytesOf(change.Key), position, out foundVersion) && foundVersion.Position == position);
+            Invariant.Check(_pastVersionFinder.TryFindOlderThanNewest(BytesOf(change.Key), newestPosition, position, out foundVersion)
+                && foundVersion.Position == position);
         ScratchBuffer.EnsureCapacity(ref _scratch, VersionRecord.HeaderBytesMax + foundVersion.Value.Length);
         change.Version = CopyToBuffer(_scratch.AsSpan(0, foundVersion.Write(_scratch)), foundVersion.IsValueOverflow);
     }

@@ -32,6 +32,8 @@ internal sealed class MvccSliceHasher : IDisposable
 
     public MvccSliceHasher(VersionReader versionReader, long bytesMax) => (_versionReader, _sliceBytesMax) = (versionReader, bytesMax);
 
+    public HistoryScanCost HistoryCost { get; private set; }
+
     /// <summary>Hashes one slice.</summary>
     /// <param name="startPosition">The slice's start. An empty or unrecognized value means the start of the store.</param>
     /// <param name="nextPosition">The start of the next slice, or empty after the last slice.</param>
@@ -85,6 +87,7 @@ internal sealed class MvccSliceHasher : IDisposable
                 HistoryKeyCodec.WriteRevisionSuffix(nextPosition.AsSpan(1), changeCursor.Revision, changeCursor.SubRevision);
                 return nextPosition;
             }
+            HistoryCost = new HistoryScanCost(changeCursor.LookupCount, changeCursor.Revision - position.Revision + 1);
             AppendNumber(changeCursor.Revision);
             AppendNumber(changeCursor.SubRevision);
             AppendNumber((long)changeCursor.Kind);

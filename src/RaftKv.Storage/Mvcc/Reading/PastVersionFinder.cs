@@ -20,6 +20,9 @@ internal sealed class PastVersionFinder(VersionReader versionReader)
     private readonly TreeCursor _historyCursor = new(versionReader.PageReader, versionReader.Trees[MvccTreeId.History].Root);
     private byte[] _historyKey = [];
 
+    /// <summary>The number of steps along chains and of searches in the history tree so far.</summary>
+    public long LookupCount { get; private set; }
+
     /// <summary>Finds a key's last version or tombstone at or before a position. The record is valid until the reader's next access.</summary>
     /// <returns>False if there is none, or if it has been removed.</returns>
     public bool TryFindAtOrBefore(ReadOnlySpan<byte> key, (long Revision, int SubRevision) position, out VersionRecord record)
@@ -47,6 +50,7 @@ internal sealed class PastVersionFinder(VersionReader versionReader)
                 && TryFollowPreviousVersions(laterPosition, position, int.MaxValue, out record))
                 return true;
         }
+        LookupCount++;
         bool hasEntry = VersionReader.SeekHistory(_historyCursor, key, position.Revision, position.SubRevision, exact: false)
             && !_historyCursor.Value.IsEmpty;
         record = hasEntry ? VersionRecord.Parse(_historyCursor.Value, _historyCursor.IsValueOverflow) : default;
@@ -84,6 +88,7 @@ internal sealed class PastVersionFinder(VersionReader versionReader)
         Span<byte> changeKey = stackalloc byte[HistoryKeyCodec.RevisionSuffixBytes];
         for (int steps = 0; steps < stepsMax; steps++)
         {
+            LookupCount++;
             versionReader.PageReader.Pin();
             HistoryKeyCodec.WriteRevisionSuffix(changeKey, startPosition.Revision, startPosition.SubRevision);
             Invariant.Check(

@@ -13,6 +13,8 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
 {
     private const int EvictionBatchSize = 64;
     private const int SpinsBeforeSleep = 256;
+    private const int ScanFramesDivisor = 32;
+    private const int FramesPerScanMax = 256;
 
     private const string CacheInUseMessage = "is in use by running operations";
 
@@ -43,6 +45,12 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
 
     /// <summary>The limit on dirty pages, three quarters of the page budget. More would leave too little room for reads.</summary>
     public long DirtyPagesMax => _framePool.PagesMax - _framePool.PagesMax / 4 - _spareFramesMin;
+
+    /// <summary>The size of a <see cref="ScanPageBuffer"/>.</summary>
+    public int FramesPerScan => (int)Math.Min(_framePool.FrameBudget / ScanFramesDivisor, FramesPerScanMax);
+
+    /// <summary>Whether the cache has never been full, so that a scan can add a page without evicting another. It needs no lock.</summary>
+    public bool HasRoomForScans => _framePool.NeverUsedFrameCount > _spareFramesMin + FramesPerScan;
 
     /// <summary>Bytes of native memory in use.</summary>
     public long NativeMemoryBytes => _framePool.NativeMemoryBytes;

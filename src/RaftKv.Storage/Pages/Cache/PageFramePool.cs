@@ -53,6 +53,9 @@ internal sealed unsafe class PageFramePool : IDisposable
     /// <summary>The frames that can be taken now, excluding the reserve. Negative while the reserve is in use.</summary>
     public long AvailableFrameCount => _freeFrames.Count + FrameBudget - _allocatedFrameCount;
 
+    /// <summary>The frames that were never used, excluding the reserve.</summary>
+    public long NeverUsedFrameCount => FrameBudget - Volatile.Read(ref _allocatedFrameCount);
+
     /// <summary>Whether a frame that was used before can be taken.</summary>
     public bool HasFreedFrame => _freeFrames.Count > 0;
 

@@ -10,6 +10,7 @@ namespace RaftKv.Storage.Pages;
 internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry registry, ReaderSlot slot)
 {
     private bool _isSlotReleased;
+    private ScanPageBuffer? _scanBuffer;
 
     public TreePageCache Cache => cache;
 
@@ -46,6 +47,9 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
         Volatile.Write(ref slot.AccessEpoch, ReaderSlot.IdleSentinel);
     }
 
+    /// <summary>From now on, the leaves that this reader loads do not evict others. The reader must not use <see cref="UnpinExcept"/>.</summary>
+    public void BeginBackgroundScan() => _scanBuffer ??= new ScanPageBuffer(cache, slot);
+
     /// <summary>Resets the reader for the slot's next owner.</summary>
     public void ResetForNewOwner() => _isSlotReleased = false;
 
@@ -54,6 +58,7 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     {
         _isSlotReleased = true;
         AddressValidityStamp++;
+        _scanBuffer?.FreeAll();
         ReaderRegistry.ReleaseSlot(slot);
     }
 
@@ -70,7 +75,7 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     {
         try
         {
-            return cache.LoadIntoCache(pointer, slot);
+            return _scanBuffer is null ? cache.LoadIntoCache(pointer, slot) : _scanBuffer.Load(pointer, AddressValidityStamp);
         }
         catch
         {

@@ -34,6 +34,12 @@ internal sealed unsafe class TreePageCache : IDisposable
     /// <summary>The checksums that are not yet stored in the pointers to their pages.</summary>
     public PendingChecksumTracker PendingChecksums { get; }
 
+    /// <inheritdoc cref="PageFrameAllocator.FramesPerScan"/>
+    public int FramesPerScan => _frameAllocator.FramesPerScan;
+
+    /// <inheritdoc cref="PageFrameAllocator.HasRoomForScans"/>
+    public bool HasRoomForScans => _frameAllocator.HasRoomForScans;
+
     /// <summary>The native memory in use for pages and the page table.</summary>
     public long AllocatedBytes
     {
