@@ -40,6 +40,7 @@ internal sealed class LiveDisplay(IAnsiConsole console) : IDisplay
         foreach ((string name, string value) in report.Numbers())
             numbers.AddRow(Markup.Escape(name), Markup.Escape(value));
         console.Write(numbers);
+        console.WriteLine(JobReport.Conditions);
         foreach (Check check in report.Checks)
         {
             console.MarkupLine($"{(check.Held ? "[green]ok    [/]" : "[red]FAILED[/]")}  {Markup.Escape(check.Name)}");

@@ -31,6 +31,7 @@ internal sealed class PlainDisplay(TextWriter output) : IDisplay
     {
         foreach ((string name, string value) in report.Numbers())
             output.WriteLine($"{name,-44}{value}");
+        output.WriteLine(JobReport.Conditions);
         foreach (Check check in report.Checks)
         {
             output.WriteLine($"{(check.Held ? "ok    " : "FAILED")}  {check.Name}");

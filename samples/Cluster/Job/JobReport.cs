@@ -5,6 +5,8 @@ namespace RaftKv.Samples.Cluster.Job;
 /// <summary>The final figures and checks of a job.</summary>
 internal sealed class JobReport
 {
+    public const string Conditions = "These figures include HTTP, the kill, and JIT compilation in new processes. See docs/benchmarks.md.";
+
     public required int Seed { get; init; }
     public required int Acknowledged { get; init; }
     public required int Unknown { get; init; }
