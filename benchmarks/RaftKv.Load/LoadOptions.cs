@@ -21,7 +21,7 @@ internal sealed class LoadOptions(ParseResult parsed)
 
     public int Runs => RunsOr(3);
 
-    public int WarmUpSeconds => Number("--warm-up") ?? 2;
+    public int WarmUpSeconds => WarmUpSecondsOr(2);
 
     public int[]? Rates => parsed.GetValue<int[]?>("--rates") is [_, ..] rates ? [.. rates.Distinct().Order()] : null;
 
@@ -30,6 +30,8 @@ internal sealed class LoadOptions(ParseResult parsed)
     public int Size => Number("--size") ?? 256;
 
     public int? Keys => Number("--keys");
+
+    public int? Puts => Number("--puts");
 
     public int? Minutes => Number("--minutes");
 
@@ -67,6 +69,20 @@ internal sealed class LoadOptions(ParseResult parsed)
 
     public string? Release => Text("--release");
 
+    /// <summary>The folder of the release's RaftKv.Hosting and the libraries below it, or null without a release.</summary>
+    public string? ReleaseLibraries
+    {
+        get
+        {
+            if (Release is not { } clone)
+                return null;
+            string folder = Path.Combine(clone, "src", "RaftKv.Hosting", "bin", new DirectoryInfo(AppContext.BaseDirectory).Parent!.Name, "net10.0");
+            return File.Exists(Path.Combine(folder, "RaftKv.Hosting.dll"))
+                ? folder
+                : throw new FileNotFoundException($"{folder} has no RaftKv.Hosting.dll. Build that project in the release's clone.");
+        }
+    }
+
     public string Directory => Text("--directory") ?? Path.GetTempPath();
 
     public bool PrintsThreads => parsed.GetValue<bool>("--threads");
@@ -81,13 +97,14 @@ internal sealed class LoadOptions(ParseResult parsed)
         RootCommand command = new("Measures RaftKv beside its peers, and prints each figure with its target.")
         {
             NamesArgument,
-            Count("--seconds", "Length of a run (20; steady: 30)"),
-            Count("--runs", "How often a comparison is repeated (3)"),
-            Count("--warm-up", "Seconds of load on a server before it is measured (2); one that is not native needs about 15"),
+            Count("--seconds", "Length of a run (20; steady: 30; costs: 2)"),
+            Count("--runs", "How often a comparison is repeated (3; costs: 5)"),
+            Count("--warm-up", "Seconds of load before a system is measured (2; costs: up to 20); a server that is not native needs about 15"),
             Counts("--rates", "Requests a second of the steady load (500)"),
             Counts("--clients", "Callers, each with one request in flight"),
             Count("--size", "Bytes of a value or a proposal (256)"),
             Count("--keys", "How many keys are stored"),
+            Count("--puts", "The puts that fill each store in costs (560000)"),
             Count("--minutes", "Length of endurance (10, at least 2) and of limits (20)"),
             Count("--megabytes", "Of values in limits (2048), backup-encryption (256), and the other backups (1024)"),
             Counts("--store-sizes", "MiB of keys and values in scale (1024,10240)"),
@@ -98,12 +115,16 @@ internal sealed class LoadOptions(ParseResult parsed)
             new Option<string>("--only") { Description = "Measure one of the two servers" }
                 .AcceptOnlyFromAmong(ServerProgram.RaftKvName, ServerProgram.EtcdName),
             new Option<string>("--stores") { Description = "For ascending, random and local: some of tree,mvcc,lmdb,sqlite,rocksdb" },
-            new Option<string>("--rows") { Description = $"For postgres: some of {string.Join(',', Databases.PostgresComparison.RowNames)}" },
+            new Option<string>("--rows")
+            {
+                Description = $"For postgres: some of {string.Join(',', Databases.PostgresComparison.RowNames)}. "
+                    + $"For costs: some of {string.Join(',', Databases.MemberCosts.RowNames)}",
+            },
             new Option<string>("--disk") { Description = "For postgres: only the real disk, or only 5 ms flushes" }
                 .AcceptOnlyFromAmong("real", "slow"),
             new Option<string>("--profile") { Description = "For postgres: a folder for a CPU profile of RaftKv in each row; needs perf" },
             new Option<string>("--shop") { Description = "For starts: samples/Orders as a native program" },
-            new Option<string>("--release") { Description = "For space, startup and *-release: a release's clone, built like this program" },
+            new Option<string>("--release") { Description = "For costs, space, startup and *-release: a release's clone, built like this program" },
             new Option<string>("--directory") { Description = "A folder on the disk to be measured (the temporary one)" },
             new Option<bool>("--threads") { Description = "Print the servers' process ids, and a request's time and context switches by thread" },
             new Option<bool>("--write") { Description = "Put the figures into docs/benchmarks.md and README.md" },
@@ -120,6 +141,8 @@ internal sealed class LoadOptions(ParseResult parsed)
     }
 
     public int SecondsOr(int usual) => Number("--seconds") ?? usual;
+
+    public int WarmUpSecondsOr(int usual) => Number("--warm-up") ?? usual;
 
     public int RunsOr(int usual) => Number("--runs") ?? usual;
 

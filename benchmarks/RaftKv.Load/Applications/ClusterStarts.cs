@@ -46,15 +46,11 @@ internal sealed class ClusterStarts : IMeasurement
     public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
         (Readings current, Readings release) = (new Readings("RaftKv"), new Readings("release"));
-        string configuration = new DirectoryInfo(AppContext.BaseDirectory).Parent!.Name;
         for (int run = 0; run < options.Runs; run++)
         {
             await MeasureAsync(current, AppContext.BaseDirectory, Path.Combine(directory, $"current{run}"));
-            if (options.Release is { } clone)
-            {
-                string libraries = Path.Combine(clone, "src", "RaftKv.Hosting", "bin", configuration, "net10.0");
+            if (options.ReleaseLibraries is { } libraries)
                 await MeasureAsync(release, libraries, Path.Combine(directory, $"release{run}"));
-            }
             current.Add("start of three applications without a store", await StartAsync(AppContext.BaseDirectory, static _ => []), "s");
         }
         return current.Beside(release);
@@ -62,8 +58,6 @@ internal sealed class ClusterStarts : IMeasurement
 
     private static async Task MeasureAsync(Readings readings, string libraries, string directory)
     {
-        if (!File.Exists(Path.Combine(libraries, "RaftKv.Hosting.dll")))
-            throw new FileNotFoundException($"{libraries} has no RaftKv.Hosting.dll. Build that project in the release's clone.");
         string peers = Loopback.FreePeers(Replicas);
         readings.Add("first write of three new replicas", await StartAsync(libraries, Settings), "s", Faster);
         readings.Add("first write after a restart of all", await StartAsync(libraries, Settings), "s", Faster);

@@ -1,13 +1,11 @@
 using System.Diagnostics;
-using System.Runtime.InteropServices;
 
 namespace RaftKv.Load.Clusters;
 
 /// <summary>A program that serves at an address, in a process of its own. It can be killed and started again.</summary>
-internal sealed partial class ServerProcess(string[] command, string address, IReadOnlyDictionary<string, string>? environment = null) : IDisposable
+internal sealed class ServerProcess(string[] command, string address, IReadOnlyDictionary<string, string>? environment = null) : IDisposable
 {
     private const int LinesKept = 5;
-    private const int Terminate = 15;
 
     private readonly Queue<string> _lastLines = new();
     private Process? _process;
@@ -72,8 +70,7 @@ internal sealed partial class ServerProcess(string[] command, string address, IR
     /// <summary>Ends it with SIGTERM, and waits until it has exited.</summary>
     public async Task StopAsync()
     {
-        if (Signal(Id, Terminate) != 0)
-            throw new InvalidOperationException($"{command[0]} at {address} cannot be signalled.");
+        Signals.Send(Id, Signals.Terminate);
         await _process!.WaitForExitAsync();
         Kill();
     }
@@ -91,9 +88,6 @@ internal sealed partial class ServerProcess(string[] command, string address, IR
     }
 
     public void Dispose() => Kill();
-
-    [LibraryImport("libc", EntryPoint = "kill")]
-    private static partial int Signal(int process, int signal);
 
     private void Keep(object sender, DataReceivedEventArgs line)
     {

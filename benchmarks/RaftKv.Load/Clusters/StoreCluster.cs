@@ -16,8 +16,7 @@ internal sealed class StoreCluster : IAsyncDisposable
     /// <summary>The one that led when all had started.</summary>
     public KeyValueStore Leader { get; private set; } = null!;
 
-    public static async Task<StoreCluster> StartAsync(
-        string directory, TimeSpan? attestationInterval = null, int members = 3, BackupOptions? backup = null)
+    public static async Task<StoreCluster> StartAsync(string directory, int members = 3, BackupOptions? backup = null)
     {
         Socket[] sockets = [.. Enumerable.Range(0, members).Select(_ => Loopback.Bind())];
         Dictionary<NodeId, EndPoint> addresses =
@@ -33,7 +32,6 @@ internal sealed class StoreCluster : IAsyncDisposable
                     NodeId = new NodeId(location + 1),
                     ListenSocket = sockets[location],
                     Members = addresses,
-                    AttestationInterval = attestationInterval ?? new KeyValueStoreOptions().AttestationInterval,
                     Backup = backup,
                 }));
             }

@@ -1,6 +1,8 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Runtime;
 using System.Text.Json;
+using RaftKv.Released;
 
 namespace RaftKv.Load.Databases;
 
@@ -11,24 +13,33 @@ internal sealed class Application(int process, ILockBackend backend, Deliveries 
 
     private IDataBackend Data => (IDataBackend)backend;
 
+    private RaftKvBackend Member => (RaftKvBackend)backend;
+
     /// <summary>If the arguments request an application, runs until its input ends.</summary>
     public static async Task<bool> RunAsChildAsync(string[] args)
     {
-        if (args is not [Command, var system, var number, var directory])
+        if (args is not [Command, var system, var number, var directory, var libraries, .. var settings])
             return false;
+        await new LibraryContext(libraries).Call<Task>(typeof(Application), nameof(ServeAsync), system, Number(number), directory, settings);
+        return true;
+    }
+
+    /// <summary>Runs an application with the libraries that this copy was loaded with.</summary>
+    public static async Task ServeAsync(string system, int process, string directory, string[] settings)
+    {
         // The address is not an argument, because it may include a password.
-        (int process, string address, Deliveries deliveries) = (Number(number), Console.ReadLine()!, new Deliveries());
+        (string address, Deliveries deliveries) = (Console.ReadLine()!, new Deliveries());
         ILockBackend backend = system switch
         {
             Deployment.Postgres => await PostgresBackend.StartAsync(process, address, deliveries),
             Deployment.Redis => await RedisBackend.StartAsync(address),
-            _ => await RaftKvBackend.StartAsync(process, address, directory, deliveries),
+            Deployment.RedLock => await RedLockBackend.StartAsync(address),
+            _ => await RaftKvBackend.StartAsync(process, address, directory, deliveries, settings),
         };
         // Reading the console blocks, so it gets a thread outside the pool.
         Task serving = Task.Factory.StartNew(
             new Application(process, backend, deliveries).Serve, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
         await await Task.WhenAny(serving, (backend as PostgresBackend)?.Background ?? serving);
-        return true;
     }
 
     private static int Number(string text) => int.Parse(text, CultureInfo.InvariantCulture);
@@ -56,16 +67,24 @@ internal sealed class Application(int process, ILockBackend backend, Deliveries 
             case ["fill", var queue, var count]:
                 await Data.FillAsync(queue, Deployment.ShareOf(Number(count), process));
                 return [];
-            case ["call", var operation, var callers, var seconds]:
-                return await CallAsync(operation, Deployment.ShareOf(Number(callers), process), TimeSpan.FromSeconds(Number(seconds)));
+            case ["put", var count, var callers]:
+                await Member.PutManyAsync(Deployment.ShareOf(Number(count), process), Deployment.ShareOf(Number(callers), process));
+                return [];
+            case ["call", var operation, var callers, var millis]:
+                return await CallAsync(operation, Deployment.ShareOf(Number(callers), process), TimeSpan.FromMilliseconds(Number(millis)));
+            case ["call-alone", var operation, var millis]:
+                return await CallAsync(operation, callers: 1, TimeSpan.FromMilliseconds(Number(millis)));
             case ["progress"]:
                 return deliveries.Progress();
             case ["latencies"]:
                 return deliveries.Latencies();
-            case ["allocated"]:
-                return [GC.GetTotalAllocatedBytes(precise: true)];
+            case ["usage"]:
+                return
+                [
+                    Environment.CpuUsage.TotalTime.TotalSeconds, JitInfo.GetCompilationTime().TotalSeconds, GC.GetTotalAllocatedBytes(precise: true),
+                ];
             case ["leads"]:
-                return [Data.IsLeader ? 1 : 0];
+                return [backend is IDataBackend { IsLeader: true } ? 1 : 0];
             default:
                 throw new FormatException($"'{string.Join(' ', words)}' is not a command.");
         }
@@ -85,8 +104,13 @@ internal sealed class Application(int process, ILockBackend backend, Deliveries 
                 {
                     "update" => Data.UpdateAsync(),
                     "counter" => Data.AddAsync(),
+                    "counters" => Member.AddToAnyAsync(),
+                    "read" => Member.GetAsync(),
+                    "put" => Member.PutAsync(),
+                    "expiring" => Member.PutExpiringAsync(),
                     "lock" => backend.LockAsync(0),
-                    _ => backend.LockAsync(1 + process + (caller * Deployment.Processes)),
+                    "locks" or "lone-lock" => backend.LockAsync(1 + process + (caller * Deployment.Processes)),
+                    _ => throw new FormatException($"'{operation}' is not an operation."),
                 });
                 slowest = Math.Max(slowest, Stopwatch.GetElapsedTime(before).TotalMilliseconds);
                 if (Stopwatch.GetElapsedTime(start) > length)

@@ -9,6 +9,7 @@ internal sealed class Deployment(string system) : IDisposable
     public const string Embedded = "RaftKv";
     public const string Postgres = "PostgreSQL";
     public const string Redis = "Redis";
+    public const string RedLock = "RedLock";
     public const int Processes = 3;
 
     private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(5);
@@ -16,6 +17,15 @@ internal sealed class Deployment(string system) : IDisposable
     private readonly List<Process> _processes = [];
 
     public Readings Readings { get; } = new(system);
+
+    /// <summary>The folder of the RaftKv libraries that the applications load.</summary>
+    public string Libraries { get; init; } = AppContext.BaseDirectory;
+
+    /// <summary>The command-line configuration of an embedded member.</summary>
+    public string[] Settings { get; init; } = [];
+
+    /// <summary>The servers whose CPU time is part of the usage.</summary>
+    public ServerProcess[] Servers { get; init; } = [];
 
     public IEnumerable<int> ProcessIds => _processes.Select(static process => process.Id);
 
@@ -25,7 +35,7 @@ internal sealed class Deployment(string system) : IDisposable
     public async Task StartAsync(string address, string directory, params KeyValuePair<string, string>[] variables)
     {
         for (int number = 0; number < Processes; number++)
-            _processes.Add(ChildProcess.Start([Application.Command, system, $"{number}", directory], variables));
+            _processes.Add(ChildProcess.Start([Application.Command, system, $"{number}", directory, Libraries, .. Settings], variables));
         await SendAsync(address);
     }
 
@@ -38,6 +48,22 @@ internal sealed class Deployment(string system) : IDisposable
         string? response = await _processes[number].StandardOutput.ReadLineAsync().WaitAsync(WaitLimit);
         return JsonSerializer.Deserialize<double[]>(response ?? throw new IOException($"Application {number} of {system} has ended."))!;
     }
+
+    /// <summary>Returns the number of a process that is not the leader.</summary>
+    public async Task<int> FollowerAsync() => Array.FindIndex(await SendAsync("leads"), static one => one is [0]);
+
+    public async Task<Usage> UsageAsync()
+    {
+        double[][] all = await SendAsync("usage");
+        return new Usage(
+            Stopwatch.GetElapsedTime(0).TotalSeconds, all.Sum(static one => one[0]) + Servers.Sum(static server => server.ProcessorTime.TotalSeconds),
+            all.Sum(static one => one[1]), all.Sum(static one => one[2]));
+    }
+
+    /// <summary>Stops the processes, so that their background work takes no CPU time from the system that is being measured.</summary>
+    public void Freeze() => _processes.ForEach(static process => Signals.Send(process.Id, Signals.Stop));
+
+    public void Thaw() => _processes.ForEach(static process => Signals.Send(process.Id, Signals.Continue));
 
     /// <summary>Waits until the handlers have received a number of items, and returns the timestamp of the last delivery.</summary>
     public async Task<long> WaitForDeliveriesAsync(int count)

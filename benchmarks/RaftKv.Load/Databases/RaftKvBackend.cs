@@ -1,3 +1,6 @@
+using System.Security.Cryptography;
+using System.Text;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using RaftKv.Hosting;
@@ -7,18 +10,30 @@ namespace RaftKv.Load.Databases;
 /// <summary>An embedded member with default options, used through the public API.</summary>
 internal sealed class RaftKvBackend(KeyValueStore store) : IDataBackend
 {
+    /// <summary>The setting for a member without queue handlers, whose watches would add to the cost of other work.</summary>
+    public const string NoHandlers = "--Handlers=false";
+
     private const int Producers = 64;
+    private const int KeyCount = 100_000;
+    private const int ValueBytes = 256;
+
+    private static readonly PutOptions Expiring = new() { TimeToLive = TimeSpan.FromHours(1) };
+
+    private readonly byte[][] _keys = [.. Enumerable.Range(0, KeyCount).Select(static number => Encoding.ASCII.GetBytes($"/load/{number:D10}"))];
+    private readonly string[] _counters = [.. Enumerable.Range(0, 10_000).Select(static number => $"counters/{number}")];
+    private readonly byte[] _noise = RandomNumberGenerator.GetBytes(1 << 20);
 
     public bool IsLeader => store.Status.Leader == store.Status.NodeId;
 
-    public static async Task<RaftKvBackend> StartAsync(int process, string peers, string directory, Deliveries deliveries)
+    public static async Task<RaftKvBackend> StartAsync(int process, string peers, string directory, Deliveries deliveries, string[] settings)
     {
         SlowFlushes.ApplyToThisProcess();
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Configuration.AddCommandLine(settings);
         builder.Services.AddSingleton(deliveries);
         RaftKvBuilder raftKv = builder.AddRaftKv(options =>
             (options.Peers, options.Listen, options.DataDirectory) = (peers, peers.Split(',')[process], Path.Combine(directory, $"member{process}")));
-        foreach ((string name, int handlers) in Deliveries.QueuesOf(process))
+        foreach ((string name, int handlers) in settings.Contains(NoHandlers) ? [] : Deliveries.QueuesOf(process))
             raftKv.AddQueueHandler<WorkItem, Handler>(name, WorkJson.Default.WorkItem, new QueueHandlerOptions { ConcurrencyMax = handlers });
         IHost host = builder.Build();
         await host.StartAsync();
@@ -39,6 +54,21 @@ internal sealed class RaftKvBackend(KeyValueStore store) : IDataBackend
     public Task AddAsync() => store.Counters.AddAsync("counter").AsTask();
 
     public async Task LockAsync(int number) => await (await store.Locks.AcquireAsync($"locks/{number}")).DisposeAsync();
+
+    public Task AddToAnyAsync() => store.Counters.AddAsync(_counters[Random.Shared.Next(_counters.Length)]).AsTask();
+
+    public Task GetAsync() => store.GetAsync(AnyKey()).AsTask();
+
+    public Task PutAsync() => store.PutAsync(AnyKey(), AnyValue()).AsTask();
+
+    public Task PutExpiringAsync() => store.PutAsync(AnyKey(), AnyValue(), Expiring).AsTask();
+
+    public Task PutManyAsync(int count, int callers) =>
+        Parallel.ForAsync(0, count, new ParallelOptions { MaxDegreeOfParallelism = callers }, (_, _) => new ValueTask(PutAsync()));
+
+    private ReadOnlyMemory<byte> AnyKey() => _keys[Random.Shared.Next(KeyCount)];
+
+    private ReadOnlyMemory<byte> AnyValue() => _noise.AsMemory(Random.Shared.Next(_noise.Length - ValueBytes), ValueBytes);
 
     private sealed class Handler(Deliveries deliveries) : IQueueHandler<WorkItem>
     {

@@ -10,10 +10,11 @@ internal sealed class RedisBackend(IDatabase database) : ILockBackend
     private static readonly TimeSpan TimeToLive = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
 
-    public static ServerProcess CreateServer(string directory)
+    public static ServerProcess CreateServer(string directory, params string[] settings)
     {
         int port = Loopback.FreePorts(1)[0];
-        return new ServerProcess(["redis-server", "--bind", "127.0.0.1", "--port", $"{port}", "--save", "", "--dir", directory], $"127.0.0.1:{port}");
+        return new ServerProcess(
+            ["redis-server", "--bind", "127.0.0.1", "--port", $"{port}", "--save", "", "--dir", directory, .. settings], $"127.0.0.1:{port}");
     }
 
     public static async Task<RedisBackend> StartAsync(string address) =>

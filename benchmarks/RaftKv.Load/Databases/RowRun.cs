@@ -15,7 +15,7 @@ internal sealed class RowRun(Deployment deployment, Readings readings, int secon
 
     public async Task DrainAsync(int handlers, Target? target)
     {
-        string queue = handlers > 1 ? $"drain{handlers}" : $"drain1-{Array.FindIndex(await deployment.SendAsync("leads"), static one => one is [0])}";
+        string queue = handlers > 1 ? $"drain{handlers}" : $"drain1-{await deployment.FollowerAsync()}";
         // A small backlog estimates the rate, so that the measured one lasts about as long as requested.
         double estimate = (await DrainAsync(queue, 30 + (10 * handlers), isProfiled: false)).Rate;
         int count = (int)Math.Clamp(estimate * seconds, 30 * handlers, BacklogMax);
@@ -56,7 +56,7 @@ internal sealed class RowRun(Deployment deployment, Readings readings, int secon
     public async Task<double[][]> CallAsync(string operation, string what, Target? target = null)
     {
         using CpuProfile? profile = StartProfile();
-        double[][] results = await deployment.SendAsync($"call {operation} {Callers} {seconds}");
+        double[][] results = await deployment.SendAsync($"call {operation} {Callers} {1000 * seconds}");
         Add($"{what}, {Callers} callers", results.Sum(static one => one[0]) / seconds, "/s", target);
         return results;
     }
@@ -74,7 +74,7 @@ internal sealed class RowRun(Deployment deployment, Readings readings, int secon
         return (count / elapsed.TotalSeconds, (filled - empty) / count, (await AllocatedKibAsync() - filled) / count);
     }
 
-    private async Task<double> AllocatedKibAsync() => (await deployment.SendAsync("allocated")).Sum(static one => one[0]) / 1024;
+    private async Task<double> AllocatedKibAsync() => (await deployment.UsageAsync()).AllocatedBytes / 1024;
 
     private CpuProfile? StartProfile() => profilePath is null ? null : new CpuProfile(profilePath, deployment.ProcessIds);
 

@@ -1,6 +1,6 @@
+using System.Diagnostics;
 using Etcdserverpb;
 using Google.Protobuf;
-using RaftKv.Load.Embedded;
 using V3Lockpb;
 
 namespace RaftKv.Load.Server;
@@ -9,6 +9,8 @@ namespace RaftKv.Load.Server;
 internal sealed class LockService : ServerComparison
 {
     private const int LeaseSeconds = 600;
+
+    private static readonly TimeSpan TimeToCome = TimeSpan.FromSeconds(5);
 
     public override string Name => "lock-service";
 
@@ -28,7 +30,7 @@ internal sealed class LockService : ServerComparison
                 readings.Add($"locks taken and released, {clients:N0} in flight", sample.PerSecond, "/s");
             }
         }
-        double handOver = await LockTimes.HandOverAsync(loads.Max(), (client, hold) => TakeAsync("one", client, hold).AsTask());
+        double handOver = await HandOverAsync(loads.Max(), (client, hold) => TakeAsync("one", client, hold).AsTask());
         readings.Add($"{loads.Max():N0} wait for one lock of the service: from one to the next", handOver, "ms");
 
         async ValueTask<UnlockResponse> TakeAsync(string name, int client, Func<Task>? hold = null)
@@ -38,5 +40,32 @@ internal sealed class LockService : ServerComparison
                 await hold();
             return await locks.UnlockAsync(new UnlockRequest { Key = held.Key });
         }
+    }
+
+    // One holds the lock until the others have had time to come. Then it counts how long it takes from one to the next.
+    private static async Task<double> HandOverAsync(int waiters, Func<int, Func<Task>, Task> take)
+    {
+        TaskCompletionSource isHeld = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        TaskCompletionSource release = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        Task first = take(0, () =>
+        {
+            isHeld.SetResult();
+            return release.Task;
+        });
+        await isHeld.Task;
+        int served = 0;
+        Task others = Task.WhenAll(Enumerable.Range(1, waiters).Select(number => take(number, () =>
+        {
+            served++;
+            return Task.CompletedTask;
+        })));
+        await Task.Delay(TimeToCome);
+        long start = Stopwatch.GetTimestamp();
+        release.SetResult();
+        await Task.WhenAll(first, others);
+        double millis = Stopwatch.GetElapsedTime(start).TotalMilliseconds;
+        return served == waiters
+            ? millis / waiters
+            : throw new InvalidOperationException($"{served} of {waiters} held the lock one after the other.");
     }
 }

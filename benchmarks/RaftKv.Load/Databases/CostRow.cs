@@ -1,0 +1,85 @@
+using System.Diagnostics;
+
+namespace RaftKv.Load.Databases;
+
+/// <summary>One kind of work in <see cref="MemberCosts"/>.</summary>
+/// <param name="Name">Its name for <c>--rows</c>, and its operation in an <see cref="Application"/>.</param>
+/// <param name="What">The label of its figures.</param>
+/// <param name="Callers">The callers of all processes together. A single one runs on a follower.</param>
+/// <param name="Speedup">The target for the rate, as a multiple of the release's.</param>
+/// <param name="KilobytesMax">The target for the allocation.</param>
+internal sealed record CostRow(string Name, string What, int Callers, double Speedup = 1, double? KilobytesMax = null)
+{
+    public const string Drain = "drain";
+
+    // The compilers of all processes together may work for this share of the time.
+    private const double SettledJitShare = 0.05;
+    private const int LeadInMillis = 250;
+    private const int LeadInSecondsMax = 1;
+
+    /// <summary>Warms up frozen systems, and then measures them in turns.</summary>
+    public async Task MeasureAsync(Deployment[] systems, int runs, int seconds, int warmUpSecondsMax)
+    {
+        foreach (Deployment system in systems)
+        {
+            system.Thaw();
+            await SettleAsync(system, millis: 1000, warmUpSecondsMax);
+            system.Freeze();
+        }
+        foreach (Deployment system in Enumerable.Repeat(systems, runs).SelectMany(static round => round))
+        {
+            system.Thaw();
+            // This also keeps the timers that became due during the freeze out of the run.
+            await SettleAsync(system, LeadInMillis, LeadInSecondsMax);
+            Record(system.Readings, await RunAsync(system, 1000 * seconds));
+            system.Freeze();
+        }
+    }
+
+    private async Task SettleAsync(Deployment system, int millis, int secondsMax)
+    {
+        for (long start = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(start).TotalSeconds < secondsMax;)
+        {
+            Usage used = (await RunAsync(system, millis)).Used;
+            if (used.JitSeconds < SettledJitShare * used.Seconds)
+                return;
+        }
+    }
+
+    private void Record(Readings readings, Run run)
+    {
+        readings.Add($"{What}: rate", run.Rate, "/s", Target.RatioAtLeast(Speedup) with { Peer = MemberCosts.Release });
+        readings.Add($"{What}: CPU time", 1e6 * run.Used.CpuSeconds / run.Count, "µs");
+        readings.Add($"{What}: allocated", run.Used.AllocatedBytes / 1000 / run.Count, "KB", KilobytesMax is { } max ? Target.AtMost(max) : null);
+        if (run.SlowestMillis is { } slowest)
+            readings.Add($"{What}: slowest call", slowest, "ms");
+        readings.Add($"{What}: JIT compiler", 100 * run.Used.JitSeconds / run.Used.Seconds, "%", Target.AtMost(100 * SettledJitShare));
+    }
+
+    // A handler completes an item in about two milliseconds.
+    private Task<Run> RunAsync(Deployment system, int millis) => Name == Drain ? DrainAsync(system, count: millis / 2) : CallAsync(system, millis);
+
+    private async Task<Run> CallAsync(Deployment system, int millis)
+    {
+        Usage before = await system.UsageAsync();
+        double[][] results = Callers == 1
+            ? [await system.SendAsync(await system.FollowerAsync(), $"call-alone {Name} {millis}")]
+            : await system.SendAsync($"call {Name} {Callers} {millis}");
+        double inTime = results.Sum(static one => one[0]);
+        // Each caller's last call ends too late for the rate, but is part of the usage.
+        return new Run(1000 * inTime / millis, inTime + Callers, await system.UsageAsync() - before, results.Max(static one => one[1]));
+    }
+
+    private static async Task<Run> DrainAsync(Deployment system, int count)
+    {
+        await system.SendAsync("pause");
+        await system.SendAsync($"fill drain1-{await system.FollowerAsync()} {count}");
+        Usage before = await system.UsageAsync();
+        long start = Stopwatch.GetTimestamp();
+        await system.SendAsync("resume");
+        TimeSpan elapsed = Stopwatch.GetElapsedTime(start, await system.WaitForDeliveriesAsync(count));
+        return new Run(count / elapsed.TotalSeconds, count, await system.UsageAsync() - before, SlowestMillis: null);
+    }
+
+    private sealed record Run(double Rate, double Count, Usage Used, double? SlowestMillis);
+}

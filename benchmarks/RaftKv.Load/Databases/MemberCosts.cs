@@ -1,0 +1,117 @@
+using System.Diagnostics;
+
+namespace RaftKv.Load.Databases;
+
+/// <summary>The rate, CPU time and allocation of three embedded members, beside a release. Locks are also compared with RedLock.</summary>
+internal sealed class MemberCosts : IMeasurement
+{
+    public const string Release = "release";
+
+    private const string Idle = "idle";
+    private const int FillPuts = 560_000;
+
+    // The rows that write most come last, so that the others do not pay for the compaction of their history.
+    private static readonly CostRow[] Rows =
+    [
+        new("read", "linearizable read", Callers: 256),
+        new("locks", "separate locks", Callers: 64, Speedup: 1.4, KilobytesMax: 8),
+        new("lock", "one lock", Callers: 64, Speedup: 1.4, KilobytesMax: 25),
+        new("lone-lock", "one lock caller on a follower", Callers: 1),
+        new("counters", "`Counters.AddAsync`", Callers: 256, KilobytesMax: 5),
+        new("put", "put", Callers: 256),
+        new("expiring", "put with `TimeToLive`", Callers: 256, Speedup: 1.5, KilobytesMax: 3.5),
+        new(CostRow.Drain, "one queue handler on a follower", Callers: 1),
+    ];
+
+    private readonly Stack<IDisposable> _started = [];
+
+    public static IEnumerable<string> RowNames => Rows.Select(static row => row.Name).Prepend(Idle);
+
+    public string Name => "costs";
+
+    public bool IsOnlyClient => true;
+
+    public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
+    {
+        string[] names = [.. options.Rows ?? RowNames];
+        if (names.Except(RowNames).FirstOrDefault() is { } unknown)
+            throw new ArgumentException($"--rows takes some of {string.Join(',', RowNames)}, not '{unknown}'.");
+        try
+        {
+            return await MeasureAsync(options, directory, names);
+        }
+        finally
+        {
+            while (_started.TryPop(out IDisposable? started))
+                started.Dispose();
+        }
+    }
+
+    private async Task<IReadOnlyList<Figure>> MeasureAsync(LoadOptions options, string directory, string[] names)
+    {
+        (int runs, int seconds, long start) = (options.RunsOr(5), options.SecondsOr(2), Stopwatch.GetTimestamp());
+        int puts = options.Puts ?? FillPuts;
+        Console.WriteLine($"costs: {runs} runs of {seconds} s.");
+        Deployment[] redLock = options.Only == ServerProgram.RaftKvName ? [] : [await StartRedLockAsync(directory)];
+        Freeze(redLock);
+        Deployment[] unattested = names.Contains(Idle)
+            ? await StartMembersAsync(options, directory, puts, RaftKvBackend.NoHandlers, "--RaftKv:AttestationInterval=00:00:00")
+            : [];
+        Deployment[] members = await StartMembersAsync(options, directory, puts, RaftKvBackend.NoHandlers);
+        Progress("filling", []);
+        IReadOnlyList<Figure> idle = names.Contains(Idle) ? await IdleCosts.MeasureAsync(members, unattested, runs, 5 * seconds) : [];
+        Progress(Idle, idle);
+        Freeze([.. members, .. unattested]);
+        Deployment[] handlers = names.Contains(CostRow.Drain) ? await StartMembersAsync(options, directory, puts: 0) : [];
+        Freeze(handlers);
+        foreach (CostRow row in Rows.Where(row => names.Contains(row.Name)))
+        {
+            Deployment[] systems = row.Name switch
+            {
+                "locks" or "lock" or "lone-lock" => [.. members, .. redLock],
+                CostRow.Drain => handlers,
+                _ => members,
+            };
+            await row.MeasureAsync(systems, runs, seconds, options.WarmUpSecondsOr(20));
+            Progress(row.Name, Compare(systems).Where(figure => figure.What.StartsWith($"{row.What}:", StringComparison.Ordinal)));
+        }
+        return [.. idle, .. Compare([.. members, .. redLock]), .. Compare(handlers)];
+
+        // Prints the figures early, so that an interrupted run is not lost.
+        void Progress(string step, IEnumerable<Figure> figures) => Console.WriteLine(string.Join(
+            '\n', figures.Select(static figure => figure.Line()).Prepend($"{step}: done after {Stopwatch.GetElapsedTime(start).TotalSeconds:0} s")));
+    }
+
+    // Returns a cluster of this build, and one of the release if there is one. They are filled together, so that attestation is equally far in both.
+    private async Task<Deployment[]> StartMembersAsync(LoadOptions options, string directory, int puts, params string[] settings)
+    {
+        List<Deployment> clusters = [new(Deployment.Embedded) { Settings = settings }];
+        if (options.ReleaseLibraries is { } libraries)
+            clusters.Add(new Deployment(Release) { Settings = settings, Libraries = libraries });
+        foreach (Deployment cluster in clusters)
+            await Own(cluster).StartAsync(Loopback.FreePeers(Deployment.Processes), Path.Combine(directory, $"cluster{_started.Count}"));
+        await Task.WhenAll(clusters.Select(cluster => cluster.SendAsync($"put {puts} 1000")));
+        return [.. clusters];
+    }
+
+    private async Task<Deployment> StartRedLockAsync(string directory)
+    {
+        Console.Write(ChildProcess.Output("redis-server", "--version"));
+        ServerProcess[] servers =
+            [.. Enumerable.Range(0, 3).Select(number => Own(RedLockBackend.StartServer(Path.Combine(directory, $"redis{number}"))))];
+        Deployment clients = Own(new Deployment(Deployment.RedLock) { Servers = servers });
+        await clients.StartAsync(string.Join(',', servers.Select(static server => server.Address)), directory);
+        return clients;
+    }
+
+    private T Own<T>(T started) where T : IDisposable
+    {
+        _started.Push(started);
+        return started;
+    }
+
+    private static void Freeze(Deployment[] systems) => Array.ForEach(systems, static system => system.Freeze());
+
+    private static IReadOnlyList<Figure> Compare(Deployment[] systems) =>
+        systems is [var own, .. var peers] ? own.Readings.Beside([.. peers.Select(static peer => peer.Readings)]) : [];
+}
