@@ -217,6 +217,14 @@ public sealed class MvccWriteTransaction : IDisposable
         return NamedBlobReader.Get(_versionReader, name);
     }
 
+    /// <summary>Whether a blob exists. Unlike <see cref="GetBlob"/>, this copies nothing.</summary>
+    internal bool HasBlob(ReadOnlySpan<byte> name)
+    {
+        ThrowIfEnded();
+        _transaction.ThrowIfChangeFailed();
+        return NamedBlobReader.Contains(_versionReader, name);
+    }
+
     /// <summary>Lists the named blobs with a name prefix, in name order, including this batch's changes.</summary>
     /// <param name="prefix">The name prefix, or empty for all blobs.</param>
     /// <param name="after">The last name of the previous page, or empty for the first page.</param>

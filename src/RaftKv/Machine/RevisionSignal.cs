@@ -122,8 +122,8 @@ internal sealed class RevisionSignal(bool continuesInline = false)
 
     private void Wake(LinkedList<TaskCompletionSource>? waiters)
     {
-        foreach (TaskCompletionSource waiter in waiters ?? [])
-            waiter.SetResult();
+        for (LinkedListNode<TaskCompletionSource>? waiter = waiters?.First; waiter is not null; waiter = waiter.Next)
+            waiter.Value.SetResult();
         Changed?.Invoke();
     }
 

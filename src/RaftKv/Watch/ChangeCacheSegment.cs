@@ -21,9 +21,13 @@ internal sealed class ChangeCacheSegment
     public ChangeCacheSegment(ChangeBatch batch, long startRevision, long endRevisionExclusive, WatchedKeyCoverage coverage)
     {
         (StartRevision, EndRevisionExclusive, Coverage) = (startRevision, endRevisionExclusive, coverage);
-        _changes = [.. batch.Changes.Where(change => change.Revision < endRevisionExclusive).Select(WatchEvent.Of)];
-        SizeBytes = OverheadBytes + _changes.Sum(change =>
-            OverheadBytes + change.Key.Length + (change.Current?.Value.Length ?? 0L) + (change.Previous?.Value.Length ?? 0L));
+        (_changes, SizeBytes) = (new(batch.Changes.Count), OverheadBytes);
+        for (int i = 0; i < batch.Changes.Count && batch.Changes[i].Revision < endRevisionExclusive; i++)
+        {
+            WatchEvent change = WatchEvent.Of(batch.Changes[i]);
+            _changes.Add(change);
+            SizeBytes += OverheadBytes + change.Key.Length + (change.Current?.Value.Length ?? 0L) + (change.Previous?.Value.Length ?? 0L);
+        }
     }
 
     public long StartRevision { get; }

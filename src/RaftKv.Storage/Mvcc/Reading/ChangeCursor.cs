@@ -10,7 +10,7 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class ChangeCursor(VersionReader versionReader, KeyInterval? keyRange = null)
 {
     // The initial read-ahead is small, because most scans end after a few changes.
-    private const int ReadAheadChangesMin = 8;
+    private const int ReadAheadChangesMin = 2;
     private const int ReadAheadChangesMax = 128;
     private const int NoIndex = -1;
 
@@ -87,7 +87,7 @@ internal sealed class ChangeCursor(VersionReader versionReader, KeyInterval? key
     private bool ReadAhead()
     {
         _currentChangeIndex = _changeCount = _usedBytes = 0;
-        if (_changes.Length < ReadAheadChangesMax)
+        if (_hasUnreadChanges && _changes.Length < ReadAheadChangesMax)
         {
             _changes = new ReadAheadChange[Math.Max(ReadAheadChangesMin, 4 * _changes.Length)];
             _lastIndexByBucket = new int[_changes.Length];

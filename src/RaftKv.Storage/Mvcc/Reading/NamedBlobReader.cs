@@ -22,6 +22,19 @@ internal static class NamedBlobReader
         }
     }
 
+    public static bool Contains(VersionReader versionReader, ReadOnlySpan<byte> name)
+    {
+        versionReader.PageReader.Pin();
+        try
+        {
+            return TreePointReader.TryGet(versionReader.PageReader, versionReader.Trees[MvccTreeId.Blobs].Root, name, out _, out _);
+        }
+        finally
+        {
+            versionReader.PageReader.Unpin();
+        }
+    }
+
     public static IReadOnlyList<NamedBlob> List(VersionReader versionReader, ReadOnlySpan<byte> prefix, ReadOnlySpan<byte> afterName, int blobsMax)
     {
         List<NamedBlob> blobs = [];

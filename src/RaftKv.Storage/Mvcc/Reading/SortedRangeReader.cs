@@ -14,33 +14,36 @@ internal sealed class SortedRangeReader(VersionReader versionReader, RangeQuery 
     private readonly long _limit = query.Limit > 0 ? query.Limit : long.MaxValue;
     private readonly long _bytesMax = query.BytesMax > 0 ? query.BytesMax : long.MaxValue;
 
+    // The highest ranks so far, at most as many as the limit. A pair with a higher rank comes earlier in the result.
+    private PriorityQueue<long, long>? _topRanks;
+
     public RangeResult Collect(KeyInterval interval)
     {
         bool isSortedByKey = query.Target == RangeTarget.Key;
         var cursor = new RangeAtRevisionCursor(versionReader, interval, revision, isSortedByKey && query.Order == RangeOrder.Descending);
-        bool stopsAtLimit = false;
         long valueBytesMax = query.KeysOnly && query.Target != RangeTarget.Value ? 0 : Math.Min(BufferedValueBytesMax, _bytesMax);
         var items = new List<KeyValue>();
-        (long keysInRange, long keyBytes, long valueBytes) = (0, 0, 0);
+        (long keysInRange, long matchCount, long keyBytes, long valueBytes) = (0, 0, 0, 0);
         while (cursor.MoveNext())
         {
             keysInRange++;
             VersionRecord record = cursor.Record;
             if (!query.PassesRevisionFilter(record.ModRevision, record.CreateRevision))
                 continue;
-            stopsAtLimit = isSortedByKey && items.Count == _limit;
-            if (stopsAtLimit)
+            matchCount++;
+            if (isSortedByKey && matchCount > _limit)
             {
                 keysInRange = RangeKeyCounter.CountAtRevision(versionReader, interval, revision);
                 break;
             }
+            if (!TryRankWithinLimit(record))
+                continue;
             items.Add(versionReader.ToKeyValue(cursor.Key, record, keysOnly: valueBytes + record.ValueLength > valueBytesMax));
             keyBytes += ItemBytesWithoutValue(items[^1]);
             valueBytes += items[^1].Value.Length;
-            // Keep one pair beyond the limit, to detect that there are more.
             if ((items.Count - ExcessItemsBeforeTrimMin) / 2 > _limit)
             {
-                items = SortAndTake(items, _limit + 1);
+                items = SortAndTake(items, _limit);
                 (keyBytes, valueBytes) = (items.Sum(ItemBytesWithoutValue), items.Sum(item => (long)item.Value.Length));
             }
             if ((keyBytes - (ExcessItemsBeforeTrimMin * MvccStore.KeyBytesMax)) / 2 > _bytesMax)
@@ -49,13 +52,33 @@ internal sealed class SortedRangeReader(VersionReader versionReader, RangeQuery 
         List<KeyValue> topItems = SortAndTake(items, _limit);
         if (topItems.Sum(item => ItemBytesWithoutValue(item) + (query.KeysOnly ? 0 : item.ValueLength)) > _bytesMax)
             return TruncatedResult(keysInRange);
-        bool hasMore = stopsAtLimit || items.Count > _limit;
+        bool hasMore = matchCount > _limit;
         return new RangeResult(RevisionStatus.Ok, topItems.ConvertAll<KeyValue>(query.KeysOnly ? WithoutValue : WithValue), keysInRange, hasMore);
     }
 
     private static RangeResult TruncatedResult(long keysInRange) => new(RevisionStatus.Ok, [], keysInRange, more: true) { IsCut = true };
 
     private static long ItemBytesWithoutValue(KeyValue item) => RangeResult.PairBytes + item.Key.Length;
+
+    // Returns false if earlier pairs already fill the limit ahead of this one, which then need not be copied.
+    private bool TryRankWithinLimit(in VersionRecord record)
+    {
+        long? number = query.Target switch
+        {
+            RangeTarget.Version => record.Version,
+            RangeTarget.CreateRevision => record.CreateRevision,
+            RangeTarget.ModRevision => record.ModRevision,
+            _ => null,
+        };
+        if (number is null || query.Limit <= 0)
+            return true;
+        long rank = query.Order == RangeOrder.Descending ? number.Value : -number.Value;
+        _topRanks ??= new();
+        if (_topRanks.Count == _limit)
+            return _topRanks.EnqueueDequeue(rank, rank) < rank;
+        _topRanks.Enqueue(rank, rank);
+        return true;
+    }
 
     private List<KeyValue> SortAndTake(List<KeyValue> items, long countMax)
     {

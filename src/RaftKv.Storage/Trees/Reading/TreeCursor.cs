@@ -11,10 +11,11 @@ namespace RaftKv.Storage.Trees;
 internal sealed class TreeCursor(PageReader reader, PagePointer root)
 {
     private const int DepthMax = 32;
+    private const int UsualDepthMax = 4;
     private const int PrefetchCellsMax = 32;
 
-    private readonly PagePointer[] _pathPages = new PagePointer[DepthMax];
-    private readonly int[] _childIndexes = new int[DepthMax];
+    private PagePointer[] _pathPages = new PagePointer[UsualDepthMax];
+    private int[] _childIndexes = new int[UsualDepthMax];
     private NodePage _leaf;
     private int _addressValidityStamp = -1;
     private int _depth;
@@ -135,6 +136,11 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
         while (!page.IsLeaf)
         {
             Invariant.Check(depth + 1 < DepthMax);
+            if (depth + 1 == _pathPages.Length)
+            {
+                Array.Resize(ref _pathPages, DepthMax);
+                Array.Resize(ref _childIndexes, DepthMax);
+            }
             int index = mode switch
             {
                 SeekMode.Key => page.FindChildIndex(key, reader.File),
