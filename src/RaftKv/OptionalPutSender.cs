@@ -25,7 +25,7 @@ internal static class OptionalPutSender
 
     private static Transaction Rebuild(Transaction transaction, bool addsOptionalPuts)
     {
-        return new Transaction(transaction.Compares, RebuildBranch(transaction.Success), RebuildBranch(transaction.Failure));
+        return new Transaction([.. transaction.Compares], RebuildBranch(transaction.Success), RebuildBranch(transaction.Failure));
 
         // The optional puts come last, so the other results keep their positions.
         Operation[] RebuildBranch(IReadOnlyList<Operation> operations) =>

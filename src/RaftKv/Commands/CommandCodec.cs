@@ -362,7 +362,7 @@ internal static class CommandCodec
                 bool putReturnsPrevious = reader.ReadFlag();
                 ReadOnlyMemory<byte> key = ReadKey(ref reader);
                 ReadOnlyMemory<byte> value = reader.ReadBytes();
-                return new PutOperation(key, value, putReturnsPrevious ? new PutOptions { ReturnPrevious = true } : PutOptions.Default);
+                return new PutOperation(key, value, PutOptions.Default) { ReturnPrevious = putReturnsPrevious };
             case ExtendedPutTag:
                 return ReadExtendedPut(ref reader);
             case DeleteTag:
@@ -415,14 +415,14 @@ internal static class CommandCodec
         byte flags = reader.ReadByte();
         if (flags > (1 | KeepsValueFlag | KeepsLeaseFlag))
             reader.MarkFailed();
-        PutOptions options = new()
+        long leaseId = reader.ReadLeaseId();
+        return new PutOperation(ReadKey(ref reader), reader.ReadBytes(), PutOptions.Default)
         {
             ReturnPrevious = (flags & 1) != 0,
             KeepsValue = (flags & KeepsValueFlag) != 0,
             KeepsLease = (flags & KeepsLeaseFlag) != 0,
-            Lease = reader.ReadLeaseId(),
+            Lease = leaseId,
         };
-        return new PutOperation(ReadKey(ref reader), reader.ReadBytes(), options);
     }
 
     private static void WriteRangeOperation(FieldWriter writer, RangeOperation range)
@@ -521,44 +521,27 @@ internal static class CommandCodec
 
     private static void WriteTransaction(FieldWriter writer, Transaction transaction)
     {
-        writer.WriteVarint(transaction.Compares.Count);
-        foreach (Compare compare in transaction.Compares)
+        writer.WriteVarint(transaction.CompareSpan.Length);
+        foreach (Compare compare in transaction.CompareSpan)
             WriteCompare(writer, compare);
-        WriteBranch(writer, transaction.Success);
-        WriteBranch(writer, transaction.Failure);
+        WriteBranch(writer, transaction.SuccessSpan);
+        WriteBranch(writer, transaction.FailureSpan);
     }
 
-    private static void WriteBranch(FieldWriter writer, IReadOnlyList<Operation> operations)
+    private static void WriteBranch(FieldWriter writer, ReadOnlySpan<Operation> operations)
     {
-        writer.WriteVarint(operations.Count);
+        writer.WriteVarint(operations.Length);
         foreach (Operation operation in operations)
             WriteOperation(writer, operation);
     }
 
-    private static Transaction ReadTransaction(ref FieldReader reader, int depth)
-    {
-        int count = reader.ReadCount(ListLengthMax);
-        List<Compare> compares = new(Math.Min(count, ListInitialCapacityMax));
-        for (int i = 0; i < count && !reader.HasFailed; i++)
-            compares.Add(ReadCompare(ref reader));
-        IReadOnlyList<Operation> successBranch = ReadBranch(ref reader, depth);
-        IReadOnlyList<Operation> failureBranch = ReadBranch(ref reader, depth);
-        return reader.HasFailed ? Transaction.When() : new Transaction(compares, successBranch, failureBranch);
-    }
+    private static Transaction ReadTransaction(ref FieldReader reader, int depth) => new(
+        reader.ReadArray<Compare>(ListLengthMax, depth, static (ref reader, _) => ReadCompare(ref reader)),
+        ReadBranch(ref reader, depth),
+        ReadBranch(ref reader, depth));
 
-    private static IReadOnlyList<Operation> ReadBranch(ref FieldReader reader, int depth)
-    {
-        int count = reader.ReadCount(ListLengthMax);
-        if (count == 0)
-            return Array.Empty<Operation>();
-        List<Operation> operations = new(Math.Min(count, ListInitialCapacityMax));
-        for (int i = 0; i < count && !reader.HasFailed; i++)
-        {
-            if (ReadOperation(ref reader, ReadTag(ref reader), depth) is { } operation)
-                operations.Add(operation);
-        }
-        return operations;
-    }
+    private static Operation[] ReadBranch(ref FieldReader reader, int depth) => reader.ReadArray<Operation>(
+        ListLengthMax, depth, static (ref reader, depth) => ReadOperation(ref reader, ReadTag(ref reader), depth));
 
     private static void WriteCompare(FieldWriter writer, Compare compare)
     {

@@ -12,6 +12,9 @@ internal struct FieldReader(ReadOnlyMemory<byte> source)
     private readonly ReadOnlyMemory<byte> _source = source;
     private int _position;
 
+    /// <summary>Reads one item of a list at a nesting depth. It returns null only if the reader has failed.</summary>
+    public delegate T? ItemReader<T>(ref FieldReader reader, int depth);
+
     public bool HasFailed { get; private set; }
 
     /// <summary>The source's format. The decoder sets it for its own use.</summary>
@@ -89,4 +92,18 @@ internal struct FieldReader(ReadOnlyMemory<byte> source)
 
     /// <summary>Reads a count of items. Each item takes at least one byte, so a count above the remaining bytes is invalid.</summary>
     public int ReadCount(int max) => (int)ReadVarint(Math.Min(max, RemainingBytes));
+
+    /// <summary>Reads a count and that many items. The array grows with the items, so that a forged count cannot cause a large allocation.</summary>
+    public T[] ReadArray<T>(int countMax, int depth, ItemReader<T> readItem)
+    {
+        int count = ReadCount(countMax);
+        T[] items = [];
+        for (int i = 0; i < count && !HasFailed; i++)
+        {
+            if (i == items.Length)
+                Array.Resize(ref items, Math.Min(count, Math.Max(CommandCodec.ListInitialCapacityMax, 2 * i)));
+            items[i] = readItem(ref this, depth)!;
+        }
+        return HasFailed ? [] : items;
+    }
 }

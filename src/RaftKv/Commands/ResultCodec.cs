@@ -109,8 +109,8 @@ internal static class ResultCodec
                 writer.WriteVarint(transaction.Revision);
                 writer.WriteFlag(transaction.Succeeded);
                 writer.WriteVarint(transaction.Results.Count);
-                foreach (OperationResult nestedResult in transaction.Results)
-                    WriteOperationResult(writer, nestedResult);
+                for (int i = 0; i < transaction.Results.Count; i++)
+                    WriteOperationResult(writer, transaction.Results[i]);
                 break;
             default:
                 throw new UnreachableException();
@@ -149,17 +149,8 @@ internal static class ResultCodec
         }
     }
 
-    private static List<OperationResult> ReadResults(ref FieldReader reader, int depth)
-    {
-        int count = reader.ReadCount(CommandCodec.ListLengthMax);
-        List<OperationResult> results = new(Math.Min(count, CommandCodec.ListInitialCapacityMax));
-        for (int i = 0; i < count && !reader.HasFailed; i++)
-        {
-            if (ReadOperationResult(ref reader, reader.ReadByte(), depth) is { } result)
-                results.Add(result);
-        }
-        return results;
-    }
+    private static OperationResult[] ReadResults(ref FieldReader reader, int depth) => reader.ReadArray<OperationResult>(
+        CommandCodec.ListLengthMax, depth, static (ref reader, depth) => ReadOperationResult(ref reader, reader.ReadByte(), depth));
 
     private static void WritePairs(FieldWriter writer, IReadOnlyList<KeyValue> pairs)
     {
@@ -178,14 +169,8 @@ internal static class ResultCodec
         writer.WriteLeaseId(pair.Lease);
     }
 
-    private static List<KeyValue> ReadPairs(ref FieldReader reader, int countMax)
-    {
-        int count = reader.ReadCount(countMax);
-        List<KeyValue> pairs = new(Math.Min(count, CommandCodec.ListInitialCapacityMax));
-        for (int i = 0; i < count && !reader.HasFailed; i++)
-            pairs.Add(ReadPair(ref reader));
-        return pairs;
-    }
+    private static KeyValue[] ReadPairs(ref FieldReader reader, int countMax) =>
+        reader.ReadArray<KeyValue>(countMax, depth: 0, static (ref reader, _) => ReadPair(ref reader));
 
     private static KeyValue ReadPair(ref FieldReader reader) => new()
     {

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Runtime.CompilerServices;
 using System.Text;
 using RaftKv.Transactions;
 
@@ -8,14 +9,16 @@ namespace RaftKv.Coordination;
 /// <remarks>Concurrent additions from one process are combined into one write. Behind a decorator, they need the same execution context.</remarks>
 public sealed class Counters
 {
+    private static readonly ReadOptions LocalReadOptions = new() { Serializable = true };
+
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _timeProvider;
     private readonly ContentionBackoff _backoff;
     private readonly LocalKeyLockTable _keyLocks;
     private readonly Lock _lock = new();
 
-    // For each counter with a write in flight, the additions for the next write.
-    private readonly Dictionary<(string Name, object SharingScope), AdditionBatch> _pendingBatches = [];
+    // For each counter with a write in flight, the additions for the next write, or null if there are none.
+    private readonly Dictionary<(string Name, object SharingScope), AdditionBatch?> _pendingBatches = [];
 
     internal Counters(IKeyValueStore store, TimeProvider timeProvider, LocalKeyLockTable keyLocks, ContentionBackoff backoff) =>
         (_store, _timeProvider, _keyLocks, _backoff) = (store, timeProvider, keyLocks, backoff);
@@ -70,27 +73,27 @@ public sealed class Counters
             AdditionBatch batch;
             lock (_lock)
             {
-                batch = _pendingBatches[counter];
-                if (batch.Amounts.Count == 0)
+                if (_pendingBatches[counter] is not { } pendingBatch)
                 {
                     _pendingBatches.Remove(counter);
                     return;
                 }
-                _pendingBatches[counter] = new AdditionBatch();
+                (batch, _pendingBatches[counter]) = (pendingBatch, null);
             }
             try
             {
-                long?[] valuesAfterEachAddition = await CommitBatchAsync(counter.Name, batch.Amounts, counter.SharingScope == _store).InPlace();
-                InlineCompletionRunner.RunAsLibraryThread(_store, () => batch.Completion.SetResult(valuesAfterEachAddition));
+                long?[] values = await CommitBatchAsync(counter.Name, batch.Amounts, counter.SharingScope == _store).InPlace();
+                InlineCompletionRunner.RunAsLibraryThread(_store, (batch.Completion, values), static done => done.Completion.SetResult(done.values));
             }
             catch (Exception error)
             {
-                InlineCompletionRunner.RunAsLibraryThread(_store, () => batch.Completion.SetException(error));
+                InlineCompletionRunner.RunAsLibraryThread(_store, error, batch.Completion.SetException);
             }
         }
     }
 
     // Behind a decorator, several loops can write one counter. After a conflict they take turns, because each round would have only one winner.
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<long?[]> CommitBatchAsync(string name, List<long> amounts, bool isOnlyLoop)
     {
         if (await CommitAdditionsAsync(name, amounts, retriesConflicts: isOnlyLoop).InPlace() is { } values)
@@ -100,12 +103,13 @@ public sealed class Counters
     }
 
     // Returns the value after each addition. An addition that would overflow is skipped and gets null, so that it fails no other caller.
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<long?[]?> CommitAdditionsAsync(string name, List<long> amounts, bool retriesConflicts)
     {
         KeyRange key = KeyRange.Single(name);
         await _backoff.YieldToOtherWritersAsync(name, CancellationToken.None).InPlace();
         long startTimestamp = _timeProvider.GetTimestamp();
-        KeyValue? currentPair = await _store.GetAsync(key.Start, new ReadOptions { Serializable = true }).InPlace();
+        KeyValue? currentPair = await _store.GetAsync(key.Start, LocalReadOptions).InPlace();
         while (true)
         {
             long value = ParseValue(currentPair);
@@ -120,8 +124,7 @@ public sealed class Counters
                 ? []
                 : [Operation.Put(key.Start, encodedValue, PutOptions.KeepingLease(currentPair?.Lease))];
             TransactionResult? commitResult = await _store.TryCommitAsync(
-                Transaction.When(Compare.ModRevision(key).Equal(currentPair?.ModRevision ?? 0)).Then(putOperations).Else(Operation.Range(key)))
-                    .InPlace();
+                new Transaction([Compare.ModRevision(key).Equal(currentPair?.ModRevision ?? 0)], putOperations, [Operation.Range(key)])).InPlace();
             _backoff.RecordAttempt(name, currentPair, startTimestamp, writeCount: commitResult is { Succeeded: false } ? 0 : 1);
             if (commitResult is null or { Succeeded: true })
                 return valuesAfterEachAddition;

@@ -65,7 +65,7 @@ public abstract class Hold : IAsyncDisposable
     /// <summary>Releases the hold. It cancels <see cref="Lost"/> first, and then lets the next waiter acquire the hold.</summary>
     /// <returns>The outcome. Only <see cref="ReleaseOutcome.Released"/> confirms that the hold was valid until this call.</returns>
     /// <remarks>Without a quorum, the call returns shortly after the request timeout, and the hold expires after its time to live.</remarks>
-    public ValueTask<ReleaseOutcome> ReleaseAsync() => EndHoldAsync(needsOutcome: true);
+    public async ValueTask<ReleaseOutcome> ReleaseAsync() => await EndHoldAsync(needsOutcome: true).InPlace();
 
     /// <summary>
     /// Releases the hold. This is faster than <see cref="ReleaseAsync"/>, because it does not determine the outcome. A second call does nothing.
@@ -73,5 +73,6 @@ public abstract class Hold : IAsyncDisposable
     [SuppressMessage("Usage", "CA1816", Justification = "Nobody else can derive from it, and there is no finalizer.")]
     public async ValueTask DisposeAsync() => await EndHoldAsync(needsOutcome: false).InPlace();
 
+    // The result may be pooled, and can then be awaited only once. It is therefore never returned to the application.
     private protected virtual ValueTask<ReleaseOutcome> EndHoldAsync(bool needsOutcome) => _entry.ReleaseAsync(needsOutcome);
 }

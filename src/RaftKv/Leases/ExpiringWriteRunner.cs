@@ -7,31 +7,47 @@ namespace RaftKv.Leases;
 /// <summary>Runs a member's puts and transactions that have a <see cref="PutOptions.TimeToLive"/>. The log sees only leases.</summary>
 internal sealed class ExpiringWriteRunner(StoreRequestValidator validator, StoreProposer proposer, SharedLeasePool leasePool)
 {
+    private readonly FieldWriterPool _writerPool = new();
+
     public async ValueTask<T> RunAsync<T>(Operation operation, CancellationToken cancellationToken)
         where T : OperationResult
     {
         validator.CheckTopLevelOperation(operation);
         // Copy the operation. The caller may reuse its buffers after the call returns, and may send the same transaction again.
-        ReadOnlyMemory<byte> encodedCommand = CommandCodec.Encode(new OperationCommand(operation));
-        validator.CheckRequestSize(encodedCommand.Length);
-        Operation operationCopy = ((OperationCommand)StoreProposer.DecodeCommand(encodedCommand)).Operation;
-        (PutOperation Given, PutOperation Sent)[] puts =
-            [.. EnumeratePuts(operation).Zip(EnumeratePuts(operationCopy)).Where(static put => put.First.HasTimeToLive)];
-        return await leasePool.WriteAsync(
-            Array.ConvertAll(puts, static put => ExpiringPut.Of(put.Sent.Key.Span, put.Given.TimeToLive!.Value)),
-            leaseIds =>
-            {
-                for (int i = 0; i < leaseIds.Length; i++)
-                    puts[i].Sent.Lease = leaseIds[i];
-                return proposer.RunAsync<T>(operationCopy, cancellationToken);
-            },
-            cancellationToken).InPlace();
-    }
+        (OperationCommand command, FieldWriter writer) = (new(operation), _writerPool.Rent());
+        CommandCodec.MeasureEncodedSize(command, writer);
+        validator.CheckRequestSize(writer.Length);
+        Operation operationCopy = ((OperationCommand)StoreProposer.DecodeCommand(CommandCodec.Encode(command, writer))).Operation;
+        (List<PutOperation> copiedPuts, List<ExpiringPut> expiringPuts) = (new(capacity: 1), new(capacity: 1));
+        CollectExpiringPuts([operation], [operationCopy]);
+        T result = await leasePool.WriteAsync(expiringPuts, SendAsync, cancellationToken).InPlace();
+        // After a failure, the buffer is not reused, because a write that has outlasted the deadline may still read it.
+        _writerPool.Return(writer);
+        return result;
 
-    private static IEnumerable<PutOperation> EnumeratePuts(Operation operation) => operation switch
-    {
-        PutOperation put => [put],
-        TransactionOperation { Transaction: var nested } => nested.Success.Concat(nested.Failure).SelectMany(EnumeratePuts),
-        _ => [],
-    };
+        // The copy lacks the times to live, because the log has no encoding for them.
+        void CollectExpiringPuts(ReadOnlySpan<Operation> operations, ReadOnlySpan<Operation> copies)
+        {
+            for (int i = 0; i < operations.Length; i++)
+            {
+                if (operations[i] is PutOperation { TimeToLive: { } timeToLive } && copies[i] is PutOperation put)
+                {
+                    copiedPuts.Add(put);
+                    expiringPuts.Add(ExpiringPut.Of(put.Key.Span, timeToLive));
+                }
+                else if (operations[i] is TransactionOperation { Transaction: var given } && copies[i] is TransactionOperation copy)
+                {
+                    CollectExpiringPuts(given.SuccessSpan, copy.Transaction.SuccessSpan);
+                    CollectExpiringPuts(given.FailureSpan, copy.Transaction.FailureSpan);
+                }
+            }
+        }
+
+        ValueTask<T> SendAsync(long[] leaseIds)
+        {
+            for (int i = 0; i < leaseIds.Length; i++)
+                copiedPuts[i].Lease = leaseIds[i];
+            return proposer.RunAsync<T>(operationCopy, cancellationToken);
+        }
+    }
 }

@@ -130,7 +130,10 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
             }
             while (_pendingCalls.TryPeek(out LocalLeaseCall? oldestCall)
                 && (oldestCall.HasCallerStoppedWaiting || oldestCall.DeadlineTimestamp <= now))
-                timedOutCalls.Add(_pendingCalls.Dequeue());
+            {
+                if (!_pendingCalls.Dequeue().HasCallerStoppedWaiting)
+                    timedOutCalls.Add(oldestCall);
+            }
         }
         foreach (LocalLeaseCall call in timedOutCalls)
             call.Fail(TimeoutError());

@@ -1,4 +1,5 @@
 using System.Numerics;
+using System.Runtime.CompilerServices;
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Node.Threads;
@@ -47,6 +48,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
     /// <param name="puts">Each put that has a time to live.</param>
     /// <param name="write">Sends the write, given a lease for each of those puts. It is called again only if it has changed nothing.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     public async ValueTask<T> WriteAsync<T>(
         IReadOnlyList<ExpiringPut> puts, Func<long[], ValueTask<T>> write, CancellationToken cancellationToken)
     {
@@ -54,24 +56,26 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
         for (int attempt = 1; ; attempt++)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            SharedLease[] assignedLeases = [.. puts.Select(put => AssignLease(put, forceNew: false))];
+            SharedLease[] assignedLeases = new SharedLease[puts.Count];
+            for (int i = 0; i < assignedLeases.Length; i++)
+                assignedLeases[i] = AssignLease(puts[i], forceNew: false);
             long[] leaseIds = await deadline.WithDeadline(WaitForGrantsAsync(assignedLeases, cancellationToken), WriteOutcome.NotApplied).InPlace();
             try
             {
                 T result = await deadline.WithDeadline(write(leaseIds), WriteOutcome.Unknown).InPlace();
-                await TryRenewAsync(leaseIds, deadline, cancellationToken).InPlace();
+                await TryRenewAsync(assignedLeases, deadline, cancellationToken).InPlace();
                 return result;
             }
             catch (RaftKvException responseLostError) when (responseLostError.Outcome == WriteOutcome.Applied)
             {
-                await TryRenewAsync(leaseIds, deadline, cancellationToken).InPlace();
+                await TryRenewAsync(assignedLeases, deadline, cancellationToken).InPlace();
                 throw;
             }
             catch (RaftKvException leaseNotFoundError)
                 when (leaseNotFoundError is { Error: RaftKvError.LeaseNotFound, Outcome: WriteOutcome.NotApplied })
             {
                 // If all shared leases still exist, the missing lease is one that the caller specified.
-                if (await TryRenewAsync(leaseIds, deadline, cancellationToken).InPlace())
+                if (await TryRenewAsync(assignedLeases, deadline, cancellationToken).InPlace())
                     throw;
                 if (attempt == AttemptsMax)
                     throw TimeoutError(leaseNotFoundError);
@@ -109,7 +113,8 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
                 TimeSpan timeToLive = TimeSpan.FromMilliseconds(
                     Math.Min(roundedTtlMillis + roundingStepMillis, (long)ILeases.TimeToLiveMax.TotalMilliseconds));
                 _leasesByTimeToLive[roundedTtlMillis] = sharedLease = new SharedLease(
-                    time.GetTimestamp(), TimeSpan.FromMilliseconds(roundingStepMillis), GrantAsync(timeToLive));
+                    time.GetTimestamp(), TimeSpan.FromMilliseconds(roundingStepMillis), GrantAsync(timeToLive),
+                    new LeaseRenewalBatcher(TryKeepAliveAsync, CallTimeout?.TimeProvider ?? time));
             }
             sharedLease.KeyHashes.Add(put.KeyHash);
             sharedLease.PutCount++;
@@ -169,8 +174,9 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
     {
         try
         {
-            Task<LeaseGrant[]> grantsTask = Task.WhenAll(Array.ConvertAll(assignedLeases, static sharedLease => sharedLease.GrantTask));
-            return Array.ConvertAll(await grantsTask.WaitAsync(cancellationToken).InPlace(), static grant => grant.Id);
+            if (!Array.TrueForAll(assignedLeases, static sharedLease => sharedLease.GrantTask.IsCompletedSuccessfully))
+                await Task.WhenAll(assignedLeases.Select(static sharedLease => sharedLease.GrantTask)).WaitAsync(cancellationToken).InPlace();
+            return Array.ConvertAll(assignedLeases, static sharedLease => sharedLease.Id);
         }
         catch (RaftKvException failure) when (failure.Outcome != WriteOutcome.NotApplied)
         {
@@ -182,14 +188,30 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
 
     // After a write, this restarts the time to live on the leader, regardless of the write's duration and the local clock. Returns whether all leases
     // were renewed.
-    private async ValueTask<bool> TryRenewAsync(long[] leaseIds, StoreCallDeadline deadline, CancellationToken cancellationToken) =>
-        !(await Task.WhenAll([.. leaseIds.Distinct().Select(id => TryRenewAsync(id, deadline, cancellationToken))]).InPlace()).Contains(false);
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
+    private async ValueTask<bool> TryRenewAsync(SharedLease[] assignedLeases, StoreCallDeadline deadline, CancellationToken cancellationToken)
+    {
+        Task<bool> renewal = assignedLeases is [var onlyLease] ? onlyLease.TryRenewAsync() : TryRenewAllAsync(assignedLeases);
+        try
+        {
+            return await deadline.WithDeadline(new ValueTask<bool>(renewal.WaitAsync(cancellationToken)), WriteOutcome.Unknown).InPlace();
+        }
+        catch (RaftKvException)
+        {
+            // The deadline has passed, which counts as a failed renewal.
+            return false;
+        }
+    }
 
-    private async Task<bool> TryRenewAsync(long id, StoreCallDeadline deadline, CancellationToken cancellationToken)
+    private static async Task<bool> TryRenewAllAsync(SharedLease[] assignedLeases) =>
+        !(await Task.WhenAll(assignedLeases.DistinctBy(static lease => lease.Id).Select(static lease => lease.TryRenewAsync())).InPlace())
+            .Contains(false);
+
+    private async Task<bool> TryKeepAliveAsync(long id)
     {
         try
         {
-            await deadline.WithDeadline(leases.KeepAliveAsync(id, cancellationToken), WriteOutcome.Unknown).InPlace();
+            await leases.KeepAliveAsync(id).InPlace();
             return true;
         }
         catch (RaftKvException leaseNotFoundError) when (leaseNotFoundError.Error == RaftKvError.LeaseNotFound)
@@ -205,7 +227,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
         }
     }
 
-    private sealed record SharedLease(long GrantSentAt, TimeSpan ReuseWindow, Task<LeaseGrant> GrantTask)
+    private sealed record SharedLease(long GrantSentAt, TimeSpan ReuseWindow, Task<LeaseGrant> GrantTask, LeaseRenewalBatcher Renewals)
     {
         public HashSet<int> KeyHashes { get; } = [];
 
@@ -213,5 +235,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
         public long PutCount { get; set; }
 
         public long Id => GrantTask.IsCompletedSuccessfully ? GrantTask.Result.Id : 0;
+
+        public Task<bool> TryRenewAsync() => Renewals.JoinNextAsync(Id);
     }
 }

@@ -8,12 +8,7 @@ public abstract class Operation
     }
 
     /// <summary>Whether the operation contains a put in any branch.</summary>
-    internal bool HasPut => this switch
-    {
-        PutOperation => true,
-        TransactionOperation { Transaction: var nested } => nested.Success.Concat(nested.Failure).Any(operation => operation.HasPut),
-        _ => false,
-    };
+    internal bool HasPut => this is PutOperation or TransactionOperation { Transaction.HasPut: true };
 
     /// <summary>Whether the operation contains a put with a time to live in any branch.</summary>
     internal bool HasTimeToLive => this is PutOperation { TimeToLive: not null } or TransactionOperation { Transaction.HasTimeToLive: true };

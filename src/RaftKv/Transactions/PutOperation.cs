@@ -24,7 +24,7 @@ public sealed class PutOperation : Operation
     public ReadOnlyMemory<byte> Value { get; private set; }
 
     /// <summary>Whether the pair that the put replaces is returned.</summary>
-    public bool ReturnPrevious { get; private set; }
+    public bool ReturnPrevious { get; internal set; }
 
     /// <summary>The ID of the lease to attach the key to, or 0 for none.</summary>
     public long Lease { get; internal set; }
@@ -33,10 +33,10 @@ public sealed class PutOperation : Operation
     public TimeSpan? TimeToLive { get; private set; }
 
     /// <summary>Whether the key, which must exist, keeps its value.</summary>
-    public bool KeepsValue { get; private set; }
+    public bool KeepsValue { get; internal set; }
 
     /// <summary>Whether the key, which must exist, keeps its lease.</summary>
-    public bool KeepsLease { get; private set; }
+    public bool KeepsLease { get; internal set; }
 
     /// <summary>A second put that is committed with this one if the transaction has room. Only a put without options can have one.</summary>
     internal Operation? OptionalPut { get; init; }

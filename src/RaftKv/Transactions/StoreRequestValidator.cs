@@ -144,11 +144,11 @@ internal sealed class StoreRequestValidator(int keyBytesMax, int requestBytesMax
                 $"A transaction and its enclosing transactions may have at most {transactionOperationsMax} comparisons or operations per branch "
                 + $"(option TransactionOperationsMax); this one has {transactionOperationsMax - operationsLeft + longestListLength}.");
         }
-        foreach (Compare compare in transaction.Compares)
+        foreach (Compare compare in transaction.CompareSpan)
             CheckRange(compare.Keys);
-        foreach (Operation operation in transaction.Success)
+        foreach (Operation operation in transaction.SuccessSpan)
             CheckOperation(operation, operationsLeft - longestListLength, depth);
-        foreach (Operation operation in transaction.Failure)
+        foreach (Operation operation in transaction.FailureSpan)
             CheckOperation(operation, operationsLeft - longestListLength, depth);
     }
 

@@ -15,31 +15,49 @@ public sealed class Transaction
     // Optional puts that are nested more deeply are omitted, which bounds the recursion that adds them.
     private const int OptionalPutDepthMax = 8;
 
-    // The lists are not copied, so the caller must not modify them afterwards.
-    internal Transaction(IReadOnlyList<Compare> compares, IReadOnlyList<Operation> success, IReadOnlyList<Operation> failure)
+    private readonly Compare[] _compares;
+    private readonly Operation[] _success;
+    private readonly Operation[] _failure;
+
+    // The arrays are not copied, so the caller must not modify them afterwards.
+    internal Transaction(Compare[] compares, Operation[] success, Operation[] failure)
     {
-        Compares = compares;
-        Success = success;
-        Failure = failure;
+        (_compares, _success, _failure) = (compares, success, failure);
         // Computed here rather than on demand, because recursing into a deeply nested transaction could overflow the stack.
-        IsReadOnly = success.All(IsReadOnlyOperation) && failure.All(IsReadOnlyOperation);
-        HasTimeToLive = success.Any(OperationHasTimeToLive) || failure.Any(OperationHasTimeToLive);
-        ReadsHistory = success.Any(IsHistoryRead) || failure.Any(IsHistoryRead);
+        IsReadOnly = true;
+        for (int i = 0; i < success.Length + failure.Length; i++)
+        {
+            Operation operation = i < success.Length ? success[i] : failure[i - success.Length];
+            IsReadOnly &= operation is RangeOperation or TransactionOperation { Transaction.IsReadOnly: true };
+            HasPut |= operation is { HasPut: true };
+            HasTimeToLive |= operation is { HasTimeToLive: true };
+            ReadsHistory |= operation is { ReadsHistory: true };
+        }
         PutBytesMax = Math.Max(SumPutBytes(success), SumPutBytes(failure));
         OptionalPutDepth = Math.Max(OptionalPutDepthOf(success), OptionalPutDepthOf(failure));
     }
 
     /// <summary>The conditions; with none, the first branch always runs.</summary>
-    public IReadOnlyList<Compare> Compares { get; }
+    public IReadOnlyList<Compare> Compares => _compares;
 
     /// <summary>The operations that run if all conditions are true.</summary>
-    public IReadOnlyList<Operation> Success { get; }
+    public IReadOnlyList<Operation> Success => _success;
 
     /// <summary>The operations that run if any condition is false.</summary>
-    public IReadOnlyList<Operation> Failure { get; }
+    public IReadOnlyList<Operation> Failure => _failure;
 
     /// <summary>Whether neither branch writes. A read-only transaction is not written to the log.</summary>
     public bool IsReadOnly { get; }
+
+    // A loop over a span allocates no enumerator. Every member runs several such loops for each transaction.
+    internal ReadOnlySpan<Compare> CompareSpan => _compares;
+
+    internal ReadOnlySpan<Operation> SuccessSpan => _success;
+
+    internal ReadOnlySpan<Operation> FailureSpan => _failure;
+
+    /// <inheritdoc cref="Operation.HasPut"/>
+    internal bool HasPut { get; }
 
     internal bool HasTimeToLive { get; }
 
@@ -66,20 +84,20 @@ public sealed class Transaction
     public Transaction Then(params IReadOnlyList<Operation> operations)
     {
         ArgumentNullException.ThrowIfNull(operations);
-        return new Transaction(Compares, [.. Success, .. operations], Failure);
+        return new Transaction(_compares, [.. _success, .. operations], _failure);
     }
 
     /// <summary>Adds operations that run if any condition is false.</summary>
     public Transaction Else(params IReadOnlyList<Operation> operations)
     {
         ArgumentNullException.ThrowIfNull(operations);
-        return new Transaction(Compares, Success, [.. Failure, .. operations]);
+        return new Transaction(_compares, _success, [.. _failure, .. operations]);
     }
 
-    private static int OptionalPutDepthOf(IReadOnlyList<Operation> operations)
+    private static int OptionalPutDepthOf(Operation[] operations)
     {
         int depth = 0;
-        for (int i = 0; i < operations.Count; i++)
+        for (int i = 0; i < operations.Length; i++)
         {
             depth = Math.Max(depth, operations[i] switch
             {
@@ -91,14 +109,10 @@ public sealed class Transaction
         return depth;
     }
 
-    private static bool OperationHasTimeToLive(Operation? operation) => operation is { HasTimeToLive: true };
-
-    private static bool IsHistoryRead(Operation? operation) => operation is { ReadsHistory: true };
-
-    private static long SumPutBytes(IReadOnlyList<Operation> operations)
+    private static long SumPutBytes(Operation[] operations)
     {
         long bytes = 0;
-        for (int i = 0; i < operations.Count; i++)
+        for (int i = 0; i < operations.Length; i++)
         {
             if (operations[i] is PutOperation put)
                 bytes += (long)put.Key.Length + put.Value.Length;
@@ -107,11 +121,4 @@ public sealed class Transaction
         }
         return bytes;
     }
-
-    private static bool IsReadOnlyOperation(Operation operation) => operation switch
-    {
-        RangeOperation => true,
-        TransactionOperation nested => nested.Transaction.IsReadOnly,
-        _ => false,
-    };
 }

@@ -40,7 +40,8 @@ public sealed class ResponseSizeCalculatorTests : IDisposable
             transaction.BeginCommand();
             generator.Revision = transaction.Revision;
             Operation operation = Operation.Nested(generator.AnyTransaction(2));
-            long worked = ResponseSizeCalculator.Compute(operation, TransactionBranchPath.Of(operation, batch).Rewind(), batch, MachineFormat.Newest);
+            long worked = ResponseSizeCalculator.Compute(
+                operation, new TransactionBranchPath().Evaluate(operation, batch), batch, MachineFormat.Newest);
             StoreResult result = runner.Run(operation, MachineFormat.Newest, isAwaited: true);
             if (result.Status == StoreCommandStatus.Applied)
                 Assert.Equal(SizeOf(result.Operation!), worked);
@@ -136,7 +137,7 @@ public sealed class ResponseSizeCalculatorTests : IDisposable
             Operation.Put($"{random.Range(150, 199)}", "1"),
             Operation.Range(KeyRange.All, options)));
         transaction.BeginCommand();
-        TransactionBranchPath path = TransactionBranchPath.Of(operation, batch);
+        TransactionBranchPath path = new TransactionBranchPath().Evaluate(operation, batch);
 
         long bound = ResponseSizeCalculator.Compute(operation, path.Rewind(), batch, MachineFormat.Ninth);
 

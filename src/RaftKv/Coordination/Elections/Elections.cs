@@ -119,7 +119,9 @@ public sealed class Elections
     {
         ILogger logger = StoreEnvironment.LoggerOf(_store);
         CoordinationLog.LeadershipStarted(logger, candidate, election, entry.CreateRevision);
-        HoldEndReason reason = await entry.Lease.Ended.InPlace();
+        TaskCompletionSource<HoldEndReason> ended = new();
+        entry.Lease.ObserveEnd(election, (_, endReason) => ended.SetResult(endReason));
+        HoldEndReason reason = await ended.Task.InPlace();
         if (reason.IsLoss)
             CoordinationLog.LeadershipLost(logger, candidate, election, entry.CreateRevision, reason.Text);
         else

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using RaftKv.Housekeeping;
 
@@ -16,11 +17,14 @@ internal sealed class LockTelemetry(IKeyValueStore store, TimeProvider timeProvi
     private readonly Lock _lock = new();
     private List<string> _examples = [];
     private int _lostCount;
+    private Action<string, HoldEndReason>? _onCountedHoldEnded;
+    private Action<string, HoldEndReason>? _onUncountedHoldEnded;
 
     // Null until an embedded store has opened.
     private LockMetrics? Metrics => StoreEnvironment.EmbeddedStoreOf(store) is { } member ? member.LockMetrics : LockMetrics.OfClients;
 
     /// <summary>Calls <see cref="DistributedWaitQueue.WaitToAcquireAsync"/>, and follows the hold until it ends.</summary>
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     public async ValueTask<(WaitQueueEntry? WaitEntry, bool IsBlockedLocally)> AcquireAndTrackAsync(
         DistributedWaitQueue waitQueue, AcquisitionRule rule, TimeSpan timeToLive, TimeSpan timeout, CancellationToken cancellationToken)
     {
@@ -32,7 +36,7 @@ internal sealed class LockTelemetry(IKeyValueStore store, TimeProvider timeProvi
                 rule, rule.WaiterKeyValue, timeToLive, new WaitDeadline(timeProvider, timeout), cancellationToken).InPlace();
             outcome = entry is null ? "timeout" : "acquired";
             if (entry is not null)
-                _ = TrackAsync(waitQueue.Name, entry.Lease);
+                Track(waitQueue.Name, entry.Lease);
             return (entry, isBlockedLocally);
         }
         finally
@@ -41,11 +45,18 @@ internal sealed class LockTelemetry(IKeyValueStore store, TimeProvider timeProvi
         }
     }
 
-    private async Task TrackAsync(string name, HeldLease lease)
+    // A hold that began before the metrics existed must not lower their count when it ends.
+    private void Track(string holdName, HeldLease lease)
     {
         LockMetrics? metrics = Metrics;
         metrics?.RecordAcquired();
-        HoldEndReason reason = await lease.Ended.InPlace();
+        lease.ObserveEnd(holdName, metrics is null
+            ? _onUncountedHoldEnded ??= (name, reason) => _ = RecordEndAsync(name, reason, metrics: null)
+            : _onCountedHoldEnded ??= (name, reason) => _ = RecordEndAsync(name, reason, Metrics));
+    }
+
+    private async Task RecordEndAsync(string name, HoldEndReason reason, LockMetrics? metrics)
+    {
         metrics?.RecordEnded(reason.IsLoss);
         if (!reason.IsLoss || !_logger.IsEnabled(LogLevel.Warning))
             return;

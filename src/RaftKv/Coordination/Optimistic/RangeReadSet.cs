@@ -51,7 +51,7 @@ internal sealed class RangeReadSet
             .Select(static keys => Operation.Nested(
                 Transaction.When([.. keys.Select(static key => Compare.Version(key).Greater(0))]).Else(
                     Operation.Range(keys[0], FutureRevisionOptions))));
-        return new Transaction(compares, [.. commitTransaction.Success, .. deletionChecks], commitTransaction.Failure);
+        return new Transaction(compares, [.. commitTransaction.Success, .. deletionChecks], [.. commitTransaction.Failure]);
     }
 
     private static string Hex(ReadOnlyMemory<byte> key) => Convert.ToHexString(key.Span);

@@ -77,7 +77,7 @@ public sealed class QueueItem : Hold
         }
         Operation[] deleteOperations =
             [_keyLayout.Items.CreateDeleteOperation(Id), _keyLayout.Claims.CreateDeleteOperation(Id), _keyLayout.DeleteAttemptRecordsOperation(Id)];
-        Transaction completionTransaction = new(transaction.Compares, [.. deleteOperations, .. transaction.Success], []);
+        Transaction completionTransaction = new([.. transaction.Compares], [.. deleteOperations, .. transaction.Success], []);
         bool freesSpace = completionTransaction.PutBytesMax < _keyLayout.Items.Key(Id).Length + Value.Length;
         return EndClaimAsync(
             completionTransaction, freesSpace ? ReservedSpaceAccessReason.FreesSpace : ReservedSpaceAccessReason.CleanupStep, cancellationToken);

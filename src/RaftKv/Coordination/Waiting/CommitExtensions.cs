@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -12,6 +13,7 @@ internal static class CommitExtensions
         NullIfResponseLostAsync(store.TransactAsync(transaction, cancellationToken));
 
     /// <inheritdoc cref="TryCommitAsync"/>
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     public static async ValueTask<TransactionResult?> NullIfResponseLostAsync(ValueTask<TransactionResult> pendingResult)
     {
         try

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Runtime.CompilerServices;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -20,6 +21,8 @@ internal sealed class DistributedWaitQueue(
     private const int PageSizeWithValuesMax = 4;
     private const int PageGrowthFactor = 4;
 
+    private static readonly RangeOptions CountOnlyOptions = new() { CountOnly = true };
+
     private readonly byte[] _prefix = KeyRange.ToUtf8(name + "/");
 
     private enum WaitResult
@@ -35,7 +38,7 @@ internal sealed class DistributedWaitQueue(
     public string Name => name;
 
     /// <summary>The range of the wait queue. It may also contain the application's records, and the queues of longer names.</summary>
-    public KeyRange Keys => KeyRange.Prefix(_prefix);
+    public KeyRange Keys => field ??= KeyRange.Prefix(_prefix);
 
     /// <summary>Whether a pair of <see cref="Keys"/> that was read with its value belongs to this wait queue.</summary>
     public bool IsWaiterOrHolderKey(KeyValue pair) => IsDirectChildKey(pair) && LockKeyMatcher.Matches(pair);
@@ -63,6 +66,7 @@ internal sealed class DistributedWaitQueue(
 
     /// <summary>Waits in the queue until the rule lets the caller proceed, or until the timeout. A failed wait leaves no key behind.</summary>
     /// <returns>The caller's entry, or null after the timeout; and whether a caller of this process was blocking it then.</returns>
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     public async ValueTask<(WaitQueueEntry? WaitEntry, bool IsBlockedLocally)> WaitToAcquireAsync(
         AcquisitionRule rule, ReadOnlyMemory<byte> value, TimeSpan timeToLive, WaitDeadline deadline, CancellationToken cancellationToken)
     {
@@ -123,6 +127,7 @@ internal sealed class DistributedWaitQueue(
     private ValueTask<List<KeyValue>> SelectContendersAsync(RangeResult page, RangeOptions readOptions, CancellationToken cancellationToken) =>
         readOptions.KeysOnly ? SelectContendersAsync(page, cancellationToken) : new([.. page.Items.Where(IsWaiterOrHolderKey)]);
 
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<(WaitQueueEntry? WaitEntry, bool IsBlockedLocally)> WaitInStoreAsync(
         AcquisitionRequest request, TimeSpan timeToLive, CancellationToken cancellationToken)
     {
@@ -152,6 +157,7 @@ internal sealed class DistributedWaitQueue(
         }
     }
 
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<(WaitResult Result, WaitQueueEntry? WaitEntry, KeyValue? Blocker)> EnterAndWaitAsync(
         HeldLease lease, AcquisitionRequest request, CancellationToken cancellationToken)
     {
@@ -182,15 +188,16 @@ internal sealed class DistributedWaitQueue(
 
     // Writes the caller's key and counts the queue in one transaction, so a caller that need not wait reads no keys. If the key already exists, it
     // comes from a delayed write by the lease's previous user.
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<(WaitQueueEntry? WaitEntry, long Count)> PutWaiterKeyAsync(
         HeldLease lease, AcquisitionRequest request, CancellationToken cancellationToken)
     {
         byte[] key = [.. _prefix, .. KeyRange.ToUtf8(request.Rule.LeaseIdPrefix + lease.Id.ToString("x", CultureInfo.InvariantCulture))];
-        TransactionResult? enterResult = await store.TryCommitAsync(
-            Transaction.When(Compare.CreateRevision(KeyRange.Single(key)).Equal(0)).Then(
-                Operation.Put(key, request.Value, new PutOptions { Lease = lease.Id }),
-                Operation.Range(Keys, new RangeOptions { CountOnly = true })),
-            cancellationToken).InPlace();
+        Transaction enterTransaction = new(
+            [Compare.CreateRevision(KeyRange.SingleWithoutCopy(key)).Equal(0)],
+            [Operation.Put(key, request.Value, new PutOptions { Lease = lease.Id }), Operation.Range(Keys, CountOnlyOptions)],
+            failure: []);
+        TransactionResult? enterResult = await store.TryCommitAsync(enterTransaction, cancellationToken).InPlace();
         if (enterResult is not { Succeeded: true })
             return (null, 0);
         WaitQueueEntry entry = new(store, leasePool, lease, key, enterResult.Revision);
@@ -198,6 +205,7 @@ internal sealed class DistributedWaitQueue(
         return (entry, ((RangeResult)enterResult.Results[1]).Count);
     }
 
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<(WaitResult Result, KeyValue? Blocker)> WaitForPredecessorsAsync(
         WaitQueueEntry entry, AcquisitionRequest request, CancellationToken cancellationToken)
     {
@@ -291,6 +299,6 @@ internal sealed class DistributedWaitQueue(
         return await store.TryCommitAsync(signalTransaction, cancellationToken).InPlace() is null or { Succeeded: true };
     }
 
-    private sealed record AcquisitionRequest(
+    private readonly record struct AcquisitionRequest(
         AcquisitionRule Rule, ReadOnlyMemory<byte> Value, WaitDeadline WaitDeadline, WaiterConcurrencyLimiter.AdmissionTicket Ticket);
 }

@@ -8,10 +8,11 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
 {
     private readonly CancellationTokenSource _internalLostSource = new();
     private readonly CancellationTokenSource _holderLostSource = new();
-    private readonly TaskCompletionSource<HoldEndReason> _endedSignal = new();
     private readonly ExecutionContext? _holderContext = ExecutionContext.Capture();
     private long _renewalSentAt = sentAt;
     private HoldEndReason? _endReason;
+    private Action<string, HoldEndReason>? _onEnded;
+    private string? _holdName;
 
     public long Id => id;
 
@@ -31,9 +32,6 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
 
     /// <summary>Canceled when the hold ends, for the holder. The token changes immediately, and callbacks run on the thread pool.</summary>
     public CancellationToken HolderLostToken => _holderLostSource.Token;
-
-    /// <summary>Completes after both tokens are canceled, with the first reason. Continuations run inline.</summary>
-    public Task<HoldEndReason> Ended => _endedSignal.Task;
 
     /// <summary>
     /// Whether the lease cannot have expired yet. A tenth of the time to live is reserved for clock drift and for notifying the holder.
@@ -56,16 +54,29 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
             ExecutionContext.Run(_holderContext, static work => ((Action)work!)(), work);
     }
 
+    /// <summary>Sets the only callback for the end of the hold. It runs once and inline, after both tokens are canceled.</summary>
+    /// <param name="holdName">Passed to the callback, so that many holds can share one delegate.</param>
+    /// <param name="onEnded">Receives the name and the first reason. It must not throw.</param>
+    public void ObserveEnd(string holdName, Action<string, HoldEndReason> onEnded)
+    {
+        _holdName = holdName;
+        Interlocked.Exchange(ref _onEnded, onEnded);
+        if (_internalLostSource.IsCancellationRequested)
+            ReportEnd();
+    }
+
     /// <summary>Notifies the holder that the hold has ended.</summary>
     public void CancelLostTokens(HoldEndReason reason)
     {
         // After a process pause, a release or a deleted key can be noticed before the timer has found the real cause.
         Interlocked.CompareExchange(ref _endReason, IsSurelyUnexpired ? reason : HoldEndReason.NotRenewed, null);
         _ = _holderLostSource.CancelAsync();
-        InlineCompletionRunner.RunAsLibraryThread(store, () =>
+        InlineCompletionRunner.RunAsLibraryThread(store, this, static lease =>
         {
-            _internalLostSource.Cancel();
-            _endedSignal.TrySetResult(_endReason);
+            lease._internalLostSource.Cancel();
+            lease.ReportEnd();
         });
     }
+
+    private void ReportEnd() => Interlocked.Exchange(ref _onEnded, null)?.Invoke(_holdName!, _endReason!);
 }

@@ -9,10 +9,13 @@ namespace RaftKv.Coordination;
 internal static class InlineCompletionRunner
 {
     /// <summary>Runs a completion that a store's callers may be waiting for.</summary>
-    public static void RunAsLibraryThread(IKeyValueStore store, Action complete)
+    public static void RunAsLibraryThread(IKeyValueStore store, Action complete) => RunAsLibraryThread(store, complete, static run => run());
+
+    /// <summary>Runs a completion with an argument, which saves a closure.</summary>
+    public static void RunAsLibraryThread<T>(IKeyValueStore store, T argument, Action<T> complete)
     {
         using DedicatedThreadContext.SynchronizationContextScope scope = Scheduler.FromTimeProvider(
             StoreEnvironment.TimeProviderOf(store)).MarkCurrentThread();
-        complete();
+        complete(argument);
     }
 }

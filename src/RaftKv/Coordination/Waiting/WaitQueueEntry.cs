@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -6,6 +7,7 @@ namespace RaftKv.Coordination;
 internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, HeldLease lease, byte[] key, long createRevision)
 {
     private readonly TaskCompletionSource<WaitQueueEntry?> _releasedSignal = new();
+    private readonly KeyRange _keyRange = KeyRange.SingleWithoutCopy(key);
     private LocalWaiterRegistry? _localWaiters;
     private int _isReleased;
     private volatile bool _isLost;
@@ -14,7 +16,7 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
 
     public HeldLease Lease => lease;
 
-    public ReadOnlyMemory<byte> Key => key;
+    public ReadOnlyMemory<byte> Key => _keyRange.Start;
 
     /// <summary>The key's create revision, which determines its position in the queue.</summary>
     public long CreateRevision => createRevision;
@@ -35,14 +37,14 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
     public Task<WaitQueueEntry?> ReleasedTask => _releasedSignal.Task;
 
     /// <summary>A transaction condition that is true while the key exists.</summary>
-    public Compare CreateRevisionGuard => Compare.CreateRevision(KeyRange.Single(key)).Equal(createRevision);
+    public Compare CreateRevisionGuard => Compare.CreateRevision(_keyRange).Equal(createRevision);
 
     /// <summary>A transaction condition that is true while the key is attached to the lease. A detached key is not in the queue.</summary>
-    public Compare KeyHasLeaseCondition => Compare.Lease(KeyRange.Single(key)).Equal(lease.Id);
+    public Compare KeyHasLeaseCondition => Compare.Lease(_keyRange).Equal(lease.Id);
 
     /// <summary>Called once the hold is acquired. From then on, the holder is notified if the key is deleted.</summary>
     public void StartKeyLossMonitor() =>
-        leasePool.MonitorKey(lease, key, pair => pair.CreateRevision == createRevision && pair.Lease == lease.Id, MarkLost);
+        leasePool.MonitorKey(lease, Key, pair => pair.CreateRevision == createRevision && pair.Lease == lease.Id, MarkLost);
 
     /// <summary>Called when the key was deleted, or no longer belongs to the holder.</summary>
     public void MarkLost()
@@ -81,6 +83,7 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
     /// <summary>Notifies the holder, and then deletes the key so that the next waiter proceeds.</summary>
     /// <param name="needsOutcome">Whether the caller needs the outcome. If false, a lost hold may be reported as released.</param>
     /// <param name="commitDeletion">Commits the deletion together with other writes, and returns whether its conditions were true.</param>
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     public async ValueTask<ReleaseOutcome> ReleaseAsync(bool needsOutcome = true, Func<Transaction, ValueTask<bool>>? commitDeletion = null)
     {
         if (Interlocked.Exchange(ref _isReleased, 1) != 0)
@@ -105,11 +108,12 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
         return outcome;
     }
 
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<(bool IsDeleted, WaitQueueEntry? Next)> DeleteKeyAsync(
         bool needsOutcome, Func<Transaction, ValueTask<bool>>? commitDeletion)
     {
         // The conditions keep a delayed deletion from removing a later hold's key with the same lease, or application data under this key.
-        Transaction deleteTransaction = Transaction.When(CreateRevisionGuard, KeyHasLeaseCondition).Then(Operation.Delete(KeyRange.Single(key)));
+        Transaction deleteTransaction = new([CreateRevisionGuard, KeyHasLeaseCondition], [Operation.Delete(_keyRange)], failure: []);
         if (commitDeletion is not null)
             return (await commitDeletion(deleteTransaction).InPlace(), null);
         if (!IsExclusiveHolder || NextLocalWaiter is not { } successor)
@@ -124,11 +128,13 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
         return (result is null or { Succeeded: true }, isSuccessorKeyIntact ? successor : null);
     }
 
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<bool> TryDeleteAsync(Transaction deleteTransaction) =>
         await store.TryCommitAsync(deleteTransaction).InPlace() is null or { Succeeded: true };
 
     // Waits only for the commit, not for the result. The key is then gone for the next waiter, whether or not it still existed. If the key was
     // already gone, the lease has expired too, and the lease's next user detects that.
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<bool> DeleteWithoutResultAsync(Transaction deleteTransaction)
     {
         // This shortcut is not part of IKeyValueStore, so it would bypass a decorator.
@@ -148,6 +154,6 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
     private void SignalReleased(WaitQueueEntry? successor)
     {
         _localWaiters?.Remove(this);
-        InlineCompletionRunner.RunAsLibraryThread(store, () => _releasedSignal.TrySetResult(successor));
+        InlineCompletionRunner.RunAsLibraryThread(store, (Signal: _releasedSignal, successor), static end => end.Signal.TrySetResult(end.successor));
     }
 }

@@ -88,7 +88,7 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
                     return;
                 }
             }
-            InlineCompletionRunner.RunAsLibraryThread(store, nextTicket.AdmissionDecided.SetResult);
+            InlineCompletionRunner.RunAsLibraryThread(store, nextTicket.AdmissionDecided, static decided => decided.SetResult());
         }
     }
 

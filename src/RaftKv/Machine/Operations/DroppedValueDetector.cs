@@ -40,8 +40,8 @@ internal static class DroppedValueDetector
     {
         (RangeOperation { ReadsHistory: true } range, RangeResult rangeResult) =>
             FindError(snapshot, range.Revision, rangeResult.Items.Where(static pair => pair.Value.IsEmpty)),
-        (TransactionOperation nested, TransactionResult nestedResult) => TransactionBranchPath.SelectBranch(
-            nested.Transaction, nestedResult.Succeeded)
+        (TransactionOperation nested, TransactionResult nestedResult) =>
+            (nestedResult.Succeeded ? nested.Transaction.Success : nested.Transaction.Failure)
             .Zip(nestedResult.Results, (innerOperation, innerResult) => FindError(snapshot, innerOperation, innerResult))
             .FirstOrDefault(static error => error is not null),
         _ => null,

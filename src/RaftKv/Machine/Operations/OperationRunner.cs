@@ -23,6 +23,8 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     /// </summary>
     public long ResponseBytesLeft { get; set; } = long.MaxValue;
 
+    private TransactionBranchPath BranchPath => field ??= new();
+
     /// <summary>Runs a read-only transaction on a snapshot.</summary>
     public static StoreResult RunReadOnly(
         MvccReadTransaction snapshot, Transaction transaction, long responseBytesMax, KeyCreationOrderIndex? creationOrderIndex = null)
@@ -41,7 +43,7 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     /// <param name="hasSession">Whether a session keeps the response if it is small. Every member must then build it.</param>
     public StoreResult Run(Operation operation, int format, bool isAwaited, bool hasSession = false)
     {
-        TransactionBranchPath branchPath = TransactionBranchPath.Of(operation, view);
+        TransactionBranchPath branchPath = BranchPath.Evaluate(operation, view);
         if (FindRejection(operation, branchPath) is { } rejectedResult)
             return rejectedResult;
         bool enforcesResponseLimit = format >= MachineFormat.Second;
@@ -106,7 +108,7 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
 
     private StoreResult Run(Operation operation)
     {
-        TransactionBranchPath branchPath = TransactionBranchPath.Of(operation, view);
+        TransactionBranchPath branchPath = BranchPath.Evaluate(operation, view);
         if (FindRejection(operation, branchPath) is { } rejectedResult)
             return rejectedResult;
         return CreateSuccessResult(Execute(operation, branchPath.Rewind()));
@@ -207,10 +209,10 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     private TransactionResult ExecuteTransaction(Transaction transaction, TransactionBranchPath branchPath)
     {
         bool succeeded = branchPath.NextConditionResult();
-        IReadOnlyList<Operation> branch = TransactionBranchPath.SelectBranch(transaction, succeeded);
-        List<OperationResult> results = new(branch.Count);
-        foreach (Operation innerOperation in branch)
-            results.Add(Execute(innerOperation, branchPath));
+        ReadOnlySpan<Operation> branch = TransactionBranchPath.SelectBranch(transaction, succeeded);
+        OperationResult[] results = new OperationResult[branch.Length];
+        for (int i = 0; i < results.Length; i++)
+            results[i] = Execute(branch[i], branchPath);
         return new TransactionResult { Revision = view.Revision, Succeeded = succeeded, Results = results };
     }
 

@@ -27,8 +27,10 @@ internal sealed class ResponseSizeCalculator
     /// <summary>Returns the size. Counting stops once it exceeds <see cref="BytesMax"/>. The path is left at its end.</summary>
     public static long Compute(Operation operation, TransactionBranchPath branchPath, IStoreView view, int format)
     {
+        if (!MayReturnPairs(operation, branchPath))
+            return 0;
         ResponseSizeCalculator calculator = new(view, format);
-        calculator.AddOperation(operation, branchPath);
+        calculator.AddOperation(operation, branchPath.Rewind());
         return calculator._totalBytes;
     }
 
@@ -39,9 +41,30 @@ internal sealed class ResponseSizeCalculator
         DeleteOperation delete => !delete.ReturnPrevious ? 0 : delete.Keys.IsSingle ? 1 : int.MaxValue,
         RangeOperation { Options.CountOnly: true } => 0,
         RangeOperation range => range.Keys.IsSingle ? 1 : range.Limit > 0 ? range.Limit : int.MaxValue,
-        TransactionOperation nested => Math.Max(nested.Transaction.Success.Sum(PairsMax), nested.Transaction.Failure.Sum(PairsMax)),
+        TransactionOperation nested => Math.Max(PairsMax(nested.Transaction.SuccessSpan), PairsMax(nested.Transaction.FailureSpan)),
         _ => 0,
     };
+
+    private static long PairsMax(ReadOnlySpan<Operation> branch)
+    {
+        long pairsMax = 0;
+        foreach (Operation operation in branch)
+            pairsMax += PairsMax(operation);
+        return pairsMax;
+    }
+
+    // Most conditional writes read only in the branch that does not run.
+    private static bool MayReturnPairs(Operation operation, TransactionBranchPath branchPath)
+    {
+        if (operation is not TransactionOperation nested)
+            return PairsMax(operation) > 0;
+        foreach (Operation innerOperation in TransactionBranchPath.SelectBranch(nested.Transaction, branchPath.NextConditionResult()))
+        {
+            if (MayReturnPairs(innerOperation, branchPath))
+                return true;
+        }
+        return false;
+    }
 
     private void AddOperation(Operation operation, TransactionBranchPath branchPath)
     {

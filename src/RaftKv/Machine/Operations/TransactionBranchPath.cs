@@ -9,24 +9,15 @@ namespace RaftKv.Machine;
 /// </summary>
 internal sealed class TransactionBranchPath
 {
-    // Shared by all operations that are not transactions. It is never asked for a branch.
-    private static readonly TransactionBranchPath Empty = new();
-
     private readonly List<bool> _conditionResults = [];
     private int _nextResultIndex;
 
-    private TransactionBranchPath()
+    /// <summary>Evaluates the conditions of an operation, and of all nested transactions that will run. This replaces the previous path.</summary>
+    public TransactionBranchPath Evaluate(Operation operation, IStoreView view)
     {
-    }
-
-    /// <summary>Evaluates the conditions of an operation, and of all nested transactions that will run.</summary>
-    public static TransactionBranchPath Of(Operation operation, IStoreView view)
-    {
-        if (operation is not TransactionOperation)
-            return Empty;
-        TransactionBranchPath path = new();
-        path.EvaluateConditions(operation, view);
-        return path;
+        _conditionResults.Clear();
+        EvaluateConditions(operation, view);
+        return Rewind();
     }
 
     /// <summary>Whether the conditions of the next transaction in execution order are true.</summary>
@@ -35,21 +26,20 @@ internal sealed class TransactionBranchPath
     /// <summary>Rewinds to the outermost transaction.</summary>
     public TransactionBranchPath Rewind()
     {
-        if (this != Empty)
-            _nextResultIndex = 0;
+        _nextResultIndex = 0;
         return this;
     }
 
-    public static IReadOnlyList<Operation> SelectBranch(Transaction transaction, bool succeeded) =>
-        succeeded ? transaction.Success : transaction.Failure;
+    public static ReadOnlySpan<Operation> SelectBranch(Transaction transaction, bool succeeded) =>
+        succeeded ? transaction.SuccessSpan : transaction.FailureSpan;
 
     private void EvaluateConditions(Operation operation, IStoreView view)
     {
         if (operation is not TransactionOperation nested)
             return;
         bool succeeded = true;
-        for (int i = 0; i < nested.Transaction.Compares.Count && succeeded; i++)
-            succeeded = IsSatisfied(nested.Transaction.Compares[i], view);
+        for (int i = 0; i < nested.Transaction.CompareSpan.Length && succeeded; i++)
+            succeeded = IsSatisfied(nested.Transaction.CompareSpan[i], view);
         _conditionResults.Add(succeeded);
         foreach (Operation innerOperation in SelectBranch(nested.Transaction, succeeded))
             EvaluateConditions(innerOperation, view);

@@ -19,6 +19,9 @@ internal static class BlobNames
     /// <summary>The maximum length of a name.</summary>
     public const int NameBytesMax = 128;
 
+    /// <summary>The length of a name that consists of a kind and a number.</summary>
+    public const int NumberedNameBytes = 9;
+
     /// <summary>The name of the record in which the leader tracks its backups.</summary>
     public const string BackupRecordName = "raftkv/backup";
 
@@ -37,6 +40,8 @@ internal static class BlobNames
 
     /// <summary>The name of a lease: its ID, big-endian.</summary>
     public static byte[] ForLease(long id) => NameWithNumber(LeaseKind, id);
+
+    public static Span<byte> ForLease(long id, Span<byte> name) => WriteName(name, LeaseKind, id);
 
     /// <summary>Parses the ID from the name of a lease.</summary>
     public static long ParseLeaseId(ReadOnlySpan<byte> name) => BinaryPrimitives.ReadInt64BigEndian(name[1..]);
@@ -57,7 +62,7 @@ internal static class BlobNames
     public static byte[] ForSessionBlock(long id, int blockIndex)
     {
         byte[] name = new byte[13];
-        NameWithNumber(SessionKind, id).CopyTo(name, 0);
+        WriteName(name, SessionKind, id);
         BinaryPrimitives.WriteInt32BigEndian(name.AsSpan(9), blockIndex);
         return name;
     }
@@ -93,11 +98,12 @@ internal static class BlobNames
     /// <summary>The name of a member's <see cref="ErasureReport"/>: its ID, big-endian.</summary>
     public static byte[] ForErasureReport(long memberId) => NameWithNumber(ErasureKind, memberId);
 
-    private static byte[] NameWithNumber(byte kind, long number)
+    private static byte[] NameWithNumber(byte kind, long number) => WriteName(stackalloc byte[NumberedNameBytes], kind, number).ToArray();
+
+    private static Span<byte> WriteName(Span<byte> name, byte kind, long number)
     {
-        byte[] name = new byte[9];
         name[0] = kind;
-        BinaryPrimitives.WriteInt64BigEndian(name.AsSpan(1), number);
+        BinaryPrimitives.WriteInt64BigEndian(name[1..], number);
         return name;
     }
 }

@@ -26,7 +26,7 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
     /// <summary>Notes each lease that is written or removed. Null if backups are off.</summary>
     public ChangedLeaseLog? ChangedLeases { get; init; }
 
-    public bool Exists(long id) => transaction.GetBlob(BlobNames.ForLease(id)) is not null;
+    public bool Exists(long id) => transaction.HasBlob(BlobNames.ForLease(id, stackalloc byte[BlobNames.NumberedNameBytes]));
 
     /// <summary>Grants a lease. Returns false if the ID is taken.</summary>
     public bool TryGrant(long id, long timeToLiveMillis, long grantLogIndex, long? remainingMillis = null)
