@@ -25,11 +25,15 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
 
     private const int AttemptsMax = 3;
 
+    // With fewer concurrent writes, waiting for a shared renewal costs more than it saves.
+    private const int WritesToShareRenewalsMin = 16;
+
     private readonly Lock _lock = new();
 
     // The current shared lease for each rounded time to live.
     private readonly Dictionary<long, SharedLease> _leasesByTimeToLive = [];
     private int _pruneThreshold = PruneThresholdMin;
+    private int _writesInFlight;
 
     /// <summary>A step is at most 400 ms plus the time to live divided by this. Fewer steps need fewer leases, but keys expire later.</summary>
     public int TtlRoundingStepDivisor { get; init; } = 400;
@@ -60,6 +64,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
             for (int i = 0; i < assignedLeases.Length; i++)
                 assignedLeases[i] = AssignLease(puts[i], forceNew: false);
             long[] leaseIds = await deadline.WithDeadline(WaitForGrantsAsync(assignedLeases, cancellationToken), WriteOutcome.NotApplied).InPlace();
+            Interlocked.Increment(ref _writesInFlight);
             try
             {
                 T result = await deadline.WithDeadline(write(leaseIds), WriteOutcome.Unknown).InPlace();
@@ -86,6 +91,10 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
                 // Retry with new leases. A put needs permissions for all keys of its lease, and the user may have lost access to one of them.
                 if (!TryDropLeasesUsedByOtherPuts(assignedLeases) || attempt == AttemptsMax)
                     throw;
+            }
+            finally
+            {
+                Interlocked.Decrement(ref _writesInFlight);
             }
         }
     }
@@ -191,7 +200,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<bool> TryRenewAsync(SharedLease[] assignedLeases, StoreCallDeadline deadline, CancellationToken cancellationToken)
     {
-        Task<bool> renewal = assignedLeases is [var onlyLease] ? onlyLease.TryRenewAsync() : TryRenewAllAsync(assignedLeases);
+        Task<bool> renewal = assignedLeases is [var onlyLease] ? TryRenewOneAsync(onlyLease) : TryRenewAllAsync(assignedLeases);
         try
         {
             return await deadline.WithDeadline(new ValueTask<bool>(renewal.WaitAsync(cancellationToken)), WriteOutcome.Unknown).InPlace();
@@ -203,9 +212,11 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
         }
     }
 
-    private static async Task<bool> TryRenewAllAsync(SharedLease[] assignedLeases) =>
-        !(await Task.WhenAll(assignedLeases.DistinctBy(static lease => lease.Id).Select(static lease => lease.TryRenewAsync())).InPlace())
-            .Contains(false);
+    private async Task<bool> TryRenewAllAsync(SharedLease[] assignedLeases) =>
+        !(await Task.WhenAll(assignedLeases.DistinctBy(static lease => lease.Id).Select(TryRenewOneAsync)).InPlace()).Contains(false);
+
+    private Task<bool> TryRenewOneAsync(SharedLease lease) =>
+        Volatile.Read(ref _writesInFlight) < WritesToShareRenewalsMin ? TryKeepAliveAsync(lease.Id) : lease.Renewals.JoinNextAsync(lease.Id);
 
     private async Task<bool> TryKeepAliveAsync(long id)
     {
@@ -235,7 +246,5 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
         public long PutCount { get; set; }
 
         public long Id => GrantTask.IsCompletedSuccessfully ? GrantTask.Result.Id : 0;
-
-        public Task<bool> TryRenewAsync() => Renewals.JoinNextAsync(Id);
     }
 }
