@@ -10,7 +10,7 @@ using RaftKv.Tests.Damage;
 
 namespace RaftKv.Tests;
 
-/// <summary>Source: docs/internals/divergence.md, the cost of attestation. The tests count pages and intervals, in virtual time.</summary>
+/// <summary>Source: docs/internals/repair.md, the cost of attestation. The tests count pages and intervals, in virtual time.</summary>
 public sealed class AttestationBudgetTests
 {
     [Fact, Long]

@@ -29,13 +29,17 @@ internal static class IntegrityCheckCommand
             if (LocalStoreCommands.For(parsed.GetValue(dataDirOption)!, output, parsed.GetValue(formatOption)!) is { } local)
                 return local.Check();
             using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(dataDirOption)!, () => keyFileOptions.ReadKeys(parsed));
-            IStorageDirectory? walDirectory = files.OpenLog(parsed.GetValue(walDirOption));
+            IStorageDirectory? walDirectory = ReadOrForecast(() => files.OpenLog(parsed.GetValue(walDirOption)), static () => "refuse");
             string? logLoss = walDirectory is null ? null : files.DescribeLostLog(walDirectory);
-            WalVerification? walVerification = walDirectory is not null && logLoss is null ? VerifyLog(walDirectory, output) : null;
+            WalVerification? walVerification = walDirectory is null || logLoss is not null ? null : ReadOrForecast(
+                () => WalInspector.Verify(walDirectory, progress => output.ShowProgress("log", progress.SegmentsDone, progress.Segments)),
+                StartForecast.ForUnreadableLog);
             List<string> defects = [];
             foreach ((string name, IStorageDirectory storeDirectory) in files.Stores)
             {
-                CheckReport report = StoreInspector.Check(storeDirectory, progress => output.ShowProgress(name, progress.Done, progress.Total));
+                CheckReport report = ReadOrForecast(
+                    () => StoreInspector.Check(storeDirectory, progress => output.ShowProgress(name, progress.Done, progress.Total)),
+                    files.IsBackup ? null : () => files.ForecastStart(walDirectory, walVerification));
                 defects.AddRange(report.Defects.Select(defect => files.Stores.Count > 1 ? $"{name}: {defect}" : defect));
             }
             bool isMemberStoreDamaged = defects.Count > 0 && !files.IsBackup;
@@ -45,7 +49,7 @@ internal static class IntegrityCheckCommand
             string? serverDefect = isServer ? FindServerDefect(files.Path) : null;
             if (serverDefect is not null)
                 defects.Add(serverDefect);
-            string[] logDefects = logLoss is null ? [.. (walVerification?.Damage ?? []).Select(damage => damage.ToString())] : [logLoss];
+            string[] logDefects = logLoss is null ? [.. (walVerification?.Damage ?? []).Select(Describe)] : [logLoss];
             bool isIntact = logDefects.Length == 0 && defects.Count == 0;
             JsonObject result = new()
             {
@@ -65,15 +69,18 @@ internal static class IntegrityCheckCommand
         return keyFileOptions.AddTo(command);
     }
 
-    private static WalVerification VerifyLog(IStorageDirectory folder, CommandOutputWriter output)
+    internal static string Describe(WalDamage damage) => $"{damage.File}, offset {damage.Offset}: {damage.What}";
+
+    // A file that cannot be read at all ends the check. A start may still repair it, so the error says so.
+    private static T ReadOrForecast<T>(Func<T> read, Func<string>? forecast)
     {
         try
         {
-            return WalInspector.Verify(folder, progress => output.ShowProgress("log", progress.SegmentsDone, progress.Segments));
+            return read();
         }
-        catch (StorageCorruptException damage)
+        catch (StorageCorruptException damage) when (forecast is not null)
         {
-            throw new IOException($"{damage.Message.TrimEnd('.')}. A start would {StartForecast.ForUnreadableLog()}.", damage);
+            throw new IOException($"{damage.Message.TrimEnd('.')}. What a start would do: {forecast()}.", damage);
         }
     }
 

@@ -68,7 +68,7 @@ internal static class SalvageCommand
                 return $"The log is missing from {logFolder.Path}, {consequence}.";
             WalVerification log = WalInspector.Verify(logFolder);
             if (!log.IsSound)
-                return $"The log cannot be read completely, {consequence}: {log.Damage[0]}";
+                return $"The log cannot be read completely, {consequence}: {IntegrityCheckCommand.Describe(log.Damage[0])}";
             long groupId = long.TryParse(Path.GetFileName(files.Stores[0].Name), CultureInfo.InvariantCulture, out long id) ? id : 0;
             return StoppedMemberChecker.HasCommandsAfter(logFolder, log, groupId, report.Position.Index)
                 ? $"The log has writes after the store's last checkpoint, at revision {report.Revision}. They are not in the copy."

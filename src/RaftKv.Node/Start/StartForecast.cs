@@ -32,7 +32,7 @@ internal static class StartForecast
         if (log is not null && groups.Length == 0)
         {
             return log.Groups.Count == 0
-                ? "bootstrap or join, as the settings say, if the state is empty too; otherwise refuse"
+                ? "begin as a new member, because the log is empty; or refuse if the state has data"
                 : Describe(static others => StartPolicy.PlanLog(new LogFacts(LogCondition.Missing, others)));
         }
         return Describe(others => groups

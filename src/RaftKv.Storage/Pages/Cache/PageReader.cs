@@ -59,6 +59,7 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
         _isSlotReleased = true;
         AddressValidityStamp++;
         _scanBuffer?.FreeAll();
+        _scanBuffer = null;
         ReaderRegistry.ReleaseSlot(slot);
     }
 
