@@ -5,7 +5,8 @@ namespace RaftKv.Tests;
 
 /// <summary>What a call allocates on three members together. They run on one thread in virtual time, so every run forms the same batches.</summary>
 /// <remarks>The figures include the simulated disks and network. Each budget leaves about a tenth of room.</remarks>
-[Long]
+// Runs alone, because other tests listen to all meters and drain the shared pools.
+[Long, Collection(nameof(Limits.HeapTests))]
 public sealed class ClusterAllocationTests
 {
     private const int Callers = 63;

@@ -47,7 +47,7 @@ internal static class AdditionalListenSocketFactory
             : null;
     }
 
-    private static Socket Listen(IPEndPoint endPoint)
+    private static ListenerSocket Listen(IPEndPoint endPoint)
     {
         ListenerSocket socket = new(endPoint.AddressFamily);
         try
