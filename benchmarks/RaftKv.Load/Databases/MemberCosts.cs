@@ -59,7 +59,7 @@ internal sealed class MemberCosts : IMeasurement
             : [];
         Deployment[] members = await StartMembersAsync(options, directory, puts, RaftKvBackend.NoHandlers);
         Progress("filling", []);
-        IReadOnlyList<Figure> idle = names.Contains(Idle) ? await IdleCosts.MeasureAsync(members, unattested, runs, 5 * seconds) : [];
+        IReadOnlyList<Figure> idle = names.Contains(Idle) ? await IdleCosts.MeasureAsync(members, unattested, runs, 60 * seconds) : [];
         Progress(Idle, idle);
         Freeze([.. members, .. unattested]);
         Deployment[] handlers = names.Contains(CostRow.Drain) ? await StartMembersAsync(options, directory, puts: 0) : [];
