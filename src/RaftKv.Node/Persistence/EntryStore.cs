@@ -85,7 +85,7 @@ public sealed class EntryStore
         if (log.FirstIndex(walGroupId) <= basePosition.Index.Value)
             log.Release(walGroupId, basePosition.Index.Value);
         LogIndex lastIndex = LogIndex.Max(basePosition.Index, new LogIndex(log.LastIndex(walGroupId)));
-        if (_groupLog.State.DescribeStateMismatch(self, machineApplied, lastIndex, StatePath) is { } mismatch)
+        if (_groupLog.State.DescribeStateMismatch(self, _groupLog.PositionToContinue(self, machineApplied), lastIndex, StatePath) is { } mismatch)
             throw RaftGroupLog.DamagedLogError(mismatch);
         if (lastIndex > basePosition.Index && log.FirstIndex(walGroupId) > basePosition.Index.Next.Value)
             throw RaftGroupLog.DamagedLogError($"The log should begin after {basePosition}, but its first entry is {log.FirstIndex(walGroupId)}.");

@@ -108,6 +108,15 @@ internal sealed class RaftGroupLog
         return State.BaseConfiguration;
     }
 
+    /// <summary>
+    /// Returns the position from which the log must continue a state. A witness needs no state, even if the entry that added it comes after the base.
+    /// </summary>
+    public LogPosition PositionToContinue(NodeId self, LogPosition machineApplied) =>
+        machineApplied.Index < State.LogBasePosition.Index && IsAddedAsWitness(self) ? State.LogBasePosition : machineApplied;
+
+    private bool IsAddedAsWitness(NodeId member) => !State.BaseConfiguration.IsMember(member) && State.ConfigurationIndexes
+        .Select(TryReadConfigurationAt).LastOrDefault(configuration => configuration?.IsMember(member) == true)?.IsWitness(member) == true;
+
     /// <summary>Returns the format that was active at an entry, or null if damage has made that unknown.</summary>
     /// <param name="position">The position of a committed entry.</param>
     public LogFormat? FormatAt(LogPosition position)

@@ -110,7 +110,8 @@ public sealed class StateReplacement
     /// <summary>Compares an opened state with the log.</summary>
     internal StateCondition CompareState(NodeId self, LogPosition machineApplied) => _groupLog.State.NeedsStateRebuild
         ? StateCondition.Distrusted
-        : _groupLog.State.CompareState(self, machineApplied, new LogIndex(_groupLog.Log.LastIndex(_groupLog.WalGroupId)));
+        : _groupLog.State.CompareState(
+            self, _groupLog.PositionToContinue(self, machineApplied), new LogIndex(_groupLog.Log.LastIndex(_groupLog.WalGroupId)));
 
     /// <summary>
     /// Decides about the state once the log is intact, and treats a lost state that can be rebuilt as untrusted. After a refusal,

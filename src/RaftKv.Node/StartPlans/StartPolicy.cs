@@ -154,7 +154,7 @@ internal static class StartPolicy
     /// <remarks>
     /// The state is store/store.db for a key-value store, store/checkpoint for a state machine in memory, or else the application's own files.
     /// A missing state is an empty one. It fits a log that still begins at entry 1, which is then applied again. Otherwise it is behind the log. A
-    /// state can be rebuilt from a complete log, or from the snapshot of another member that is no witness.
+    /// state can be rebuilt from a complete log, or from the snapshot of another member that is no witness. A witness needs no state.
     /// </remarks>
     public static StartPlan PlanState(StateFacts facts) => facts.State switch
     {
