@@ -15,15 +15,12 @@ public sealed class DeploymentTests
     private readonly ManualTime _time = new() { Epoch = new DateTimeOffset(2031, 1, 1, 0, 0, 0, TimeSpan.Zero) };
 
     [Theory, Long]
-    [InlineData(1, 30 * 24, 7 * 24)]
-    [InlineData(3, 30 * 24, 7 * 24)]
-    [InlineData(1, 24, 8)]
-    [InlineData(3, 24, 8)]
-    [InlineData(1, 30 * 24, 30 * 24)]
-    [InlineData(3, 30 * 24, 30 * 24)]
-    public async Task A_key_and_a_lease_expire_on_time_however_often_the_members_restart(int members, int hours, int hoursBetweenRestarts)
+    [InlineData(30 * 24, 7 * 24)]
+    [InlineData(24, 8)]
+    [InlineData(30 * 24, 30 * 24)]
+    public async Task A_key_and_a_lease_expire_on_time_however_often_a_sole_member_restarts(int hours, int hoursBetweenRestarts)
     {
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members, _time, OneMember.RequestTime);
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(1, _time, OneMember.RequestTime);
         (TimeSpan life, TimeSpan between) = (TimeSpan.FromHours(hours), TimeSpan.FromHours(hoursBetweenRestarts));
         await PutBothAsync(cluster.Members[0], life);
 
@@ -41,6 +38,39 @@ public sealed class DeploymentTests
         _time.Now = (life * 1.01) + (3 * Second);
         await UntilGoneAsync(cluster, "expiring");
     }
+
+    // Runs in virtual time, because a step of the clock does not count against a lease if a stall of the machine causes an election just then.
+    [Theory]
+    [InlineData(30 * 24, 7 * 24)]
+    [InlineData(24, 8)]
+    [InlineData(30 * 24, 30 * 24)]
+    public void A_key_and_a_lease_expire_on_time_however_often_the_leader_restarts(int hours, int hoursBetweenRestarts) =>
+        SimulatedMember.Run(3, _time, async member =>
+        {
+            (TimeSpan life, TimeSpan between) = (TimeSpan.FromHours(hours), TimeSpan.FromHours(hoursBetweenRestarts));
+            KeyValueStore[] stores = [.. member.Stores];
+            await PutBothAsync(stores[0], life);
+
+            while (_time.Now + between < life)
+            {
+                _time.Advance(between);
+                SimulatedNode leader = member.Cluster.Leader!;
+                await stores[leader.Id.Value - 1].DisposeAsync();
+                await member.SettleAsync();
+                leader.Kill();
+                stores[leader.Id.Value - 1] = member.Start(leader);
+                foreach (KeyValueStore store in stores)
+                    await store.Leases.GetAsync(1);
+            }
+            _time.Now = life - Second;
+            await member.SettleAsync();
+            Assert.Equal(2, await stores[0].CountAsync(KeyRange.All));
+
+            _time.Now = life + Second;
+            await member.UntilAsync(async () => await stores[0].GetAsync("leased") is null, "the lease expires");
+            _time.Now = (life * 1.01) + (3 * Second);
+            await member.UntilAsync(async () => await stores[0].GetAsync("expiring") is null, "the key expires");
+        });
 
     [Fact, Long]
     public async Task A_key_of_fifty_seconds_expires_on_time_during_rolling_restarts_every_few_seconds()
