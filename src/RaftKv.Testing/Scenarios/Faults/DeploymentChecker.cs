@@ -15,6 +15,7 @@ internal sealed class DeploymentChecker(SimulatedCluster cluster)
 
     private readonly Dictionary<(NodeId Member, string Condition), long> _sinceMicros = [];
     private readonly HashSet<NodeId> _membersWithHungDisk = [];
+    private readonly HashSet<NodeId> _pausedVoters = [];
     private Configuration? _configuration;
 
     /// <summary>Whether no fault has occurred in this run. Only then do the promises apply.</summary>
@@ -53,6 +54,8 @@ internal sealed class DeploymentChecker(SimulatedCluster cluster)
         {
             return;
         }
+        // A learner that has just been paused can still get a vote, and rightly loses it again.
+        _pausedVoters.UnionWith(VotersOf(configuration).Where(static node => node.IsPaused).Select(static node => node.Id));
         if (_configuration is null)
             CheckBootstrap(configuration);
         else
@@ -84,7 +87,7 @@ internal sealed class DeploymentChecker(SimulatedCluster cluster)
                 $"Member {node.Id} was removed while its application still served requests");
             Require(
                 !previous.IsVoter(node.Id) || current.IsVoter(node.Id) || node.WasStopRequested || node.Zone is not null
-                    || cluster.NowMicros > ProvenMicros,
+                    || _pausedVoters.Contains(node.Id) || cluster.NowMicros > ProvenMicros,
                 $"The healthy member {node.Id} has lost its vote to a replica that is not proven");
         }
     }
