@@ -46,15 +46,8 @@ public sealed class Mirror : IAsyncDisposable
     /// <param name="revision">The revision.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <remarks>A revision that changed nothing in the range is reached with the next change, or when the server reports progress.</remarks>
-    public async Task<MirrorView> WaitAsync(long revision, CancellationToken cancellationToken = default)
-    {
-        await foreach (MirrorView view in FollowAsync(cancellationToken).ConfigureAwait(false))
-        {
-            if (view.Revision >= revision)
-                return view;
-        }
-        return Present;
-    }
+    public Task<MirrorView> WaitAsync(long revision, CancellationToken cancellationToken = default) =>
+        _cache.WaitAsync(view => view.Revision >= revision, cancellationToken);
 
     /// <summary>Stops updating the mirror.</summary>
     public ValueTask DisposeAsync() => _cache.StopAsync();

@@ -103,6 +103,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
 
     ILogger IRemoteStore.Logger => _logger;
 
+    bool IRemoteStore.IsClosed => Volatile.Read(ref _isClosed) != 0;
+
     bool IRemoteStore.IsPlainEtcd => _writer.AreSessionsUnsupported;
 
     RestoreRecord IRemoteStore.LastKnownRestore => _writer.LastKnownRestore;

@@ -116,7 +116,7 @@ internal sealed partial class StoreBackplane(
             catch (Exception failure)
             {
                 // An embedded store closes before the services are disposed.
-                if (_stoppingSource.IsCancellationRequested || (StoreEnvironment.IsEmbedded(store) && failure is ObjectDisposedException))
+                if (_stoppingSource.IsCancellationRequested || StoreEnvironment.EmbeddedStoreOf(store) is { IsClosed: true })
                     return;
                 if (failure.Message != lastLoggedError && !startupGrace.Excuses(failure))
                     LogInterrupted(logger, cache.CacheName, lastLoggedError = failure.Message);

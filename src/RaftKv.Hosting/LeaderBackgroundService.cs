@@ -66,7 +66,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
             return;
         byte[] replicaName = System.Text.Encoding.UTF8.GetBytes($"{Environment.MachineName}/{Environment.ProcessId}");
         HoldOptions options = new() { TimeToLive = TimeToLive, HolderName = GetType().Name };
-        CrossAssemblyVersionElection election = new(Store, ElectionName, replicaName, options);
+        CrossAssemblyVersionElection election = new(IsolatedDecorator.Around(Store), ElectionName, replicaName, options);
         while (!stoppingToken.IsCancellationRequested)
         {
             try

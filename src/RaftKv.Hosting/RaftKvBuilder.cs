@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using RaftKv.Coordination;
 
 namespace RaftKv.Hosting;
 
@@ -26,5 +27,6 @@ public sealed class RaftKvBuilder
     public KeyValueStore GetStore(IServiceProvider provider) => provider.GetRequiredKeyedService<KeyValueStore>(Key);
 
     /// <summary>Resolves the <see cref="IKeyValueStore"/>, which may be an embedded store, a client or a decorator.</summary>
-    internal IKeyValueStore GetStoreOrClient(IServiceProvider provider) => provider.GetRequiredKeyedService<IKeyValueStore>(Key);
+    internal IKeyValueStore GetStoreOrClient(IServiceProvider provider) =>
+        IsolatedDecorator.Around(provider.GetRequiredKeyedService<IKeyValueStore>(Key));
 }

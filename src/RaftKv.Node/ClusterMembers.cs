@@ -91,7 +91,9 @@ public sealed class ClusterMembers
     public Task ChangeAsync(MembershipChange change, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(change);
-        return cancellationToken.IsCancellationRequested ? Task.FromCanceled(cancellationToken) : _applyChange(change, cancellationToken);
+        return cancellationToken.IsCancellationRequested
+            ? Task.FromCanceled(cancellationToken)
+            : _applyChange(change, cancellationToken).ToApplication();
     }
 
     private static ClusterMember ToClusterMember(NodeId member, RaftStatus status)

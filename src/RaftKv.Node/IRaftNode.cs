@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using System.Runtime.CompilerServices;
 using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
@@ -42,6 +43,7 @@ public interface IRaftNode
     ValueTask<CommandResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default);
 
     /// <inheritdoc cref="RaftNode.CommitAsync"/>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     async ValueTask CommitAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
         await ProposeAsync(payload, cancellationToken).InPlace();
 

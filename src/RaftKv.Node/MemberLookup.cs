@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Runtime.CompilerServices;
 using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
@@ -20,6 +21,7 @@ public static class MemberLookup
     /// <see cref="RaftKvError.InvalidOptions"/>: the member belongs to a cluster with another name. <see cref="RaftKvError.Timeout"/>: the request
     /// failed; see the message.
     /// </exception>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public static async Task<NodeId?> FindAsync(
         string clusterId, EndPoint through, EndPoint address, ICertificateSource? certificates = null,
         CancellationToken cancellationToken = default)

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Runtime.CompilerServices;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Node.Threads;
@@ -46,7 +47,7 @@ public sealed class NodeHost : IAsyncDisposable
         get
         {
             lock (_lock)
-                return [.. _groups.Values.OfType<RaftNode>().Where(node => !node.Stopped.IsCompleted)];
+                return [.. _groups.Values.OfType<RaftNode>().Where(node => !node.Stopped.Origin().IsCompleted)];
         }
     }
 
@@ -75,6 +76,7 @@ public sealed class NodeHost : IAsyncDisposable
     /// </param>
     /// <param name="cancellationToken">Cancels opening.</param>
     /// <exception cref="RaftKvException">The host cannot start; see the message.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public static async Task<NodeHost> OpenAsync(RaftNodeOptions options, CancellationToken cancellationToken = default)
     {
         NodeOptionsValidator.ThrowIfInvalid(options);
@@ -141,6 +143,7 @@ public sealed class NodeHost : IAsyncDisposable
     /// <param name="group">A group that is not running here. Nothing happens if the host has no data of it.</param>
     /// <param name="cancellationToken">Cancels the call before it begins.</param>
     /// <exception cref="RaftKvException">The group is running, or the deletion failed. Repeating the call completes it.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder))]
     public async Task ForgetGroupAsync(GroupId group, CancellationToken cancellationToken = default)
     {
         InitialConfigurationFactory.RequireValidGroupId(group);
@@ -166,9 +169,10 @@ public sealed class NodeHost : IAsyncDisposable
     {
         lock (_lock)
             _disposeTask ??= _runtime.WorkThreads.RunAsync(() => CloseAsync(null));
-        return new ValueTask(_disposeTask);
+        return new ValueTask(_disposeTask).ToApplication();
     }
 
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     private async Task<RaftNode> OpenGroupAsync(
         GroupId group, IReadOnlyCollection<NodeId> members, Func<EntryStore, IStateMachine> openMachine, CancellationToken cancellationToken)
     {
@@ -252,7 +256,7 @@ public sealed class NodeHost : IAsyncDisposable
             (runningNodes, inFlightTasks) = ([.. _groups.Values.OfType<RaftNode>()], [.. _inFlightTasks]);
         try
         {
-            await Task.WhenAll(runningNodes.Select(node => node.DisposeAsync().AsTask())).ConfigureAwait(true);
+            await Task.WhenAll(runningNodes.Select(node => node.DisposeAsync().AsTaskInPlace())).ConfigureAwait(true);
         }
         finally
         {

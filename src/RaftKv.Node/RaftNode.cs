@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Net;
+using System.Runtime.CompilerServices;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Node.Telemetry;
@@ -17,11 +18,13 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
 {
     private readonly RaftNodeOptions _options;
     private readonly GroupRuntime _runtime;
+    private readonly Task<RaftKvException?> _stopped;
 
     internal RaftNode(RaftNodeOptions options, GroupRuntime runtime)
     {
         _options = options;
         _runtime = runtime;
+        _stopped = runtime.StatusPublisher.Stopped.ToApplication();
         Members = new ClusterMembers(
             () => Status.Raft, new MembershipChangeRouter(runtime, runtime.Host.Transport, runtime.Host.Clock, options).ChangeAsync);
     }
@@ -54,7 +57,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     public NodeId? Leader => Status.Raft.Leader is var leader && leader != NodeId.None ? leader : null;
 
     /// <summary>Completes when the node has stopped. The result is null if it was disposed, and otherwise the error that stopped it.</summary>
-    public Task<RaftKvException?> Stopped => _runtime.StatusPublisher.Stopped;
+    public Task<RaftKvException?> Stopped => _stopped.CaughtUp();
 
     /// <summary>
     /// Completes when the state machine has applied everything that this member knew to be committed at its start. This needs no other member. A sole
@@ -86,6 +89,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     /// </param>
     /// <param name="cancellationToken">Cancels starting.</param>
     /// <exception cref="RaftKvException">The node cannot start; see the message.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public static async Task<RaftNode> StartAsync(
         RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> openMachine, CancellationToken cancellationToken = default)
     {
@@ -121,6 +125,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     /// <param name="payload">The command. It is copied before the call returns.</param>
     /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
     /// <exception cref="RaftKvException">As for <see cref="ProposeAsync"/>.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask CommitAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -164,7 +169,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
             return Task.FromCanceled<NodeId>(cancellationToken);
         AwaitableLeadershipTransfer transfer = new(target);
         _runtime.Post(transfer, isOnlyRequest: true);
-        return transfer.Task.WaitAsync(cancellationToken);
+        return transfer.Task.WaitAsync(cancellationToken).ToApplication();
     }
 
     /// <summary>Waits until this member knows a leader, and returns it.</summary>
@@ -175,11 +180,11 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     /// </exception>
     public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
         _runtime.StatusPublisher.WaitForLeaderAsync(
-            _options.RequestTimeout, _runtime.Host.Clock, _runtime.Host.DescribeUnreachablePeers, cancellationToken);
+            _options.RequestTimeout, _runtime.Host.Clock, _runtime.Host.DescribeUnreachablePeers, cancellationToken).ToApplication();
 
     /// <inheritdoc cref="IRaftNode.WaitForLeaderChangeAsync"/>
     public Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
-        _runtime.StatusPublisher.LeaderTracker.WaitForChangeAsync(known, cancellationToken);
+        _runtime.StatusPublisher.LeaderTracker.WaitForChangeAsync(known, cancellationToken).ToApplication();
 
     /// <summary>
     /// Announces that the process is shutting down. The node hands over its leadership and, with <see cref="RaftNodeOptions.Peers"/>, its voter role.
@@ -197,7 +202,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
         if (gracePeriod == Timeout.InfiniteTimeSpan)
             gracePeriod = TimeSpan.MaxValue;
         ArgumentOutOfRangeException.ThrowIfLessThan(gracePeriod, TimeSpan.Zero);
-        return _runtime.DrainAsync((long)Math.Ceiling(gracePeriod / _options.TickInterval));
+        return _runtime.DrainAsync((long)Math.Ceiling(gracePeriod / _options.TickInterval)).ToApplication();
     }
 
     /// <summary>
@@ -209,7 +214,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     /// their outcome. The data directory is unlocked once the node no longer uses the state machine. To close the state machine's files under that
     /// lock, use <see cref="StopAsync"/>.
     /// </remarks>
-    public ValueTask DisposeAsync() => _runtime.DisposeAsync();
+    public ValueTask DisposeAsync() => _runtime.DisposeAsync().ToApplication();
 
     /// <summary>Stops the node as <see cref="DisposeAsync"/> does, and closes the state machine before it unlocks the data directory.</summary>
     /// <param name="closeMachine">
@@ -219,7 +224,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     public Task StopAsync(Func<ValueTask> closeMachine)
     {
         ArgumentNullException.ThrowIfNull(closeMachine);
-        return _runtime.CloseWithStateMachineAsync(closeMachine);
+        return _runtime.CloseWithStateMachineAsync(closeMachine).ToApplication();
     }
 
     /// <summary>
@@ -295,10 +300,10 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
 
     // These are separate methods, because their callers would otherwise allocate the closures even when nothing listens for traces.
     private ValueTask<CommandResult> TraceProposal(ReadOnlyMemory<byte> payload, bool completesOnCommit, CancellationToken cancellationToken) =>
-        NodeRequestTracer.TraceAsync("raftkv.propose", NodeId, Group, () => Propose(payload, completesOnCommit, cancellationToken));
+        NodeRequestTracer.TraceAsync("raftkv.propose", NodeId, Group, () => Propose(payload, completesOnCommit, cancellationToken)).ToApplication();
 
     private ValueTask TraceReadBarrier(CancellationToken cancellationToken) =>
-        NodeRequestTracer.TraceAsync("raftkv.read_barrier", NodeId, Group, () => StartReadBarrier(cancellationToken));
+        NodeRequestTracer.TraceAsync("raftkv.read_barrier", NodeId, Group, () => StartReadBarrier(cancellationToken)).ToApplication();
 
     private ValueTask<CommandResult> Propose(ReadOnlyMemory<byte> payload, bool completesOnCommit, CancellationToken cancellationToken)
     {

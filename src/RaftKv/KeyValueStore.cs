@@ -42,11 +42,15 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private readonly DeclaredCachePrefixTracker _cachePrefixes = new(TimeProvider.System);
     private readonly LeaderChangedDispatcher _leaderChangedDispatcher;
     private readonly Func<StoreSnapshotCopy> _beginSnapshotCopy;
+    private readonly Task _completion;
 
     private KeyValueStore(StoreComponents components, KeyValueStoreOptions options)
     {
         (_components, _node, _machine, _validator, _reader, _proposer) =
             (components, components.Node, components.Machine, components.Validator, components.Reader, components.Proposer);
+        _completion = components.Completion.ToApplication();
+        // This marks the copy as observed, so that a failure that nobody awaits raises no UnobservedTaskException.
+        _ = _completion.Origin();
         _leaderChangedDispatcher = new LeaderChangedDispatcher(this);
         _beginSnapshotCopy = () =>
             StoreSnapshotCopy.CheckpointAndOpen(_machine, _reader, _node.Status.ActiveFormat.Machine, options.CreateBackupKeyRing().Current);
@@ -59,7 +63,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         new(loggerFactory, () => $"{Diagnostics.ClusterId}/{Diagnostics.NameOf(Status.NodeId)}");
 
     /// <summary>Completes when the store is closed. If a fatal error stops the member, the task fails with that error.</summary>
-    public Task Completion => _components.Completion;
+    public Task Completion => _completion.CaughtUp();
 
     /// <summary>The maximum key size, in bytes.</summary>
     /// <value><see cref="KeyValueStoreOptions.KeyBytesMax"/>.</value>
@@ -122,6 +126,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     internal StoreReader Reader => _reader;
 
+    internal bool IsClosed => _machine.RevisionSignal.CloseReason is not null || ((IRaftNode)_node).HasStopped;
+
     /// <summary>Whether the store holds only a part of a backup, and therefore refuses requests.</summary>
     internal bool IsPartiallyRestored => _machine.RestoreGate.IsClosed;
 
@@ -143,6 +149,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// a multi-member cluster may lack the last writes until it is in contact with a leader.
     /// </remarks>
     /// <exception cref="RaftKvException">The options are invalid, or the store cannot be opened. The message gives the reason.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public static async Task<KeyValueStore> OpenAsync(KeyValueStoreOptions options, CancellationToken cancellationToken = default)
     {
         KeyValueStore store = Prepare(options);
@@ -186,6 +193,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Opens a store that <see cref="Prepare(KeyValueStoreOptions)"/> created. Does nothing if the store is already open.</summary>
     /// <param name="cancellationToken">Cancels opening.</param>
     /// <exception cref="RaftKvException">The store cannot be opened. The message gives the reason, and you can call the method again.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder))]
     public async Task StartAsync(CancellationToken cancellationToken = default) => await _node.OpenAsync(cancellationToken).InPlace();
 
     /// <summary>Creates a store on a node that is already running, such as a simulated node.</summary>
@@ -260,6 +268,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         GetAsync(KeyRange.ToUtf8(key), options, cancellationToken);
 
     /// <summary>Reads a range in one response, up to the limit in the options. For large ranges, use <see cref="EnumerateAsync"/>.</summary>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<RangeResult> RangeAsync(
         KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -277,6 +286,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <param name="options">The filters and the limit. The order must be ascending by key.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="InvalidRequestException">The options request a different order.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<RangeReader> OpenRangeAsync(KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default)
     {
         RangeOptions readOptions = options ?? RangeOptions.Default;
@@ -322,6 +332,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     }
 
     /// <summary>Counts the keys of a range.</summary>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<long> CountAsync(KeyRange range, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
         ReadOptions readOptions = options ?? ReadOptions.Default;
@@ -336,6 +347,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// The delete is atomic. Later writes and linearizable reads wait for it, and its duration grows with the number of keys. To avoid a long pause,
     /// delete hundreds of thousands of keys in several ranges.
     /// </remarks>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<DeleteResult> DeleteAsync(
         KeyRange range, DeleteOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -363,7 +375,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <returns>The session ID, which cannot be guessed. Sessions are not closed; the least recently used session is evicted.</returns>
     /// <exception cref="RaftKvException">The session was not opened in time.</exception>
     [EditorBrowsable(EditorBrowsableState.Advanced)]
-    public ValueTask<long> OpenWriteSessionAsync(CancellationToken cancellationToken = default) => _proposer.OpenSessionAsync(cancellationToken);
+    public ValueTask<long> OpenWriteSessionAsync(CancellationToken cancellationToken = default) =>
+        _proposer.OpenSessionAsync(cancellationToken).ToApplication();
 
     /// <summary>
     /// Runs a remote client's write exactly once, even if it is sent repeatedly or to different members. This is for servers that expose the store.
@@ -388,6 +401,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait. The lease may still be revoked.</param>
     /// <returns>The revision that deleted the lease's keys, or the store's current revision if the lease had no keys.</returns>
     [EditorBrowsable(EditorBrowsableState.Advanced)]
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<long> RevokeLeaseAsync(long id, CancellationToken cancellationToken = default) =>
         (await _proposer.RunAsync(new RevokeLeaseCommand(id), cancellationToken).InPlace()).Revision;
 
@@ -398,6 +412,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// </param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="InvalidRequestException">The transaction contains a write, or exceeds a limit. Nothing was changed.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<TransactionResult> ReadAsync(Transaction transaction, bool serializable, CancellationToken cancellationToken = default) =>
         (await TryReadAsync(transaction, serializable, long.MaxValue, cancellationToken).InPlace())!;
 
@@ -410,6 +425,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The result, or null if it is too large.</returns>
     /// <exception cref="InvalidRequestException">The transaction contains a write, or exceeds a limit. Nothing was changed.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<TransactionResult?> TryReadAsync(
         Transaction transaction, bool serializable, long answerBytesMax, CancellationToken cancellationToken = default)
     {
@@ -490,6 +506,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <summary>Discards the history before a revision, on all members. The revision itself stays readable.</summary>
     /// <exception cref="CompactedException">The history is already compacted up to this revision.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default) =>
         await _proposer.RunAsync(new CompactCommand(revision), cancellationToken).InPlace();
 
@@ -506,6 +523,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <returns>The progress, when only absent or failing members are left or the timeout has passed.</returns>
     /// <remarks>Each member needs free disk space for a copy of its store. Existing backups are not changed or deleted.</remarks>
     /// <exception cref="RaftKvException">The erasure may not have started, or this member has stopped. It is safe to call again.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public async Task<ErasureStatus> EraseAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         await _components.Erasure.EraseAsync(timeout, isForced: false, cancellationToken).InPlace();
 
@@ -513,6 +531,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// Erases like <see cref="EraseAsync"/>, but does not wait for the backups. Revisions that are not saved yet can then never be restored.
     /// </summary>
     /// <inheritdoc cref="EraseAsync"/>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public async Task<ErasureStatus> ForceErasureAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         await _components.Erasure.EraseAsync(timeout, isForced: true, cancellationToken).InPlace();
 
@@ -521,6 +540,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait. The members may still be dismissed.</param>
     /// <returns>The progress of the last erasure.</returns>
     /// <exception cref="RaftKvException">Some members may not have been dismissed. It is safe to call again.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public async Task<ErasureStatus> DismissFormerMembersAsync(IEnumerable<NodeId> members, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(members);
@@ -529,6 +549,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     }
 
     /// <summary>Returns the progress of the cluster's last erasure, which any member may have started.</summary>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public async Task<ErasureStatus> GetErasureStatusAsync(CancellationToken cancellationToken = default) =>
         await _components.Erasure.GetStatusAsync(cancellationToken).InPlace();
 
@@ -544,6 +565,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// replaced or deleted, a read of it at a past revision throws <see cref="CompactedException"/>, and a lagging watch sees it as empty. The
     /// declaration takes effect when all members run a release that supports it.
     /// </remarks>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask DropOldValuesAsync(
         ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix = default, CancellationToken cancellationToken = default) =>
         await _components.DropOldValuesAsync(keyPrefix, valuePrefix, cancellationToken).InPlace();
@@ -553,7 +575,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait. Leadership may still be transferred.</param>
     /// <returns>The new leader.</returns>
     public Task<NodeId> TransferLeadershipAsync(NodeId? target = null, CancellationToken cancellationToken = default) =>
-        _node.TransferLeadershipAsync(target, cancellationToken);
+        _node.TransferLeadershipAsync(target, cancellationToken).ToApplication();
 
     /// <summary>Computes a hash of the history up to a revision. It is identical on all members that have reached that revision.</summary>
     /// <param name="revision">The revision. Default 0, for this member's latest revision.</param>
@@ -580,6 +602,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.Busy"/>, the store was replaced by another member's snapshot during the backup. Take the backup again.
     /// </exception>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public async Task<BackupResult> BackupAsync(
         Stream destination, bool serializable = false, CancellationToken cancellationToken = default)
     {
@@ -596,6 +619,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// </param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     [EditorBrowsable(EditorBrowsableState.Never)]
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<StoreImage> OpenImageAsync(bool serializable = false, CancellationToken cancellationToken = default)
     {
         await PrepareReadAsync(new ReadOptions { Serializable = serializable }, cancellationToken).InPlace();
@@ -607,7 +631,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <exception cref="RaftKvException">
     /// No leader was known within <see cref="KeyValueStoreOptions.RequestTimeout"/> (<see cref="RaftKvError.NoLeader"/>), or the member has stopped.
     /// </exception>
-    public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) => _node.WaitForLeaderAsync(cancellationToken);
+    public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
+        _node.WaitForLeaderAsync(cancellationToken).ToApplication();
 
     /// <summary>Yields the current leader, and then each leader change with its reason. Changes in quick succession may be combined.</summary>
     /// <param name="cancellationToken">Ends the enumeration with <see cref="OperationCanceledException"/>.</param>
@@ -634,7 +659,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <inheritdoc cref="RaftNode.PrepareStopAsync"/>
     /// <remarks>A store that was added with <c>AddRaftKv</c> calls this automatically. It does nothing while the store is not open.</remarks>
-    public Task PrepareStopAsync(TimeSpan gracePeriod) => _components.PrepareStopAsync(gracePeriod);
+    public Task PrepareStopAsync(TimeSpan gracePeriod) => _components.PrepareStopAsync(gracePeriod).ToApplication();
 
     /// <summary>
     /// Stops the member. It rejects new requests, drains those in flight, transfers leadership, flushes and closes its files. The directory can then
@@ -644,7 +669,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// A leader with <see cref="KeyValueStoreOptions.Backup"/> first saves a last backup, for at most half of the stop timeout. Afterwards every
     /// request fails with <see cref="RaftKvError.Stopped"/>, including serializable reads. Watches end with <see cref="ObjectDisposedException"/>.
     /// </remarks>
-    public ValueTask DisposeAsync() => new(_components.CloseAsync());
+    public ValueTask DisposeAsync() => new ValueTask(_components.CloseAsync()).ToApplication();
 
     /// <inheritdoc cref="ILocalRaftNode.EndShutdownGracePeriod"/>
     internal void EndShutdownGracePeriod() => _node.ConcreteNode?.EndShutdownGracePeriod();
@@ -699,6 +724,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
             ? _components.ExpiringWrites.RunAsync<TransactionResult>(transaction, cancellationToken)
             : _proposer.RunAsync<TransactionResult>(transaction, cancellationToken));
 
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     private async ValueTask<PutResult> DeclareCacheAndPutAsync(
         ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
     {

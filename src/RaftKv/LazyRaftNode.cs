@@ -75,7 +75,7 @@ internal sealed class LazyRaftNode : IRaftNode
 
     bool IRaftNode.HasStopped => _node?.HasStopped ?? _openedSignal.Task.IsFaulted;
 
-    public Task<RaftKvException?> Stopped => _node?.Stopped ?? WaitForStopAsync();
+    public Task<RaftKvException?> Stopped => _node?.Stopped.Origin() ?? WaitForStopAsync();
 
     public ClusterMembers Members =>
         _node?.Members ?? new ClusterMembers(() => _unopenedStatus.Raft, _ => throw _unopenedStatus.StopReason!);
@@ -131,7 +131,7 @@ internal sealed class LazyRaftNode : IRaftNode
     public ValueTask CommitAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
         _node is { } node && !_machine.RestoreGate.IsClosed
             ? node.CommitAsync(payload, cancellationToken)
-            : new(ProposeAsync(payload, cancellationToken).AsTask());
+            : new(ProposeAsync(payload, cancellationToken).AsTaskInPlace());
 
     public ValueTask ReadBarrierAsync(CancellationToken cancellationToken = default) =>
         _node is { } node ? node.ReadBarrierAsync(cancellationToken) : ReadBarrierWhenOpenAsync(cancellationToken);
@@ -152,7 +152,8 @@ internal sealed class LazyRaftNode : IRaftNode
     public async Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default)
     {
         StoreCallDeadline deadline = await StartDeadlineAndOpenAsync(cancellationToken).InPlace();
-        return await deadline.WithDeadline(new ValueTask<NodeId>(_node!.WaitForLeaderAsync(cancellationToken)), WriteOutcome.NotApplied).InPlace();
+        ValueTask<NodeId> leaderTask = new(_node!.WaitForLeaderAsync(cancellationToken).Origin());
+        return await deadline.WithDeadline(leaderTask, WriteOutcome.NotApplied).InPlace();
     }
 
     public async Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default)

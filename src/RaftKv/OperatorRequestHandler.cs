@@ -120,7 +120,7 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
             case OperatorRequest.Count:
                 return new OperatorResponse { Count = WaitForResult(store.CountAsync(request.ToRange(), null, stoppingToken)) };
             case OperatorRequest.Compact:
-                store.CompactAsync(request.Revision, stoppingToken).AsTask().GetAwaiter().GetResult();
+                store.CompactAsync(request.Revision, stoppingToken).AsTaskInPlace().GetAwaiter().GetResult();
                 return new OperatorResponse();
             case OperatorRequest.Erase or OperatorRequest.ErasureStatus or OperatorRequest.DismissFormerMembers:
                 return new OperatorResponse
@@ -197,7 +197,7 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
         return new OperatorResponse();
     }
 
-    private static T WaitForResult<T>(ValueTask<T> call) => call.AsTask().GetAwaiter().GetResult();
+    private static T WaitForResult<T>(ValueTask<T> call) => call.AsTaskInPlace().GetAwaiter().GetResult();
 
     private static void Send(IOperatorConnection connection, OperatorResponse response) =>
         connection.Send(JsonSerializer.SerializeToUtf8Bytes(response, OperatorJsonContext.Default.OperatorResponse));

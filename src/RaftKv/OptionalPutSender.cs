@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftKv.Transactions;
 
 namespace RaftKv;
@@ -8,6 +9,7 @@ namespace RaftKv;
 /// </summary>
 internal static class OptionalPutSender
 {
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public static async ValueTask<TransactionResult> SendAsync(IKeyValueStore store, Transaction transaction, CancellationToken cancellationToken)
     {
         try

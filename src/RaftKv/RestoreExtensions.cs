@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftKv.Coordination;
 
 namespace RaftKv;
@@ -12,6 +13,7 @@ public static class RestoreExtensions
     /// The revision. Changes up to and including it were made in the original cluster. Null if the store has no record of a restore, as with etcd.
     /// </returns>
     /// <exception cref="RaftKvException">The store is unavailable.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public static async ValueTask<long?> GetRestoreRevisionAsync(this IKeyValueStore store, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(store);

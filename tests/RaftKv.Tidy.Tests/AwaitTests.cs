@@ -45,6 +45,10 @@ public sealed class AwaitTests
     [Fact]
     public void Only_listed_code_blocks_on_a_task() => RequireListed(IsBlocking, MayBlock);
 
+    [Fact]
+    public void The_library_converts_its_own_value_tasks_without_a_thread_switch() =>
+        Offenders.None(Accesses.Where(access => access.Name.Identifier.Text == "AsTask").Select(access => $"{Locate(access)}: use AsTaskInPlace()"));
+
     [Theory]
     [InlineData("task.GetAwaiter().GetResult()", true)]
     [InlineData("task.Wait(token)", true)]

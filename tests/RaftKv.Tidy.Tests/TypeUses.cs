@@ -19,11 +19,11 @@ internal static class TypeUses
         type.BaseType,
         .. type.GetInterfaces(),
         .. type.GetFields(All).Select(field => field.FieldType),
-        .. type.GetMethods(All).SelectMany(method => Code(method, method.GetGenericArguments()).Append(method.ReturnType)),
-        .. type.GetConstructors(All).SelectMany(constructor => Code(constructor, null)),
+        .. type.GetMethods(All).SelectMany(method => Code(method).Append(method.ReturnType)),
+        .. type.GetConstructors(All).SelectMany(Code),
     ];
 
-    private static IEnumerable<Type?> Code(MethodBase method, Type[]? arguments)
+    private static IEnumerable<Type?> Code(MethodBase method)
     {
         foreach (ParameterInfo parameter in method.GetParameters())
             yield return parameter.ParameterType;
@@ -31,18 +31,22 @@ internal static class TypeUses
             yield break;
         foreach (LocalVariableInfo local in body.LocalVariables)
             yield return local.LocalType;
-        byte[] code = body.GetILAsByteArray()!;
+        foreach (MemberInfo member in MembersUsedBy(method))
+            yield return member as Type ?? member.DeclaringType;
+    }
+
+    /// <summary>The types, fields and methods that a method's instructions name.</summary>
+    public static IEnumerable<MemberInfo> MembersUsedBy(MethodBase method)
+    {
+        Type[]? arguments = method.IsGenericMethod ? method.GetGenericArguments() : null;
+        byte[] code = method.GetMethodBody()?.GetILAsByteArray() ?? [];
         for (int at = 0; at < code.Length;)
         {
             short value = code[at] == 0xFE ? (short)(code[at] << 8 | code[at + 1]) : code[at];
             OpCode operation = Codes[value];
             at += operation.Size;
             if (operation.OperandType is OperandType.InlineField or OperandType.InlineMethod or OperandType.InlineTok or OperandType.InlineType)
-            {
-                MemberInfo member =
-                    method.Module.ResolveMember(BitConverter.ToInt32(code, at), method.DeclaringType!.GetGenericArguments(), arguments)!;
-                yield return member as Type ?? member.DeclaringType;
-            }
+                yield return method.Module.ResolveMember(BitConverter.ToInt32(code, at), method.DeclaringType!.GetGenericArguments(), arguments)!;
             at += OperandBytes(operation.OperandType, code, at);
         }
     }

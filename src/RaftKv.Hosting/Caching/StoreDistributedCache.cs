@@ -1,4 +1,5 @@
 using System.Numerics;
+using System.Runtime.CompilerServices;
 using System.Text;
 using Microsoft.Extensions.Caching.Distributed;
 using RaftKv.Leases;
@@ -16,8 +17,9 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
     private readonly SharedLeasePool _leasePool = new(store.Leases, time) { TtlRoundingStepDivisor = 16 };
     private readonly byte[] _prefixBytes = Encoding.UTF8.GetBytes(prefix);
 
-    public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
+    public byte[]? Get(string key) => GetAsync(key).Origin().GetAwaiter().GetResult();
 
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
     {
         string storeKey = ToStoreKey(key);
@@ -33,16 +35,19 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
         return entry.Value.ToArray();
     }
 
-    public void Refresh(string key) => RefreshAsync(key).GetAwaiter().GetResult();
+    public void Refresh(string key) => RefreshAsync(key).Origin().GetAwaiter().GetResult();
 
     public Task RefreshAsync(string key, CancellationToken token = default) => GetAsync(key, token);
 
-    public void Remove(string key) => RemoveAsync(key).GetAwaiter().GetResult();
+    public void Remove(string key) => RemoveAsync(key).Origin().GetAwaiter().GetResult();
 
-    public Task RemoveAsync(string key, CancellationToken token = default) => store.DeleteAsync(ToStoreKey(key), cancellationToken: token).AsTask();
+    public Task RemoveAsync(string key, CancellationToken token = default) =>
+        store.DeleteAsync(ToStoreKey(key), cancellationToken: token).AsTaskInPlace().ToApplication();
 
-    public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => SetAsync(key, value, options).GetAwaiter().GetResult();
+    public void Set(string key, byte[] value, DistributedCacheEntryOptions options) =>
+        SetAsync(key, value, options).Origin().GetAwaiter().GetResult();
 
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder))]
     public async Task SetAsync(string key, byte[] value, DistributedCacheEntryOptions options, CancellationToken token = default)
     {
         ArgumentNullException.ThrowIfNull(value);

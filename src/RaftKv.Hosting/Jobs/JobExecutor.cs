@@ -139,7 +139,7 @@ internal sealed class JobExecutor(
                     return;
                 seenRevision = snapshot.Revision;
             }
-            catch (RaftKvException)
+            catch (Exception failure) when (TransientFailureClassifier.IsRequestFailure(failure))
             {
                 // A short outage must not end the run. A lasting one ends the registration, and the scheduler reports it.
                 await Task.Delay(StoreProbe.RetryInterval, StoreEnvironment.TimeProviderOf(store), CancellationToken.None).ConfigureAwait(false);

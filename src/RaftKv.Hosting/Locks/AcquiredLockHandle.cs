@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Medallion.Threading;
 using RaftKv.Coordination;
 
@@ -18,16 +19,17 @@ internal sealed class AcquiredLockHandle : IDistributedSynchronizationHandle
 
     // As with DistributedLock's own providers, a handle that is garbage collected releases its lock. Code that kept only the token sees it canceled.
     ~AcquiredLockHandle() =>
-        ThreadPool.UnsafeQueueUserWorkItem(static acquiredLock => _ = acquiredLock.DisposeAsync().AsTask(), _acquiredLock, preferLocal: false);
+        ThreadPool.UnsafeQueueUserWorkItem(static acquiredLock => _ = acquiredLock.DisposeAsync().AsTaskInPlace(), _acquiredLock, preferLocal: false);
 
     public CancellationToken HandleLostToken => _lostSource.Token;
 
     public void Dispose()
     {
         GC.SuppressFinalize(this);
-        DisposeAsync().AsTask().GetAwaiter().GetResult();
+        DisposeAsync().AsTaskInPlace().GetAwaiter().GetResult();
     }
 
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Medallion.Threading;
 using RaftKv.Coordination;
 
@@ -11,11 +12,12 @@ internal class DistributedLockAdapter(string name, Func<TimeSpan, CancellationTo
     public string Name => name;
 
     public IDistributedSynchronizationHandle? TryAcquire(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        TryAcquireAsync(timeout, cancellationToken).AsTask().GetAwaiter().GetResult();
+        TryAcquireAsync(timeout, cancellationToken).AsTaskInPlace().GetAwaiter().GetResult();
 
     public IDistributedSynchronizationHandle Acquire(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        AcquireAsync(timeout, cancellationToken).AsTask().GetAwaiter().GetResult();
+        AcquireAsync(timeout, cancellationToken).AsTaskInPlace().GetAwaiter().GetResult();
 
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(
         TimeSpan timeout = default, CancellationToken cancellationToken = default)
     {
@@ -24,6 +26,7 @@ internal class DistributedLockAdapter(string name, Func<TimeSpan, CancellationTo
         return await acquire(timeout, cancellationToken).InPlace() is { } acquiredLock ? new AcquiredLockHandle(acquiredLock) : null;
     }
 
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<IDistributedSynchronizationHandle> AcquireAsync(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         await TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken).InPlace()

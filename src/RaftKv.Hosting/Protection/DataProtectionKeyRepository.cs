@@ -37,15 +37,16 @@ internal sealed class DataProtectionKeyRepository(IKeyValueStore store, string p
         {
             Transaction putIfUnchanged = Transaction.When(Compare.ModRevision(KeyRange.Prefix(prefix)).Less(lastRead.Revision + 1))
                 .Then(Operation.Put(key, value));
-            if (store.TransactAsync(putIfUnchanged).AsTask().GetAwaiter().GetResult().Succeeded || Array.Exists(ReadElements().Elements, IsActiveKey))
+            if (store.TransactAsync(putIfUnchanged).AsTaskInPlace().GetAwaiter().GetResult().Succeeded
+                || Array.Exists(ReadElements().Elements, IsActiveKey))
                 return;
         }
-        store.PutAsync(key, value).AsTask().GetAwaiter().GetResult();
+        store.PutAsync(key, value).AsTaskInPlace().GetAwaiter().GetResult();
     }
 
     private (XElement[] Elements, long Revision) ReadElements()
     {
-        RangeResult rangeResult = store.RangeAsync(KeyRange.Prefix(prefix)).AsTask().GetAwaiter().GetResult();
+        RangeResult rangeResult = store.RangeAsync(KeyRange.Prefix(prefix)).AsTaskInPlace().GetAwaiter().GetResult();
         return ([.. rangeResult.Items.Select(pair => XElement.Parse(pair.ValueText))], rangeResult.Revision);
     }
 

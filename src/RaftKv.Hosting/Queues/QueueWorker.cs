@@ -134,7 +134,7 @@ internal sealed class QueueWorker<T>(
         {
             await item.AbandonAsync(reason: DeliveryAttemptRecord.ShutdownReason).ConfigureAwait(false);
         }
-        catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
+        catch (Exception failure) when (TransientFailureClassifier.IsRequestFailure(failure))
         {
             QueueLog.Interrupted(logger, item.Id, queueName, item.Attempt, failure);
             await item.DisposeAsync().ConfigureAwait(false);

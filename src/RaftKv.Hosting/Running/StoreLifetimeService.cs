@@ -96,7 +96,7 @@ internal sealed class StoreLifetimeService(
         _openTask = OpenAsync();
         // Close the store at ApplicationStopped, the only event after all services have stopped. Services may stop concurrently, even in
         // StoppedAsync. The store's stop timeout bounds the wait.
-        lifetime?.ApplicationStopped.Register(() => store.DisposeAsync().AsTask().GetAwaiter().GetResult());
+        lifetime?.ApplicationStopped.Register(() => store.DisposeAsync().AsTaskInPlace().GetAwaiter().GetResult());
     }
 
     private async Task OpenAsync()

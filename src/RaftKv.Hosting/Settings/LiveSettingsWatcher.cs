@@ -65,7 +65,7 @@ internal sealed class LiveSettingsWatcher(
                     HostingLog.SettingsEnded(logger, error.Message);
                 return;
             }
-            catch (RaftKvException failure)
+            catch (Exception failure) when (TransientFailureClassifier.IsRequestFailure(failure))
             {
                 if (!_startupGrace.Excuses(failure))
                     HostingLog.SettingsUnread(logger, failure.Message);

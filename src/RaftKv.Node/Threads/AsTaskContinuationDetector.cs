@@ -4,7 +4,7 @@ namespace RaftKv;
 
 /// <summary>
 /// Identifies the continuation that <see cref="ValueTask.AsTask"/> registers, which only completes the task. It is found by calling that method on a
-/// dummy source. If the runtime ever uses a new delegate each time, the continuation is treated as application code.
+/// dummy source. If the runtime ever uses a new delegate each time, the continuation runs on the thread pool.
 /// </summary>
 internal static class AsTaskContinuationDetector
 {

@@ -12,6 +12,7 @@ internal sealed class BlockingJobRunner(TimeProvider clock)
     /// <summary>Blocks the job's thread until the task completes. The token cancels the wait even if the task ignores it.</summary>
     public InPlaceAwait.Awaitable Wait(Task task, CancellationToken cancellationToken = default)
     {
+        task = task.Origin();
         Scheduler.BlockUntilCompleted(task, cancellationToken);
         return task.WaitAsync(cancellationToken).InPlace();
     }
@@ -19,25 +20,22 @@ internal sealed class BlockingJobRunner(TimeProvider clock)
     /// <inheritdoc cref="Wait(Task, CancellationToken)"/>
     public InPlaceAwait.Awaitable<T> Wait<T>(Task<T> task, CancellationToken cancellationToken = default)
     {
+        task = task.Origin();
         Scheduler.BlockUntilCompleted(task, cancellationToken);
         return task.WaitAsync(cancellationToken).InPlace();
     }
 
     /// <summary>Blocks the job's thread until a request to the node completes. The request has its own timeout.</summary>
-    public InPlaceAwait.Awaitable Wait(ValueTask request) => Wait(ToTaskAsync(request));
+    public InPlaceAwait.Awaitable Wait(ValueTask request) => Wait(request.AsTaskInPlace());
 
     /// <inheritdoc cref="Wait(ValueTask)"/>
-    public InPlaceAwait.Awaitable<T> Wait<T>(ValueTask<T> request) => Wait(ToTaskAsync(request));
+    public InPlaceAwait.Awaitable<T> Wait<T>(ValueTask<T> request) => Wait(request.AsTaskInPlace());
 
     /// <summary>Delays the job's thread.</summary>
     public InPlaceAwait.Awaitable Pause(TimeSpan duration, CancellationToken cancellationToken) => Wait(Delay(duration), cancellationToken);
 
     /// <summary>Sleeps, for callers that cannot await.</summary>
     public void Sleep(TimeSpan duration, CancellationToken cancellationToken) => Scheduler.BlockUntilCompleted(Delay(duration), cancellationToken);
-
-    private static async Task ToTaskAsync(ValueTask request) => await request.InPlace();
-
-    private static async Task<T> ToTaskAsync<T>(ValueTask<T> request) => await request.InPlace();
 
     // Uses the scheduler's clock. The member's clock may be a fake that an application's test never advances.
     private Task Delay(TimeSpan duration) => Task.Delay(duration, Scheduler, CancellationToken.None);

@@ -93,7 +93,7 @@ internal abstract class Executor
     }
 
     // Like DedicatedThreadContext, it keeps the application's continuations off the thread.
-    private sealed class ExecutorSynchronizationContext(Executor executor) : SynchronizationContext
+    private sealed class ExecutorSynchronizationContext(Executor executor) : LibrarySynchronizationContext
     {
         public override void Post(SendOrPostCallback d, object? state) => executor.Enqueue(new Job(d, state));
 

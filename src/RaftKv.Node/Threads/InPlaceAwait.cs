@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using RaftKv.Node.Threads;
 
 namespace RaftKv;
 
@@ -6,35 +7,22 @@ namespace RaftKv;
 /// Awaits without the .NET thread pool: the continuation runs inline on the completing thread. Use it for the library's short steps between a request
 /// and its caller, so that the caller gets its result even if the pool is starved.
 /// </summary>
-/// <remarks>
-/// Application code never runs there. A thread that completes requests has its own synchronization context, so the runtime queues a plain
-/// <c>await</c> continuation to the pool instead of inlining it.
-/// </remarks>
+/// <remarks><see cref="ApplicationBoundary"/> keeps the application's continuations off that thread.</remarks>
 internal static class InPlaceAwait
 {
     public static Awaitable InPlace(this ValueTask task) => new(task.ConfigureAwait(true).GetAwaiter());
 
     public static Awaitable<T> InPlace<T>(this ValueTask<T> task) => new(task.ConfigureAwait(true).GetAwaiter());
 
-    public static Awaitable InPlace(this Task task) => new ValueTask(task).InPlace();
+    public static Awaitable InPlace(this Task task) => new ValueTask(task.Origin()).InPlace();
 
-    public static Awaitable<T> InPlace<T>(this Task<T> task) => new ValueTask<T>(task).InPlace();
+    public static Awaitable<T> InPlace<T>(this Task<T> task) => new ValueTask<T>(task.Origin()).InPlace();
 
-    // The awaiter captures the current synchronization context, so install one that runs the continuation inline.
-    private static void RegisterContinuation<TAwaiter>(in TAwaiter awaiter, Action continuation)
-        where TAwaiter : struct, ICriticalNotifyCompletion
-    {
-        SynchronizationContext? previousContext = SynchronizationContext.Current;
-        SynchronizationContext.SetSynchronizationContext(InlineSynchronizationContext.Instance);
-        try
-        {
-            awaiter.UnsafeOnCompleted(continuation);
-        }
-        finally
-        {
-            SynchronizationContext.SetSynchronizationContext(previousContext);
-        }
-    }
+    /// <summary>Like <see cref="ValueTask.AsTask"/>, which is treated as application code, but the task completes without a thread switch.</summary>
+    public static async Task AsTaskInPlace(this ValueTask task) => await task.InPlace();
+
+    /// <inheritdoc cref="AsTaskInPlace(ValueTask)"/>
+    public static async Task<T> AsTaskInPlace<T>(this ValueTask<T> task) => await task.InPlace();
 
     /// <summary>The awaiter that <c>await</c> uses.</summary>
     internal readonly struct Awaitable(ConfiguredValueTaskAwaitable.ConfiguredValueTaskAwaiter awaiter) : ICriticalNotifyCompletion
@@ -47,7 +35,7 @@ internal static class InPlaceAwait
 
         public void OnCompleted(Action continuation) => UnsafeOnCompleted(continuation);
 
-        public void UnsafeOnCompleted(Action continuation) => RegisterContinuation(awaiter, continuation);
+        public void UnsafeOnCompleted(Action continuation) => InlineContinuationContext.Register(awaiter, continuation);
     }
 
     /// <inheritdoc cref="Awaitable"/>
@@ -61,13 +49,6 @@ internal static class InPlaceAwait
 
         public void OnCompleted(Action continuation) => UnsafeOnCompleted(continuation);
 
-        public void UnsafeOnCompleted(Action continuation) => RegisterContinuation(awaiter, continuation);
-    }
-
-    private sealed class InlineSynchronizationContext : SynchronizationContext
-    {
-        public static InlineSynchronizationContext Instance { get; } = new();
-
-        public override void Post(SendOrPostCallback d, object? state) => d(state);
+        public void UnsafeOnCompleted(Action continuation) => InlineContinuationContext.Register(awaiter, continuation);
     }
 }

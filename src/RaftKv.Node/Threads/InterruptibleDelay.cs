@@ -14,7 +14,7 @@ internal static class InterruptibleDelay
 
     /// <summary>The blocking variant, for threads that may block.</summary>
     public static void Wait(TimeSpan duration, TimeProvider clock, CancellationToken stoppingToken) =>
-        WaitAsync(duration, clock, stoppingToken).AsTask().Wait(CancellationToken.None);
+        WaitAsync(duration, clock, stoppingToken).AsTaskInPlace().Wait(CancellationToken.None);
 
     // Mark the thread, because a custom time provider's timers and token cancellations can run on any thread.
     private static void Complete(object? completion)

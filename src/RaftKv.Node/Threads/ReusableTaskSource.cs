@@ -1,12 +1,14 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.ExceptionServices;
 using System.Threading.Tasks.Sources;
+using RaftKv.Node.Threads;
 
 namespace RaftKv;
 
 /// <summary>A reusable source for a <see cref="ValueTask{TResult}"/> that one caller awaits once.</summary>
 /// <remarks>
-/// Continuations run where a task's would. Each use has its own token, and tokens never repeat (<see cref="IsVersionExhausted"/>). Awaiting again
+/// An <c>await</c> continues where it would after a task, and no continuation of the application runs on a thread that the library needs.
+/// Each use has its own token, and tokens never repeat (<see cref="IsVersionExhausted"/>). Awaiting again
 /// after the result was taken therefore throws <see cref="InvalidOperationException"/>, and never returns another caller's result. Requesting the
 /// result early blocks, as with a task.
 /// </remarks>
@@ -124,22 +126,38 @@ internal abstract class ReusableTaskSource<T> : IValueTaskSource<T>, IValueTaskS
 
     private void ScheduleContinuation(bool canRunInline)
     {
-        // Run these inline, because they are not application code: one wakes a blocked thread, and the others complete a task that schedules its own.
-        if (_continuation == _wakeWaiterCallback || _continuation == AsTaskContinuationDetector.CapturingResultTaskSource<T>.AsTaskContinuation
-            || _continuation == AsTaskContinuationDetector.AsTaskContinuation)
-            InvokeContinuation();
-        else if (_continuationScheduler is SynchronizationContext context)
+        if (_continuationScheduler is LibrarySynchronizationContext context)
             context.Post(_continueCallback, this);
-        else if (_continuationScheduler is TaskScheduler scheduler)
-            Task.Factory.StartNew(
-                static source => ((ReusableTaskSource<T>)source!).InvokeContinuation(), this, default, TaskCreationOptions.DenyChildAttach,
-                scheduler);
+        else if (_continuation == _wakeWaiterCallback)
+            InvokeContinuation();
+        else if (_continuationScheduler is not null)
+            Scheduler.RunOffLibraryThread(ApplicationCodeKind.Continuation, PostToApplicationScheduler);
+        // This completes a task. A caller may be blocked on it, so it cannot wait for the thread pool.
+        else if (_continuation == AsTaskContinuationDetector.CapturingResultTaskSource<T>.AsTaskContinuation
+            || _continuation == AsTaskContinuationDetector.AsTaskContinuation)
+            Scheduler.RunOffLibraryThread(ApplicationCodeKind.Continuation, InvokeContinuation);
         else if (canRunInline)
             InvokeContinuation();
         else if (_executionContext is null)
             ThreadPool.UnsafeQueueUserWorkItem(_continuation!, _continuationState, preferLocal: true);
         else
             ThreadPool.UnsafeQueueUserWorkItem(static source => source.InvokeContinuation(), this, preferLocal: true);
+    }
+
+    private void PostToApplicationScheduler()
+    {
+        try
+        {
+            if (_continuationScheduler is TaskScheduler scheduler)
+                Task.Factory.StartNew(InvokeContinuation, default, TaskCreationOptions.DenyChildAttach, scheduler);
+            else
+                ((SynchronizationContext)_continuationScheduler!).Post(_continueCallback, this);
+        }
+        catch (Exception refusal)
+        {
+            // As with a task, the continuation never runs. It may rely on its scheduler's thread or exclusivity.
+            UnhandledErrorReporter.Report(refusal, handler: null);
+        }
     }
 
     private void InvokeContinuation()

@@ -21,6 +21,18 @@ internal abstract class Scheduler : TimeProvider
         _ => ThreadScheduler.Instance,
     };
 
+    /// <summary>Runs application code immediately, unless the library needs the current thread.</summary>
+    public static void RunOffLibraryThread(ApplicationCodeKind kind, Action code)
+    {
+        if (DedicatedThreadContext.Owner is { } owner)
+            owner.RunApplicationCode(kind, code);
+        else
+            code();
+    }
+
+    /// <summary>Queues code that may block. It runs even if the thread pool is starved, or if its member has stopped.</summary>
+    public abstract void RunApplicationCode(ApplicationCodeKind kind, Action code);
+
     /// <summary>Creates the executor for one kind of a member's work.</summary>
     /// <param name="kind">The kind of work.</param>
     /// <param name="ownerName">The member, for the names of threads.</param>
@@ -46,5 +58,5 @@ internal abstract class Scheduler : TimeProvider
     /// <summary>
     /// Keeps the application's continuations off the calling thread until the result is disposed of; see <see cref="DedicatedThreadContext"/>.
     /// </summary>
-    public DedicatedThreadContext.SynchronizationContextScope MarkCurrentThread() => new(ThreadMarkerContext);
+    public DedicatedThreadContext.SynchronizationContextScope MarkCurrentThread() => new(ThreadMarkerContext, this);
 }

@@ -8,6 +8,13 @@ namespace RaftKv.Node.Threads;
 /// </summary>
 internal sealed class ThreadScheduler : Scheduler
 {
+    // A job belongs to one pending call, so the limits on calls also bound these queues.
+    private readonly WorkerPool[] _applicationPools =
+    [
+        .. Enum.GetValues<ApplicationCodeKind>().Select(static kind =>
+            new WorkerPool($"RaftKv {kind.ToString().ToLowerInvariant()}", Environment.ProcessorCount) { DetectsStalls = true, Overflows = true }),
+    ];
+
     private ThreadScheduler()
     {
     }
@@ -34,6 +41,8 @@ internal sealed class ThreadScheduler : Scheduler
         OnError = onError,
         DetectsStalls = kind is ExecutorKind.Apply or ExecutorKind.Checkpoint or ExecutorKind.Work,
     };
+
+    public override void RunApplicationCode(ApplicationCodeKind kind, Action code) => _applicationPools[(int)kind].Enqueue(code);
 
     public override Task RunAsync(Func<Task> job) =>
         Task.Factory.StartNew(() => job().GetAwaiter().GetResult(), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);

@@ -15,6 +15,7 @@ internal sealed class WorkerPool : Executor
     private readonly int _regularThreadsMax;
     private readonly Lock _lock = new();
     private readonly Queue<Job> _queuedJobs = new();
+    private readonly Stack<Job> _overflowJobs = new();
     private readonly TaskCompletionSource _stopCompletion = new();
 
     // One signal per idle thread. It is set outside the lock, because the woken thread takes the lock next.
@@ -28,6 +29,7 @@ internal sealed class WorkerPool : Executor
     // Threads that were started or woken, and have not looked for a job yet. While there is one, jobs wait for the CPU and not for a thread.
     private int _wakingThreadCount;
     private ITimer? _stallCheckTimer;
+    private bool _isOverflowQueued;
 
     /// <summary>Creates a pool. Its threads start on demand.</summary>
     /// <param name="name">The name of its threads.</param>
@@ -49,7 +51,10 @@ internal sealed class WorkerPool : Executor
     /// </summary>
     public bool DetectsStalls { get; init; }
 
-    public override int QueueLength => _queuedJobs.Count;
+    /// <summary>Whether the .NET thread pool helps when no thread can be added. It is for jobs that may block until a later job has run.</summary>
+    public bool Overflows { get; init; }
+
+    public override int QueueLength => _queuedJobs.Count + _overflowJobs.Count;
 
     protected override void Enqueue(Job job)
     {
@@ -73,11 +78,15 @@ internal sealed class WorkerPool : Executor
     {
         lock (_lock)
         {
-            if (!_hasTakenJobSinceStallCheck && _wakingThreadCount == 0 && _queuedJobs.Count > 0
-                && _threadCount < _regularThreadsMax + ExtraThreadsMax)
-                StartThread();
+            if (!_hasTakenJobSinceStallCheck && _wakingThreadCount == 0 && QueueLength > 0)
+            {
+                if (_threadCount < _regularThreadsMax + ExtraThreadsMax)
+                    StartThread();
+                else if (Overflows && !_isOverflowQueued)
+                    _isOverflowQueued = ThreadPool.UnsafeQueueUserWorkItem(static pool => pool.RunNewestJob(), this, preferLocal: false);
+            }
             _hasTakenJobSinceStallCheck = false;
-            if (_queuedJobs.Count == 0)
+            if (QueueLength == 0)
                 Interlocked.Exchange(ref _stallCheckTimer, null)?.Dispose();
         }
     }
@@ -110,15 +119,35 @@ internal sealed class WorkerPool : Executor
             SynchronizationContext.SetSynchronizationContext(SyncContext);
         AutoResetSignal wakeSignal = new();
         for (bool isNewThread = true; WaitForJob(wakeSignal, isNewThread) is { } job; isNewThread = false)
+            Run(job);
+    }
+
+    // The blocked jobs most likely wait for the newest ones, and an older job would block too. The job is taken only now, so that a starved thread
+    // pool cannot hold it back.
+    private void RunNewestJob()
+    {
+        Job job;
+        lock (_lock)
         {
-            try
-            {
-                job.Run();
-            }
-            catch (Exception unexpected)
-            {
-                UnhandledErrorReporter.Report(unexpected, OnError);
-            }
+            _isOverflowQueued = false;
+            while (_queuedJobs.TryDequeue(out job))
+                _overflowJobs.Push(job);
+            if (!_overflowJobs.TryPop(out job))
+                return;
+        }
+        using DedicatedThreadContext.SynchronizationContextScope scope = ThreadScheduler.Instance.MarkCurrentThread();
+        Run(job);
+    }
+
+    private void Run(Job job)
+    {
+        try
+        {
+            job.Run();
+        }
+        catch (Exception unexpected)
+        {
+            UnhandledErrorReporter.Report(unexpected, OnError);
         }
     }
 
@@ -130,7 +159,7 @@ internal sealed class WorkerPool : Executor
             lock (_lock)
             {
                 _wakingThreadCount -= isWaking ? 1 : 0;
-                if (_queuedJobs.TryDequeue(out Job job))
+                if (_queuedJobs.TryDequeue(out Job job) || _overflowJobs.TryPop(out job))
                 {
                     _hasTakenJobSinceStallCheck = true;
                     return job;

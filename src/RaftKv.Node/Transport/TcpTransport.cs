@@ -1,6 +1,7 @@
 using System.Collections.Frozen;
 using System.Net;
 using System.Net.Sockets;
+using System.Runtime.CompilerServices;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Threads;
 using RaftKv.Raft;
@@ -237,6 +238,7 @@ public sealed class TcpTransport : ITransport, IHostTransport, IMembershipForwar
     }
 
     /// <summary>Closes every connection and the listening socket, and ends every fetch. Queued messages are dropped.</summary>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask DisposeAsync()
     {
         lock (_lock)

@@ -30,7 +30,7 @@ internal static class SoleMemberBootstrapGuard
         Task dialed = host.IdentityTracker.WhenDialedByMemberWithData;
         // Simulated members dial as soon as the transport has started.
         if (host.Options.TestHooks is null)
-            Task.WaitAny(dialed, InterruptibleDelay.WaitAsync(ListenDuration, realTime, CancellationToken.None).AsTask());
+            Task.WaitAny(dialed, InterruptibleDelay.WaitAsync(ListenDuration, realTime, CancellationToken.None).AsTaskInPlace());
         return dialed.IsCompleted;
     }
 

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Runtime;
+using RaftKv.Coordination;
 using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
 using RaftKv.Watch;
@@ -22,7 +23,7 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
     private static readonly TimeSpan PollDelayMin = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan PollDelayMax = TimeSpan.FromMilliseconds(500);
 
-    private readonly IKeyValueStore _store = storeAdapter.Store;
+    private readonly IKeyValueStore _store = IsolatedDecorator.Around(storeAdapter.Store);
     private readonly TimeProvider _timeProvider = TimeProvider.System;
     private readonly TimeSpan _heartbeatWaitTimeout = options.IAmAliveTablePublishTimeout + options.ProbeTimeout;
 
@@ -76,7 +77,8 @@ internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdap
                         await WriteHeartbeatAsync().ConfigureAwait(false);
                 }
             }
-            catch (Exception failure) when (failure is RaftKvException or CompactedException or ObjectDisposedException or OperationCanceledException)
+            catch (Exception failure)
+                when (failure is CompactedException or OperationCanceledException || TransientFailureClassifier.IsRequestFailure(failure))
             {
                 // Do not log the failure. Orleans' periodic heartbeat gets the same error and logs it.
                 if (!TransientFailureClassifier.IsTransient(failure))

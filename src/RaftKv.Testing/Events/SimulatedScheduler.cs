@@ -42,6 +42,8 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
 
     public override void Post(Action job) => ScheduleAfter(TimeSpan.Zero, job);
 
+    public override void RunApplicationCode(ApplicationCodeKind kind, Action code) => Post(code);
+
     public override long NextRandom() => (long)random.NextUInt64();
 
     /// <summary>Schedules work after a delay on this clock.</summary>
@@ -76,6 +78,7 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
                 return;
             if (_period > TimeSpan.Zero)
                 Schedule(_period, generation);
+            using DedicatedThreadContext.SynchronizationContextScope scope = new(SynchronizationContext.Current, scheduler);
             callback();
         });
     }

@@ -13,10 +13,12 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
     // Long enough for messages to queue up behind a tick, so that the loop handles batches too.
     private const long LoopWakeDelayMicrosMax = 100;
     private const long DiskHangPollMicros = 10_000;
+    private const long ApplicationDelayMicrosMax = 20;
 
     private static readonly DateTimeOffset _epoch = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
     private readonly Dictionary<ExecutorKind, SimulatedExecutor> _executors = [];
+    private readonly SplittableRandom _applicationRandom = random.Fork("application");
     private long _clockLastReadAt = cluster.NowMicros;
     private long _clockMicros;
 
@@ -36,6 +38,10 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
 
     public override Executor CreateExecutor(ExecutorKind kind, string ownerName, Action<Exception> onError) =>
         _executors[kind] = new SimulatedExecutor(this, kind, onError);
+
+    // The callers outlive the process, because they must learn what became of their requests.
+    public override void RunApplicationCode(ApplicationCodeKind kind, Action code) =>
+        cluster.Events.ScheduleAfter(_applicationRandom.Next(ApplicationDelayMicrosMax), code);
 
     /// <summary>Runs all of an executor's queued jobs immediately.</summary>
     public void RunQueuedJobsNow(ExecutorKind kind) => _executors[kind].RunQueuedJobsNow();
@@ -103,7 +109,7 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
         {
             if (!_jobs.TryDequeue(out Job job))
                 return;
-            using DedicatedThreadContext.SynchronizationContextScope scope = new(SyncContext);
+            using DedicatedThreadContext.SynchronizationContextScope scope = new(SyncContext, scheduler);
             try
             {
                 job.Run();

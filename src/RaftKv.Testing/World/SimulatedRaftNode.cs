@@ -1,4 +1,5 @@
 using RaftKv.Node;
+using RaftKv.Node.Threads;
 using RaftKv.Raft;
 
 namespace RaftKv.Testing.World;
@@ -46,20 +47,21 @@ internal sealed class SimulatedRaftNode(
         new(CallAsync(() => AwaitCompletion(innerNode.ReadBarrierAsync(cancellationToken))));
 
     public Task<NodeId> TransferLeadershipAsync(NodeId? target = null, CancellationToken cancellationToken = default) =>
-        CallAsync(() => new ValueTask<NodeId>(innerNode.TransferLeadershipAsync(target, cancellationToken)));
+        CallAsync(() => new ValueTask<NodeId>(innerNode.TransferLeadershipAsync(target, cancellationToken).Origin()));
 
     public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
-        CallAsync(() => new ValueTask<NodeId>(innerNode.WaitForLeaderAsync(cancellationToken)));
+        CallAsync(() => new ValueTask<NodeId>(innerNode.WaitForLeaderAsync(cancellationToken).Origin()));
 
     public Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
-        CallAsync(() => new ValueTask<LeaderChange>(innerNode.WaitForLeaderChangeAsync(known, cancellationToken)));
+        CallAsync(() => new ValueTask<LeaderChange>(innerNode.WaitForLeaderChangeAsync(known, cancellationToken).Origin()));
 
     async Task IRaftNode.WaitForStatusAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken) =>
         await CallAsync(() => AwaitCompletion(new ValueTask(Inner.WaitForStatusAsync(condition, cancellationToken)))).InPlace();
 
     public DiskStatus GetDiskStatus() => innerNode.GetDiskStatus();
 
-    public Task PrepareStopAsync(TimeSpan gracePeriod) => CallAsync(() => AwaitCompletion(new ValueTask(innerNode.PrepareStopAsync(gracePeriod))));
+    public Task PrepareStopAsync(TimeSpan gracePeriod) =>
+        CallAsync(() => AwaitCompletion(new ValueTask(innerNode.PrepareStopAsync(gracePeriod).Origin())));
 
     public Task WaitUntilMayCloseAsync() =>
         IsShuttingDown ? CallAsync(() => AwaitCompletion(new ValueTask(Inner.WaitUntilMayCloseAsync()))) : Task.CompletedTask;
@@ -71,7 +73,7 @@ internal sealed class SimulatedRaftNode(
     // A store is also closed after its process has ended, only to release its memory.
     public Task StopAsync(Func<ValueTask> closeMachine) => !IsShuttingDown
         ? closeMachine().AsTask()
-        : CallAsync(() => AwaitCompletion(new ValueTask(innerNode.StopAsync(() => new ValueTask(CloseMachineAsEventAsync(closeMachine))))));
+        : CallAsync(() => AwaitCompletion(new ValueTask(innerNode.StopAsync(() => new ValueTask(CloseMachineAsEventAsync(closeMachine))).Origin())));
 
     public void SendDatagram(NodeId to, ReadOnlyMemory<byte> datagram) => innerNode.SendDatagram(to, datagram);
 
@@ -152,8 +154,8 @@ internal sealed class SimulatedRaftNode(
     private Task<RaftKvException?> WaitForStopAsync()
     {
         TaskCompletionSource<RaftKvException?> pendingStopReason = new();
-        CallInProcess(() => new ValueTask<RaftKvException?>(innerNode.Stopped), WriteOutcome.NotApplied, pendingStopReason.SetResult, _ =>
-            pendingStopReason.SetResult(_finalStatus!.StopReason));
+        CallInProcess(() => new ValueTask<RaftKvException?>(innerNode.Stopped.Origin()), WriteOutcome.NotApplied, pendingStopReason.SetResult,
+            _ => pendingStopReason.SetResult(_finalStatus!.StopReason));
         return pendingStopReason.Task;
     }
 
@@ -183,5 +185,10 @@ internal sealed class SimulatedRaftNode(
         return pendingResponse.Task;
     }
 
-    private void ScheduleResponse(Action respond) => cluster.Events.ScheduleAfter(0, respond);
+    // In production, a response arrives on a thread of the member.
+    private void ScheduleResponse(Action respond) => cluster.Events.ScheduleAfter(0, () =>
+    {
+        using DedicatedThreadContext.SynchronizationContextScope scope = new(SynchronizationContext.Current, Scheduler.FromTimeProvider(Time));
+        respond();
+    });
 }

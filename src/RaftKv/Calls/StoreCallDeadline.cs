@@ -20,13 +20,13 @@ internal readonly struct StoreCallDeadline(CallTimeout? timeout, long startTimes
 
     /// <summary>Waits for a step that changes nothing for the caller, at most until the deadline.</summary>
     public ValueTask WithDeadline(ValueTask stepTask) =>
-        stepTask.IsCompleted || IsElapsedTimeNegligible ? stepTask : WaitAsync(stepTask.AsTask(), WriteOutcome.NotApplied);
+        stepTask.IsCompleted || IsElapsedTimeNegligible ? stepTask : WaitAsync(stepTask.AsTaskInPlace(), WriteOutcome.NotApplied);
 
     /// <summary>Waits for a step, at most until the deadline.</summary>
     /// <param name="stepTask">The step.</param>
     /// <param name="outcomeOnTimeout">The call's outcome if the deadline passes first.</param>
     public ValueTask<T> WithDeadline<T>(ValueTask<T> stepTask, WriteOutcome outcomeOnTimeout) =>
-        stepTask.IsCompleted || IsElapsedTimeNegligible ? stepTask : WaitForResultAsync(stepTask.AsTask(), outcomeOnTimeout);
+        stepTask.IsCompleted || IsElapsedTimeNegligible ? stepTask : WaitForResultAsync(stepTask.AsTaskInPlace(), outcomeOnTimeout);
 
     /// <summary>Proposes a command, and waits for its result at most until the deadline. The payload must stay valid until then.</summary>
     public ValueTask<CommandResult> ProposeAsync(IRaftNode node, ReadOnlyMemory<byte> payload, CancellationToken cancellationToken) =>

@@ -141,6 +141,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     public ValueTask<T> ThrowIfValueDropped<T>(Operation operation, ValueTask<T> pendingWrite)
         where T : OperationResult? => operation.ReadsHistory ? ThrowIfValueDroppedAsync(operation, pendingWrite) : pendingWrite;
 
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     private async ValueTask<T> ThrowIfValueDroppedAsync<T>(Operation operation, ValueTask<T> pendingWrite)
         where T : OperationResult?
     {

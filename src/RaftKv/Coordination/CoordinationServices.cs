@@ -12,6 +12,7 @@ internal sealed class CoordinationServices
 
     public CoordinationServices(IKeyValueStore store, TimeProvider timeProvider)
     {
+        store = IsolatedDecorator.Around(store);
         LeasePool leasePool = new(store, timeProvider, StoreEnvironment.CustomLeaseClockOf(store));
         (_leasePool, _embeddedStore) = (leasePool, StoreEnvironment.EmbeddedStoreOf(store));
         LocalWaiterRegistry localWaiters = new();
@@ -59,7 +60,7 @@ internal sealed class CoordinationServices
     {
         ArgumentNullException.ThrowIfNull(store);
         CoordinationServices services = Instances.GetValue(
-            store, static newStore => new CoordinationServices(newStore, StoreEnvironment.TimeProviderOf(newStore)));
+            IsolatedDecorator.Around(store), static newStore => new CoordinationServices(newStore, StoreEnvironment.TimeProviderOf(newStore)));
         if (services._embeddedStore is { GetHeldLeaseIds: null } embeddedStore)
             embeddedStore.GetHeldLeaseIds = CreateHeldLeaseLister(embeddedStore);
         return services;

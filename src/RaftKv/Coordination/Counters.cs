@@ -31,6 +31,7 @@ public sealed class Counters
     /// <exception cref="OverflowException">The result would overflow. Nothing was added.</exception>
     /// <exception cref="FormatException">The key holds a value that is not a number. The value is unchanged.</exception>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the amount was added.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<long> AddAsync(string name, long amount = 1, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
@@ -55,6 +56,7 @@ public sealed class Counters
     /// <summary>Reads a counter. Returns 0 if the counter does not exist.</summary>
     /// <exception cref="FormatException">The key holds a value that is not a number.</exception>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<long> GetAsync(string name, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -48,6 +49,7 @@ public abstract class Hold : IAsyncDisposable
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.LeaseNotFound"/>, the hold was released or lost, and nothing was written.
     /// </exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
@@ -65,12 +67,14 @@ public abstract class Hold : IAsyncDisposable
     /// <summary>Releases the hold. It cancels <see cref="Lost"/> first, and then lets the next waiter acquire the hold.</summary>
     /// <returns>The outcome. Only <see cref="ReleaseOutcome.Released"/> confirms that the hold was valid until this call.</returns>
     /// <remarks>Without a quorum, the call returns shortly after the request timeout, and the hold expires after its time to live.</remarks>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<ReleaseOutcome> ReleaseAsync() => await EndHoldAsync(needsOutcome: true).InPlace();
 
     /// <summary>
     /// Releases the hold. This is faster than <see cref="ReleaseAsync"/>, because it does not determine the outcome. A second call does nothing.
     /// </summary>
     [SuppressMessage("Usage", "CA1816", Justification = "Nobody else can derive from it, and there is no finalizer.")]
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask DisposeAsync() => await EndHoldAsync(needsOutcome: false).InPlace();
 
     // The result may be pooled, and can then be awaited only once. It is therefore never returned to the application.

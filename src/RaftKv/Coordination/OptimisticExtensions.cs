@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using RaftKv.Coordination;
@@ -27,10 +28,11 @@ public static class OptimisticExtensions
         this IKeyValueStore store, Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(function);
-        return CoordinationServices.GetOrCreateFor(store).TransactionRunner.RunAsync(function, cancellationToken);
+        return CoordinationServices.GetOrCreateFor(store).TransactionRunner.RunAsync(function, cancellationToken).ToApplication();
     }
 
     /// <inheritdoc cref="TransactAsync{T}(IKeyValueStore, Func{OptimisticTransaction, Task{T}}, CancellationToken)"/>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public static async ValueTask TransactAsync(
         this IKeyValueStore store, Func<OptimisticTransaction, Task> function, CancellationToken cancellationToken = default)
     {
@@ -52,13 +54,15 @@ public static class OptimisticExtensions
     {
         ArgumentNullException.ThrowIfNull(hold);
         ArgumentNullException.ThrowIfNull(function);
-        return CoordinationServices.GetOrCreateFor(hold.WaitEntry.Store).TransactionRunner.RunAsync(function, TryCommitAsync, cancellationToken);
+        return CoordinationServices.GetOrCreateFor(hold.WaitEntry.Store).TransactionRunner.RunAsync(function, TryCommitAsync, cancellationToken)
+            .ToApplication();
 
         async Task<bool> TryCommitAsync(Transaction commit) =>
             await CommitExtensions.NullIfResponseLostAsync(hold.TransactAsync(commit, cancellationToken)).InPlace() is null or { Succeeded: true };
     }
 
     /// <inheritdoc cref="TransactAsync{T}(Hold, Func{OptimisticTransaction, Task{T}}, CancellationToken)"/>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public static async ValueTask TransactAsync(
         this Hold hold, Func<OptimisticTransaction, Task> function, CancellationToken cancellationToken = default)
     {
@@ -85,6 +89,7 @@ public static class OptimisticExtensions
         ArgumentNullException.ThrowIfNull(update);
         return RunAsync(CoordinationServices.GetOrCreateFor(store).UpdatePipeline);
 
+        [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
         async ValueTask<T?> RunAsync(UpdatePipeline pipeline)
         {
             T? value = default;

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization.Metadata;
 using RaftKv.Coordination;
 
@@ -13,6 +14,7 @@ public static class ViewExtensions
     /// <param name="cancellationToken">Cancels the initial load.</param>
     /// <remarks>In an application with a host, use <c>AddView</c>, which also waits for a cluster that is still starting.</remarks>
     /// <exception cref="RaftKvException">The keys could not be read.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public static async Task<PrefixView<T>> OpenViewAsync<T>(
         this IKeyValueStore store, string prefix, JsonTypeInfo<T> type, CancellationToken cancellationToken = default)
     {

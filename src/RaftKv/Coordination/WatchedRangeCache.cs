@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using RaftKv.Watch;
@@ -53,11 +54,11 @@ internal sealed class WatchedRangeCache<TCopy>(
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         await ReloadAsync(cancellationToken).ConfigureAwait(false);
-        Completion = RunWatchLoopAsync(needsReload: false);
+        Completion = RunWatchLoopAsync(isHosted: false);
     }
 
     /// <summary>Starts to read and watch the range. The first read is retried like any later one.</summary>
-    public void StartInBackground() => Completion = RunWatchLoopAsync(needsReload: true);
+    public void StartInBackground() => Completion = RunWatchLoopAsync(isHosted: true);
 
     /// <summary>Yields the current copy, and then each newer one. Changes in quick succession may be combined.</summary>
     public async IAsyncEnumerable<TCopy> StreamSnapshotsAsync([EnumeratorCancellation] CancellationToken cancellationToken)
@@ -79,6 +80,18 @@ internal sealed class WatchedRangeCache<TCopy>(
     {
         await _stopSource.CancelAsync().ConfigureAwait(false);
         await Completion.ConfigureAwait(false);
+    }
+
+    /// <summary>Waits for the first copy that meets a condition.</summary>
+    public async Task<TCopy> WaitAsync(Func<TCopy, bool> condition, CancellationToken cancellationToken)
+    {
+        // The operators of System.Linq.AsyncEnumerable would capture the caller's synchronization context.
+        await foreach (TCopy copy in StreamSnapshotsAsync(cancellationToken).ConfigureAwait(false))
+        {
+            if (condition(copy))
+                return copy;
+        }
+        throw new UnreachableException();
     }
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -104,9 +117,10 @@ internal sealed class WatchedRangeCache<TCopy>(
         }
     }
 
-    private async Task RunWatchLoopAsync(bool needsReload)
+    // A decorator's exception ends a copy that a caller has opened, and that caller gets it. Nobody could open a hosted copy again, so it retries.
+    private async Task RunWatchLoopAsync(bool isHosted)
     {
-        while (true)
+        for (bool needsReload = isHosted; ;)
         {
             try
             {
@@ -122,7 +136,8 @@ internal sealed class WatchedRangeCache<TCopy>(
                 // The watch was interrupted for so long that its revision was compacted.
                 needsReload = true;
             }
-            catch (RaftKvException failure) when (TransientFailureClassifier.IsTransient(failure) && !_stopSource.IsCancellationRequested)
+            catch (Exception failure) when ((isHosted || failure is RaftKvException) && TransientFailureClassifier.IsTransient(failure)
+                && !_stopSource.IsCancellationRequested)
             {
                 Volatile.Write(ref _retriedFailureMessage, failure.Message);
                 await Task.Delay(RetryDelay, timeProvider, _stopSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using RaftKv.Node;
@@ -44,6 +45,7 @@ public sealed class StoreDiagnostics
     /// JSON that contains no keys, values or secrets. Later releases may add fields. A member is omitted if it does not respond within two seconds,
     /// and a hash is omitted if it makes no progress for 30 seconds.
     /// </returns>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public async Task<string> CollectAsync(bool withHashes, CancellationToken cancellationToken = default) =>
         JsonSerializer.Serialize(await CollectFactsAsync(withHashes, cancellationToken).InPlace(), DiagnosticsJsonContext.Default.ClusterFacts);
 

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Node;
@@ -23,6 +24,7 @@ public sealed class StoreAlarms
     public IReadOnlyList<StoreAlarm> Current => _machine.Alarms;
 
     /// <summary>Lists the active alarms, with a linearizable read.</summary>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<IReadOnlyList<StoreAlarm>> ListAsync(CancellationToken cancellationToken = default)
     {
         await _node.ReadBarrierAsync(cancellationToken).InPlace();
@@ -43,6 +45,7 @@ public sealed class StoreAlarms
     public ValueTask EndAsync(AlarmKind kind, NodeId? member = null, CancellationToken cancellationToken = default) =>
         ChangeAsync(kind, member, clearsAlarm: true, cancellationToken);
 
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     private async ValueTask ChangeAsync(AlarmKind kind, NodeId? member, bool clearsAlarm, CancellationToken cancellationToken)
     {
         if (!Enum.IsDefined(kind))

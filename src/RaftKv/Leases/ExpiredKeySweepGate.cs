@@ -97,7 +97,7 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
             return true;
         // During a sweep, the leader expires an overdue lease before it responds about it. Earlier releases may respond that no time is left.
         Task<LeaderLeaseResponse[]> requests =
-            Task.WhenAll(leaseIds.Select(leaseId => router.RequestAsync(leaseId, isKeepAlive: false, cancellationToken).AsTask()));
+            Task.WhenAll(leaseIds.Select(leaseId => router.RequestAsync(leaseId, isKeepAlive: false, cancellationToken).AsTaskInPlace()));
         _ = requests.ContinueWith(static task => task.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         try
         {

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Transactions;
@@ -9,6 +10,7 @@ internal sealed class ExpiringWriteRunner(StoreRequestValidator validator, Store
 {
     private readonly FieldWriterPool _writerPool = new();
 
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<T> RunAsync<T>(Operation operation, CancellationToken cancellationToken)
         where T : OperationResult
     {

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Machine;
@@ -65,6 +66,7 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
             await Task.WhenAny(saveTask.WaitAsync(timeout < SaveDeadlinesTimeoutMax ? timeout : SaveDeadlinesTimeoutMax, _node.Time)).InPlace();
     }
 
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id = 0, CancellationToken cancellationToken = default)
     {
         long timeToLiveMillis = ToValidatedTtlMillis(timeToLive);
@@ -81,6 +83,7 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
         }
     }
 
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
     {
         StoreCallDeadline deadline = _node.CallTimeout.StartDeadline();
@@ -92,9 +95,11 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
         return new LeaseGrant { Id = id, TimeToLive = TimeSpan.FromMilliseconds(response.TimeToLiveMillis) };
     }
 
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default) =>
         await _proposer.RunAsync(new RevokeLeaseCommand(id), cancellationToken).InPlace();
 
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default)
     {
         StoreCallDeadline deadline = _node.CallTimeout.StartDeadline();
@@ -118,6 +123,7 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
         };
     }
 
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<IReadOnlyList<long>> ListAsync(CancellationToken cancellationToken = default)
     {
         await _reader.ReadBarrierAsync(cancellationToken).InPlace();

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using RaftKv.Diagnostics;
 using RaftKv.Transactions;
@@ -23,6 +24,7 @@ public sealed class ObjectOperations
     /// <param name="name">The object's name.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <remarks>The object's commands wait while the state is serialized.</remarks>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public async Task<Stream> ReadStateAsync(string name, CancellationToken cancellationToken = default)
     {
         IObjectReplicaRunner runner = FindRunner(name)
@@ -41,6 +43,7 @@ public sealed class ObjectOperations
     /// <summary>Returns the entries after an object's last snapshot, as a JSON array of <c>position</c>, <c>name</c> and <c>failed</c>.</summary>
     /// <param name="name">The object's name.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public async Task<Stream> ReadLogAsync(string name, CancellationToken cancellationToken = default)
     {
         (ObjectLogEntry[] entries, CommandPosition[] failures) = await ReadEntriesAndFailuresAsync(
@@ -77,6 +80,7 @@ public sealed class ObjectOperations
     /// <param name="position">The command's position, such as <c>1042.0</c>, from a fault message or <see cref="ReadLogAsync"/>.</param>
     /// <param name="cancellationToken">Cancels the wait. The command may still be skipped.</param>
     /// <remarks>If the command succeeded on a replica, its effect is lost, and later commands may have different results.</remarks>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder))]
     public async Task SkipCommandAsync(string name, string position, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(position);
@@ -104,7 +108,7 @@ public sealed class ObjectOperations
                     .Then(CommandOutcomeWatermark.CreatePut(keyLayout, commandPosition.Revision - 1))),
                 .. skipTransaction.Success]);
         }
-        if (!(await _scheduler.HostServices.TransactAsync(skipTransaction).AsTask().WaitAsync(cancellationToken).InPlace()).Succeeded)
+        if (!(await _scheduler.HostServices.TransactAsync(skipTransaction).AsTaskInPlace().WaitAsync(cancellationToken).InPlace()).Succeeded)
             throw NotAppliedError(notFoundMessage);
     }
 

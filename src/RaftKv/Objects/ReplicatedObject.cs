@@ -121,7 +121,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
     /// The snapshot would change the state, or drop data that a later build stored. No snapshot is stored, and the commands are kept.
     /// </exception>
     public Task SnapshotAsync(CancellationToken cancellationToken = default) =>
-        _runner.Replica.SnapshotManager.SnapshotAsync(ObjectLogEntry.UnconditionalCheckpointMarker, cancellationToken);
+        _runner.Replica.SnapshotManager.SnapshotAsync(ObjectLogEntry.UnconditionalCheckpointMarker, cancellationToken).ToApplication();
 
     /// <summary>Closes this replica. Closing the store does so too. The object's data stays in the store.</summary>
     /// <remarks>If commands are still newer than the snapshot when the store closes, the store replays them once to store a snapshot.</remarks>

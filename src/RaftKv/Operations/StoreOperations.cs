@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftKv.Housekeeping;
 using RaftKv.Node;
 using RaftKv.Raft;
@@ -53,6 +54,7 @@ public sealed class StoreOperations
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.InvalidTarget"/>, the change is invalid. For other errors, see <see cref="ClusterMembers"/>.
     /// </exception>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder))]
     public async Task ChangeMembersAsync(MembershipOrder order, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(order);
@@ -65,6 +67,7 @@ public sealed class StoreOperations
 
     /// <summary>Clears all alarms. An alarm is raised again if its cause persists.</summary>
     /// <returns>The kinds of the alarms that were active.</returns>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public async Task<IReadOnlyList<AlarmKind>> DisarmAsync(CancellationToken cancellationToken = default)
     {
         IReadOnlyList<StoreAlarm> alarms = await _alarms.ListAsync(cancellationToken).InPlace();

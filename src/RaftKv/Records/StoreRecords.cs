@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text;
 using RaftKv.Calls;
 using RaftKv.Commands;
@@ -30,6 +31,7 @@ public sealed class StoreRecords
     /// <param name="name">The record's name.</param>
     /// <param name="serializable">Whether to read the local copy, which may be stale. Default false. See <see cref="ReadOptions"/>.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<StoreRecord?> GetAsync(string name, bool serializable = false, CancellationToken cancellationToken = default)
     {
         byte[] blobName = BlobNames.ForRecord(ValidateAndEncodeName(name));
@@ -41,6 +43,7 @@ public sealed class StoreRecords
     /// <param name="prefix">The prefix. Default empty, for all records.</param>
     /// <param name="serializable">Whether to read the local copy, which may be stale. Default false. See <see cref="ReadOptions"/>.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<IReadOnlyList<StoreRecord>> ListAsync(
         string prefix = "", bool serializable = false, CancellationToken cancellationToken = default)
     {
@@ -57,6 +60,7 @@ public sealed class StoreRecords
     /// A name is empty, too long or duplicated, or the change is too large. Nothing was changed.
     /// </exception>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<long?> ChangeAsync(IReadOnlyList<RecordChange> changes, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(changes);

@@ -73,12 +73,15 @@ public sealed class WatchSet : IDisposable
         }
     }
 
-    /// <summary>Completes when there may be something to read.</summary>
+    /// <summary>Completes when there may be something to read, or when the set is disposed.</summary>
     /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="ObjectDisposedException">The set was disposed before the call.</exception>
     public Task WaitAsync(CancellationToken cancellationToken = default)
     {
         lock (_lock)
         {
+            if (_isDisposed)
+                return Task.FromException(new ObjectDisposedException(nameof(WatchSet)));
             if (_wokenWatchers.Count > 0 || _revisionSignal.CloseReason is not null)
                 return Task.CompletedTask;
             _changeSignal ??= new TaskCompletionSource(_waiterOptions);
@@ -132,6 +135,7 @@ public sealed class WatchSet : IDisposable
                 Unregister(watcher);
             _watchersById.Clear();
         }
+        Wake(watcher: null);
     }
 
     /// <summary>Queues a watch that may have changes, and wakes the consumer. Null only wakes the consumer, when the store is closed.</summary>

@@ -12,6 +12,8 @@ internal sealed class InterposedClient(KeyValueStore member) : Interposed(member
 
     public bool IsPlainEtcd => false;
 
+    public bool IsClosed => false;
+
     public RestoreRecord LastKnownRestore => default;
 
     public ValueTask<RestoreRecord> ReadRestoreAsync(CancellationToken cancellationToken) => default;

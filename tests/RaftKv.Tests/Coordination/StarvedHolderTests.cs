@@ -8,13 +8,16 @@ namespace RaftKv.Tests.Coordination;
 [Collection(nameof(StarvedPoolTests))]
 public sealed class StarvedHolderTests
 {
-    [Fact]
-    public async Task A_lock_is_renewed_released_and_reacquired_while_the_thread_pool_is_starved()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_lock_is_renewed_released_and_reacquired_while_the_thread_pool_is_starved(bool isDecorated)
     {
         SteppedClock clock = new();
         await using OneMember member = await OneMember.OpenAsync(leaseTime: clock);
+        IKeyValueStore store = isDecorated ? new PassThrough(member.Store) : member.Store;
         LockOptions brief = new() { TimeToLive = TimeSpan.FromSeconds(1) };
-        LockHandle held = await member.Store.Locks.AcquireAsync("job", brief);
+        LockHandle held = await store.Locks.AcquireAsync("job", brief);
         await StarvedPool.During(() =>
         {
             while (clock.GetElapsedTime(0) < 2 * brief.TimeToLive)
@@ -22,11 +25,11 @@ public sealed class StarvedHolderTests
                 clock.Advance(0.4 * brief.TimeToLive);
                 Assert.True(
                     SpinWait.SpinUntil(() => held.WaitEntry.Lease.RenewalSentAt == clock.GetTimestamp(), Until.WaitLimit), "No renewal succeeded.");
-                member.Store.PutAsync("k", "v").AsTask().Wait();
+                store.PutAsync("k", "v").AsTask().Wait();
                 Assert.True(held.IsHeld);
             }
             Assert.Equal(ReleaseOutcome.Released, held.ReleaseAsync().AsTask().Result);
-            LockHandle next = member.Store.Locks.AcquireAsync("job", brief).AsTask().Result;
+            LockHandle next = store.Locks.AcquireAsync("job", brief).AsTask().Result;
             next.DisposeAsync().AsTask().Wait();
         });
     }

@@ -70,7 +70,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Pee
     // Keep sending keepalives during back-pressure, so that the peer sees this member as slow and not as dead.
     private void Deliver(List<Message> messages, KeepaliveMonitor? keepaliveMonitor, CancellationToken stopping)
     {
-        Task deliveryTask = receiver.ReceiveAsync(messages, stopping).AsTask();
+        Task deliveryTask = receiver.ReceiveAsync(messages, stopping).AsTaskInPlace();
         while (keepaliveMonitor is not null && !deliveryTask.IsCompleted && Task.WaitAny([deliveryTask], ConnectionStream.PollTimeout) < 0)
             keepaliveMonitor.SendIfDue();
         deliveryTask.GetAwaiter().GetResult();

@@ -48,7 +48,7 @@ internal sealed class BarrierLease(LeasePool leasePool, TimeSpan timeToLive, int
     public Task<HeldLease> GetOrGrantAsync(CancellationToken cancellationToken)
     {
         lock (_lock)
-            return _grantTask ??= leasePool.ReuseOrGrantAsync(timeToLive, forceNew: true, cancellationToken).AsTask();
+            return _grantTask ??= leasePool.ReuseOrGrantAsync(timeToLive, forceNew: true, cancellationToken).AsTaskInPlace();
     }
 
     /// <summary>Deletes the keys of all users. Those that are still waiting arrive again. A second call does nothing.</summary>

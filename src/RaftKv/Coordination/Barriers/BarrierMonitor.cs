@@ -85,7 +85,7 @@ internal sealed class BarrierMonitor(
         // Reuse a pending watch from an earlier check, because it also reports every change after this check.
         if (_markerChangedTask is null or { IsValueCreated: true, Value.IsCompleted: true })
             _markerChangedTask = new Lazy<Task>(
-                () => KeyChangeWaiter.WaitForAnyChangeAsync(store, marker.WatchedKeys, result.Revision, closedToken).AsTask());
+                () => KeyChangeWaiter.WaitForAnyChangeAsync(store, marker.WatchedKeys, result.Revision, closedToken).AsTaskInPlace());
         return new BarrierCheckResult(marker.LastPassedArrivalRevision, _markerChangedTask, isLeftToLaterArrival);
     }
 

@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace RaftKv.Coordination;
 
 /// <summary>Distributed barriers. Participants wait until a given number of them has arrived, and then all continue.</summary>
@@ -25,6 +27,7 @@ public sealed class Barriers
     /// Too few participants arrived within <see cref="WaitOptions.WaitTimeout"/> (<see cref="RaftKvError.Timeout"/>), or the cluster is unavailable.
     /// </exception>
     /// <exception cref="InvalidRequestException">An argument is out of range.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask SignalAndWaitAsync(
         string name, int participants, WaitOptions? options = null, CancellationToken cancellationToken = default)
     {

@@ -51,6 +51,15 @@ internal sealed class LocalBarrierParticipants
         ParticipantRegistration? registration = await ArriveAsync(timeToLive, cancellationToken).InPlace();
         if (registration is null)
             return false;
+        // An await in a finally block would capture the exception again afterwards. Participants share it, so each would extend its stack trace.
+        Task<bool> waitTask = WaitToPassAsync(registration, deadline, cancellationToken);
+        await Task.WhenAny(waitTask).InPlace();
+        await LeaveAsync(registration).InPlace();
+        return await waitTask.InPlace();
+    }
+
+    private async Task<bool> WaitToPassAsync(ParticipantRegistration registration, WaitDeadline deadline, CancellationToken cancellationToken)
+    {
         using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(
             cancellationToken, registration.HeldLease.InternalLostToken);
         try
@@ -64,10 +73,6 @@ internal sealed class LocalBarrierParticipants
             return await new ExpiredBarrierArrival(_store, _name, registration.Key, registration.ArrivalRevision)
                 .RemoveAndCheckIfPassedAsync(cancellationToken)
                 .InPlace();
-        }
-        finally
-        {
-            await LeaveAsync(registration).InPlace();
         }
     }
 
@@ -154,19 +159,37 @@ internal sealed class LocalBarrierParticipants
             await ticket.WaitForAdmissionAsync(_noDeadline, CancellationToken.None).InPlace();
             if (!registration.HeldLease.InternalLostToken.IsCancellationRequested && !registration.Lease.RemoveParticipant())
             {
-                Transaction leaveTransaction = Transaction.When(Compare.ModRevision(registration.Key).Equal(registration.ArrivalRevision))
-                    .Then(Operation.Delete(registration.Key));
-                await _store.TryCommitAsync(leaveTransaction).InPlace();
+                await DeleteKeyAsync(registration).InPlace();
                 return;
             }
         }
-        catch (Exception error) when (error is RaftKvException or ObjectDisposedException)
+        catch (Exception error)
         {
             // The key must not outlive the call, so its lease is revoked below, or expires.
             if (error is RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout } outage)
                 ticket.FailQueuedCallers(outage);
         }
         await registration.Lease.RevokeAsync().InPlace();
+    }
+
+    // Other participants share the lease, so a decorator's exception is no reason to revoke it. The retries last as long as the key of a crashed
+    // participant would.
+    private async ValueTask DeleteKeyAsync(ParticipantRegistration registration)
+    {
+        Transaction leaveTransaction = Transaction.When(Compare.ModRevision(registration.Key).Equal(registration.ArrivalRevision))
+            .Then(Operation.Delete(registration.Key));
+        for (WaitDeadline deadline = new(_timeProvider, registration.HeldLease.TimeToLive); ;)
+        {
+            try
+            {
+                await _store.TryCommitAsync(leaveTransaction).InPlace();
+                return;
+            }
+            catch (Exception failure) when (TransientFailureClassifier.IsDecoratorFailure(failure) && !deadline.IsExpired)
+            {
+                await CoordinationRules.DelayRetryAsync(_timeProvider, registration.HeldLease.InternalLostToken).InPlace();
+            }
+        }
     }
 
     private sealed record ParticipantRegistration(BarrierLease Lease, HeldLease HeldLease, string Key, long ArrivalRevision);

@@ -46,6 +46,7 @@ public sealed class Elections
 
     /// <summary>Returns the current leader, or null if there is none.</summary>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<ElectedLeader?> GetLeaderAsync(string name, CancellationToken cancellationToken = default)
     {
         (KeyValue? leaderPair, _) = await ReadLeaderAsync(GetWaitQueue(name), cancellationToken).InPlace();

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -16,6 +17,7 @@ public sealed class Leadership : Hold
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.LeaseNotFound"/>, this instance is no longer the leader, and nothing was written.
     /// </exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask ProclaimAsync(ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
         await TransactAsync(Transaction.Always(Operation.Put(WaitEntry.Key, value, new PutOptions { Lease = WaitEntry.Lease.Id })), cancellationToken)
             .InPlace();

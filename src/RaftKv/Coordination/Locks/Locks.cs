@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace RaftKv.Coordination;
 
 /// <summary>Distributed locks. A lock excludes other processes that use the same cluster, and other tasks in this process.</summary>
@@ -23,6 +25,7 @@ public sealed class Locks
     /// The lock was not free within <see cref="WaitOptions.WaitTimeout"/> (<see cref="RaftKvError.Timeout"/>), or the cluster is unavailable.
     /// </exception>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<LockHandle> AcquireAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
         LockOptions settings = ValidateOptions(name, options);
@@ -38,6 +41,7 @@ public sealed class Locks
     /// <param name="cancellationToken">Cancels the wait, and leaves the wait queue.</param>
     /// <exception cref="RaftKvException">The cluster is unavailable, so it is unknown whether the lock is free.</exception>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<LockHandle?> AcquireOrDefaultAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
         LockOptions settings = ValidateOptions(name, options);
@@ -53,6 +57,7 @@ public sealed class Locks
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<LockHandle?> TryAcquireAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
         LockOptions settings = ValidateOptions(name, options);

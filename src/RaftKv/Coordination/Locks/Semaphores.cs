@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace RaftKv.Coordination;
 
 /// <summary>Distributed semaphores, which limit the number of concurrent holders. Waiters are served in arrival order.</summary>
@@ -18,6 +20,7 @@ public sealed class Semaphores
     /// No slot was free within <see cref="WaitOptions.WaitTimeout"/> (<see cref="RaftKvError.Timeout"/>), or the cluster is unavailable.
     /// </exception>
     /// <exception cref="InvalidRequestException">An argument is out of range.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<SemaphoreHandle> AcquireAsync(
         string name, int countMax, WaitOptions? options = null, CancellationToken cancellationToken = default) =>
         await AcquireOrDefaultAsync(name, countMax, options, cancellationToken).InPlace()
@@ -31,6 +34,7 @@ public sealed class Semaphores
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="RaftKvException">The cluster is unavailable, so it is unknown whether a slot is free.</exception>
     /// <exception cref="InvalidRequestException">An argument is out of range.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<SemaphoreHandle?> AcquireOrDefaultAsync(
         string name, int countMax, WaitOptions? options = null, CancellationToken cancellationToken = default)
     {

@@ -50,6 +50,7 @@ public sealed class OptimisticTransaction
 
     /// <summary>Reads a value as text. Returns null if the key does not exist.</summary>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<string?> GetAsync(string key) => (await ReadAsync(key).InPlace())?.ValueText;
 
     /// <summary>Reads a value as JSON. Returns the type's default if the key does not exist.</summary>
@@ -57,6 +58,7 @@ public sealed class OptimisticTransaction
     /// <param name="type">The JSON type information of the value.</param>
     /// <exception cref="JsonException">The value cannot be deserialized. The message includes the key.</exception>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<T?> GetAsync<T>(string key, JsonTypeInfo<T> type)
     {
         ArgumentNullException.ThrowIfNull(type);
@@ -71,11 +73,13 @@ public sealed class OptimisticTransaction
     /// about 4,000 keys in ranges.
     /// </remarks>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<IReadOnlyList<KeyValue>> RangeAsync(KeyRange range) => await ReadRangeAsync(range, keysOnly: false).InPlace();
 
     /// <summary>Counts the keys in a range, without reading their values. Conflicts and limits are those of <see cref="RangeAsync"/>.</summary>
     /// <param name="range">The keys.</param>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<long> CountAsync(KeyRange range) => (await ReadRangeAsync(range, keysOnly: true).InPlace()).Count;
 
     /// <summary>Stores a value as text, when the transaction commits.</summary>

@@ -88,7 +88,7 @@ internal sealed class ConsumerPresenceKey(QueueContext context, QueueKeyLayout.K
     {
         _lostRegistration.Unregister();
         if (Interlocked.Exchange(ref _lease, null) is { } lease)
-            _ = context.PresenceLeases.ReleaseAsync(lease, mayHaveKey).AsTask();
+            _ = context.PresenceLeases.ReleaseAsync(lease, mayHaveKey).AsTaskInPlace();
     }
 
     private async ValueTask PutAsync(long leaseId, bool requestsClocks)

@@ -135,7 +135,7 @@ internal sealed class QueueDispatcher
         _view.Dispose();
         _claimer.ReturnLeasesToPool();
         // A key that cannot be deleted ends with its lease.
-        Task deleteTask = Task.WhenAll(_waiterPresenceKey.DeleteAsync().AsTask(), _handlerPresenceKey.DeleteAsync().AsTask());
+        Task deleteTask = Task.WhenAll(_waiterPresenceKey.DeleteAsync().AsTaskInPlace(), _handlerPresenceKey.DeleteAsync().AsTaskInPlace());
         _ = (await Task.WhenAny(deleteTask).InPlace()).Exception;
     }
 

@@ -39,8 +39,8 @@ internal sealed class QueueItemClaimer(
     {
         foreach (HeldLease lease in _spareLeases)
             _ = lease.InternalLostToken.IsCancellationRequested
-                ? context.LeasePool.DiscardAndRevokeAsync(lease).AsTask()
-                : context.LeasePool.ReturnAsync(lease).AsTask();
+                ? context.LeasePool.DiscardAndRevokeAsync(lease).AsTaskInPlace()
+                : context.LeasePool.ReturnAsync(lease).AsTaskInPlace();
         _spareLeases.Clear();
     }
 
@@ -97,7 +97,7 @@ internal sealed class QueueItemClaimer(
         {
             // Revoking the leases releases the items, even if the transaction is applied later. Its attempts must then be taken back.
             long[] leaseIds = [.. _spareLeases.Select(static lease => lease.Id)];
-            Task revokeTask = Task.WhenAll(_spareLeases.Select(lease => context.LeasePool.DiscardAndRevokeAsync(lease).AsTask()));
+            Task revokeTask = Task.WhenAll(_spareLeases.Select(lease => context.LeasePool.DiscardAndRevokeAsync(lease).AsTaskInPlace()));
             _spareLeases.Clear();
             await revokeTask.InPlace();
             if (isApplied || error is not RaftKvException { Outcome: WriteOutcome.NotApplied })
@@ -145,7 +145,8 @@ internal sealed class QueueItemClaimer(
     // After a lost response, the leases show which claims belong to this process.
     private async ValueTask<(int Index, long Revision)[]> RecoverClaimOutcomesAsync(List<ReadyQueueItem> items, int consumerCount)
     {
-        KeyValue?[] claims = await Task.WhenAll(items.Select(item => context.Store.GetAsync(keyLayout.Claims.Key(item.Id)).AsTask())).InPlace();
+        KeyValue?[] claims =
+            await Task.WhenAll(items.Select(item => context.Store.GetAsync(keyLayout.Claims.Key(item.Id)).AsTaskInPlace())).InPlace();
         view.Reset();
         return [.. _spareLeases.Take(consumerCount).Select(lease => Array.FindIndex(claims, claim => claim?.Lease == lease.Id))
             .Select(itemIndex => itemIndex < 0 ? (items.Count, 0) : (itemIndex, claims[itemIndex]!.CreateRevision))];

@@ -46,6 +46,7 @@ public sealed class Queues
     /// <exception cref="InvalidRequestException">The delay is negative or longer than 100 years.</exception>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was added.</exception>
     [OverloadResolutionPriority(-1)]
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask EnqueueAsync(string name, ReadOnlyMemory<byte> value, TimeSpan delay, CancellationToken cancellationToken = default) =>
         await ScheduleAsync(name, value, delay, cancellationToken).InPlace();
 
@@ -68,6 +69,7 @@ public sealed class Queues
     /// <param name="delay">The minimum time from the commit to the first delivery.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask EnqueueAsync(
         OptimisticTransaction transaction, string name, ReadOnlyMemory<byte> value, TimeSpan delay = default,
         CancellationToken cancellationToken = default) =>
@@ -93,6 +95,7 @@ public sealed class Queues
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>An operation for one item, to be committed once. The item's position in the queue is determined by this call.</returns>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<Operation> PrepareEnqueueAsync(
         string name, ReadOnlyMemory<byte> value, TimeSpan delay = default, CancellationToken cancellationToken = default) =>
         (await PrepareScheduleAsync(name, value, delay, cancellationToken).InPlace()).Operation;
@@ -119,7 +122,7 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     public ValueTask<string> ScheduleAsync(
         string name, ReadOnlyMemory<byte> value, QueueDueTime? due = null, CancellationToken cancellationToken = default) =>
-        CreateProducer(name).SendAsync(value, due, cancellationToken);
+        CreateProducer(name).SendAsync(value, due, cancellationToken).ToApplication();
 
     /// <summary>Schedules an item as JSON.</summary>
     /// <param name="name">The queue's name.</param>
@@ -144,7 +147,7 @@ public sealed class Queues
     public ValueTask<string> ScheduleAsync(
         OptimisticTransaction transaction, string name, ReadOnlyMemory<byte> value, QueueDueTime? due = null,
         CancellationToken cancellationToken = default) =>
-        CreateProducer(name).AddToTransactionAsync(transaction, value, due, cancellationToken);
+        CreateProducer(name).AddToTransactionAsync(transaction, value, due, cancellationToken).ToApplication();
 
     /// <summary>Schedules an item as JSON when an optimistic transaction commits. This never causes a conflict.</summary>
     /// <param name="transaction">A transaction on the same store.</param>
@@ -169,7 +172,7 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public ValueTask<(string Id, Operation Operation)> PrepareScheduleAsync(
         string name, ReadOnlyMemory<byte> value, QueueDueTime? due = null, CancellationToken cancellationToken = default) =>
-        CreateProducer(name).PrepareAsync(value, due, cancellationToken);
+        CreateProducer(name).PrepareAsync(value, due, cancellationToken).ToApplication();
 
     /// <summary>Creates an operation that schedules an item as JSON, for a <see cref="Transaction"/> with other writes.</summary>
     /// <param name="name">The queue's name.</param>
@@ -190,7 +193,7 @@ public sealed class Queues
     /// <returns>False if the queue has no such item, for example because it was completed.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     public ValueTask<bool> CancelAsync(string name, string id, CancellationToken cancellationToken = default) =>
-        CreateEditor(name).CancelItemAsync(id, cancellationToken);
+        CreateEditor(name).CancelItemAsync(id, cancellationToken).ToApplication();
 
     /// <summary>Deletes an item when an optimistic transaction commits. If the item is completed first, the transaction runs again.</summary>
     /// <param name="transaction">A transaction on the same store.</param>
@@ -199,7 +202,7 @@ public sealed class Queues
     /// <returns>False if the queue has no such item.</returns>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public ValueTask<bool> CancelAsync(OptimisticTransaction transaction, string name, string id) =>
-        CreateEditor(name).CancelItemAsync(transaction, id);
+        CreateEditor(name).CancelItemAsync(transaction, id).ToApplication();
 
     /// <summary>Creates an operation that deletes an item, for a <see cref="Transaction"/> with other writes.</summary>
     /// <param name="name">The queue's name.</param>
@@ -218,6 +221,7 @@ public sealed class Queues
     /// <returns>The item, or null if <see cref="WaitOptions.WaitTimeout"/> has passed, and no item is ready or the queue is paused.</returns>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<QueueItem?> TakeAsync(string name, WaitOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
@@ -245,6 +249,7 @@ public sealed class Queues
     /// <param name="name">The queue's name.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<QueueStatus> GetStatusAsync(string name, CancellationToken cancellationToken = default) =>
         await CreateInspector(name).GetStatusAsync(_oldestReadyFinder, _dueItemFinder, cancellationToken).InPlace();
 
@@ -257,13 +262,14 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public ValueTask<QueueItemPage> ListItemsAsync(
         string name, QueueItemState state, string? after = null, int limit = 100, CancellationToken cancellationToken = default) =>
-        CreateInspector(name).ListAsync(state, after, limit, cancellationToken);
+        CreateInspector(name).ListAsync(state, after, limit, cancellationToken).ToApplication();
 
     /// <summary>Stops the deliveries of a queue on all replicas. Running attempts continue, and producers can still add items.</summary>
     /// <param name="name">The queue's name.</param>
     /// <param name="cancellationToken">Cancels the wait. The change may still be applied.</param>
     /// <returns>False if the queue has a consumer of release 0.3 or earlier, which ignores the pause. The other consumers still pause.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<bool> PauseAsync(string name, CancellationToken cancellationToken = default)
     {
         QueueConsumerActivity activity = await GetActivityAsync(name, cancellationToken).InPlace();
@@ -276,7 +282,7 @@ public sealed class Queues
     /// <param name="cancellationToken">Cancels the wait. The change may still be applied.</param>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     public ValueTask ResumeAsync(string name, CancellationToken cancellationToken = default) =>
-        CreateEditor(name).SetPausedAsync(false, cancellationToken);
+        CreateEditor(name).SetPausedAsync(false, cancellationToken).ToApplication();
 
     /// <summary>Makes a delayed, dead or running item ready. A running attempt is canceled, and is not counted.</summary>
     /// <param name="name">The queue's name.</param>
@@ -285,7 +291,7 @@ public sealed class Queues
     /// <returns>False if the queue has no such item, or the item is already ready.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     public ValueTask<bool> RetryNowAsync(string name, string id, CancellationToken cancellationToken = default) =>
-        MakeReadyAsync(name, id, editor => editor.RetryNowAsync(id, claimRevision: null, cancellationToken));
+        MakeReadyAsync(name, id, editor => editor.RetryNowAsync(id, claimRevision: null, cancellationToken)).ToApplication();
 
     /// <summary>Lists a queue's dead letters in queue order. You can requeue or delete them while you enumerate.</summary>
     /// <param name="name">The queue's name.</param>
@@ -314,7 +320,7 @@ public sealed class Queues
     /// <returns>False if the queue has no such dead letter.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was requeued.</exception>
     public ValueTask<bool> RequeueDeadLetterAsync(string name, string id, CancellationToken cancellationToken = default) =>
-        MakeReadyAsync(name, id, editor => editor.RequeueDeadLetterAsync(id, cancellationToken));
+        MakeReadyAsync(name, id, editor => editor.RequeueDeadLetterAsync(id, cancellationToken)).ToApplication();
 
     /// <summary>Deletes a dead letter permanently.</summary>
     /// <param name="name">The queue's name.</param>
@@ -322,6 +328,7 @@ public sealed class Queues
     /// <param name="cancellationToken">Cancels the wait. The item may still be deleted.</param>
     /// <returns>False if the queue has no such dead letter.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was deleted.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<bool> DeleteDeadLetterAsync(string name, string id, CancellationToken cancellationToken = default) =>
         await CreateEditor(name).DeleteDeadLetterAsync(id, cancellationToken).InPlace();
 
@@ -331,7 +338,7 @@ public sealed class Queues
     /// <returns>The number of requeued items.</returns>
     /// <exception cref="RaftKvException">The call failed. Some items may have been requeued, and you can call it again.</exception>
     public ValueTask<long> RequeueDeadLettersAsync(string name, CancellationToken cancellationToken = default) =>
-        MakeReadyAsync(name, id: null, editor => editor.RequeueAllDeadLettersAsync(cancellationToken));
+        MakeReadyAsync(name, id: null, editor => editor.RequeueAllDeadLettersAsync(cancellationToken)).ToApplication();
 
     /// <summary>Cancels the attempts that are running now, as <see cref="RetryNowAsync"/> does, and returns their number.</summary>
     internal async ValueTask<long> RetryRunningAsync(string name, CancellationToken cancellationToken)

@@ -65,7 +65,7 @@ internal sealed class QueueEditor(IKeyValueStore store, QueueKeyLayout keyLayout
     {
         long changedCount = 0;
         foreach (string[] batch in ids.Chunk(ConcurrentChangesMax))
-            changedCount += (await Task.WhenAll(batch.Select(id => change(id).AsTask())).InPlace()).Count(static isChanged => isChanged);
+            changedCount += (await Task.WhenAll(batch.Select(id => change(id).AsTaskInPlace())).InPlace()).Count(static isChanged => isChanged);
         return changedCount;
     }
 

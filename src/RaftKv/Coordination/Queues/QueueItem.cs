@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text;
 using RaftKv.Calls;
 using RaftKv.Commands;
@@ -54,6 +55,7 @@ public sealed class QueueItem : Hold
     /// With <see cref="RaftKvError.LeaseNotFound"/>, this consumer no longer holds the item, and nothing was written. For other errors, see
     /// <see cref="RaftKvException.Outcome"/>.
     /// </exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask CompleteAsync(IReadOnlyList<Operation>? results = null, CancellationToken cancellationToken = default) =>
         await TryCompleteAsync(Transaction.Always(results ?? []), cancellationToken).InPlace();
 
@@ -92,6 +94,7 @@ public sealed class QueueItem : Hold
     /// With <see cref="RaftKvError.LeaseNotFound"/>, this consumer no longer holds the item, and nothing was written. For other errors, see
     /// <see cref="RaftKvException.Outcome"/>.
     /// </exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask AbandonAsync(TimeSpan delay = default, string? reason = null, CancellationToken cancellationToken = default)
     {
         QueueKeyLayout.ValidateDelay(delay);
@@ -117,6 +120,7 @@ public sealed class QueueItem : Hold
         (await _resolver.ReleaseAsync(_claimedItem, new DeliveryAttemptRecord(Attempt, null, EndedWithoutReason: true)).InPlace()).Outcome;
 
     // Commits a transaction that deletes the claim or detaches it from this consumer's lease.
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     private async ValueTask<bool> EndClaimAsync(
         Transaction transaction, ReservedSpaceAccessReason reservedSpaceReason, CancellationToken cancellationToken)
     {

@@ -68,10 +68,10 @@ internal sealed class UnfinishedAttemptResolver(QueueContext context, QueueKeyLa
                 await Task.WhenAll(attempts.Select(attempt => StoreRecordAsync(attempt.Item, attempt.Record))).InPlace();
                 return;
             }
-            catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
+            catch (Exception failure) when (TransientFailureClassifier.IsRequestFailure(failure))
             {
                 // If the store is closed or denies access, the attempts count, as after a crash.
-                if (!TransientFailureClassifier.IsOutage(failure))
+                if (!TransientFailureClassifier.IsTransient(failure))
                     return;
             }
             await context.Probe.WaitUntilAvailableAsync(keyLayout.PausedKey, StoreProbe.RetryInterval, deadline: deadline).InPlace();

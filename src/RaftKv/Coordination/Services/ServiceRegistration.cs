@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using RaftKv.Node.Telemetry;
 
@@ -28,6 +29,7 @@ public sealed class ServiceRegistration : IAsyncDisposable
     /// <remarks>
     /// Without a quorum, the call returns shortly after the request timeout, and the instance stays listed until its lease expires.
     /// </remarks>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder))]
     public async ValueTask DisposeAsync()
     {
         _stopSource.Cancel();
@@ -56,7 +58,8 @@ public sealed class ServiceRegistration : IAsyncDisposable
             {
                 return await RegisterAsync(_stopSource.Token).InPlace();
             }
-            catch (RaftKvException failure) when (!TransientFailureClassifier.IsStoreClosed(failure))
+            catch (Exception failure)
+                when (TransientFailureClassifier.IsRequestFailure(failure) && !TransientFailureClassifier.IsStoreClosed(failure))
             {
                 if (_logFilter.ShouldLog(failure))
                     CoordinationLog.RegistrationDelayed(_logger, _waitQueue.Name, failure.Message);

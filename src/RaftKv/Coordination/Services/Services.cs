@@ -25,6 +25,7 @@ public sealed class Services
     /// </remarks>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<ServiceRegistration> RegisterAsync(
         string name, ReadOnlyMemory<byte> value, HoldOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -37,6 +38,7 @@ public sealed class Services
 
     /// <summary>Lists the instances of a service, in the order in which they registered.</summary>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<IReadOnlyList<ServiceInstance>> ListAsync(string name, CancellationToken cancellationToken = default) =>
         (await ReadInstancesAsync(WaitQueueOf(name), cancellationToken).InPlace()).Instances;
 

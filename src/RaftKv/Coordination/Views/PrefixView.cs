@@ -58,8 +58,8 @@ public sealed class PrefixView<T> : IAsyncDisposable
     /// </param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <inheritdoc cref="Current" path="/exception"/>
-    public async Task<PrefixSnapshot<T>> WaitAsync(long revision, CancellationToken cancellationToken = default) =>
-        await _rangeCache.StreamSnapshotsAsync(cancellationToken).FirstAsync(snapshot => snapshot.Revision >= revision, cancellationToken).InPlace();
+    public Task<PrefixSnapshot<T>> WaitAsync(long revision, CancellationToken cancellationToken = default) =>
+        _rangeCache.WaitAsync(snapshot => snapshot.Revision >= revision, cancellationToken);
 
     /// <summary>Stops updating the view.</summary>
     public ValueTask DisposeAsync() => _rangeCache.StopAsync();

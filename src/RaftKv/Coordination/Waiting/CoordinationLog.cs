@@ -22,4 +22,7 @@ internal static partial class CoordinationLog
 
     [LoggerMessage(355, LogLevel.Warning, "This instance of {Service} is not registered, and has stopped trying: {Reason}")]
     public static partial void RegistrationEnded(ILogger logger, string service, string reason);
+
+    [LoggerMessage(379, LogLevel.Warning, "The store's decorator {Decorator} has thrown. Further exceptions are not logged for a minute")]
+    public static partial void DecoratorFailed(ILogger logger, string decorator, Exception failure);
 }

@@ -9,6 +9,8 @@ internal interface IRemoteStore
 
     ILogger Logger { get; }
 
+    bool IsClosed { get; }
+
     /// <summary>Whether the server offers only etcd's API. This is known after the first write.</summary>
     bool IsPlainEtcd { get; }
 

@@ -32,7 +32,7 @@ internal static class KeyChangeWaiter
         {
             // The caller reads the keys again.
         }
-        catch (ObjectDisposedException disposedException)
+        catch (ObjectDisposedException disposedException) when (TransientFailureClassifier.IsStoreClosed(disposedException))
         {
             throw StoreClosedError(disposedException);
         }
@@ -62,7 +62,7 @@ internal static class KeyChangeWaiter
     {
         using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task firstCompletedTask = await Task.WhenAny(
-            ranges.Select(keys => WaitForChangeAsync(store, keys, afterRevision, onlyDeletes: false, cancellation.Token).AsTask())).InPlace();
+            ranges.Select(keys => WaitForChangeAsync(store, keys, afterRevision, onlyDeletes: false, cancellation.Token).AsTaskInPlace())).InPlace();
         InlineCompletionRunner.RunAsLibraryThread(store, cancellation.Cancel);
         await firstCompletedTask.InPlace();
     }

@@ -58,6 +58,12 @@ internal sealed class KeyLossMonitor(
             while (await CoordinationRules.RetryTransientFailuresAsync(ReadRevisionIfOwnedAsync, timeProvider, endedToken).InPlace() is { } revision)
                 await KeyChangeWaiter.WaitForChangeAsync(store, KeyRange.Single(key), revision, onlyDeletes: false, endedToken).InPlace();
         }
+        catch (Exception failure) when (TransientFailureClassifier.IsDecoratorFailure(failure))
+        {
+            // If the hold lasts that long, the lease pool starts the watch again.
+            await CoordinationRules.DelayRetryAsync(timeProvider, CancellationToken.None).InPlace();
+            Volatile.Write(ref _isWatching, 0);
+        }
         catch (Exception failure) when (IsRequestFailure(failure))
         {
             // The hold has ended, or the store rejects the watch. Without a watch, the key is still checked after each keep-alive.
@@ -75,5 +81,6 @@ internal sealed class KeyLossMonitor(
         return null;
     }
 
-    private static bool IsRequestFailure(Exception failure) => failure is RaftKvException or ObjectDisposedException or OperationCanceledException;
+    private static bool IsRequestFailure(Exception failure) =>
+        failure is OperationCanceledException || TransientFailureClassifier.IsRequestFailure(failure);
 }

@@ -105,9 +105,9 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         {
             await store.Leases.RevokeAsync(id).InPlace();
         }
-        catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
+        catch (Exception)
         {
-            // The lease is already gone, or will expire.
+            // Whatever the store or a decorator threw, the lease is already gone, or will expire.
         }
     }
 
@@ -147,8 +147,11 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
             timer.Change(interval, Timeout.InfiniteTimeSpan);
 
         ITimer CreateTimer(TimeProvider clock) =>
-            clock.CreateTimer(static pool => ((LeasePool)pool!).CheckLeases(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            clock.CreateTimer(static pool => ((LeasePool)pool!).OnTimer(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
+
+    // A timer of the thread pool also serves all leases, so no decorator may block it.
+    private void OnTimer() => InlineCompletionRunner.RunAsLibraryThread(store, this, static pool => pool.CheckLeases());
 
     private void CheckLeases()
     {
@@ -196,7 +199,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
                 monitor = lease.Monitor;
             }
         }
-        catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
+        catch (Exception failure)
         {
             // Other failures are retried until the lease runs out.
             if (TransientFailureClassifier.IsLeaseLost(failure))

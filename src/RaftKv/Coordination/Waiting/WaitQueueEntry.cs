@@ -99,8 +99,9 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
                 return _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Released;
             }
         }
-        catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
+        catch (Exception)
         {
+            // Whatever the store or a decorator threw, the key may still exist. Its lease must be neither renewed nor reused.
             outcome = _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Unknown;
         }
         SignalReleased(successor: null);
