@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
 using RaftKv.Client.Administration;
 using RaftKv.Client.Calls;
 using RaftKv.Client.Connections;
@@ -63,7 +62,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     {
         ArgumentNullException.ThrowIfNull(options);
         RaftKvClientOptions resolvedOptions = ConnectionStringParser.ExpandConnectionString(options);
-        ILogger log = _logger = (ILogger?)resolvedOptions.LoggerFactory?.CreateLogger<RaftKvClient>() ?? NullLogger.Instance;
+        ILogger log = _logger = GuardedLogger.Create(resolvedOptions.LoggerFactory, typeof(RaftKvClient).FullName!);
         TimeProvider time = scheduler ?? TimeProvider.System;
         _leaseClock = scheduler ?? Node.ContinuousClock.Instance;
         _balancer = new EndpointBalancer(

@@ -64,7 +64,7 @@ public static class WebConsoleExtensions
         {
             string allowedActions = options is { AllowsWrites: true, WritePolicy: null } ? "read and change" : "read";
             if (EndpointAuthorizationInspector.HasUnprotectedEndpoint(services, guard))
-                ConsoleLog.Open(services.GetRequiredService<ILogger<WebConsoleOptions>>(), allowedActions, pattern);
+                ConsoleLog.Open(new GuardedLogger<WebConsoleOptions>(services), allowedActions, pattern);
         });
         StaticFileEndpoints.Map(consoleRoutes);
         JobAndQueueAdminHandler adminHandler = new(store, time, guard.WorkPrefix);

@@ -13,7 +13,6 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Elections;
@@ -48,6 +47,7 @@ public static class EtcdApiExtensions
         services.AddOptions<Grpc.AspNetCore.Server.GrpcServiceOptions<RpcMethodRegistry>>().Configure<IOptions<EtcdApiOptions>>(
             (grpc, apiOptions) => grpc.MaxReceiveMessageSize = apiOptions.Value.RequestBytesMax + MessageOverheadBytes);
         services.TryAddSingleton(TimeProvider.System);
+        services.TryAddSingleton(typeof(GuardedLogger<>));
         services.AddSingleton<ConnectionLimit>().AddSingleton<SharedPortListenerFactory>();
         services.AddSingleton<IConnectionListenerFactory>(static provider => provider.GetRequiredService<SharedPortListenerFactory>());
         ApplicationUrlIsolationPolicy isolationPolicy = new();
@@ -217,7 +217,7 @@ public static class EtcdApiExtensions
     {
         IServiceProvider services = kestrel.ApplicationServices;
         // A TLS port can be used without AddEtcdApi, so the service may be missing.
-        ApiLimits limits = services.GetService<ApiLimits>() ?? new ApiLimits(null, services.GetRequiredService<ILogger<ApiLimits>>());
+        ApiLimits limits = services.GetService<ApiLimits>() ?? new ApiLimits(null, new GuardedLogger<ApiLimits>(services));
         limits.CaptureInitialLimits(kestrel.Limits);
         services.GetService<ApplicationUrlIsolationPolicy>()?.RegisterServer(kestrel, limits);
         return new ApiPortBinder(kestrel, services)

@@ -1,7 +1,5 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.Caching.Memory;
-using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using RaftKv;
 using RaftKv.Caching;
@@ -40,7 +38,7 @@ public static class RaftKvCacheExtensions
             bool hasSizeLimit = provider.GetRequiredService<IOptions<MemoryCacheOptions>>().Value.SizeLimit is not null;
             KeyTrackingMemoryCache keyTrackingCache = new(
                 hasSizeLimit ? provider.GetRequiredService<IMemoryCache>() : CreateMemoryCache(), isolatesKeys: hasSizeLimit);
-            FusionCache cache = new(options, keyTrackingCache, provider.GetService<ILogger<FusionCache>>());
+            FusionCache cache = new(options, keyTrackingCache, new GuardedLogger<FusionCache>(provider));
             attachBackplane(provider, cache, options, keyTrackingCache);
             return new FusionHybridCacheAdapter(
                 cache, new CacheTagEntryInitializer(cache, options), new HybridCacheEntryPolicy(provider, hasSizeLimit, LoggerOf(provider)));
@@ -93,7 +91,7 @@ public static class RaftKvCacheExtensions
 
     private static MemoryCache CreateMemoryCache() => new(new MemoryCacheOptions());
 
-    private static ILogger LoggerOf(IServiceProvider provider) => provider.GetService<ILogger<KeyValueStore>>() ?? NullLogger<KeyValueStore>.Instance;
+    private static GuardedLogger<KeyValueStore> LoggerOf(IServiceProvider provider) => new(provider);
 
     private static AttachBackplaneAction AddBackplane(IServiceCollection services, string? storeKey, string prefix)
     {

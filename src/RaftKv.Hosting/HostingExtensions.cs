@@ -85,7 +85,7 @@ public static class HostingExtensions
             services.AddSingleton<IHostedService>(provider => new StoreLifetimeService(
                 builder.GetStore(provider), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(optionsName),
                 provider.GetService<IHostApplicationLifetime>(), provider.GetRequiredService<IOptions<HostOptions>>(),
-                provider.GetRequiredService<UnusedStoreDetector>(), provider.GetRequiredService<ILogger<KeyValueStore>>()));
+                provider.GetRequiredService<UnusedStoreDetector>(), new GuardedLogger<KeyValueStore>(provider)));
         }
         if (configure is not null)
             optionsBuilder.Configure(configure);

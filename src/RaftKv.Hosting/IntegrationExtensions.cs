@@ -79,7 +79,7 @@ public static class IntegrationExtensions
         builder.Services.AddSingleton(catchUpTracker);
         builder.Services.AddSingleton<IHostedService>(provider =>
         {
-            ILogger logger = provider.GetRequiredService<ILogger<KeyValueStore>>();
+            ILogger logger = new GuardedLogger<KeyValueStore>(provider);
             ValidatingSettingsPublisher publisher = new(configurationProvider, new OptionsBindingValidator(builder.Services, provider), logger);
             CancellationToken applicationStarted = provider.GetService<IHostApplicationLifetime>()?.ApplicationStarted
                 ?? new CancellationToken(canceled: true);

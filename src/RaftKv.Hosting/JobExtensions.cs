@@ -83,7 +83,7 @@ public static class JobExtensions
                 builder.GetStoreOrClient(provider), job with { Keys = new JobKeys(name, WorkPrefix.Of(provider, builder.Key).Jobs) },
                 $"{Environment.MachineName}/{Environment.ProcessId}",
                 (run, cancellationToken) => RunInScopeAsync<TJob>(provider, run, cancellationToken),
-                provider.GetService<TimeProvider>() ?? TimeProvider.System, provider.GetRequiredService<ILogger<IScheduledJob>>()));
+                provider.GetService<TimeProvider>() ?? TimeProvider.System, new GuardedLogger<IScheduledJob>(provider)));
         services.AddSingleton<IHostedService>(provider => new JobHostedService(GetScheduler(provider), BackgroundWorkGate.Of(provider, builder.Key)));
         services.Configure<HealthCheckServiceOptions>(checks => checks.Registrations.Add(new HealthCheckRegistration(
             healthCheckName, provider => new JobHealthCheck(GetScheduler(provider), BackgroundWorkGate.Of(provider, builder.Key).IsSuspended),

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Coordination;
@@ -103,7 +102,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     private async Task<bool> TryLeadAsync(Leadership leadership, ILogger logger)
     {
         // The application's code may start traces.
-        Activity.Current = null;
+        GuardedActivity.Current = null;
         try
         {
             await LeadAsync(leadership, leadership.Lost).ConfigureAwait(false);

@@ -84,7 +84,7 @@ public static class QueueExtensions
 
     private static TimeProvider ClockOf(IServiceProvider provider) => provider.GetService<TimeProvider>() ?? TimeProvider.System;
 
-    private static ILogger<QueueService> LoggerOf(IServiceProvider provider) => provider.GetRequiredService<ILogger<QueueService>>();
+    private static GuardedLogger<QueueService> LoggerOf(IServiceProvider provider) => new(provider);
 
     private static bool TryRegister(RaftKvBuilder builder, QueueServiceKey serviceKey)
     {

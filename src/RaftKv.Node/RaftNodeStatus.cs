@@ -77,4 +77,16 @@ public sealed class RaftNodeStatus
 
     /// <inheritdoc cref="RaftStatus.WritesHaveOneCopy"/>
     public bool WritesHaveOneCopy => Raft.WritesHaveOneCopy;
+
+    /// <summary>Returns the status of a member that has stopped since this one was published.</summary>
+    internal RaftNodeStatus AsStopped(RaftKvException reason) => new()
+    {
+        NodeId = NodeId,
+        Raft = Raft,
+        Applied = Applied,
+        ActiveFormat = ActiveFormat,
+        PendingProposals = 0,
+        PendingReads = 0,
+        StopReason = StopReason ?? reason,
+    };
 }

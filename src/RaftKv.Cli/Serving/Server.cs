@@ -37,7 +37,7 @@ internal sealed class Server(ServerSettings settings, JsonLogger log, Cancellati
             using IDisposable? tracing = settings.Tracing?.StartExportingTraces();
             LogStartup();
             ICertificateSource? certificates = settings.Tls.CreatePeerCertificateSource(
-                settings.PeerUrlResolver, loggerFactory.CreateLogger<PemCertificateSource>());
+                settings.PeerUrlResolver, GuardedLogger.Create(loggerFactory, typeof(PemCertificateSource).FullName!));
             EtcdTls? clientTls = settings.Tls.CreateTlsForClients();
             ClientPortBinder portBinder = new(settings, clientTls);
             await using StartupProbeServer probeServer = new(settings, portBinder, loggerFactory, log);

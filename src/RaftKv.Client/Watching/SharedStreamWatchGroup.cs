@@ -83,7 +83,24 @@ internal sealed class SharedStreamWatchGroup(
 
     private async Task RunAsync()
     {
-        TraceSuppressor.Suppress();
+        try
+        {
+            TraceSuppressor.Suppress();
+            await RunStreamsUntilStoppedAsync().ConfigureAwait(false);
+        }
+        catch (Exception failure) when (!clientClosedToken.IsCancellationRequested)
+        {
+            // After an unexpected error, fail the watches instead of leaving them waiting forever. Later watches get a new group.
+            lock (hubLock)
+            {
+                IsDraining = true;
+                EndAllWatches(failure);
+            }
+        }
+    }
+
+    private async Task RunStreamsUntilStoppedAsync()
+    {
         using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(clientClosedToken, _stopSource.Token);
         CancellationToken stopToken = linkedSource.Token;
         for (int failureCount = 0; !stopToken.IsCancellationRequested;)
@@ -120,13 +137,7 @@ internal sealed class SharedStreamWatchGroup(
             {
                 connection.StartBackoff(e.Message, startedAt);
             }
-            catch (Exception e) when (!stopToken.IsCancellationRequested)
-            {
-                // After an unexpected error, fail the watches instead of leaving them waiting forever.
-                lock (hubLock)
-                    EndAllWatches(e);
-            }
-            catch (Exception e) when (e is RpcException or OperationCanceledException or ObjectDisposedException)
+            catch (Exception e) when (stopToken.IsCancellationRequested && e is RpcException or OperationCanceledException or ObjectDisposedException)
             {
                 return;
             }
@@ -244,8 +255,15 @@ internal sealed class SharedStreamWatchGroup(
 
     private async Task CancelWhenSilentAsync(ClientWatchStream stream, CancellationTokenSource cancellation)
     {
-        await _silenceDetector.WaitForSilenceAsync(TryPing, cancellation.Token).ConfigureAwait(false);
-        await cancellation.CancelAsync().ConfigureAwait(false);
+        try
+        {
+            await _silenceDetector.WaitForSilenceAsync(TryPing, cancellation.Token).ConfigureAwait(false);
+        }
+        finally
+        {
+            // A stream whose detector has failed is replaced too, because nothing would notice that it is stuck.
+            await cancellation.CancelAsync().ConfigureAwait(false);
+        }
 
         bool TryPing()
         {

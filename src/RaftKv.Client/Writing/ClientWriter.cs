@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using Grpc.Core;
 using RaftKv.Calls;
 using RaftKv.Client.Calls;
@@ -153,7 +152,7 @@ internal sealed class ClientWriter(
         // A traced write uses a separate call, which propagates its trace to the server.
         int writeSizeBytes = write.CalculateSize();
         if (writeSizeBytes > ClientWriteStream.StreamedWriteBytesMax || !SessionWriteLimits.ReturnsNoKeyValues(write)
-            || Activity.Current is { Recorded: true } || NestingDepthOf(write.Txn) >= EtcdRequestMapper.NestingDepthMax
+            || GuardedActivity.Current is { Recorded: true } || NestingDepthOf(write.Txn) >= EtcdRequestMapper.NestingDepthMax
             || responseBytesMax < ClientWriteStream.RequiredResponseLimitBytes)
         {
             return await attempt.Endpoint.WritesClient.WriteAsync(write, attempt.Options).ConfigureAwait(false);

@@ -1,6 +1,5 @@
 using System.Globalization;
 using Grpc.Core;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using RaftKv.Audit;
 using RaftKv.Calls;
@@ -22,7 +21,7 @@ namespace RaftKv.Etcd.Calls;
 internal sealed class CallGate(
     KeyValueStore store, EtcdAlarmAdapter alarms, RequestAuthorizer authorizer, EtcdMetrics metrics, IOptions<EtcdApiOptions> options,
     TimeProvider time,
-    MemberStartupService startup, CallAuditRecorder auditRecorder, ILogger<CallGate> logger)
+    MemberStartupService startup, CallAuditRecorder auditRecorder, GuardedLogger<CallGate> logger)
 {
     /// <summary>The path prefix of the KV service.</summary>
     public const string KvServicePrefix = "/etcdserverpb.KV/";

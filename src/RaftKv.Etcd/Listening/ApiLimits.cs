@@ -2,7 +2,6 @@ using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Microsoft.Extensions.Logging;
 using RaftKv.Etcd.Memory;
 
 namespace RaftKv.Etcd.Listening;
@@ -13,7 +12,7 @@ namespace RaftKv.Etcd.Listening;
 /// HTTP handler of each API port gets a private copy of the server's options. This needs reflection. If the reflection fails, the application's
 /// limits apply everywhere. Only <c>ListenEtcd</c> does this; a dedicated API server just calls <see cref="RelaxLimits"/>.
 /// </remarks>
-internal sealed class ApiLimits(RequestMemoryLimiter? memoryLimiter, ILogger<ApiLimits> logger)
+internal sealed class ApiLimits(RequestMemoryLimiter? memoryLimiter, GuardedLogger<ApiLimits> logger)
 {
     private const BindingFlags InstanceMemberFlags = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
 

@@ -5,7 +5,6 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Memory;
 using RaftKv.Etcd.Users;
@@ -69,7 +68,7 @@ internal sealed class ApiPortBinder(KestrelServerOptions kestrel, IServiceProvid
     private void ListenWithTls(EndPoint address, EtcdTls tls)
     {
         ServerCertificateProvider certificateProvider =
-            new(tls, services.GetService<TimeProvider>() ?? TimeProvider.System, services.GetRequiredService<ILogger<EtcdTls>>());
+            new(tls, services.GetService<TimeProvider>() ?? TimeProvider.System, new GuardedLogger<EtcdTls>(services));
         kestrel.Listen(services.GetService<SharedPortListenerFactory>()?.AddEndPoint(address, ConnectionProtocol.Tls) ?? address, listenOptions =>
         {
             if (HasTlsFromEndpointDefaults(listenOptions))

@@ -1,5 +1,4 @@
 using Microsoft.AspNetCore.Connections;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 
 namespace RaftKv.Etcd.Listening;
@@ -8,7 +7,7 @@ namespace RaftKv.Etcd.Listening;
 /// Enforces <see cref="EtcdApiOptions.ConnectionsMax"/> across all ports. At the limit, the oldest connection that has sent nothing is closed. If
 /// there is no such connection, the new one is closed.
 /// </summary>
-internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<ConnectionLimit> logger, TimeProvider time)
+internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, GuardedLogger<ConnectionLimit> logger, TimeProvider time)
 {
     // Each port accepts this many connections regardless of the limit, so that probes on a separate port still get through.
     private const int GuaranteedConnectionsPerPort = 16;

@@ -36,7 +36,7 @@ internal sealed class DedicatedEtcdApiServer(IServiceProvider services, Action<I
             foreach (ApiListenAddress address in services.GetServices<ApiListenAddress>())
                 portBinder.Listen(address.EndPoint, address.Tls);
         });
-        builder.Services.AddSingleton(services.GetRequiredService<ILoggerFactory>())
+        builder.Services.AddSingleton<ILoggerFactory>(new GuardedLoggerFactory(services.GetRequiredService<ILoggerFactory>()))
             .AddSingleton<IConnectionListenerFactory>(services.GetRequiredService<SharedPortListenerFactory>())
             .AddSingleton<IHttpContextFactory>(new DefaultHttpContextFactory(services))
             .AddSingleton<IHostLifetime, NoOpHostLifetime>();

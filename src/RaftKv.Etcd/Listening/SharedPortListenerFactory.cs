@@ -12,7 +12,7 @@ internal sealed class SharedPortListenerFactory(
     IOptions<SocketTransportOptions> options, ILoggerFactory loggers, ConnectionLimit connectionLimit, IOptionsMonitor<RaftKvOptions> storeOptions)
     : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
-    private readonly SocketTransportFactory _socketTransport = new(options, loggers);
+    private readonly SocketTransportFactory _socketTransport = new(options, new GuardedLoggerFactory(loggers));
     private readonly List<SharedPortListener> _listeners = [];
 
     /// <summary>
@@ -34,7 +34,7 @@ internal sealed class SharedPortListenerFactory(
     {
         SharedPortEndPoint sharedEndPoint = (SharedPortEndPoint)endpoint;
         IConnectionListenerFactory transport = storeOptions.CurrentValue.InMemory
-            ? new OptionalPortTransport(_socketTransport, loggers.CreateLogger<OptionalPortTransport>())
+            ? new OptionalPortTransport(_socketTransport, GuardedLogger.Create(loggers, typeof(OptionalPortTransport).FullName!))
             : _socketTransport;
         return sharedEndPoint.Listener.BindAsync(transport, sharedEndPoint.Protocol, cancellationToken);
     }

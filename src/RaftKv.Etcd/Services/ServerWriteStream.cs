@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Threading.Channels;
 using Grpc.Core;
 using RaftKv.Etcd.Errors;
@@ -42,7 +41,7 @@ internal sealed class ServerWriteStream(
     public async Task ServeAsync(CancellationToken stoppingToken)
     {
         // The stream can last for days, so its writes must not become part of its trace.
-        Activity.Current = null;
+        GuardedActivity.Current = null;
         await responses.WriteAsync(new ResultBatch(), CancellationToken.None).ConfigureAwait(false);
         Task sendTask = SendResultsAsync();
         try

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Google.Protobuf;
 using Grpc.Core;
 
@@ -10,7 +9,8 @@ namespace RaftKv.Etcd.Telemetry;
 /// <param name="byteCounters">The byte counters for a JSON call. They are null for gRPC, where the marshallers count.</param>
 /// <param name="span">Its span; null when it is not traced.</param>
 internal sealed class CallMetricsRecorder(
-    GrpcMethodMetrics methodMetrics, OperationMetrics operationMetrics, (StripedCounter? Received, StripedCounter? Sent) byteCounters, Activity? span)
+    GrpcMethodMetrics methodMetrics, OperationMetrics operationMetrics, (StripedCounter? Received, StripedCounter? Sent) byteCounters,
+    GuardedActivity? span)
     : IDisposable
 {
     private readonly long _startTimestamp = TimeProvider.System.GetTimestamp();

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using RaftKv.Node.Telemetry;
 
 namespace RaftKv.Etcd.Users;
@@ -9,7 +8,7 @@ namespace RaftKv.Etcd.Users;
 /// </summary>
 internal sealed class UnprotectedApiWarningService(
     KeyValueStore store, AuthStore authStore, IServiceProvider services, IHostApplicationLifetime lifetime, TimeProvider time,
-    ILogger<EtcdApiOptions> logger) : BackgroundService
+    GuardedLogger<EtcdApiOptions> logger) : BackgroundService
 {
     private const string SharedEndpointsRemedy = "The application's own Kestrel endpoints serve the API too, without the TLS settings of ListenEtcd. "
         + "Replace ListenEtcd and MapEtcdApi with AddEtcdServer and require client certificates there, or add users and run 'etcdctl auth enable'";

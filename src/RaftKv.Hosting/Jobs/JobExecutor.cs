@@ -58,11 +58,11 @@ internal sealed class JobExecutor(
         CancellationToken drainingToken, CancellationToken stoppingToken)
     {
         JobRun run = new(startedState.Unfinished!.Value, stateRevision);
-        Activity? previousActivity = Activity.Current;
-        Activity.Current = null;
-        using Activity? span = NodeRequestTracer.Source.StartActivity($"job {job.Name}")?.SetTag("raftkv.job.name", job.Name)
+        Activity? previousActivity = GuardedActivity.Current;
+        GuardedActivity.Current = null;
+        using GuardedActivity? span = NodeRequestTracer.Source.Start($"job {job.Name}")?.SetTag("raftkv.job.name", job.Name)
             .SetTag("raftkv.job.due_time", JobKeys.FormatTime(run.DueTime)).SetTag("raftkv.job.fencing_token", run.FencingToken);
-        Activity.Current = previousActivity;
+        GuardedActivity.Current = previousActivity;
         SupervisedAttempt attempt = new()
         {
             WorkId = JobKeys.FormatTime(run.DueTime),
@@ -74,7 +74,7 @@ internal sealed class JobExecutor(
             GracePeriodAfterLoss = () => stoppingToken.IsCancellationRequested ? Timeout.InfiniteTimeSpan : LeaseLostGracePeriod,
             OnAbandoned = gracePeriod => JobLog.Abandoned(logger, job.Name, run.DueTime, gracePeriod),
             WaitUntilFenced = cancellationToken => WaitUntilFencedAsync(stateRevision, onJobKeysChanged, cancellationToken),
-            Span = span,
+            Span = span?.Activity,
         };
         AttemptOutcome outcome = await _supervisor.RunAsync(attempt, Probe!, reason => JobLog.Unavailable(logger, job.Name, reason), drainingToken)
             .ConfigureAwait(false);

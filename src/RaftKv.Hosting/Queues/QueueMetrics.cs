@@ -25,7 +25,7 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
         StoreProbe probe = CoordinationServices.GetOrCreateFor(store).Probes.Current;
         QueueKeyLayout keyLayout = new(queueName);
         TraceSuppressor.Suppress();
-        using Meter meter = new("RaftKv.Queues");
+        using TaggedMeter meter = new("RaftKv.Queues");
         meter.CreateObservableGauge("raftkv.queue.depth", () => Observe(static status => status.Depth), "{item}");
         meter.CreateObservableGauge("raftkv.queue.ready", () => Observe(static status => status.Ready), "{item}");
         meter.CreateObservableGauge("raftkv.queue.oldest.age", () => Observe(static status => status.OldestAge?.TotalSeconds), "s");

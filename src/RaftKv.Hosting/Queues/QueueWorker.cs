@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.Logging;
@@ -162,8 +161,8 @@ internal sealed class QueueWorker<T>(
 
     private async Task<AttemptOutcome> RunAttemptAsync(QueueItem item, T value, Action startTakingNextItem, CancellationToken stoppingToken)
     {
-        Activity.Current = null;
-        using Activity? span = QueueTracing.StartProcessSpan(queueName, item);
+        GuardedActivity.Current = null;
+        using GuardedActivity? span = QueueTracing.StartProcessSpan(queueName, item);
         QueueDelivery<T> delivery = new(item, value);
         SupervisedAttempt attempt = new()
         {
@@ -176,7 +175,7 @@ internal sealed class QueueWorker<T>(
             GracePeriodAfterLoss = () =>
                 item.WaitEntry.Lease.IsSurelyUnexpired ? AttemptSupervisor.CancellationGracePeriod : Timeout.InfiniteTimeSpan,
             OnAbandoned = _ => QueueLog.Detached(logger, item.Id, queueName),
-            Span = span,
+            Span = span?.Activity,
         };
         AttemptOutcome outcome = await Monitor.Supervisor.RunAsync(attempt, Monitor.Probe!, Monitor.LogOutage, stoppingToken).ConfigureAwait(false);
         // Like QueueItem.Lost, the token is canceled whenever the item is no longer held.

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using System.Runtime.ExceptionServices;
 using RaftKv.Calls;
 using RaftKv.Commands;
@@ -138,7 +137,7 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
         {
             if (context is not null)
                 ExecutionContext.Restore(context);
-            Activity.Current = attempt.Span;
+            GuardedActivity.Current = attempt.Span;
             Exception? failure = null;
             try
             {

@@ -24,7 +24,7 @@ internal sealed record BackgroundWorkGate(bool IsSuspended, ILogger Logger, Canc
         return new(
             IsSuspendedInConfiguration(provider) || provider.GetService<IOptionsMonitor<RaftKvOptions>>() is { } options
                 && provider.GetKeyedService<KeyValueStore>(storeKey) is not null && options.Get(storeKey).SuspendBackgroundWork,
-            provider.GetService<ILogger<KeyValueStore>>() ?? NullLogger<KeyValueStore>.Instance,
+            new GuardedLogger<KeyValueStore>(provider),
             provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default);
     }
 

@@ -196,7 +196,7 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
         {
             return new PemCertificateSource(
                 ResolvePath(files[0].Path!), ResolvePath(files[1].Path!), ResolvePath(files[2].Path!), options.TimeProvider,
-                loggerFactory?.CreateLogger<KeyValueStore>());
+                GuardedLogger.Create(loggerFactory, typeof(KeyValueStore).FullName!));
         }
         catch (RaftKvException unreadable)
         {

@@ -74,8 +74,15 @@ internal sealed class MemberStopCoordinator(DriverContext context, DriverCompone
         if (StopReason is not null)
             return;
         StopReason = reason;
-        FailRequests(reason);
-        components.ActiveRepair?.Stop();
+        // A request leaves its list before it is failed. So if failing one throws, another pass reaches the rest.
+        int pendingCount;
+        do
+        {
+            pendingCount = PendingRequestCount;
+            UnhandledErrorReporter.RunEach(() => FailRequests(reason));
+        }
+        while (PendingRequestCount < pendingCount);
+        UnhandledErrorReporter.RunEach(() => components.ActiveRepair?.Stop());
         context.Observer.Stopped(reason);
     }
 
@@ -144,6 +151,8 @@ internal sealed class MemberStopCoordinator(DriverContext context, DriverCompone
             });
         }
     }
+
+    private int PendingRequestCount => _requests.Count + components.Membership.PendingRequestCount;
 
     // Whether the quorum depends on this voter until a learner replaces it. No learner can do that if all members are shutting down.
     private bool AwaitsReplacementVoter => components.Autopilot.IsNeededForQuorum && !components.ShutdownCoordinator.AreAllPeersStopping;

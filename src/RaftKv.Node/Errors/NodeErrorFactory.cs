@@ -113,7 +113,8 @@ internal static class NodeErrorFactory
         StorageException storageException => new RaftKvException(
             $"The node faulted because its storage failed: {storageException.Message}", WriteOutcome.NotApplied, null, storageException)
         { Error = RaftKvError.Storage },
-        _ => new RaftKvException($"The node faulted: {exception.Message}", WriteOutcome.NotApplied, null, exception) { Error = RaftKvError.Faulted },
+        _ => new RaftKvException($"The node faulted: {MessageOf(exception)}", WriteOutcome.NotApplied, null, exception)
+        { Error = RaftKvError.Faulted },
     };
 
     /// <summary>Like <see cref="FromWorkerException"/>, for damage in a store that no other member has.</summary>
@@ -124,5 +125,13 @@ internal static class NodeErrorFactory
         {
             Error = fault.Error,
         };
+    }
+
+    // The application may have overridden Message.
+    private static string MessageOf(Exception exception)
+    {
+        string message = exception.GetType().Name;
+        UnhandledErrorReporter.RunEach(() => message = exception.Message);
+        return message;
     }
 }

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Wal;
@@ -47,7 +46,7 @@ internal sealed class CustomLogStoreHandle : IDisposable
         IStorageDirectory folder = options.LogDirectory is { } path
             ? LogDirectory.OpenExternal(dataDirectory, identity, path)
             : dataDirectory.OpenDirectory(FolderName);
-        CustomLogStoreHandle handle = new(dataDirectory, folder, options.LoggerFactory?.CreateLogger(NodeLog.LoggerCategory) ?? NullLogger.Instance);
+        CustomLogStoreHandle handle = new(dataDirectory, folder, GuardedLogger.Create(options.LoggerFactory, NodeLog.LoggerCategory));
         try
         {
             handle._logFolderLock = options.LogDirectory is null ? null : DirectoryErrors.LockOrThrow(folder);

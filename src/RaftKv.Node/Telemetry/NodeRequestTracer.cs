@@ -6,15 +6,15 @@ namespace RaftKv.Node.Telemetry;
 /// <summary>Traces requests under the activity source <c>RaftKv.Node</c>. It costs nothing without a listener.</summary>
 internal static class NodeRequestTracer
 {
-    public static ActivitySource Source { get; } = new(NodeMetrics.MeterName);
+    public static GuardedActivitySource Source { get; } = new(NodeMetrics.MeterName);
 
     /// <summary>Whether there is a listener, and the request is not a background call of the library.</summary>
-    public static bool IsEnabled => Source.HasListeners() && !TraceSuppressor.IsSuppressed;
+    public static bool IsEnabled => Source.HasListeners && !TraceSuppressor.IsSuppressed;
 
     /// <summary>Runs a request inside an activity, and records any error.</summary>
     public static async ValueTask<T> TraceAsync<T>(string activityName, NodeId node, GroupId group, Func<ValueTask<T>> runRequest)
     {
-        using Activity? activity = StartActivity(activityName, node, group);
+        using GuardedActivity? activity = StartActivity(activityName, node, group);
         try
         {
             return await runRequest().InPlace();
@@ -29,7 +29,7 @@ internal static class NodeRequestTracer
     /// <summary>The overload for a request without a result.</summary>
     public static async ValueTask TraceAsync(string activityName, NodeId node, GroupId group, Func<ValueTask> runRequest)
     {
-        using Activity? activity = StartActivity(activityName, node, group);
+        using GuardedActivity? activity = StartActivity(activityName, node, group);
         try
         {
             await runRequest().InPlace();
@@ -41,9 +41,9 @@ internal static class NodeRequestTracer
         }
     }
 
-    private static Activity? StartActivity(string activityName, NodeId node, GroupId group) =>
-        Source.StartActivity(activityName)?.SetTag("raftkv.node", node.Value).SetTag("raftkv.group", group.Value);
+    private static GuardedActivity? StartActivity(string activityName, NodeId node, GroupId group) =>
+        Source.Start(activityName)?.SetTag("raftkv.node", node.Value).SetTag("raftkv.group", group.Value);
 
-    private static void RecordError(Activity? activity, RaftKvException error) =>
-        activity?.SetStatus(ActivityStatusCode.Error, error.Message).SetTag("raftkv.error", error.Error.ToString());
+    private static void RecordError(GuardedActivity? activity, RaftKvException error) =>
+        activity?.Activity.SetStatus(ActivityStatusCode.Error, error.Message).SetTag("raftkv.error", error.Error.ToString());
 }

@@ -8,20 +8,11 @@ namespace RaftKv.Node.Telemetry;
 /// </remarks>
 internal static class TraceSuppressor
 {
-    private static readonly Activity UnsampledParent = CreateParent();
+    private static readonly Activity? UnsampledParent = GuardedActivity.StartUnsampledRoot("raftkv.background");
 
-    public static bool IsSuppressed => Activity.Current == UnsampledParent;
+    public static bool IsSuppressed => GuardedActivity.Current == UnsampledParent;
 
     /// <summary>Stops tracing in the calling method and in everything that it starts.</summary>
     /// <remarks>Call it only from an <c>async</c> method. Otherwise it also affects that method's caller.</remarks>
-    public static void Suppress() => Activity.Current = UnsampledParent;
-
-    private static Activity CreateParent()
-    {
-        Activity? callerActivity = Activity.Current;
-        Activity.Current = null;
-        Activity parent = new Activity("raftkv.background") { IsAllDataRequested = false }.Start();
-        Activity.Current = callerActivity;
-        return parent;
-    }
+    public static void Suppress() => GuardedActivity.Current = UnsampledParent;
 }

@@ -6,7 +6,7 @@ namespace RaftKv;
 internal static class UnhandledErrorReporter
 {
     /// <summary>
-    /// Passes an exception to its owner. If there is no owner, or the owner throws too (out of memory, or in a logger), writes it to the trace.
+    /// Passes an exception to its owner. If there is no owner, or the owner throws too, writes it to the trace.
     /// </summary>
     public static void Report(Exception unhandledError, Action<Exception>? handler)
     {
@@ -18,20 +18,36 @@ internal static class UnhandledErrorReporter
         }
         catch (Exception handlerError)
         {
-            TryTrace(handlerError);
+            WriteToTrace("", handlerError);
         }
-        TryTrace(unhandledError);
+        WriteToTrace("", unhandledError);
     }
 
-    private static void TryTrace(Exception unhandledError)
+    /// <summary>Runs the steps of stopping. A step that throws is written to the trace, and does not prevent the later ones.</summary>
+    public static void RunEach(params ReadOnlySpan<Action> steps)
+    {
+        foreach (Action step in steps)
+        {
+            try
+            {
+                step();
+            }
+            catch (Exception stepError)
+            {
+                Report(stepError, handler: null);
+            }
+        }
+    }
+
+    public static void WriteToTrace(string introduction, Exception error)
     {
         try
         {
-            Trace.TraceError("RaftKv: {0}", unhandledError);
+            Trace.TraceError("RaftKv: {0}{1}", introduction, error);
         }
-        catch (OutOfMemoryException)
+        catch (Exception)
         {
-            // There is no way left to report it.
+            // A trace listener has failed too, or memory has run out. There is no way left to report it.
         }
     }
 }

@@ -278,7 +278,7 @@ public sealed class TcpTransport : ITransport, IHostTransport, IMembershipForwar
             {
                 // The source is the application's code. If it fails, no certificate has become untrusted, so the connections stay open.
                 if (lastLoggedError != e.Message)
-                    NodeLog.CertificatesKept(_options.Logger, e.Message);
+                    NodeLog.CertificatesKept(_options.SafeLogger, e.Message);
                 lastLoggedError = e.Message;
             }
             InterruptibleDelay.Wait(ConnectionTrustMonitor.CheckInterval, _options.Clock, _stoppingToken);

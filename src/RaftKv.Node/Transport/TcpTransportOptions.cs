@@ -132,7 +132,11 @@ public sealed class TcpTransportOptions
     internal TimeSpan OutageWarningDelay { get; init; }
 
     /// <summary>The rate-limited log of connection events.</summary>
-    internal ConnectionLogger ConnectionLog => LazyInitializer.EnsureInitialized(ref _connectionLog, () => new ConnectionLogger(Logger, Self, Time));
+    internal ConnectionLogger ConnectionLog =>
+        LazyInitializer.EnsureInitialized(ref _connectionLog, () => new ConnectionLogger(SafeLogger, Self, Time));
+
+    /// <summary>The <see cref="Logger"/>, guarded. The transport logs only through this property.</summary>
+    internal ILogger SafeLogger => GuardedLogger.Wrap(Logger);
 
     /// <summary>The open connections that were admitted by a certificate.</summary>
     internal ConnectionTrustMonitor ConnectionTrustMonitor { get; } = new();

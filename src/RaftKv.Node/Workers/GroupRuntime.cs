@@ -220,7 +220,8 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         _host.Discovery?.Stop();
         _host.Loop.RemoveGroup(Id, _driverRunner);
         _host.RemoveGroup(this);
-        _host.Peers.RemoveGroup(Id);
+        // This calls the transport, which may be what has failed.
+        UnhandledErrorReporter.RunEach(() => _host.Peers.RemoveGroup(Id));
         _host.IdentityTracker.RemoveGroup(Id);
         await _host.LogWriteWorker.DrainAsync(_logSink, out _logWritesDoneTask).ConfigureAwait(true);
         try

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Limits;
 using RaftKv.Node.Persistence;
@@ -46,7 +45,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         (_self, _directory) = (options.NodeId, directory);
         _clock = new ExceptionCatchingTimeProvider(TimerThreadTimeProvider.ReplaceIfSystemClock(options.TimeProvider), FaultAllGroups);
         _tickInterval = options.TickInterval;
-        ILogger logger = options.LoggerFactory?.CreateLogger(NodeLog.LoggerCategory) ?? NullLogger.Instance;
+        ILogger logger = GuardedLogger.Create(options.LoggerFactory, NodeLog.LoggerCategory);
         (Log, EnvelopePool) = (log, options.TestHooks?.EnvelopePool ?? new EnvelopePool());
         MemoryBudget = new MemoryBudget(options.MemoryBytesMax, options.PayloadBytesMax);
         Executor CreateExecutor(ExecutorKind kind) => Scheduler.CreateExecutor(kind, $"{options.ClusterId}/{options.NodeId}", FaultAllGroups);
@@ -251,8 +250,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         await _logWriteThread.StopAsync().ConfigureAwait(true);
         await Services.ApplyThreads.StopAsync().ConfigureAwait(true);
         await Services.CheckpointThreads.StopAsync().ConfigureAwait(true);
-        if (Transport is IAsyncDisposable transport)
-            await transport.DisposeAsync().ConfigureAwait(true);
+        await CloseTransportAsync().ConfigureAwait(true);
         await _loopThread.StopAsync().ConfigureAwait(true);
         Log.Dispose();
         Metrics.Dispose();
@@ -264,6 +262,20 @@ internal sealed class HostRuntime : IHostMetricsSource
 
     /// <summary>Releases the directory's lock.</summary>
     public void UnlockDirectory() => _directory.Dispose();
+
+    // A transport that cannot be closed must not keep the log open and the directory locked.
+    private async Task CloseTransportAsync()
+    {
+        try
+        {
+            if (Transport is IAsyncDisposable transport)
+                await transport.DisposeAsync().ConfigureAwait(true);
+        }
+        catch (Exception closeError)
+        {
+            UnhandledErrorReporter.Report(closeError, handler: null);
+        }
+    }
 
     // Describes the first group, which is usually the only one.
     private MemberDataAgeAndRevision? GetDataAgeAndRevision(long createdAtUnixSeconds) =>

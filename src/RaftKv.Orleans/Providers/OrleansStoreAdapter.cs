@@ -1,7 +1,6 @@
 using System.Globalization;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Runtime;
@@ -26,7 +25,7 @@ internal sealed partial class OrleansStoreAdapter(IServiceProvider services, Raf
 
     public ClusterMembershipOptions MembershipOptions => services.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value;
 
-    public ILogger Logger => services.GetService<ILogger<KeyValueStore>>() ?? NullLogger<KeyValueStore>.Instance;
+    public ILogger Logger => new GuardedLogger<KeyValueStore>(services);
 
     /// <summary>The prefix of all keys of this Orleans service.</summary>
     public string RootPrefix { get; } =

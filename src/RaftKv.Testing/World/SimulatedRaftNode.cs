@@ -113,23 +113,13 @@ internal sealed class SimulatedRaftNode(
     /// <summary>Fails the requests in flight when the process has ended.</summary>
     public void OnProcessEnded()
     {
-        RaftNodeStatus lastStatus = innerNode.Status;
         RaftKvException exitError = new("The member's simulated process is no longer running.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Stopped,
         };
-        _finalStatus = new RaftNodeStatus
-        {
-            NodeId = lastStatus.NodeId,
-            Raft = lastStatus.Raft,
-            Applied = lastStatus.Applied,
-            ActiveFormat = lastStatus.ActiveFormat,
-            PendingProposals = 0,
-            PendingReads = 0,
-            StopReason = lastStatus.StopReason ?? exitError,
-        };
+        _finalStatus = innerNode.Status.AsStopped(exitError);
         foreach (Action<RaftKvException> failCall in _inFlightFailureCallbacks)
-            ScheduleResponse(() => failCall(_finalStatus.StopReason));
+            ScheduleResponse(() => failCall(_finalStatus.StopReason!));
         _inFlightFailureCallbacks.Clear();
     }
 

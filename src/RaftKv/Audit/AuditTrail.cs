@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
 
 namespace RaftKv.Audit;
 
@@ -13,7 +12,7 @@ internal sealed partial class AuditTrail(ILoggerFactory? loggerFactory, Func<str
     private const string MessageTemplate = "{Action} {Result}: user=\"{User}\" account=\"{Account}\" remote={Remote} via={Via} member={Member} "
         + "reason=\"{Reason}\" {Target}";
 
-    private readonly ILogger _logger = loggerFactory?.CreateLogger(LoggerCategory) ?? NullLogger.Instance;
+    private readonly ILogger _logger = GuardedLogger.Create(loggerFactory, LoggerCategory);
 
     /// <summary>Whether entries with <see cref="AuditEntry.IsKeyWrite"/> are logged.</summary>
     public bool LogsKeyWrites => _logger.IsEnabled(LogLevel.Debug);

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
 using RaftKv.Raft;
 
 namespace RaftKv.Housekeeping;
@@ -7,8 +6,7 @@ namespace RaftKv.Housekeeping;
 /// <summary>The store's log messages. Event IDs share one number space with the node's, and are never reused.</summary>
 internal static partial class StoreLogMessages
 {
-    public static ILogger CreateLogger(KeyValueStoreOptions options) =>
-        (ILogger?)options.LoggerFactory?.CreateLogger("RaftKv.KeyValueStore") ?? NullLogger.Instance;
+    public static ILogger CreateLogger(KeyValueStoreOptions options) => GuardedLogger.Create(options.LoggerFactory, "RaftKv.KeyValueStore");
 
     public static void MemoryDivided(ILogger logger, NodeId node, StoreMemory memory)
     {

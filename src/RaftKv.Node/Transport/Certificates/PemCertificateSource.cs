@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
 
 namespace RaftKv.Node.Transport;
 
@@ -36,7 +35,7 @@ public sealed class PemCertificateSource : ICertificateSource
     {
         (_certificatePath, _keyPath, _rootsPath) = (certificatePath, keyPath, rootsPath);
         _clock = time ?? TimeProvider.System;
-        _logger = logger ?? NullLogger.Instance;
+        _logger = GuardedLogger.Wrap(logger);
         if ((SecretFileValidator.FindError("The certificate file", certificatePath) ?? SecretFileValidator.FindError("The key file", keyPath)
             ?? SecretFileValidator.FindError("The file of trusted roots", rootsPath)) is { } error)
         {

@@ -46,7 +46,7 @@ internal sealed class MembershipServer(TcpTransportOptions options)
             return Refuse(connection, "it is not a member, and may only request to be added itself");
         if (options.MembershipHandler is not { } handler)
             return Refuse(connection, "no group runs here");
-        NodeLog.ChangeAsked(options.Logger, options.Self, request.Group, from, request.Change.ToString());
+        NodeLog.ChangeAsked(options.SafeLogger, options.Self, request.Group, from, request.Change.ToString());
         Task<MembershipResponse> responseTask = handler.HandleRequestAsync(request);
         responseTask.Wait(stopping);
         OutgoingFrameBuffer frames = new(connection.Format);

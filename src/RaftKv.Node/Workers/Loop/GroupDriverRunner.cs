@@ -92,43 +92,20 @@ internal sealed class GroupDriverRunner(
     public IInlinableWorkItem? Pump()
     {
         HasInputSinceLastPump = false;
-        // Restart the clock before a new leader sends its first message, so that its lease never starts later than the followers' promises not to
-        // vote.
-        if (_driver.Role != Role.Leader)
-            leaseClock?.Restart();
+        IInlinableWorkItem? inlineWork = null;
         try
         {
-            ApplyMemoryLimits();
-            _driver.Pump();
-            if (_driver.IsMended)
-                RestartAfterRepair();
+            PumpDriver();
+            ReportMemoryUsage();
+            _startupReplayTracker.Update(_driver);
+            inlineWork = beginApply(
+                _driver.StopReason is not null || _driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
+            PublishChanges();
         }
         catch (Exception e)
         {
-            StopWithError(e);
+            StopWithLastStatus(e);
         }
-        ReportMemoryUsage();
-        _startupReplayTracker.Update(_driver);
-        bool isStopped = _driver.StopReason is not null;
-        IInlinableWorkItem? inlineWork = beginApply(
-            isStopped || _driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
-        RaftStatus lastStatus = publisher.Status.Raft;
-        bool hasHealthChanged = publisher.Status is var publishedStatus
-            && (publishedStatus.IsRebuilding != _driver.IsRebuilding || publishedStatus.IsStateDisputed != _driver.IsStateDisputed
-                || publishedStatus.IsPartiallyRestored != _driver.IsPartiallyRestored
-                || publishedStatus.NotReadyReason != _driver.NotReadyReason || publishedStatus.Health != _driver.Health);
-        _isQuiesced = leaseClock is null && _driver.IsAtRest;
-        bool becameQuiesced = _isQuiesced && !lastStatus.IsQuiesced;
-        if (_mustPublishStatus || publisher.IsStatusOutdated || hasHealthChanged || becameQuiesced || isStopped
-            || lastStatus.Role != _driver.Role || lastStatus.Leader != _driver.Leader)
-        {
-            PublishStatus();
-        }
-
-        if (!_handOverCompletion.Task.IsCompleted && _driver.HasHandedOverRoles)
-            _handOverCompletion.SetResult();
-        if (isStopped)
-            _stopCompletion.TrySetResult();
         return inlineWork;
     }
 
@@ -155,6 +132,47 @@ internal sealed class GroupDriverRunner(
         });
     }
 
+    private void PumpDriver()
+    {
+        try
+        {
+            // Restart the clock before a new leader sends its first message, so that its lease never starts later than the followers' promises not
+            // to vote.
+            if (_driver.Role != Role.Leader)
+                leaseClock?.Restart();
+            ApplyMemoryLimits();
+            _driver.Pump();
+            if (_driver.IsMended)
+                RestartAfterRepair();
+        }
+        catch (Exception e)
+        {
+            StopWithError(e);
+        }
+    }
+
+    private void PublishChanges()
+    {
+        bool isStopped = _driver.StopReason is not null;
+        RaftStatus lastStatus = publisher.Status.Raft;
+        bool hasHealthChanged = publisher.Status is var publishedStatus
+            && (publishedStatus.IsRebuilding != _driver.IsRebuilding || publishedStatus.IsStateDisputed != _driver.IsStateDisputed
+                || publishedStatus.IsPartiallyRestored != _driver.IsPartiallyRestored
+                || publishedStatus.NotReadyReason != _driver.NotReadyReason || publishedStatus.Health != _driver.Health);
+        _isQuiesced = leaseClock is null && _driver.IsAtRest;
+        bool becameQuiesced = _isQuiesced && !lastStatus.IsQuiesced;
+        if (_mustPublishStatus || publisher.IsStatusOutdated || hasHealthChanged || becameQuiesced || isStopped
+            || lastStatus.Role != _driver.Role || lastStatus.Leader != _driver.Leader)
+        {
+            PublishStatus();
+        }
+
+        if (!_handOverCompletion.Task.IsCompleted && _driver.HasHandedOverRoles)
+            _handOverCompletion.SetResult();
+        if (isStopped)
+            _stopCompletion.TrySetResult();
+    }
+
     private void Dispatch(NodeInput input)
     {
         if (input is TickInput)
@@ -168,21 +186,29 @@ internal sealed class GroupDriverRunner(
         {
             _hadInputSinceStatusPublished = true;
         }
+        bool hasReachedDriver = false;
         try
         {
             ApplyMemoryLimits();
             testHooks?.BeforeDriverHandlesInput(input);
-            if (leaseClock is not null && _driver.Role == Role.Leader)
-                HandleWithLeaseClock(input, leaseClock);
-            else
+            bool usesLeaseClock = leaseClock is not null && _driver.Role == Role.Leader;
+            if (usesLeaseClock)
+                HandleElapsedTicks(leaseClock!);
+            hasReachedDriver = true;
+            if (!usesLeaseClock || input is not TickInput)
                 _driver.Handle(input);
         }
         catch (Exception e)
         {
             StopWithError(e);
+            if (!hasReachedDriver)
+                Reject(input);
         }
         ReportMemoryUsage();
     }
+
+    // A stopped driver fails the request that it is given.
+    private void Reject(NodeInput input) => UnhandledErrorReporter.RunEach(() => _driver.Handle(input));
 
     // Called before each input, because other groups may have taken memory since.
     private void ApplyMemoryLimits()
@@ -206,14 +232,12 @@ internal sealed class GroupDriverRunner(
     }
 
     // With lease reads, the number of ticks comes from the clock and not from the timer, which misses ticks while the process is paused.
-    private void HandleWithLeaseClock(NodeInput input, LeaderLeaseClock clock)
+    private void HandleElapsedTicks(LeaderLeaseClock clock)
     {
         // Cap the ticks. More would change nothing, because a leader steps down after an election timeout without responses.
         long dueTicks = Math.Min(clock.TakeElapsedTicks(), MissedTicksMax);
         for (long i = 0; i < dueTicks; i++)
             _driver.Handle(TickInput.Instance);
-        if (input is not TickInput)
-            _driver.Handle(input);
     }
 
     // On a leader, time alone changes which peers count as active, until the group quiesces.
@@ -225,5 +249,14 @@ internal sealed class GroupDriverRunner(
         || lastStatus.PendingProposals != _driver.PendingProposals || lastStatus.PendingReads != _driver.PendingReads;
 
     // An exception here is a bug. It stops the group but not the process.
-    private void StopWithError(Exception error) => _driver.Stop(NodeErrorFactory.FromWorkerException(error));
+    private void StopWithError(Exception error) => UnhandledErrorReporter.RunEach(() => _driver.Stop(NodeErrorFactory.FromWorkerException(error)));
+
+    // The driver may be too broken to describe itself. Callers must still see that the group has stopped, and be able to close it.
+    private void StopWithLastStatus(Exception error) => UnhandledErrorReporter.RunEach(
+        () => StopWithError(error),
+        ReportMemoryUsage,
+        () => publisher.Publish(publisher.Status.AsStopped(_driver.StopReason!)),
+        _startupReplayTracker.Complete,
+        () => _handOverCompletion.TrySetResult(),
+        () => _stopCompletion.TrySetResult());
 }

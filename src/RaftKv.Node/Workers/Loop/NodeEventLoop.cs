@@ -55,6 +55,9 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     // The sizes of the queued messages and of the messages being handled.
     private long _queuedMessageBytes;
     private long _processingMessageBytes;
+
+    // How many inputs of the current round have been passed to their groups.
+    private int _startedInputCount;
     private bool _isTickQueued;
     private bool _isRunning = true;
 
@@ -209,17 +212,54 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     private IInlinableWorkItem? RunRounds(int roundsMax)
     {
         IInlinableWorkItem? inlineWork = null;
-        for (int round = 0; round < roundsMax; round++)
+        try
         {
-            if (TakeInputs() is not { } inputs)
-                return inlineWork;
-            inlineWork?.Schedule();
-            Handle(inputs);
-            (inlineWork, _inlineWork) = (_inlineWork, null);
+            for (int round = 0; round < roundsMax; round++)
+            {
+                if (TakeInputs() is not { } inputs)
+                    return inlineWork;
+                ScheduleAndClear(ref inlineWork);
+                Handle(inputs);
+                (inlineWork, _inlineWork) = (_inlineWork, null);
+            }
+            ScheduleAndClear(ref inlineWork);
         }
-        inlineWork?.Schedule();
+        catch (Exception e)
+        {
+            AbandonRound(e, inlineWork);
+        }
         _thread.Enqueue(this);
         return null;
+    }
+
+    private static void ScheduleAndClear(ref IInlinableWorkItem? work)
+    {
+        IInlinableWorkItem? takenWork = work;
+        work = null;
+        takenWork?.Schedule();
+    }
+
+    // This thread has claimed the loop, so an exception must not escape. The loop's own thread continues: it stops the groups, which then reject the
+    // rest of the round's inputs.
+    private void AbandonRound(Exception error, IInlinableWorkItem? inlineWork) => UnhandledErrorReporter.RunEach(
+        () =>
+        {
+            lock (_lock)
+                _queuedInputs.InsertRange(0, _spareInputList.Skip(_startedInputCount));
+            _spareInputList.Clear();
+        },
+        () => FaultRunningGroups(error),
+        () => inlineWork?.Schedule(),
+        () => ScheduleAndClear(ref _inlineWork));
+
+    // Stopped groups get no input. Otherwise an error that recurs in every round would keep the loop running forever.
+    private void FaultRunningGroups(Exception error)
+    {
+        if (_groups.All(static group => group.Value.WhenStopped.IsCompleted))
+            return;
+        FaultInput fault = new(NodeErrorFactory.FromWorkerException(error));
+        lock (_lock)
+            _queuedInputs.Insert(0, new LoopInput(null, fault));
     }
 
     // Releases the previous inputs and takes all queued ones. If there are none, the loop becomes idle, and the next thread to post runs it.
@@ -236,6 +276,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
             }
             (_processingMessageBytes, _queuedMessageBytes) = (_queuedMessageBytes, 0);
             _spareInputList.Clear();
+            _startedInputCount = 0;
             _isRunning = _queuedInputs.Count > 0;
             if (_isRunning)
             {
@@ -251,6 +292,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     {
         for (int i = 0; i < inputs.Count; i++)
         {
+            _startedInputCount = i + 1;
             Handle(inputs[i]);
             if (i % InputsPerPumpMax == InputsPerPumpMax - 1)
                 Pump();
@@ -292,9 +334,15 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     private void Dispatch(GroupDriverRunner group, NodeInput input)
     {
         bool wasAlreadyAwaitingPump = group.HasInputSinceLastPump;
-        group.Handle(input);
-        if (group.HasInputSinceLastPump && !wasAlreadyAwaitingPump)
-            _groupsWithWork.Add(group);
+        try
+        {
+            group.Handle(input);
+        }
+        finally
+        {
+            if (group.HasInputSinceLastPump && !wasAlreadyAwaitingPump)
+                _groupsWithWork.Add(group);
+        }
     }
 
     private void Pump()
@@ -318,7 +366,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     {
         if (group.Pump() is { } inlineWork)
         {
-            _inlineWork?.Schedule();
+            ScheduleAndClear(ref _inlineWork);
             _inlineWork = inlineWork;
         }
         if (!group.IsWaitingForMemory || group.IsInMemoryWaitQueue)
@@ -336,7 +384,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
         catch (Exception e)
         {
             // An exception here is a bug. No group can continue without the transport, but the process survives.
-            PostToAll(new FaultInput(NodeErrorFactory.FromWorkerException(e)));
+            FaultRunningGroups(e);
         }
     }
 }

@@ -21,8 +21,10 @@ internal sealed class StartupReplayTracker
             return;
         _targetIndex ??= GetTargetIndex(driver.Status);
         if (driver.Applied >= _targetIndex || driver.StopReason is not null || driver.IsRepairing || driver.IsRebuilding)
-            _completion.TrySetResult();
+            Complete();
     }
+
+    public void Complete() => _completion.TrySetResult();
 
     private static LogIndex GetTargetIndex(RaftStatus initialStatus) =>
         initialStatus.Configuration.Voters is [var voter] && voter == initialStatus.Self && !initialStatus.Configuration.IsJoint

@@ -41,18 +41,31 @@ internal sealed class AwaitableProposal : ProposalInput
     /// <summary>Lets a token cancel the wait. The proposal itself continues, and still counts against the limit.</summary>
     public void RegisterCancellation(CancellationToken token) => _completion.RegisterCancellation(token);
 
+    // The driver no longer tracks the request, so it must complete even if the application's clock throws.
     protected internal override void Succeed(CommandResult result)
     {
         _limiter.OnRequestCompleted(_payloadBytes);
-        _metrics.RecordProposal("applied", _startTimestamp);
-        _completion.Succeed(result);
+        try
+        {
+            _metrics.RecordProposal("applied", _startTimestamp);
+        }
+        finally
+        {
+            _completion.Succeed(result);
+        }
     }
 
     protected internal override void Fail(RaftKvException reason)
     {
         _limiter.OnRequestCompleted(_payloadBytes);
-        _metrics.RecordProposal(reason.Outcome == WriteOutcome.NotApplied ? "not_applied" : "unknown", _startTimestamp);
-        _completion.Fail(reason);
+        try
+        {
+            _metrics.RecordProposal(reason.Outcome == WriteOutcome.NotApplied ? "not_applied" : "unknown", _startTimestamp);
+        }
+        finally
+        {
+            _completion.Fail(reason);
+        }
     }
 
     private void ReturnToPool()

@@ -32,18 +32,31 @@ internal sealed class AwaitableReadRequest : ReadInput
     /// <summary>Lets a token cancel the wait.</summary>
     public void RegisterCancellation(CancellationToken token) => _completion.RegisterCancellation(token);
 
+    // The driver no longer tracks the request, so it must complete even if the application's clock throws.
     protected internal override void Succeed()
     {
         _limiter.OnRequestCompleted(0);
-        _metrics.RecordRead("confirmed", _startTimestamp);
-        _completion.Succeed(true);
+        try
+        {
+            _metrics.RecordRead("confirmed", _startTimestamp);
+        }
+        finally
+        {
+            _completion.Succeed(true);
+        }
     }
 
     protected internal override void Fail(RaftKvException reason)
     {
         _limiter.OnRequestCompleted(0);
-        _metrics.RecordRead("failed", _startTimestamp);
-        _completion.Fail(reason);
+        try
+        {
+            _metrics.RecordRead("failed", _startTimestamp);
+        }
+        finally
+        {
+            _completion.Fail(reason);
+        }
     }
 
     private void ReturnToPool()

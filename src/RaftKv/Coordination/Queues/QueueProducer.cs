@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -13,7 +12,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
 
     public async ValueTask<string> SendAsync(ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
     {
-        using Activity? span = QueueTracing.StartSendSpan(keyLayout.QueueName);
+        using GuardedActivity? span = QueueTracing.StartSendSpan(keyLayout.QueueName);
         try
         {
             (string id, Operation[] writes) = await BuildWritesAsync(value, dueTime, span, isCommittedLater: false, cancellationToken).InPlace();
@@ -29,7 +28,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         }
         catch (Exception failure)
         {
-            QueueTracing.RecordFailure(span, failure);
+            QueueTracing.RecordFailure(span?.Activity, failure);
             throw;
         }
     }
@@ -38,7 +37,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         OptimisticTransaction transaction, ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(transaction);
-        using Activity? span = QueueTracing.StartCreateSpan(keyLayout.QueueName);
+        using GuardedActivity? span = QueueTracing.StartCreateSpan(keyLayout.QueueName);
         (string id, Operation[] writes) = await BuildWritesAsync(value, dueTime, span, isCommittedLater: true, cancellationToken).InPlace();
         foreach (PutOperation put in writes.Cast<PutOperation>())
             transaction.BufferPreparedPut(put);
@@ -48,13 +47,13 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
     public async ValueTask<(string Id, Operation Operation)> PrepareAsync(
         ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
     {
-        using Activity? span = QueueTracing.StartCreateSpan(keyLayout.QueueName);
+        using GuardedActivity? span = QueueTracing.StartCreateSpan(keyLayout.QueueName);
         (string id, Operation[] writes) = await BuildWritesAsync(value, dueTime, span, isCommittedLater: true, cancellationToken).InPlace();
         return (id, writes is [var singleWrite] ? singleWrite : Operation.Nested(Transaction.Always(writes)));
     }
 
     private async ValueTask<(string Id, Operation[] Writes)> BuildWritesAsync(
-        ReadOnlyMemory<byte> value, QueueDueTime? dueTime, Activity? span, bool isCommittedLater, CancellationToken cancellationToken)
+        ReadOnlyMemory<byte> value, QueueDueTime? dueTime, GuardedActivity? span, bool isCommittedLater, CancellationToken cancellationToken)
     {
         TimeSpan delay = dueTime?.Date - context.Now is { Ticks: > 0 } untilDue ? untilDue : dueTime?.Delay ?? TimeSpan.Zero;
         QueueKeyLayout.ValidateDelay(delay);
@@ -69,7 +68,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         span?.SetTag(QueueTracing.MessageIdTag, id);
         Operation? tracePut = span is null
             ? null
-            : Operation.Put(keyLayout.Attempts.Key(id + QueueKeyLayout.TraceContextKeySuffix), QueueTracing.EncodeTraceContext(span));
+            : Operation.Put(keyLayout.Attempts.Key(id + QueueKeyLayout.TraceContextKeySuffix), QueueTracing.EncodeTraceContext(span.Activity));
         return (id, [new PutOperation(keyLayout.Items.Key(id), value, PutOptions.Default) { OptionalPut = tracePut }, .. delayWrites]);
     }
 

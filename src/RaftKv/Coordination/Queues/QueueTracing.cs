@@ -8,17 +8,17 @@ internal static class QueueTracing
 {
     public const string MessageIdTag = "messaging.message.id";
 
-    private static readonly ActivitySource Source = new(NodeMetrics.MeterName);
+    private static readonly GuardedActivitySource Source = new(NodeMetrics.MeterName);
 
-    public static bool HasListeners => Source.HasListeners();
+    public static bool HasListeners => Source.HasListeners;
 
-    public static Activity? StartSendSpan(string queueName) => StartSpan("send", queueName, ActivityKind.Producer, default);
+    public static GuardedActivity? StartSendSpan(string queueName) => StartSpan("send", queueName, ActivityKind.Producer, default);
 
     /// <summary>Starts the span of an item that the caller's transaction will write.</summary>
-    public static Activity? StartCreateSpan(string queueName) => StartSpan("create", queueName, ActivityKind.Producer, default);
+    public static GuardedActivity? StartCreateSpan(string queueName) => StartSpan("create", queueName, ActivityKind.Producer, default);
 
     /// <summary>Starts the span of an attempt. The producer's span is both its parent and a link.</summary>
-    public static Activity? StartProcessSpan(string queueName, QueueItem item)
+    public static GuardedActivity? StartProcessSpan(string queueName, QueueItem item)
     {
         ActivityContext producerContext = item.TraceContext?.Split('\n', 2) is [var traceParent, var traceState]
             && ActivityContext.TryParse(traceParent, traceState.Length == 0 ? null : traceState, isRemote: true, out ActivityContext parsedContext)
@@ -33,7 +33,7 @@ internal static class QueueTracing
     public static void RecordFailure(Activity? span, Exception failure) =>
         span?.SetStatus(ActivityStatusCode.Error, failure.Message).SetTag("error.type", failure.GetType().FullName);
 
-    private static Activity? StartSpan(string operation, string queueName, ActivityKind kind, ActivityContext producerContext)
+    private static GuardedActivity? StartSpan(string operation, string queueName, ActivityKind kind, ActivityContext producerContext)
     {
         if (!HasListeners)
             return null;
@@ -42,7 +42,7 @@ internal static class QueueTracing
             new("messaging.system", "raftkv"), new("messaging.destination.name", queueName),
             new("messaging.operation.name", operation), new("messaging.operation.type", operation),
         ];
-        return Source.StartActivity(
+        return Source.Start(
             $"{operation} {queueName}", kind, producerContext, tags, producerContext == default ? null : [new ActivityLink(producerContext)]);
     }
 }
