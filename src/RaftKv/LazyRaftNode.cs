@@ -41,7 +41,7 @@ internal sealed class LazyRaftNode : IRaftNode
     {
         (_options, _machine, _opensOnDemand) = (options, machine, opensOnDemand);
         _unopenedStatus = CreateUnopenedStatus(options.NodeId, NotOpenError("The store is not open yet."));
-        Time = new ExceptionCatchingTimeProvider(options.ToNodeOptions().GetClock(), ReportTimerFailure);
+        Time = GuardTimers(options.ToNodeOptions().GetClock());
     }
 
     /// <summary>Wraps a node that is already running.</summary>
@@ -199,6 +199,9 @@ internal sealed class LazyRaftNode : IRaftNode
         _openResult.TrySetResult(null);
         await closeMachine().InPlace();
     }
+
+    /// <summary>Wraps a clock, so that an exception on one of its timers stops the member and not the process.</summary>
+    public TimeProvider GuardTimers(TimeProvider clock) => new ExceptionCatchingTimeProvider(clock, ReportTimerFailure);
 
     private async Task RunOpenAttemptAsync(CancellationToken cancellationToken)
     {

@@ -57,7 +57,7 @@ internal sealed class StoreComponents
             OnLeaderTick = FormerMemberCleaner.MergeOldestRecordsIfNeeded,
         };
         TimeProvider? leaseClock = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System ? null : options.TimeProvider);
-        CustomLeaseClock = leaseClock == node.Time ? null : leaseClock;
+        CustomLeaseClock = leaseClock is null || leaseClock == node.Time ? null : node.GuardTimers(leaseClock);
         Leases = new StoreLeaseService(node, machine, Reader, Proposer, CustomLeaseClock);
         SharedLeasePool leasePool = new(Leases, CustomLeaseClock ?? node.Time, node.DrawNumber) { CallTimeout = node.CallTimeout };
         ExpiringWrites = new ExpiringWriteRunner(Validator, Proposer, leasePool);

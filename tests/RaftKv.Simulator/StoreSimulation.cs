@@ -57,7 +57,9 @@ public static class StoreSimulation
     public static Scenario DrawKeyValue(ulong seed) => ScenarioGenerator.Generate(seed, new KeyValueWorkload());
 
     /// <summary>Returns the scenario of a seed.</summary>
-    public static Scenario Draw(ulong seed)
+    public static Scenario Draw(ulong seed) => ApplicationFaultScenarios.Add(DrawWithoutThrows(seed), isForced: false);
+
+    private static Scenario DrawWithoutThrows(ulong seed)
     {
         SplittableRandom random = new SplittableRandom(seed).Fork("combinations");
         Scenario scenario = DrawFaultsAndWorkloads(seed);
@@ -68,9 +70,20 @@ public static class StoreSimulation
         return new SplittableRandom(seed).Fork("forced").Chance(ForcedShare) ? AddForcedCluster(scenario) : scenario;
     }
 
-    /// <summary>Returns a seed's scenario for one of the <see cref="RareCombinations"/>, or for <c>forced</c> with a forced new cluster.</summary>
-    internal static Scenario DrawCombination(ulong seed, string name) =>
-        name == "forced" ? AddForcedCluster(DrawSettings(DrawFaultsAndWorkloads(seed))) : RareCombinations.Draw(seed, name);
+    /// <summary>
+    /// Returns a seed's scenario for one of the <see cref="RareCombinations"/>, for <c>forced</c> with a forced new cluster, or for <c>throws</c>
+    /// with application code that throws.
+    /// </summary>
+    internal static Scenario DrawCombination(ulong seed, string name) => name switch
+    {
+        "forced" => AddForcedCluster(DrawSettings(DrawFaultsAndWorkloads(seed))),
+        "throws" => ApplicationFaultScenarios.Add(DrawWithoutThrows(seed), isForced: true),
+        _ => RareCombinations.Draw(seed, name),
+    };
+
+    /// <summary>Whether a scenario has loggers and listeners that throw.</summary>
+    public static bool HasThrowingObservers(Scenario scenario) =>
+        scenario.Steps.Any(static step => step.Words.StartsWith("throw logger", StringComparison.Ordinal));
 
     /// <summary>Whether a seed's scenario is an orderly deployment with <c>Peers</c>.</summary>
     public static bool IsOrderly(ulong seed) => !IsLong(seed) && new SplittableRandom(seed).Fork("order").Chance(OrderlyShare);

@@ -49,6 +49,9 @@ internal sealed class ScenarioRunner : IDisposable
             RaisesFormat = !scenario.HoldsFormat,
             EntryWindowBytes = scenario.EntryWindowBytes,
             ExtraGroupCount = scenario.ExtraGroupCount,
+            ApplicationFaults = scenario.Steps.Any(static step => ApplicationFaults.IsStep(step.Words))
+                ? new ApplicationFaults(new SplittableRandom(scenario.Seed).Fork("exceptions"), () => Cluster?.NowMicros ?? 0)
+                : null,
             ReleaseEntriesMin = 8,
             RequestTicks = (int)Math.Max(50, SlowDiskTimeoutMicros / 100_000),
             // With a short log, a member that misses a few writes needs a snapshot. With a long log, every returning member can catch up from the
@@ -83,6 +86,7 @@ internal sealed class ScenarioRunner : IDisposable
 
     public void Dispose()
     {
+        Cluster.Options.ApplicationFaults?.Dispose();
         foreach ((NodeId member, IStateMachine machine) in _machines)
             _workload.Close(member, machine);
     }
@@ -116,6 +120,8 @@ internal sealed class ScenarioRunner : IDisposable
         try
         {
             RunSafetyPhase();
+            // Observers may go on throwing, because progress must not depend on them.
+            Cluster.Options.ApplicationFaults?.Decorators.End();
             new LivenessChecker(this, _scenario, _workload, _faultTracker, _faultInjector, _random).HealAndVerifyConvergence();
             failure = FormatViolations(_workload.Judge());
         }
@@ -204,6 +210,12 @@ internal sealed class ScenarioRunner : IDisposable
         if (!step.IsAction)
         {
             Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {step.Words}");
+            // The checkers are not told of this step, so that it excuses no failure or delay.
+            if (ApplicationFaults.IsStep(step.Words))
+            {
+                Cluster.Options.ApplicationFaults!.RunStep(step.Words);
+                return;
+            }
             // Resolve the leader only once, because the fault may depose it.
             string faultStep = ReplaceLeaderPlaceholder(step.Words);
             _faultInjector.RunStep(faultStep);

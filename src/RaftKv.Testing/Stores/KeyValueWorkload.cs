@@ -383,6 +383,7 @@ public sealed class KeyValueWorkload : Workload
         PreviousBackupEncryptionKey = encryptionKeys?.Previous,
         TimeProvider = _backupWorkload?.Environment.CreateClock(node) ?? TimeProvider.System,
         LeaseTimeProvider = node.Requests!.Time,
+        LoggerFactory = Cluster.Options.ApplicationFaults,
     };
 
     private Task RunBackupStepAsync(string[] step, SimulatedNode node, SplittableRandom random)

@@ -28,6 +28,7 @@ internal sealed class SimulatedRemoteClient
                 : string.Join(',', nodes.Select((_, index) => FormattableString.Invariant($"member:{index + 1}"))),
             // A short timeout can expire after any attempt. A long one outlasts the members' timeout, so the client sees their errors.
             RequestTimeout = TimeSpan.FromMilliseconds(random.Chance(0.4) ? 20 + random.Next(300) : 2100 + random.Next(2000)),
+            LoggerFactory = workload.Cluster.Options.ApplicationFaults,
         };
         Client = new RaftKvClient(
             options,

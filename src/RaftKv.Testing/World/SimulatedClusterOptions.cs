@@ -101,6 +101,9 @@ public sealed class SimulatedClusterOptions
     /// <summary>Receives the members' log messages.</summary>
     internal ILoggerFactory? LoggerFactory { get; init; }
 
+    /// <summary>The application's code that throws, or null if the scenario has none.</summary>
+    internal ApplicationFaults? ApplicationFaults { get; init; }
+
     /// <summary>The options of a member's process. Timeouts that this class does not set have their default number of ticks.</summary>
     internal RaftNodeOptions CreateNodeOptions(
         SimulatedNode node, bool isInitialMember, TimeProvider scheduler, INodeTestHooks? testHooks, Func<TransportSetup, ITransport>? openTransport,
@@ -140,7 +143,7 @@ public sealed class SimulatedClusterOptions
             OpenTransport = openTransport,
             OpenLog = openLog,
             TestHooks = testHooks,
-            LoggerFactory = LoggerFactory,
+            LoggerFactory = LoggerFactory ?? ApplicationFaults,
         };
     }
 

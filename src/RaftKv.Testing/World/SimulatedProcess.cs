@@ -51,8 +51,9 @@ internal sealed class SimulatedProcess
         _host = MemberStarter.OpenHost(options);
         logStore?.CheckLossWasDetected(_host.Log);
 
-        // A meter stays registered until it is disposed of, and would keep every simulated process alive.
-        _host.Metrics.Dispose();
+        // A meter stays registered until it is disposed of, and would keep every simulated process alive. ApplicationFaults disposes of it later.
+        if (cluster.Options.ApplicationFaults is null)
+            _host.Metrics.Dispose();
         try
         {
             _mainGroup = MemberStarter.OpenGroup(

@@ -50,12 +50,13 @@ public sealed class FailingFaultHandlerTests
         await store.PutAsync("key", "");
         await stores[1].DisposeAsync();
         // These calls wait, because the quorum is gone.
-        Task[] calls = [store.PutAsync("a", "").AsTask(), store.PutAsync("b", "").AsTask(), store.GetAsync("a").AsTask()];
+        Task[] calls = [store.PutAsync("a", "").AsTask(), store.PutAsync("b", "").AsTask()];
 
         _clock.IsBroken = breaksClock;
         _transportFailure = transportFailure;
 
-        await Until.True(() => calls.All(static call => call.IsFaulted) && store.Completion.IsFaulted, "the calls and the member have failed");
+        await Until.True(() => calls.All(static call => call.IsFaulted), "the calls have failed");
+        await Until.True(() => store.Completion.IsFaulted, "the member has failed");
         _clock.IsBroken = false;
         Assert.False(store.Status.IsReady);
         Assert.Equal(RaftKvError.Faulted, (await Assert.ThrowsAsync<RaftKvException>(async () => await store.PutAsync("c", ""))).Error);

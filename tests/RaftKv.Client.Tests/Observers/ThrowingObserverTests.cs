@@ -65,6 +65,8 @@ public sealed class ThrowingObserverTests
         using SemaphoreSlim runs = new(0);
         IPEndPoint address = new(IPAddress.Loopback, TestServer.FreePort());
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
+        // ASP.NET Core logs under this name, and only the categories of RaftKv are meant to throw.
+        builder.Environment.ApplicationName = "Application";
         builder.WebHost.UseUrls("http://127.0.0.1:0");
         builder.Logging.ClearProviders().SetMinimumLevel(LogLevel.Trace).AddProvider(observers);
         builder.Services.AddSingleton(runs).AddRaftKv(options => (options.DataDirectory, options.RequestTimeout) = (folder.Path, Until.WaitLimit))

@@ -21,4 +21,7 @@ internal enum FaultClasses
     /// <summary>A member's files are damaged or lost.</summary>
     Damage = 64,
     Divergence = 128,
+
+    /// <summary>A logger or a listener has just thrown.</summary>
+    Observers = 256,
 }

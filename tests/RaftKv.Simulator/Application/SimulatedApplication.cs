@@ -69,6 +69,8 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
         }
         Monitor.Poll(fault?.Split(' ')[0]);
         coverage?.Add(Monitor.Faults, Now);
+        if (IsRecent(Cluster.Options.ApplicationFaults?.LastObserverThrowMicros))
+            coverage?.Add(FaultClasses.Observers, Now);
         if (Now > _deadline)
             throw new SimulationException($"The workloads have not finished {FinishMicrosMax / FeatureWorkload.Second} s after the last fault.");
         if (_features.Count == 0 || _isFinished)
@@ -200,6 +202,8 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
             Cluster.TraceLine?.Invoke($"{Now,10} a store cannot be inspected: {failure.Message}");
         }
     }
+
+    private bool IsRecent(long? micros) => micros >= Math.Max(0, Now - ScenarioRunner.ClusterCheckIntervalMicros);
 
     private void Start(SimulatedNode node)
     {

@@ -22,6 +22,13 @@ internal sealed class WorkloadPlan(string name, Scenario scenario, SplittableRan
     public void AddKeyValue(long atMicros, string action) =>
         steps.Add(new ScenarioStep(atMicros, $"do a{steps.Count} {1 + random.Next(scenario.Members)} {action}"));
 
+    /// <summary>Makes a kind of the application's code throw: once, briefly or for seconds.</summary>
+    public void AddThrow(long atMicros, string kind)
+    {
+        long durationMicros = random.Chance(0.5) ? 0 : 1 + random.Next(random.Chance(0.5) ? 200_000 : 4 * FeatureWorkload.Second);
+        steps.Add(new ScenarioStep(Math.Min(atMicros, scenario.RunMicros - 1), $"throw {kind} {durationMicros}"));
+    }
+
     public void Repeat(int count, string action)
     {
         for (int i = 0; i < count; i++)

@@ -27,7 +27,7 @@ public sealed class DecoratorTests
         time.Advance(TimeSpan.FromHours(2));
 
         Assert.NotNull(await decorated.Queues.TakeAsync("mail").AsTask().WaitAsync(OneMember.RequestTime));
-        Assert.Same(time, StoreEnvironment.CustomLeaseClockOf(decorated));
+        Assert.Same(time, Assert.IsType<ExceptionCatchingTimeProvider>(StoreEnvironment.CustomLeaseClockOf(decorated)).InnerClock);
         Assert.Same(store.TimeProvider, StoreEnvironment.TimeProviderOf(decorated));
     }
 

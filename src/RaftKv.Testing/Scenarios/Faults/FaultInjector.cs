@@ -67,6 +67,7 @@ namespace RaftKv.Testing.Scenarios;
 ///   activate          activate the newest log format that every member supports, if that is not automatic
 /// </code>
 /// With <c>Peers</c>, <see cref="DeploymentStepRunner"/> runs the membership steps, and has more.
+/// <see cref="ApplicationFaults"/> runs the step <c>throw</c>.
 /// </remarks>
 internal sealed class FaultInjector
 {
