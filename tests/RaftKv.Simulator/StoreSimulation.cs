@@ -187,10 +187,12 @@ public static class StoreSimulation
     public static bool HasWorkload(Scenario scenario, string workload) =>
         scenario.Steps.Any(step => step.Words.Contains($" app {workload} on", StringComparison.Ordinal));
 
+    internal static bool HasFeatureWorkloads(Scenario scenario) => Kinds.Any(kind => HasWorkload(scenario, kind.Name));
+
     internal static KeyValueWorkload CreateWorkload(FeatureCoverage? coverage)
     {
         KeyValueWorkload workload = new();
-        workload.Application = new SimulatedApplication(workload, [.. Kinds, PatternKind], coverage);
+        workload.Application = new SimulatedApplication(workload, [.. Kinds, PatternKind, ApplicationFaultScenarios.DecoratorKind], coverage);
         return workload;
     }
 }

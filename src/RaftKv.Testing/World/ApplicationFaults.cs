@@ -22,7 +22,8 @@ internal sealed class ApplicationFaults : ILoggerFactory, ILogger
 
     public ApplicationFaults(SplittableRandom random, Func<long> getNowMicros)
     {
-        _schedules = ObserverKinds.Append("decorator").ToDictionary(static kind => kind, kind => new ThrowSchedule(random.Fork(kind), getNowMicros));
+        _schedules = ObserverKinds.Append("decorator")
+            .ToDictionary(static kind => kind, kind => new ThrowSchedule(kind, random.Fork(kind), getNowMicros));
         // The callback is set after the start, which would show it the instruments of other runs.
         _meterListener.Start();
         _meterListener.InstrumentPublished = Subscribe;

@@ -3,11 +3,11 @@ using RaftKv.Raft;
 namespace RaftKv.Testing.World;
 
 /// <summary>Decides when one kind of the application's code throws, and what.</summary>
-internal sealed class ThrowSchedule(SplittableRandom random, Func<long> getNowMicros)
+internal sealed class ThrowSchedule(string kind, SplittableRandom random, Func<long> getNowMicros)
 {
-    private const string Message = "The simulation has made the application's code throw.";
     private const int SparedCallsMax = 12;
 
+    private readonly string _message = $"The simulation has made a {kind} throw.";
     private long _throwsUntilMicros;
     private int _callsUntilSingleThrow;
 
@@ -16,8 +16,8 @@ internal sealed class ThrowSchedule(SplittableRandom random, Func<long> getNowMi
     /// <summary>When the last exception was thrown, or -1.</summary>
     public long LastThrownAtMicros { get; private set; } = -1;
 
-    /// <summary>Whether a schedule has thrown an exception, or one of its causes.</summary>
-    public static bool IsInjected(Exception? failure) => failure is not null && (failure.Message == Message || IsInjected(failure.InnerException));
+    /// <summary>Whether an exception comes from this schedule.</summary>
+    public bool HasThrown(Exception? failure) => failure?.Message == _message;
 
     /// <summary>Makes every call throw for a time. With 0, only one of the next calls throws.</summary>
     public void Begin(long durationMicros)
@@ -50,12 +50,12 @@ internal sealed class ThrowSchedule(SplittableRandom random, Func<long> getNowMi
         LastThrownAtMicros = getNowMicros();
         return random.Next(6) switch
         {
-            0 => new TimeoutException(Message),
-            1 => new IOException(Message),
-            2 => new OperationCanceledException(Message),
-            3 => new ObjectDisposedException(objectName: null, Message),
-            4 => new ArgumentException(Message),
-            _ => new InvalidOperationException(Message),
+            0 => new TimeoutException(_message),
+            1 => new IOException(_message),
+            2 => new OperationCanceledException(_message),
+            3 => new ObjectDisposedException(objectName: null, _message),
+            4 => new ArgumentException(_message),
+            _ => new InvalidOperationException(_message),
         };
     }
 }

@@ -24,4 +24,7 @@ internal enum FaultClasses
 
     /// <summary>A logger or a listener has just thrown.</summary>
     Observers = 256,
+
+    /// <summary>A decorator that the workloads share has just thrown.</summary>
+    Decorators = 512,
 }

@@ -6,7 +6,9 @@ using RaftKv.Testing.World;
 namespace RaftKv.Simulator.Application;
 
 /// <summary>Observes the effects of faults, reports which preconditions of the product's promises hold, and checks failover times.</summary>
-internal sealed class FaultMonitor(KeyValueWorkload workload)
+/// <param name="workload">The workload that owns the cluster.</param>
+/// <param name="getDecoratorThrowMicros">Returns when a decorator last threw, or null if the workloads have none.</param>
+internal sealed class FaultMonitor(KeyValueWorkload workload, Func<long?> getDecoratorThrowMicros)
 {
     /// <summary>The most that a clock without a fault gains or loses, as a share of the elapsed time.</summary>
     public const double DriftMax = 0.025;
@@ -21,6 +23,7 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
     private NodeId[] _voters = [.. workload.Cluster.Nodes.Select(static node => node.Id)];
     private Term _term;
     private long _unhealthyAt;
+    private long _polledAt;
     private long _leaderSeenAt;
     private long _erasedRevision;
     private bool _mayLosePower;
@@ -49,7 +52,7 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
     /// <summary>Whether the cluster has been healthy since a time.</summary>
     public bool IsHealthySince(long micros) => Incident is null && _unhealthyAt < micros && _cluster.Leader?.Driver?.Term == _term
         && _cluster.Nodes.All(node => !_members.Contains(node.Id) || (node.IsWorking && node.OverloadedUntilMicros < micros))
-        && !_cluster.Nodes.Any(IsJoiningOrLeaving);
+        && !_cluster.Nodes.Any(IsJoiningOrLeaving) && !HasDecoratorThrownSince(_polledAt);
 
     /// <param name="step">The first word of the fault step that has just run, or null.</param>
     public void Poll(string? step)
@@ -58,6 +61,9 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
         bool isElected = leader is not null && leader.Driver!.Term > _term;
         bool isReconfigured = leader is not null && TrackLeader(leader);
         Faults = _cluster.Nodes.Aggregate(_cluster.Network.HasFaults ? FaultClasses.Network : default, (all, node) => all | Observe(node));
+        if (HasDecoratorThrownSince(_polledAt))
+            Faults |= FaultClasses.Decorators;
+        _polledAt = workload.VirtualNowMicros;
         MeasuresDowntime &= 2 * _jumpedClocks.Count < _voters.Length;
         // These steps take effect at some later disk operation.
         _mayLosePower |= step is "power" or "storepower" or "flushpower" or "installpower" or "flushfails" or "writefails";
@@ -80,6 +86,8 @@ internal sealed class FaultMonitor(KeyValueWorkload workload)
     /// <summary>Whether a member's store refuses puts, or is about to.</summary>
     public bool IsFull(SimulatedNode node) => node is { IsWorking: true, Machine: KeyValueStateMachine machine }
         && (machine.Alarms.Count > 0 || (workload.Application!.StoreQuotaBytes is > 0 and var quota && machine.Store.UsedBytes > quota * 3 / 4));
+
+    private bool HasDecoratorThrownSince(long micros) => getDecoratorThrowMicros() >= micros;
 
     // With Peers, clients also use a replica that is not a member yet.
     private bool IsJoiningOrLeaving(SimulatedNode node) =>

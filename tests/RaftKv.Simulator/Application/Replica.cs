@@ -15,6 +15,9 @@ internal sealed class Replica(SimulatedNode node, KeyValueStore store)
 
     public KeyValueStore Store => store;
 
+    /// <summary>The store behind a <see cref="ThrowingDecorator"/> if the scenario decorates all workloads, and otherwise the store itself.</summary>
+    public IKeyValueStore DecoratedStore { get => field ?? store; init; }
+
     public TimeProvider Time { get; } = node.Requests!.Time;
 
     public bool IsAlive => node.BootNumber == _boot && node.IsWorking;

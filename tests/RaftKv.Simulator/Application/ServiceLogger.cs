@@ -16,6 +16,8 @@ internal sealed class ServiceLogger(SimulatedApplication app, Replica replica) :
         // A queue handler with a timeout ends with a cancellation if its item is lost.
         if (exception is OperationCanceledException && eventId.Name == "Interrupted")
             return;
+        if (app.DecoratorThrows?.HasThrown(exception) == true)
+            return;
         if (exception is not (null or IOException or TimeoutException or RaftKvException or ObjectDisposedException) && replica.IsAlive)
             app.Fail($"Member {replica.Node.Id} has logged {exception}");
     }

@@ -31,11 +31,16 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
 
     public long StoreQuotaBytes { get; set; }
 
+    /// <summary>Whether <see cref="Replica.DecoratedStore"/> has a decorator.</summary>
+    public bool DecoratesWorkloads { get; set; }
+
+    public ThrowSchedule? DecoratorThrows => Cluster.Options.ApplicationFaults?.Decorators;
+
     public KeyValueWorkload Workload => workload;
 
     public SimulatedCluster Cluster => workload.Cluster;
 
-    public FaultMonitor Monitor => field ??= new FaultMonitor(workload);
+    public FaultMonitor Monitor => field ??= new FaultMonitor(workload, () => DecoratesWorkloads ? DecoratorThrows?.LastThrownAtMicros : null);
 
     public long Now => workload.VirtualNowMicros;
 
@@ -138,6 +143,11 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
         Monitor.IsHealthySince(micros) && StoreQuotaBytes == 0
         && (workload.StoreFeatures & (StoreFeatures.FewSessions | StoreFeatures.TightMemoryBudget)) == 0;
 
+    /// <summary>Puts a store behind a new decorator, if the scenario has steps that could make it throw.</summary>
+    public IKeyValueStore Decorate(SimulatedNode node, KeyValueStore store, Action<long>? onRenewal = null) => DecoratorThrows is { } schedule
+        ? new ThrowingDecorator(store, schedule, Cluster.Random.Fork($"decorator {node.Id} {node.BootNumber}")) { OnRenewal = onRenewal }
+        : store;
+
     /// <summary>Returns a random running replica, or the given one if there is none.</summary>
     public Replica Pick(Replica fallback, SplittableRandom random) =>
         Replicas.ToArray() is { Length: > 0 } running ? running[random.Next(running.Length)] : fallback;
@@ -157,7 +167,17 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
             Fail($"A call on member {replica.Node.Id} ended as {task.Status}: {task.Exception?.InnerException}");
         return task.IsCompletedSuccessfully;
 
-        async Task CallAsync() => await call();
+        async Task CallAsync()
+        {
+            try
+            {
+                await call();
+            }
+            catch (Exception thrown) when (DecoratorThrows?.HasThrown(thrown) == true)
+            {
+                throw new RaftKvException($"A decorator threw {thrown.GetType().Name}.", WriteOutcome.Unknown);
+            }
+        }
     }
 
     /// <summary>Repeats a call on the leader until it succeeds. The deadline of the final checks bounds the attempts.</summary>
@@ -207,7 +227,8 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
 
     private void Start(SimulatedNode node)
     {
-        Replica replica = new(node, workload.StoreOf(node));
+        KeyValueStore store = workload.StoreOf(node);
+        Replica replica = new(node, store) { DecoratedStore = DecoratesWorkloads ? Decorate(node, store) : store };
         _replicas[node.Id] = replica;
         foreach (FeatureWorkload feature in _features.Values.Where(_ => replica.IsAlive))
             feature.Start(replica);

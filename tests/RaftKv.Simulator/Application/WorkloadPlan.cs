@@ -10,6 +10,9 @@ internal sealed class WorkloadPlan(string name, Scenario scenario, SplittableRan
 
     public SplittableRandom Random => random;
 
+    /// <summary>Distinguishes the clients from those of a plan with another list of steps.</summary>
+    public string ClientPrefix { get; init; } = "a";
+
     /// <summary>The fault steps after the first second.</summary>
     public ScenarioStep[] Faults { get; } = [.. scenario.Steps.Where(static step => !step.IsAction && step.AtMicros > FeatureWorkload.Second)];
 
@@ -20,7 +23,7 @@ internal sealed class WorkloadPlan(string name, Scenario scenario, SplittableRan
 
     /// <summary>Adds an action of the key-value workload on a random member.</summary>
     public void AddKeyValue(long atMicros, string action) =>
-        steps.Add(new ScenarioStep(atMicros, $"do a{steps.Count} {1 + random.Next(scenario.Members)} {action}"));
+        steps.Add(new ScenarioStep(atMicros, $"do {ClientPrefix}{steps.Count} {1 + random.Next(scenario.Members)} {action}"));
 
     /// <summary>Makes a kind of the application's code throw: once, briefly or for seconds.</summary>
     public void AddThrow(long atMicros, string kind)

@@ -41,7 +41,7 @@ internal sealed class BarrierWorkload(SimulatedApplication app) : FeatureWorkloa
         async Task PassAsync(Replica caller)
         {
             arrived++;
-            await caller.Store.Barriers.SignalAndWaitAsync(name, participants, Options);
+            await caller.DecoratedStore.Barriers.SignalAndWaitAsync(name, participants, Options);
             app.MarkExercised(ExercisedFeature.Barriers);
             app.Require(
                 ++passed <= arrived / participants * participants,

@@ -31,7 +31,7 @@ internal sealed class ElectionWorkload(SimulatedApplication app) : FeatureWorklo
     private Task<bool> LeadOnceAsync(Replica replica, SplittableRandom random) => app.TryAsync(replica, async () =>
     {
         await using IAsyncEnumerator<Leadership> terms =
-            replica.Store.Elections.LeadAsync(Name, default, Options, replica.Aborting).GetAsyncEnumerator();
+            replica.DecoratedStore.Elections.LeadAsync(Name, default, Options, replica.Aborting).GetAsyncEnumerator();
         if (!await terms.MoveNextAsync())
             return;
         Leadership leadership = terms.Current;

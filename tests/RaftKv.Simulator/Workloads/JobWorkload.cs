@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftKv.Coordination;
 using RaftKv.Hosting;
 using RaftKv.Hosting.Jobs;
 using RaftKv.Raft;
@@ -58,7 +59,8 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
             throw new SimulationException($"{error}");
         JobDefinition job = new(Name, schedule, _missedRuns, _timeout);
         JobScheduler scheduler = new(
-            replica.Store, job, $"{replica.Node.Id}", (run, cancel) => RunAsync(replica, run, cancel), replica.Time, new ServiceLogger(app, replica));
+            IsolatedDecorator.Around(replica.DecoratedStore), job, $"{replica.Node.Id}", (run, cancel) => RunAsync(replica, run, cancel),
+            replica.Time, new ServiceLogger(app, replica));
         CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(replica.Stopping);
         _schedulers.Add((replica, scheduler, stop));
         replica.Services.Add(scheduler.RunAsync(stop.Token, stop.Token));

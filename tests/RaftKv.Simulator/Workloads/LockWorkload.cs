@@ -80,7 +80,7 @@ internal sealed class LockWorkload(SimulatedApplication app) : FeatureWorkload
         await app.TryAsync(replica, async () =>
         {
             LockOptions options = new() { Shared = isShared, TimeToLive = TimeToLive, WaitTimeout = Timeout.InfiniteTimeSpan };
-            await using LockHandle handle = await replica.Store.Locks.AcquireAsync(Name, options, replica.Aborting);
+            await using LockHandle handle = await replica.DecoratedStore.Locks.AcquireAsync(Name, options, replica.Aborting);
             RecordHolder(replica, handle);
             await (work?.Invoke(handle) ?? Task.CompletedTask);
             TransactionResult written = await handle.TransactAsync(Transaction.Always(Operation.Put("~guarded", "")));

@@ -62,7 +62,8 @@ internal sealed class QueueWorkload : FeatureWorkload
     {
         InterruptionCounter logger = new(_ledger, new ServiceLogger(_app, replica));
         _recovery.Add(replica);
-        replica.Services.Add(new QueueWorker<int>(replica.Store, Queue, IntType, _options, (item, _) => HandleAsync(replica, item), logger)
+        IKeyValueStore store = IsolatedDecorator.Around(replica.DecoratedStore);
+        replica.Services.Add(new QueueWorker<int>(store, Queue, IntType, _options, (item, _) => HandleAsync(replica, item), logger)
             .RunAsync(replica.Stopping, replica.Aborting));
     }
 

@@ -26,7 +26,7 @@ internal sealed class SemaphoreWorkload(SimulatedApplication app) : FeatureWorkl
 
     private Task<bool> UseSlotAsync(Replica replica, int millis) => app.TryAsync(replica, async () =>
     {
-        await using SemaphoreHandle handle = await replica.Store.Semaphores.AcquireAsync("~semaphore", Slots, Options, replica.Aborting);
+        await using SemaphoreHandle handle = await replica.DecoratedStore.Semaphores.AcquireAsync("~semaphore", Slots, Options, replica.Aborting);
         app.MarkExercised(ExercisedFeature.Semaphores);
         _holders.Add((replica, handle));
         _holders.RemoveAll(static holder => !holder.Replica.IsAlive || !holder.Handle.IsHeld);

@@ -70,7 +70,8 @@ internal sealed class UpdateWorkload(SimulatedApplication app) : FeatureWorkload
     {
         try
         {
-            string? result = await replica.Store.UpdateAsync(key, StringType, old => throws ? throw new FormatException(old ?? "") : old + letter);
+            string? result = await replica.DecoratedStore.UpdateAsync(
+                key, StringType, old => throws ? throw new FormatException(old ?? "") : old + letter);
             app.Require(result![^1] == letter, $"The update '{letter}' of {key} returned another caller's result, '{result}'.");
             _observed.Add((key, result));
             app.MarkExercised(ExercisedFeature.OptimisticUpdates);
