@@ -102,7 +102,8 @@ internal sealed class QueueWorker<T>(
             else if (outcome.Failure is not null)
                 LogInterruption(item, outcome.FailureToLog, abortToken);
         }
-        catch (Exception failure) when (!item.IsHeld || TransientFailureClassifier.IsOutage(failure))
+        catch (Exception failure)
+            when (!item.IsHeld || TransientFailureClassifier.IsOutage(failure) || TransientFailureClassifier.IsDecoratorFailure(failure))
         {
             LogInterruption(item, failure, abortToken);
         }
