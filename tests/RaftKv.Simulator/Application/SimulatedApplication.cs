@@ -144,9 +144,10 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
         && (workload.StoreFeatures & (StoreFeatures.FewSessions | StoreFeatures.TightMemoryBudget)) == 0;
 
     /// <summary>Puts a store behind a new decorator, if the scenario has steps that could make it throw.</summary>
-    public IKeyValueStore Decorate(SimulatedNode node, KeyValueStore store, Action<long>? onRenewal = null) => DecoratorThrows is { } schedule
-        ? new ThrowingDecorator(store, schedule, Cluster.Random.Fork($"decorator {node.Id} {node.BootNumber}")) { OnRenewal = onRenewal }
-        : store;
+    public IKeyValueStore Decorate(SimulatedNode node, KeyValueStore store, Action<long, bool>? onRenewal = null) =>
+        DecoratorThrows is { } schedule
+            ? new ThrowingDecorator(store, schedule, Cluster.Random.Fork($"decorator {node.Id} {node.BootNumber}")) { OnRenewal = onRenewal }
+            : store;
 
     /// <summary>Returns a random running replica, or the given one if there is none.</summary>
     public Replica Pick(Replica fallback, SplittableRandom random) =>

@@ -17,8 +17,8 @@ internal sealed class ThrowingDecorator(KeyValueStore inner, ThrowSchedule sched
 
     public ILeases Leases => this;
 
-    /// <summary>Receives the lease of each keep-alive.</summary>
-    public Action<long>? OnRenewal { get; init; }
+    /// <summary>Receives the lease of each keep-alive, and whether this decorator has failed the call at once.</summary>
+    public Action<long, bool>? OnRenewal { get; init; }
 
     public ValueTask<PutResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
@@ -56,8 +56,15 @@ internal sealed class ThrowingDecorator(KeyValueStore inner, ThrowSchedule sched
 
     public ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
     {
-        OnRenewal?.Invoke(id);
-        return CallAsync(() => inner.Leases.KeepAliveAsync(id, cancellationToken));
+        int thrownBefore = schedule.ThrownCount;
+        try
+        {
+            return CallAsync(() => inner.Leases.KeepAliveAsync(id, cancellationToken));
+        }
+        finally
+        {
+            OnRenewal?.Invoke(id, schedule.ThrownCount > thrownBefore);
+        }
     }
 
     public ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default) =>

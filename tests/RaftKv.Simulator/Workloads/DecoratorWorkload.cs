@@ -26,6 +26,7 @@ internal sealed class DecoratorWorkload : FeatureWorkload
 
     private readonly SimulatedApplication _app;
     private readonly Dictionary<Replica, ProcessCallers> _callers = [];
+    private readonly Dictionary<long, int> _renewalCounts = [];
     private readonly List<(Replica Replica, bool IsLock, Hold Hold)> _holders = [];
 
     public DecoratorWorkload(SimulatedApplication app, string[] settings)
@@ -52,7 +53,7 @@ internal sealed class DecoratorWorkload : FeatureWorkload
     }
 
     public override void Start(Replica replica) =>
-        _callers[replica] = new ProcessCallers(_app.Decorate(replica.Node, replica.Store, lease => CheckRenewal(replica, lease)));
+        _callers[replica] = new ProcessCallers(_app.Decorate(replica.Node, replica.Store, (lease, hasThrown) => CheckRenewal(replica, lease, hasThrown)));
 
     public override Task ActAsync(string[] words, Replica replica, SplittableRandom random) => words switch
     {
@@ -104,15 +105,30 @@ internal sealed class DecoratorWorkload : FeatureWorkload
             _holders.Count(holder => holder.IsLock == isLock) <= 1 || !_app.Monitor.ClockRatesAgree, "A hold behind a decorator has two holders.");
     }
 
-    private void CheckRenewal(Replica replica, long lease)
+    private void CheckRenewal(Replica replica, long lease, bool hasThrown)
     {
         ProcessCallers callers = _callers[replica];
+        _renewalCounts[lease] = _renewalCounts.GetValueOrDefault(lease) + 1;
+        if (hasThrown)
+            _app.Workload.FailRunOnError(RequireRetryAsync(replica, lease));
         if (callers.Count > 0 || !replica.IsAlive)
             return;
         callers.LateRenewals.Add(lease);
         _app.Require(
             callers.LateRenewals.Count(renewed => renewed == lease) <= LateRenewalsMax,
             $"Member {replica.Node.Id} keeps renewing lease {lease}, which has no holder.");
+    }
+
+    // Unlike the survival of the hold, this is also required while the cluster has faults.
+    private async Task RequireRetryAsync(Replica replica, long lease)
+    {
+        int renewalCount = _renewalCounts[lease];
+        // A single delay could end together with a pause of the process, before the retry has had its turn.
+        for (int delays = 0; delays < 3; delays++)
+            await replica.DelayAsync(100);
+        _app.Require(
+            _renewalCounts[lease] > renewalCount || !_holders.Exists(holder => holder.Hold.WaitEntry.Lease.Id == lease && holder.Hold.IsHeld),
+            $"Member {replica.Node.Id} has not retried the renewal of lease {lease}, in which a decorator threw.");
     }
 
     private sealed class ProcessCallers(IKeyValueStore store)
