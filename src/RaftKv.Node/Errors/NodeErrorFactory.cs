@@ -130,8 +130,13 @@ internal static class NodeErrorFactory
     // The application may have overridden Message.
     private static string MessageOf(Exception exception)
     {
-        string message = exception.GetType().Name;
-        UnhandledErrorReporter.RunEach(() => message = exception.Message);
-        return message;
+        try
+        {
+            return exception.Message;
+        }
+        catch (Exception messageError)
+        {
+            return $"{exception.GetType().Name}, whose message threw {messageError.GetType().Name}.";
+        }
     }
 }

@@ -52,8 +52,8 @@ internal sealed class DecoratorWorkload : FeatureWorkload
             plan.AddThrow(otherActions[plan.Random.Next(otherActions.Length)].AtMicros, "decorator");
     }
 
-    public override void Start(Replica replica) =>
-        _callers[replica] = new ProcessCallers(_app.Decorate(replica.Node, replica.Store, (lease, hasThrown) => CheckRenewal(replica, lease, hasThrown)));
+    public override void Start(Replica replica) => _callers[replica] = new ProcessCallers(
+        _app.Decorate(replica.Node, replica.Store, (lease, hasThrown) => CheckRenewal(replica, lease, hasThrown)));
 
     public override Task ActAsync(string[] words, Replica replica, SplittableRandom random) => words switch
     {
