@@ -5,7 +5,7 @@
 # Arguments go to dotnet pack, such as -p:NuGetAudit=true, or -p:RepositoryUrl=... where the checkout has no remote.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-last_release=59cea8cd
+last_release=3115b14b
 output=$PWD/artifacts/release
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
@@ -20,8 +20,7 @@ rm -rf "$output"
 
 mkdir "$scratch/last"
 git archive "$last_release" | tar -x -C "$scratch/last"
-# Releases before 0.6 fail on NU1507 if the machine has several feeds.
-WarningsNotAsErrors=NU1507 dotnet pack "$scratch/last" --output "$scratch/packages" -p:RunAnalyzers=false -p:PackageVersion=0.0.0
+dotnet pack "$scratch/last" --output "$scratch/packages" -p:RunAnalyzers=false -p:PackageVersion=0.0.0
 dotnet pack --output "$output" -p:Lint=true -p:LastReleasePackages="$scratch/packages" "$@"
 
 own=$(dotnet msbuild src/RaftKv.Cli -getProperty:NETCoreSdkPortableRuntimeIdentifier)

@@ -15,7 +15,8 @@ public sealed class ReleasedBehaviorTests
         {
             ["d5c63cea"] = Requires.Release("d5c63cea"),
             ["c45f9e60"] = Requires.Release("c45f9e60"),
-            ["59cea8cd"] = Requires.Release(),
+            ["59cea8cd"] = Requires.Release("59cea8cd"),
+            ["3115b14b"] = Requires.Release(),
         };
         string[] searchPath = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
         Assert.SkipUnless(searchPath.Any(folder => File.Exists(Path.Combine(folder, "etcd"))), "etcd is not installed.");

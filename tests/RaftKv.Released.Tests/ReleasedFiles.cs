@@ -52,6 +52,10 @@ internal sealed class ReleasedFiles : IDisposable
     public static TheoryData<string> ReleasesWithLocalStores() =>
         [.. Commits().Except(["6e1a41e", "7cecf6b", "4ad1ca47", "dc9170f0", "d5c63cea", "c45f9e60"])];
 
+    /// <summary>The releases whose <c>LocalStore</c> had small log segments and backups.</summary>
+    public static TheoryData<string> ReleasesWithLocalBackups() =>
+        [.. Commits().Except(["6e1a41e", "7cecf6b", "4ad1ca47", "dc9170f0", "d5c63cea", "c45f9e60", "59cea8cd"])];
+
     /// <summary>Opens one of a release's archives.</summary>
     public static ZipArchive Open(string release, string archive) => ZipFile.OpenRead(Path.Combine(Folder, release, archive));
 

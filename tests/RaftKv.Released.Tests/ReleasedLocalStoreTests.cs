@@ -15,6 +15,24 @@ public sealed class ReleasedLocalStoreTests
     [MemberData(nameof(ReleasedFiles.ReleasesWithLocalStores), MemberType = typeof(ReleasedFiles))]
     public void A_killed_local_store_replays_its_log(string release) => OpensWhole(release, "local-killed", needsLog: true);
 
+    [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithLocalBackups), MemberType = typeof(ReleasedFiles))]
+    public void A_killed_local_store_replays_its_small_log(string release) => OpensWhole(release, "local-small", needsLog: true);
+
+    [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithLocalBackups), MemberType = typeof(ReleasedFiles))]
+    public void A_backup_opens_with_all_its_data(string release) => OpensWhole(release, "local-backup", needsLog: false);
+
+    [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithLocalBackups), MemberType = typeof(ReleasedFiles))]
+    public void A_backup_opens_read_only_and_passes_the_check(string release)
+    {
+        using ReleasedFiles files = new(release, "local-backup");
+        using LocalStore store = LocalStore.Open(files.PathOf("local-backup"), new LocalStoreOptions { ReadOnly = true });
+        Assert.Equal(files.Seen("local-backup"), Contents.Describe(store));
+        Assert.Empty(store.Check().Defects);
+    }
+
     private static void OpensWhole(string release, string name, bool needsLog)
     {
         using ReleasedFiles files = new(release, name);

@@ -13,3 +13,4 @@ await ShopUse.RunAsync(Path.Combine(directory, "shop"));
 await BillingUse.RunAsync(Path.Combine(directory, "billing"));
 await ReminderUse.RunAsync(Path.Combine(directory, "reminders"));
 await TenantUse.RunAsync(Path.Combine(directory, "tenants"));
+await ArchiveUse.RunAsync(Path.Combine(directory, "archive"));
