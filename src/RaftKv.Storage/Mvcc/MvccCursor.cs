@@ -5,7 +5,7 @@ namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
 /// Iterates over the current keys of a read transaction, forward or backward, without copying values. The returned spans are valid until the cursor
-/// moves or the transaction is used for something else.
+/// moves or the transaction is used for something else, such as another cursor.
 /// </summary>
 /// <remarks>
 /// The cursor keeps its position, and pins one page in memory, for as long as its transaction is open. After a failed move, seek again.
@@ -14,12 +14,16 @@ public sealed class MvccCursor
 {
     private readonly VersionReader _versionReader;
     private readonly BTreeCursor _cursor;
+    private readonly bool _hasBufferedVersions;
     private byte[] _copyBuffer = [];
+    private bool _needsBufferedLookup;
+    private int _bufferedVersionLength;
 
     internal MvccCursor(VersionReader versionReader)
     {
         _versionReader = versionReader;
         _cursor = new BTreeCursor(versionReader.PageReader.File, versionReader.PageReader, versionReader.Trees[MvccTreeId.Keys].Root);
+        _hasBufferedVersions = BufferedVersionLookup.EstimateBufferedKeyCount(versionReader.Trees) > 0;
     }
 
     /// <summary>The key, copied into the cursor.</summary>
@@ -57,43 +61,55 @@ public sealed class MvccCursor
     }
 
     /// <summary>Moves to the first key that is greater than or equal to the given key.</summary>
-    public bool SeekAtLeast(ReadOnlySpan<byte> key) => _cursor.SeekAtLeast(key);
+    public bool SeekAtLeast(ReadOnlySpan<byte> key) => BeginMove().SeekAtLeast(key);
 
     /// <summary>Moves to the last key that is less than or equal to the given key.</summary>
-    public bool SeekAtMost(ReadOnlySpan<byte> key) => _cursor.SeekAtMost(key);
+    public bool SeekAtMost(ReadOnlySpan<byte> key) => BeginMove().SeekAtMost(key);
 
     /// <summary>Moves to the first key.</summary>
-    public bool SeekFirst() => _cursor.SeekFirst();
+    public bool SeekFirst() => BeginMove().SeekFirst();
 
     /// <summary>Moves to the last key.</summary>
-    public bool SeekLast() => _cursor.SeekLast();
+    public bool SeekLast() => BeginMove().SeekLast();
 
     /// <summary>Moves to the next key. Returns false after the last key.</summary>
-    public bool MoveNext() => _cursor.MoveNext();
+    public bool MoveNext() => BeginMove().MoveNext();
 
     /// <summary>Moves to the previous key. Returns false before the first key.</summary>
-    public bool MovePrevious() => _cursor.MovePrevious();
+    public bool MovePrevious() => BeginMove().MovePrevious();
 
-    private ReadOnlySpan<byte> GetStoredBytes(out bool isOverflow)
+    private BTreeCursor BeginMove()
     {
-        if (BufferedVersionLookup.EstimateBufferedKeyCount(_versionReader.Trees) == 0 || !TryCopyBufferedVersion(out ReadOnlySpan<byte> versionBytes))
-            return _cursor.GetStoredBytes(out isOverflow);
-        isOverflow = false;
-        return versionBytes;
+        _needsBufferedLookup = _hasBufferedVersions;
+        return _cursor;
     }
 
-    // Copies the key's buffered version, if it has one. A copy is needed because the cursor pins only its own leaf.
-    private bool TryCopyBufferedVersion(out ReadOnlySpan<byte> versionBytes)
+    // The lookup unpins the leaf. It therefore runs only once at each position, before the caller has a span into that leaf.
+    private ReadOnlySpan<byte> GetStoredBytes(out bool isOverflow)
+    {
+        if (_needsBufferedLookup)
+        {
+            _bufferedVersionLength = CopyBufferedVersion();
+            _needsBufferedLookup = false;
+        }
+        if (_bufferedVersionLength == 0)
+            return _cursor.GetStoredBytes(out isOverflow);
+        _versionReader.PageReader.ThrowIfReleased();
+        isOverflow = false;
+        return _copyBuffer.AsSpan(0, _bufferedVersionLength);
+    }
+
+    // Returns the length of the key's buffered version, or 0 if it has none. A copy is needed because the cursor pins only its own leaf.
+    private int CopyBufferedVersion()
     {
         ReadOnlySpan<byte> key = _cursor.Key;
         _versionReader.PageReader.Pin();
         try
         {
-            if (!BufferedVersionLookup.TryGet(_versionReader.PageReader, _versionReader.Trees, key, out versionBytes))
-                return false;
+            if (!BufferedVersionLookup.TryGet(_versionReader.PageReader, _versionReader.Trees, key, out ReadOnlySpan<byte> versionBytes))
+                return 0;
             versionBytes.CopyTo(ScratchBuffer.EnsureCapacity(ref _copyBuffer, versionBytes.Length));
-            versionBytes = _copyBuffer.AsSpan(0, versionBytes.Length);
-            return true;
+            return versionBytes.Length;
         }
         finally
         {

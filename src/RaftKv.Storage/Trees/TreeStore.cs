@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Pages;
 
@@ -9,6 +10,7 @@ internal sealed class TreeStore : IDisposable
     private readonly StoreWriteLock _writeLock = new();
     private readonly TransactionPageLists _pageLists = new();
     private readonly Checkpointer _checkpointer;
+    private ConcurrentQueue<byte[]>? _poisonedPages = AppContext.TryGetSwitch("RaftKv.PoisonPages", out bool isOn) && isOn ? [] : null;
 
     private TreeStore(IStorageDirectory directory, PageManager pageManager, MetaPage meta, List<uint> freeListPages)
     {
@@ -83,7 +85,7 @@ internal sealed class TreeStore : IDisposable
     public PageReader BeginRead(out CommittedTreeState state)
     {
         ReaderSlot slot = RegisterReader(out state);
-        return EnsureOpen(new PageReader(Cache, PageManager.Readers, slot));
+        return EnsureOpen(CreateReader(slot));
     }
 
     /// <summary>
@@ -92,10 +94,16 @@ internal sealed class TreeStore : IDisposable
     public PageReader BeginSingleLookup(out CommittedTreeState state)
     {
         ReaderSlot slot = RegisterReader(out state);
-        PageReader reader = slot.LookupReader ??= new PageReader(Cache, PageManager.Readers, slot);
+        PageReader reader = slot.LookupReader ??= CreateReader(slot);
         reader.ResetForNewOwner();
         return EnsureOpen(reader);
     }
+
+    /// <summary>For tests: makes readers use <see cref="PoisoningPageCopies"/>. Call it before the first read.</summary>
+    public void PoisonUnpinnedPages() => _poisonedPages ??= [];
+
+    private PageReader CreateReader(ReaderSlot slot) =>
+        new(Cache, PageManager.Readers, slot, _poisonedPages is null ? null : new PoisoningPageCopies(PageSizeBytes, _poisonedPages));
 
     private ReaderSlot RegisterReader(out CommittedTreeState state)
     {
@@ -155,7 +163,7 @@ internal sealed class TreeStore : IDisposable
             meta = LastCheckpoint;
             ReaderSlot slot = PageManager.Readers.AcquireSlot();
             Interlocked.Exchange(ref slot.SnapshotTransactionId, meta.TransactionId);
-            return new PageReader(Cache, PageManager.Readers, slot);
+            return CreateReader(slot);
         }
         finally
         {

@@ -68,6 +68,7 @@ public class MvccModelTests
     private static MvccStore Open(SimulatedDisk disk, MvccOptions options)
     {
         MvccStore store = MvccStore.Open(disk.Root, options);
+        store.TreeStore.PoisonUnpinnedPages();
         store.BufferedVersionWriter.RecentKeysMax = 20;
         return store;
     }

@@ -36,6 +36,25 @@ public sealed class SlowVisitorTests
         Assert.Equal(Enumerable.Range(0, Keys), seen.Order());
     }
 
+    [Fact]
+    public void A_paused_visitor_of_changes_does_not_block_writes_of_several_times_the_cache_size()
+    {
+        using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, new MvccOptions { CacheBytes = 1 << 20 });
+        PutAll(store, filling: 1);
+        using MvccReadTransaction view = store.BeginRead();
+        List<int> seen = [];
+
+        view.VisitChanges(1, (_, _, key) =>
+        {
+            if (seen.Count == 0)
+                PutAll(store, filling: 2);
+            seen.Add(BitConverter.ToInt32(key));
+            return true;
+        });
+
+        Assert.Equal(Enumerable.Range(0, Keys), seen);
+    }
+
     private static void PutAll(MvccStore store, byte filling)
     {
         byte[] value = [.. Enumerable.Repeat(filling, 500)];

@@ -22,7 +22,10 @@ internal sealed class ChangeMetadataWalker(VersionReader versionReader, long fro
         while (MoveNext())
         {
             RevisionsTreeEntry change = RevisionsTreeEntry.FromCursor(_revisionsCursor);
-            if (!visit(_position.Revision, change.Kind, change.CopyKey(versionReader.PageReader, versionReader.Trees, ref _keyBuffer)))
+            ReadOnlySpan<byte> key = change.CopyKey(versionReader.PageReader, versionReader.Trees, ref _keyBuffer);
+            // The visitor may block, and a long pin would make the writer wait for memory.
+            versionReader.PageReader.Unpin();
+            if (!visit(_position.Revision, change.Kind, key))
                 return;
         }
     }

@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Pages;
 /// addresses.
 /// </summary>
 /// <remarks>Not thread-safe: one reader, one thread at a time.</remarks>
-internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry registry, ReaderSlot slot)
+internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry registry, ReaderSlot slot, PoisoningPageCopies? copies = null)
 {
     private bool _isSlotReleased;
     private ScanPageBuffer? _scanBuffer;
@@ -21,11 +21,14 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     /// <summary>Changes whenever previously found addresses become invalid.</summary>
     public int AddressValidityStamp { get; private set; }
 
+    public void ThrowIfReleased() => ObjectDisposedException.ThrowIf(_isSlotReleased, this);
+
     /// <summary>Begins an access, and ends the previous access.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Pin()
     {
-        ObjectDisposedException.ThrowIf(_isSlotReleased, this);
+        ThrowIfReleased();
+        copies?.BeginAccess();
         AddressValidityStamp++;
         Interlocked.Exchange(ref slot.AccessEpoch, registry.ReclamationEpoch);   // a full fence, so the access is visible before any entry is read
     }
@@ -35,6 +38,7 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void UnpinExcept(NodePage page)
     {
+        copies?.EndAccess(page.StartAddress);
         Volatile.Write(ref slot.PinnedFrameAddress, (long)page.StartAddress);
         Volatile.Write(ref slot.AccessEpoch, ReaderSlot.IdleSentinel);    // in this order: see PageFramePool.FreeRetired
     }
@@ -42,6 +46,7 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Unpin()
     {
+        copies?.EndAccess();
         AddressValidityStamp++;
         Volatile.Write(ref slot.PinnedFrameAddress, 0);
         Volatile.Write(ref slot.AccessEpoch, ReaderSlot.IdleSentinel);
@@ -58,6 +63,7 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     {
         _isSlotReleased = true;
         AddressValidityStamp++;
+        copies?.EndAccess();
         _scanBuffer?.FreeAll();
         _scanBuffer = null;
         ReaderRegistry.ReleaseSlot(slot);
@@ -68,7 +74,9 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     {
         Invariant.Check(slot.AccessEpoch != ReaderSlot.IdleSentinel);    // otherwise the frame could be reused
         byte* frame = cache.FindFrame(pointer.PageNumber);
-        return new NodePage(frame != null ? frame : Load(pointer));
+        if (frame == null)
+            frame = Load(pointer);
+        return new NodePage(copies is null ? frame : copies.Copy(pointer.PageNumber, frame));
     }
 
     // Loads a page. On failure it ends the access, which would otherwise block frame reuse until the owner is disposed.
