@@ -55,6 +55,13 @@ public sealed partial class SourceTests
                 && line.File != "tests/RaftKv.Tidy.Tests/SourceTests.cs" && Sleeps().IsMatch(line.Text))
             .Select(line => $"{line.File}:{line.Number}: {line.Text.Trim()}"));
 
+    [Fact]
+    public void Storage_locks_and_joins_only_through_Uninterruptible() =>
+        Offenders.None(Lines(".cs")
+            .Where(line => line.File.StartsWith("src/RaftKv.Storage/", StringComparison.Ordinal)
+                && line.File != "src/RaftKv.Storage/Uninterruptible.cs" && InterruptibleWait().IsMatch(line.Text))
+            .Select(line => $"{line.File}:{line.Number}: {line.Text.Trim()}"));
+
     /// <summary>In src the analyzer bans them (eng/BannedSymbols.Common.txt); samples are built without it, and people copy from them.</summary>
     [Fact]
     public void Samples_use_no_flush_that_hides_its_failure() =>
@@ -120,6 +127,9 @@ public sealed partial class SourceTests
 
     [GeneratedRegex(@"Thread\.Sleep\(|Task\.Delay\(\s*\d")]
     private static partial Regex Sleeps();
+
+    [GeneratedRegex(@"^ *lock \(|\.EnterScope\(|\.Join\(\)|(Semaphore|ResetEvent|Lock)Slim ")]
+    private static partial Regex InterruptibleWait();
 
     [GeneratedRegex(@"[fF]lushToDisk|Flush\(true")]
     private static partial Regex UncheckedFlush();

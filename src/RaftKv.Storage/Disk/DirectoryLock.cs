@@ -37,7 +37,7 @@ internal sealed class DirectoryLock : IDisposable
     /// <exception cref="StorageIoException">The file cannot be opened or locked.</exception>
     public static DirectoryLock Acquire(string directory, bool isReader = false)
     {
-        lock (LockedDirectories)
+        using (Uninterruptible.Enter(LockedDirectories))
         {
             if (!LockedDirectories.Add(directory))
                 throw new StorageLockedException($"{directory} is already open in this process.");
@@ -110,7 +110,7 @@ internal sealed class DirectoryLock : IDisposable
 
     private static void Unregister(string directory)
     {
-        lock (LockedDirectories)
+        using (Uninterruptible.Enter(LockedDirectories))
             LockedDirectories.Remove(directory);
     }
 }

@@ -2,6 +2,7 @@
 #pragma warning disable RS0030
 
 using System.Runtime.ExceptionServices;
+using RaftKv.Storage;
 
 namespace RaftKv;
 
@@ -42,8 +43,11 @@ internal static class RetryingFileOperations
     public static void RetryWhileFileInUse(Action operation, TimeSpan? waitMax = null)
     {
         Exception? lastError = null;
-        if (!SpinWait.SpinUntil(TryOnce, waitMax ?? RetryDurationMax))
-            ExceptionDispatchInfo.Throw(lastError!);
+        Uninterruptible.Run(waitMax ?? RetryDurationMax, timeout =>
+        {
+            if (!SpinWait.SpinUntil(TryOnce, timeout))
+                ExceptionDispatchInfo.Throw(lastError!);
+        });
 
         bool TryOnce()
         {

@@ -25,13 +25,14 @@ internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit, 
     {
         get
         {
-            lock (_gate)
+            using (Uninterruptible.Enter(_gate))
                 return _waiting.Count;
         }
     }
 
     /// <summary>Returns when the request has an outcome.</summary>
     /// <exception cref="ObjectDisposedException">The queue was closed before the request was written.</exception>
+    /// <exception cref="ThreadInterruptedException">The request was still waiting, and will not be written.</exception>
     public void SubmitAndWait(LocalCommitRequest request)
     {
         if (WaitForTurn(request) is { } group)
@@ -41,7 +42,7 @@ internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit, 
     /// <summary>Adds an asynchronous request, or completes it with the reason why it cannot wait.</summary>
     public void Submit(LocalCommitRequest request, CancellationToken cancellationToken)
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             if (FindRejection(cancellationToken) is { } rejection)
             {
@@ -60,7 +61,7 @@ internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit, 
     /// <summary>Cancels an asynchronous request, if it is still waiting.</summary>
     public void Cancel(LocalCommitRequest request, CancellationToken cancellationToken)
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             if (request.Node.List is not null)
                 Reject(request, new OperationCanceledException(cancellationToken));
@@ -71,7 +72,7 @@ internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit, 
     public bool TryWriteWaiting()
     {
         List<LocalCommitRequest> group;
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             while (!_isClosed && (_hasWriter || _waiting.Count == 0))
                 Monitor.Wait(_gate);
@@ -87,7 +88,7 @@ internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit, 
     /// <returns>The step's result, or false if it did not run.</returns>
     public bool TryRunWhenIdle(Func<bool> step)
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             if (_hasWriter || _isClosed || _waiting.Count > 0)
                 return false;
@@ -106,27 +107,34 @@ internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit, 
     /// <summary>Rejects the waiting and all later requests, and waits for the current writer.</summary>
     public void Close()
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             _isClosed = true;
             foreach (LocalCommitRequest request in _waiting.Where(static request => request.OnDone is not null).ToList())
                 Reject(request, new ObjectDisposedException(nameof(LocalStore)));
             Monitor.PulseAll(_gate);
-            while (_hasWriter)
-                Monitor.Wait(_gate);
+            Uninterruptible.WaitWhile(_gate, this, static queue => queue._hasWriter);
         }
     }
 
     // Returns the group that this thread must write, or null if another thread has written the request.
     private List<LocalCommitRequest>? WaitForTurn(LocalCommitRequest request)
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             Add(request);
             try
             {
                 while (_hasWriter && !request.IsDone)
-                    Monitor.Wait(_gate);
+                    Uninterruptible.WaitForPulseOrInterrupt(_gate);
+            }
+            catch (ThreadInterruptedException)
+            {
+                if (request.Node.List is not null)
+                    throw;
+                // Another thread has taken the batch. The caller must learn the outcome, and must not change the batch before then.
+                Uninterruptible.WaitWhile(_gate, request, static taken => !taken.IsDone);
+                Thread.CurrentThread.Interrupt();
             }
             finally
             {
@@ -165,7 +173,7 @@ internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit, 
         try
         {
             commit(group);
-            group.ForEach(static request => request.OnDone?.Invoke());
+            group.ForEach(ReportOutcome);
         }
         finally
         {
@@ -173,9 +181,12 @@ internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit, 
         }
     }
 
+    // Completing a task can wait for a lock of the runtime.
+    private static void ReportOutcome(LocalCommitRequest request) => Uninterruptible.Run(request, static done => done.OnDone?.Invoke());
+
     private void EndTurn(List<LocalCommitRequest> group)
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             group.ForEach(static request => request.IsDone = true);
             _hasWriter = false;
@@ -197,7 +208,7 @@ internal sealed class LocalCommitQueue(Action<List<LocalCommitRequest>> commit, 
     {
         Remove(request);
         request.Error = error;
-        request.OnDone!();
+        ReportOutcome(request);
     }
 
     private void Add(LocalCommitRequest request)

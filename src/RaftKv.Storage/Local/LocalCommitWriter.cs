@@ -16,7 +16,7 @@ internal sealed class LocalCommitWriter(string path, MvccStore store, WriteAhead
     /// <summary>Gives every request an outcome.</summary>
     public void Commit(List<LocalCommitRequest> group)
     {
-        using Lock.Scope scope = maintenance.LogLock.EnterScope();
+        using Lock.Scope scope = Uninterruptible.Enter(maintenance.LogLock);
         if (maintenance.Failure is { } failure)
         {
             group.ForEach(request => request.Error = new StorageFailedException(

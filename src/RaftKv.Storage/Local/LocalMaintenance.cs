@@ -76,7 +76,7 @@ internal sealed class LocalMaintenance(MvccStore store, WriteAheadLog log, Local
         Interlocked.Add(ref _loggedBytes, loggedBytes);
         if (!IsCheckpointDue)
             return;
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             _isCheckpointRequested = true;
             Monitor.Pulse(_gate);
@@ -109,7 +109,7 @@ internal sealed class LocalMaintenance(MvccStore store, WriteAheadLog log, Local
     /// <summary>Takes a checkpoint, and reduces the log to two small segments. Returns false if that is not possible now. Writer only.</summary>
     public bool TryShrinkLog()
     {
-        using Lock.Scope scope = LogLock.EnterScope();
+        using Lock.Scope scope = Uninterruptible.Enter(LogLock);
         _loggedBytesAtShrink = _loggedBytes;
         if (!TryCheckpoint())
             return false;
@@ -131,12 +131,12 @@ internal sealed class LocalMaintenance(MvccStore store, WriteAheadLog log, Local
     /// <summary>Stops the thread, and leaves small files from which the next open has nothing to replay. No commit may run.</summary>
     public void Dispose()
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             _isClosed = true;
             Monitor.Pulse(_gate);
         }
-        _thread?.Join();
+        Uninterruptible.Join(_thread);
         store.IdleShrinker.Dispose();
         try
         {
@@ -247,7 +247,7 @@ internal sealed class LocalMaintenance(MvccStore store, WriteAheadLog log, Local
 
     private bool WaitForWork(out bool hasWaited)
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             hasWaited = !_isClosed && !_isCheckpointRequested && !Monitor.Wait(_gate, IdleIntervalMilliseconds);
             _isCheckpointRequested = false;

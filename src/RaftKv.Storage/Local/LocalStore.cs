@@ -201,10 +201,10 @@ public sealed class LocalStore : IDisposable
     /// <returns>The report. If there are defects, the last one ends with the remedy.</returns>
     public CheckReport Check()
     {
-        lock (_disposeLock)
+        using (Uninterruptible.Enter(_disposeLock))
         {
             CheckReport pages = OpenEngine.Check();
-            lock (_maintenance?.LogLock ?? _disposeLock)
+            using (Uninterruptible.Enter(_maintenance?.LogLock ?? _disposeLock))
                 return Engine.TreeStore.RunSuspended(() => LocalCheck.OfFiles(_directory)).ToReport(pages);
         }
     }
@@ -215,12 +215,12 @@ public sealed class LocalStore : IDisposable
     /// </summary>
     public void Dispose()
     {
-        lock (_disposeLock)
+        using (Uninterruptible.Enter(_disposeLock))
         {
             if (_isDisposed)
                 return;
             SnapshotReader[] snapshots;
-            lock (_snapshots)
+            using (Uninterruptible.Enter(_snapshots))
             {
                 _isDisposed = true;
                 snapshots = [.. _snapshots];
@@ -274,7 +274,7 @@ public sealed class LocalStore : IDisposable
 
     internal long BackupTo(IStorageDirectory target, CancellationToken cancellationToken)
     {
-        lock (_disposeLock)
+        using (Uninterruptible.Enter(_disposeLock))
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
             return LocalCopyWriter.Backup(Engine, target, _options, cancellationToken);
@@ -313,7 +313,7 @@ public sealed class LocalStore : IDisposable
 
     private LocalSnapshot CreateSnapshot(long? revision)
     {
-        lock (_snapshots)
+        using (Uninterruptible.Enter(_snapshots))
         {
             MvccReadTransaction transaction = OpenEngine.BeginRead();
             (long oldest, long newest) = (Math.Max(1, transaction.CompactedRevision), transaction.Revision);
@@ -331,7 +331,7 @@ public sealed class LocalStore : IDisposable
 
     private void ForgetSnapshot(SnapshotReader reader)
     {
-        lock (_snapshots)
+        using (Uninterruptible.Enter(_snapshots))
             _snapshots.Remove(reader);
     }
 }

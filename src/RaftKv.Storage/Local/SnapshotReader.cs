@@ -19,7 +19,7 @@ internal sealed class SnapshotReader(MvccReadTransaction transaction, long revis
 
     public LocalEntry? Get(ReadOnlySpan<byte> key)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             VersionReader reader = Pin();
             try
@@ -35,7 +35,7 @@ internal sealed class SnapshotReader(MvccReadTransaction transaction, long revis
 
     public bool TryGetValue(ReadOnlySpan<byte> key, Span<byte> destination, out int length)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             VersionReader reader = Pin();
             try
@@ -57,7 +57,7 @@ internal sealed class SnapshotReader(MvccReadTransaction transaction, long revis
 
     public long Count(KeyInterval interval)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             VersionReader reader = Pin();
             try
@@ -96,7 +96,7 @@ internal sealed class SnapshotReader(MvccReadTransaction transaction, long revis
 
     public void Dispose()
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             _isDisposed = true;
             transaction.Dispose();
@@ -106,7 +106,7 @@ internal sealed class SnapshotReader(MvccReadTransaction transaction, long revis
 
     private bool ReadChunk(ref RangeAtRevisionCursor? cursor, KeyInterval interval, bool isDescending, List<LocalEntry> chunk)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             VersionReader reader = Pin();
             try

@@ -37,7 +37,7 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
         _backgroundFailure?.Throw();
         if (Shrinker.SurplusPageCount == 0)
             return;
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             if (_thread is not null || _isClosed)
                 return;
@@ -97,7 +97,7 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
     // Waits until the store is nearly idle. Returns false if there are no surplus pages, or the store is closing.
     private bool WaitUntilIdle()
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             while (!_isClosed && Shrinker.SurplusPageCount > 0)
             {
@@ -117,12 +117,12 @@ internal sealed class IdleFileShrinker(MvccStore store, int intervalMilliseconds
     public void Dispose()
     {
         Thread? thread;
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             _isClosed = true;
             thread = _thread;
             Monitor.PulseAll(_gate);
         }
-        thread?.Join();
+        Uninterruptible.Join(thread);
     }
 }

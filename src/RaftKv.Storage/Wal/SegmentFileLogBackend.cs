@@ -33,7 +33,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
     {
         get
         {
-            lock (_state.Gate)
+            using (Uninterruptible.Enter(_state.Gate))
                 return [.. _state.Groups.Keys];
         }
     }
@@ -52,7 +52,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
     {
         get
         {
-            lock (_state.Gate)
+            using (Uninterruptible.Enter(_state.Gate))
                 return _state.Segments[^1].Header.Sequence;
         }
     }
@@ -83,38 +83,38 @@ internal sealed class SegmentFileLogBackend : ILogBackend
 
     public long FirstIndex(long groupId)
     {
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
             return _state.Groups.TryGetValue(groupId, out WalGroupIndex? group) ? group.FirstIndex : 1;
     }
 
     public long LastIndex(long groupId)
     {
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
             return _state.Groups.TryGetValue(groupId, out WalGroupIndex? group) ? group.LastIndex : 0;
     }
 
     public long TagAt(long groupId, long index)
     {
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
             return RequireGroupWithRange(groupId, index, index).TagAt(index);
     }
 
     public IReadOnlyList<(long FirstIndex, long Tag)> TagRuns(long groupId)
     {
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
             return _state.Groups.TryGetValue(groupId, out WalGroupIndex? group) ? group.CopyTagRuns() : [];
     }
 
     public ReadOnlyMemory<byte> GetState(long groupId)
     {
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
             return _state.Groups.TryGetValue(groupId, out WalGroupIndex? group) ? group.StateBlob : ReadOnlyMemory<byte>.Empty;
     }
 
     public int Read(long groupId, long firstIndex, long lastIndex, long maxBytes, List<WalEntry> destination)
     {
         List<EntryLocation> locations = [];
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
         {
             WalGroupIndex group = RequireGroupWithRange(groupId, firstIndex, lastIndex);
             long bytes = 0;
@@ -136,7 +136,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         }
         finally
         {
-            lock (_state.Gate)
+            using (Uninterruptible.Enter(_state.Gate))
                 locations.ForEach(location => location.Segment.PinCount--);
         }
     }
@@ -144,14 +144,14 @@ internal sealed class SegmentFileLogBackend : ILogBackend
     public void Release(long groupId, long throughIndex)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
             _state.Release(groupId, throughIndex);
     }
 
     /// <inheritdoc cref="DurableWalState.GetUsageByGroup"/>
     public List<GroupLogDiskUsage> GetUsageByGroup()
     {
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
             return _state.GetUsageByGroup(erasedBeforeSegment: _fileManager.FirstReusableSegment);
     }
 
@@ -224,7 +224,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         // A release becomes durable with the next write, which also drops the segments that it has freed.
         SubmitAndWait(CreateDurabilityMarkBatch());
         long firstReusableSegment = _fileManager.FirstReusableSegment;
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
         {
             if (_state.FirstRetainedSegment < firstReusableSegment)
                 return false;
@@ -250,7 +250,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         }
 
         _writer.Dispose();
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
             _state.Segments.ForEach(segment => segment.Dispose());
     }
 
@@ -271,7 +271,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
 
     private void FreeReleasedSegments()
     {
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
             _state.RepeatReleases();
         SubmitAndWait(CreateDurabilityMarkBatch());
     }

@@ -59,7 +59,7 @@ internal sealed class EtcdHashKvCalculator(TreeStore store, VersionReader versio
     {
         // A long pin would make the writer wait for memory.
         versionReader.PageReader.Unpin();
-        using Lock.Scope fileScope = store.HashFileLock.EnterScope();
+        using Lock.Scope fileScope = Uninterruptible.Enter(store.HashFileLock);
         versionReader.PageReader.Pin();
         // The file is smaller than the store, and must not take the room that writes need.
         if (store.Directory.MeasureFreeBytes() < store.File.OffsetOf(store.FreeList.PageCount))

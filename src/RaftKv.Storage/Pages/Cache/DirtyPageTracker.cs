@@ -42,7 +42,7 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     /// <summary>Hands pages to <see cref="BackgroundPageWriter"/> for writing. Writer only, between two changes.</summary>
     public void MarkBeingWritten(List<uint> pages)
     {
-        lock (cacheLock)
+        using (Uninterruptible.Enter(cacheLock))
         {
             foreach (uint page in pages)
                 table.Find(page)->DirtyState = PageTableEntry.BeingWritten;
@@ -52,7 +52,7 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     /// <summary>Whether a page is queued for a background write, and has not been changed since.</summary>
     public bool IsBeingWritten(uint page)
     {
-        lock (cacheLock)
+        using (Uninterruptible.Enter(cacheLock))
         {
             PageTableEntry* entry = table.Find(page);
             return entry != null && entry->DirtyState == PageTableEntry.BeingWritten;
@@ -71,7 +71,7 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     /// <summary>Marks handed-off pages as dirty again if they were not written.</summary>
     public void RequeueUnwritten(List<uint> pages)
     {
-        lock (cacheLock)
+        using (Uninterruptible.Enter(cacheLock))
         {
             foreach (uint page in pages)
             {
@@ -115,7 +115,7 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     /// </summary>
     public bool PruneCheckpointedPages(int pagesMax)
     {
-        lock (cacheLock)
+        using (Uninterruptible.Enter(cacheLock))
         {
             for (; pagesMax > 0 && _pagesLeftToPrune > 0 && _dirtyBeforeCheckpoint.TryDequeue(out uint page); pagesMax--, _pagesLeftToPrune--)
             {
@@ -133,7 +133,7 @@ internal sealed unsafe class DirtyPageTracker(Lock cacheLock, PageTable table, P
     /// <param name="checkpointTransactionId">The newest transaction in the running checkpoint, or 0 if none is running.</param>
     public void TakePagesToSpill(List<uint> pages, long checkpointTransactionId)
     {
-        lock (cacheLock)
+        using (Uninterruptible.Enter(cacheLock))
         {
             while (_requeuedPages.TryDequeue(out uint page))
                 _unwrittenPages.Enqueue(page);

@@ -63,9 +63,9 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     public long Take(ReaderSlot readerSlot)
     {
         long? startedAt = null;
-        for (SpinWait spinner = default; ; spinner.SpinOnce(SpinsBeforeSleep))
+        for (SpinWait spinner = default; ; spinner = SpinOnce(spinner))
         {
-            lock (_lock)
+            using (Uninterruptible.Enter(_lock))
             {
                 if (TryTake(readerSlot, out long frameAddress))
                     return frameAddress;
@@ -75,6 +75,12 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
             if (TimeProvider.System.GetElapsedTime(startedAt.Value) >= FreeFrameWaitMax)
                 throw CreateCacheFullError("was held by operations that take more than half a minute");
         }
+    }
+
+    private static SpinWait SpinOnce(SpinWait spinner)
+    {
+        Uninterruptible.Run(SpinsBeforeSleep, threshold => spinner.SpinOnce(threshold));
+        return spinner;
     }
 
     /// <summary>Takes a frame if that is possible without waiting.</summary>

@@ -23,7 +23,7 @@ internal sealed unsafe class PageLoader(
 
     private bool IsCachedOrRewritten(PagePointer pointer, uint checksum)
     {
-        lock (cacheLock)
+        using (Uninterruptible.Enter(cacheLock))
         {
             PageTableEntry* entry = table.Find(pointer.PageNumber);
             return (entry != null && entry->FrameAddress != 0) || checksums.ChecksumOf(pointer) != checksum;
@@ -50,7 +50,7 @@ internal sealed unsafe class PageLoader(
         {
             if (!isValid)
             {
-                lock (cacheLock)
+                using (Uninterruptible.Enter(cacheLock))
                     frameAllocator.Free((long)frame);
             }
         }

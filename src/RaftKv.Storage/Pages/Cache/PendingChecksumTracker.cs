@@ -43,7 +43,7 @@ internal sealed unsafe class PendingChecksumTracker(
     {
         get
         {
-            lock (cacheLock)
+            using (Uninterruptible.Enter(cacheLock))
                 return _shards.Sum(shard => (long)(shard?.Count ?? 0));
         }
     }
@@ -56,14 +56,14 @@ internal sealed unsafe class PendingChecksumTracker(
     {
         if (pointer.Checksum != 0)
             return pointer.Checksum;
-        lock (cacheLock)
+        using (Uninterruptible.Enter(cacheLock))
             return Find(pointer.PageNumber).Checksum;
     }
 
     /// <summary>Whether a checkpoint has to write the page.</summary>
     public bool NeedsCheckpointWrite(uint page)
     {
-        lock (cacheLock)
+        using (Uninterruptible.Enter(cacheLock))
             return IsDirty(page) || Find(page).LacksChildChecksums;
     }
 
@@ -73,7 +73,7 @@ internal sealed unsafe class PendingChecksumTracker(
     /// <summary>Like <see cref="MarkSpilled"/>, for a background write. It does nothing if the page was changed in the meantime.</summary>
     public void MarkWrittenInBackground(uint page, uint checksum)
     {
-        lock (cacheLock)
+        using (Uninterruptible.Enter(cacheLock))
         {
             if (dirtyPages.IsBeingWritten(page))
                 MarkSpilled(page, checksum);
@@ -93,7 +93,7 @@ internal sealed unsafe class PendingChecksumTracker(
     // The page is dirty, so it has a frame.
     private void RecordChecksum(uint page, uint checksum, bool isSealed)
     {
-        lock (cacheLock)
+        using (Uninterruptible.Enter(cacheLock))
         {
             PageTableEntry* entry = table.Find(page);
             Invariant.Check(entry != null && entry->DirtyState != 0);
@@ -123,7 +123,7 @@ internal sealed unsafe class PendingChecksumTracker(
     {
         long frame = frameAllocator.Take(readerSlot);
         Buffer.MemoryCopy(checksummedCopy.StartAddress, (void*)frame, pageSizeBytes, pageSizeBytes);
-        lock (cacheLock)
+        using (Uninterruptible.Enter(cacheLock))
         {
             PageTableEntry* entry = table.Find(page);
             frameAllocator.FreeAfterReadersFinish(entry->FrameAddress);
@@ -139,7 +139,7 @@ internal sealed unsafe class PendingChecksumTracker(
     {
         if (page.IsLeaf)
             return;
-        lock (cacheLock)
+        using (Uninterruptible.Enter(cacheLock))
         {
             for (int i = 0; i < page.CellCount; i++)
             {
@@ -182,7 +182,7 @@ internal sealed unsafe class PendingChecksumTracker(
     public bool PruneUnneededChecksums(ref int shardIndex, long transactionId, TreeRoot[] trees, ReadOnlySpan<long> snapshots)
     {
         uint[] roots = Array.ConvertAll(trees, static tree => tree.Root.PageNumber);
-        lock (cacheLock)
+        using (Uninterruptible.Enter(cacheLock))
         {
             for (int checksumsLeft = ChecksumsPrunedPerSlice; shardIndex < ShardCount && checksumsLeft > 0; shardIndex++)
             {

@@ -28,7 +28,7 @@ internal sealed class ReaderRegistry
                 if (Volatile.Read(ref slot.InUseFlag) == 0 && Interlocked.CompareExchange(ref slot.InUseFlag, 1, 0) == 0)
                     return slot;
             }
-            lock (_growLock)
+            using (Uninterruptible.Enter(_growLock))
             {
                 if (ReferenceEquals(_slots, slots))
                     Volatile.Write(ref _slots, [.. slots, .. CreateSlots(slots.Length, slots.Length)]);

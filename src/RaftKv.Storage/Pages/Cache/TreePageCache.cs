@@ -45,7 +45,7 @@ internal sealed unsafe class TreePageCache : IDisposable
     {
         get
         {
-            lock (_lock)
+            using (Uninterruptible.Enter(_lock))
                 return _frameAllocator.NativeMemoryBytes;
         }
     }
@@ -86,7 +86,7 @@ internal sealed unsafe class TreePageCache : IDisposable
     /// <summary>Publishes a frame that was read, unless another thread cached the page first. Returns the cached frame.</summary>
     public byte* PublishFrame(uint page, byte* frame)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             PageTableEntry* entry = _frameAllocator.GetOrAddPageTableEntry(page, (long)frame);
             if (entry->FrameAddress != 0)
@@ -104,27 +104,27 @@ internal sealed unsafe class TreePageCache : IDisposable
     /// <summary>Frees a private frame that is not needed.</summary>
     public void FreeFrame(byte* frame)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
             _frameAllocator.Free((long)frame);
     }
 
     /// <summary>Uses a private frame, which holds a copy of another page, for a new page. Writer only.</summary>
     public void UseFrameForNewPage(uint page, byte* frame)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
             CreateDirtyPage(page, (long)frame);
     }
 
     /// <summary>Allocates a frame for a new page, and marks it dirty. Writer only.</summary>
     public byte* CreateDirtyPage(uint page, ReaderSlot writerSlot)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (_frameAllocator.TryTake(writerSlot, out long frame))
                 return CreateDirtyPage(page, frame);
         }
         long freedFrame = _frameAllocator.Take(writerSlot);
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
             return CreateDirtyPage(page, freedFrame);
     }
 
@@ -149,7 +149,7 @@ internal sealed unsafe class TreePageCache : IDisposable
         PageTableEntry* existingEntry = Table.Find(page);
         if (existingEntry != null && Volatile.Read(ref existingEntry->DirtyState) == PageTableEntry.InMemoryOnly)
             return true;
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             PageTableEntry* entry = Table.Find(page);
             if (entry == null || entry->FrameAddress != (long)frame)
@@ -171,7 +171,7 @@ internal sealed unsafe class TreePageCache : IDisposable
     /// <summary>Drops pages that no reader can reach, and frees their frames immediately.</summary>
     public void Discard(List<uint> pages)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             foreach (uint page in pages)
                 Discard(page);
@@ -201,7 +201,7 @@ internal sealed unsafe class TreePageCache : IDisposable
     /// </remarks>
     public void EvictUnreachablePages(List<uint> pages)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             foreach (uint page in pages)
             {
@@ -214,7 +214,7 @@ internal sealed unsafe class TreePageCache : IDisposable
 
     public void Dispose()
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             _frameAllocator.Dispose();
             Table.Dispose();

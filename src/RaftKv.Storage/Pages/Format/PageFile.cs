@@ -80,7 +80,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     /// <summary>Reads bytes without verifying them. Bytes past the end of the file read as zero.</summary>
     public void ReadUncheckedZeroPadded(long offset, Span<byte> destination)
     {
-        lock (_truncateLock)
+        using (Uninterruptible.Enter(_truncateLock))
         {
             int availableBytes = (int)Math.Clamp(file.Length - offset, 0, destination.Length);
             if (availableBytes > 0)
@@ -92,7 +92,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     /// <summary>Writes pages. A lock serializes the writer's large values with a concurrent checkpoint.</summary>
     public void Write(uint page, ReadOnlySpan<byte> bytes)
     {
-        lock (_writeLock)
+        using (Uninterruptible.Enter(_writeLock))
             file.Write(OffsetOf(page), bytes);
     }
 
@@ -103,7 +103,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     {
         int fullPageBytes = value.Length / pageSizeBytes * pageSizeBytes;
         int bytesWrittenWithoutCopy = fullPageBytes == value.Length || fullPageBytes >= CopyForPaddingBytesMax ? fullPageBytes : 0;
-        lock (_writeLock)
+        using (Uninterruptible.Enter(_writeLock))
         {
             if (bytesWrittenWithoutCopy > 0)
                 file.Write(OffsetOf(page), value[..bytesWrittenWithoutCopy]);
@@ -124,7 +124,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     /// <exception cref="StorageFullException">There is no space. The file is unchanged.</exception>
     public void Grow(uint pageCount)
     {
-        lock (_writeLock)
+        using (Uninterruptible.Enter(_writeLock))
         {
             if (file.Length < OffsetOf(pageCount))
                 file.SetLength(OffsetOf(pageCount));
@@ -135,8 +135,8 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     /// <returns>Whether the file is still longer than the target.</returns>
     public bool TruncateIncrementally(uint pageCount, long bytesMax)
     {
-        lock (_truncateLock)
-        lock (_writeLock)
+        using (Uninterruptible.Enter(_truncateLock))
+        using (Uninterruptible.Enter(_writeLock))
         {
             if (file.Length > OffsetOf(pageCount))
                 file.SetLength(Math.Max(OffsetOf(pageCount), file.Length - bytesMax));

@@ -50,7 +50,7 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
         Invariant.Check(!IsBatchInFlight);
         _unexpectedError?.Throw();
         _cache.DirtyPages.MarkBeingWritten(pages);
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             _batchPageNumbers.Clear();
             _batchPageNumbers.AddRange(pages);
@@ -70,10 +70,9 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     /// <summary>Waits until a batch and all earlier batches have finished.</summary>
     public void WaitForBatch(long batchNumber)
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
-            while (_batchesDone < batchNumber)
-                Monitor.Wait(_gate);
+            Uninterruptible.WaitWhile(_gate, (Writer: this, Batch: batchNumber), static wait => wait.Writer._batchesDone < wait.Batch);
         }
     }
 
@@ -81,7 +80,7 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
     {
         while (true)
         {
-            lock (_gate)
+            using (Uninterruptible.Enter(_gate))
             {
                 while (_batchesDone == BatchesStarted && !_isClosed)
                     Monitor.Wait(_gate);
@@ -89,7 +88,7 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
                     return;
             }
             bool isWritten = TryWriteBatch();
-            lock (_gate)
+            using (Uninterruptible.Enter(_gate))
             {
                 _hasLastBatchFailed = !isWritten;
                 Volatile.Write(ref _batchesDone, _batchesDone + 1);
@@ -137,12 +136,12 @@ internal sealed unsafe class BackgroundPageWriter : IDisposable
 
     public void Dispose()
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             _isClosed = true;
             Monitor.PulseAll(_gate);
         }
-        _thread?.Join();
+        Uninterruptible.Join(_thread);
         _writeCoalescer.Dispose();
     }
 }

@@ -21,7 +21,7 @@ internal sealed class Checkpointer(
 
     private const int ThrottleMillisecondsMax = 20;
 
-    private readonly SemaphoreSlim _checkpointLock = new(1, 1);
+    private readonly BinarySemaphore _checkpointLock = new();
     private readonly TreeCheckpointWriter _checkpointWriter =
         new(pageManager.File, pageManager.Cache, new PageReader(pageManager.Cache, pageManager.Readers, pageManager.Readers.AcquireSlot()));
     private MetaPage _lastCheckpoint = meta;
@@ -78,8 +78,8 @@ internal sealed class Checkpointer(
         if (isCheckpointLagging && delayMilliseconds == 0)
             return;
         _bytesToThrottle = 0;
-        if (delayMilliseconds > 0 && _checkpointLock.Wait((int)delayMilliseconds))
-            _checkpointLock.Release();
+        if (delayMilliseconds > 0)
+            _checkpointLock.WaitForRelease((int)delayMilliseconds);
     }
 
     /// <summary>Makes everything published so far durable.</summary>

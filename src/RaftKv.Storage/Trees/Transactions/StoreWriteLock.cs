@@ -1,14 +1,11 @@
-using System.Diagnostics.CodeAnalysis;
-
 namespace RaftKv.Storage.Trees;
 
 /// <summary>
 /// The store's write lock. It is held by a write transaction, or briefly by work that must exclude the writer. Sliced work yields to waiting threads.
 /// </summary>
-[SuppressMessage("Design", "CA1001", Justification = "A semaphore without a wait handle holds nothing.")]
 internal sealed class StoreWriteLock
 {
-    private readonly SemaphoreSlim _semaphore = new(1, 1);
+    private readonly BinarySemaphore _semaphore = new();
     private int _waiterCount;
     private int _acquisitionCount;
 

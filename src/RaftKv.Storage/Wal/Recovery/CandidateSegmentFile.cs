@@ -75,7 +75,7 @@ internal sealed class CandidateSegmentFile : IDisposable
 
     private void WaitForReadAhead()
     {
-        _readThread?.Join();
+        Uninterruptible.Join(_readThread);
         _readThread = null;
     }
 

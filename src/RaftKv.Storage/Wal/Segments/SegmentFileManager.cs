@@ -30,7 +30,7 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
     /// <summary>Forgets the spare files, and keeps no segment up to the given one as a spare.</summary>
     public void StopReusingSegments(long throughSequence)
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             FirstReusableSegment = throughSequence + 1;
             _spareFileNames.Clear();
@@ -45,7 +45,7 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
     /// <summary>Marks a damaged file to be deleted instead of reused, because the device may have caused the damage.</summary>
     public void MarkDamaged(string name)
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
             _damagedFiles.Add(name);
     }
 
@@ -53,7 +53,7 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
     public void RecycleOrDelete(string name)
     {
         bool isReusable;
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             isReusable = !_damagedFiles.Remove(name) && string.CompareOrdinal(name, WalSegmentHeader.FileName(FirstReusableSegment)) >= 0;
             if (isReusable && _spareFileNames.Count < options.SpareSegmentsMax)
@@ -70,7 +70,7 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
         catch (StorageIoException error) when (IsFileInUseError(error))
         {
             // The file stays, as it would after a crash at this point. A damaged file is left for the next open to handle.
-            lock (_gate)
+            using (Uninterruptible.Enter(_gate))
             {
                 if (isReusable)
                     _spareFileNames.Insert(0, name);
@@ -187,7 +187,7 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
     private IStorageFile ReuseOrCreateFile(string name)
     {
         string? spareName;
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             bool exists = directory.Exists(name);
             if (exists)
@@ -214,7 +214,7 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
             wasRenamed = false;
         }
 
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             _spareFileNames.Remove(spareName);
             if (!wasRenamed)

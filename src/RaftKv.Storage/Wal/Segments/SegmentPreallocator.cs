@@ -74,7 +74,7 @@ internal sealed class SegmentPreallocator(SegmentFileManager fileManager, long l
 
     private void WaitForPreparation()
     {
-        _prepareThread?.Join();
+        Uninterruptible.Join(_prepareThread);
         _prepareThread = null;
     }
 

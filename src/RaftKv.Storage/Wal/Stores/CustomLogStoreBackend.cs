@@ -65,7 +65,7 @@ internal sealed class CustomLogStoreBackend : ILogBackend
 
     public void Append(WalBatch batch)
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             ObjectDisposedException.ThrowIf(_disposed, this);
             if (!batch.IsEmpty)
@@ -86,7 +86,7 @@ internal sealed class CustomLogStoreBackend : ILogBackend
     public int Read(long groupId, long firstIndex, long lastIndex, long maxBytes, List<WalEntry> destination)
     {
         (int initialCount, long bytes) = (destination.Count, 0);
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             ObjectDisposedException.ThrowIf(_disposed, this);
             RequireGroupWithRange(groupId, firstIndex, lastIndex);
@@ -107,7 +107,7 @@ internal sealed class CustomLogStoreBackend : ILogBackend
 
     public void Release(long groupId, long throughIndex)
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             ObjectDisposedException.ThrowIf(_disposed, this);
             if (throughIndex < GetGroupOrEmpty(groupId).FirstIndex)
@@ -129,7 +129,7 @@ internal sealed class CustomLogStoreBackend : ILogBackend
 
     public bool TryFinishErasure()
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             ObjectDisposedException.ThrowIf(_disposed, this);
             _store.EraseRemoved();
@@ -139,7 +139,7 @@ internal sealed class CustomLogStoreBackend : ILogBackend
 
     public void Dispose()
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             _disposed = true;
             FlushCountFile?.Dispose();
@@ -240,6 +240,6 @@ internal sealed class CustomLogStoreBackend : ILogBackend
             }
         });
         foreach ((long groupId, LogStoreGroupState group) in changedGroups)
-            _groups[groupId] = group;
+            Uninterruptible.Run((Groups: _groups, groupId, group), static change => change.Groups[change.groupId] = change.group);
     }
 }

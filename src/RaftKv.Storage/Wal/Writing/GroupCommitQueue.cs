@@ -16,7 +16,7 @@ internal sealed class GroupCommitQueue(Func<long> getWriteBytesMax, Action<List<
     public void SubmitAndWait(WalAppendRequest request)
     {
         bool isWriter;
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             isWriter = !_hasActiveWriter;
             _hasActiveWriter = true;
@@ -39,7 +39,7 @@ internal sealed class GroupCommitQueue(Func<long> getWriteBytesMax, Action<List<
         finally
         {
             WalAppendRequest[] completedRequests = [.. _currentBatch];
-            lock (_gate)
+            using (Uninterruptible.Enter(_gate))
             {
                 _currentBatch.Clear();
                 _hasActiveWriter = _waitingRequests.TryPeek(out nextWriter);
@@ -57,7 +57,7 @@ internal sealed class GroupCommitQueue(Func<long> getWriteBytesMax, Action<List<
     private void DequeueBatch()
     {
         long remainingBytes = getWriteBytesMax();
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             do
             {

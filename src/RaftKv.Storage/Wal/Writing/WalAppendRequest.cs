@@ -45,10 +45,9 @@ internal sealed class WalAppendRequest
             Thread.Yield();
         if (Interlocked.CompareExchange(ref _state, StateAsleep, StateWaiting) == StateWaiting)
         {
-            lock (this)
+            using (Uninterruptible.Enter(this))
             {
-                while (Volatile.Read(ref _state) == StateAsleep)
-                    Monitor.Wait(this);
+                Uninterruptible.WaitWhile(this, this, static request => Volatile.Read(ref request._state) == StateAsleep);
             }
         }
 
@@ -63,7 +62,7 @@ internal sealed class WalAppendRequest
     {
         if (Interlocked.Exchange(ref _state, state) != StateAsleep)
             return;
-        lock (this)
-            Monitor.Pulse(this);
+        using (Uninterruptible.Enter(this))
+            Monitor.PulseAll(this);
     }
 }

@@ -47,7 +47,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
     /// <summary>Gives every request an outcome: durable, rejected or failed.</summary>
     public void Commit(List<WalAppendRequest> requests)
     {
-        using Lock.Scope writeScope = _writeLock.EnterScope();
+        using Lock.Scope writeScope = Uninterruptible.Enter(_writeLock);
         try
         {
             ThrowIfFailed();
@@ -72,7 +72,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
     /// <inheritdoc cref="SegmentFileLogBackend.RelocateEntries"/>
     public void RelocateEntries(IEnumerable<long> groupIds)
     {
-        using Lock.Scope writeScope = _writeLock.EnterScope();
+        using Lock.Scope writeScope = Uninterruptible.Enter(_writeLock);
         ThrowIfFailed();
         try
         {
@@ -94,7 +94,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
     /// <inheritdoc cref="SegmentFileLogBackend.TryPrepareNextSegment"/>
     public bool TryPrepareNextSegment()
     {
-        using Lock.Scope writeScope = _writeLock.EnterScope();
+        using Lock.Scope writeScope = Uninterruptible.Enter(_writeLock);
         ThrowIfFailed();
         // Recovery expects at most one segment without start records. The current one is then empty, and serves as the reserve.
         if (!_tail.HasSegmentStartRecords)
@@ -107,7 +107,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
     /// <inheritdoc cref="SegmentFileLogBackend.TryEraseFailedWrite"/>
     public bool TryEraseFailedWrite()
     {
-        using Lock.Scope writeScope = _writeLock.EnterScope();
+        using Lock.Scope writeScope = Uninterruptible.Enter(_writeLock);
         try
         {
             ThrowIfFailed();
@@ -134,7 +134,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
     {
         List<WalGroupIndex> groupsToRelocate;
         _pendingGroups.Clear();
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
         {
             groupsToRelocate = [.. groupIds.Select(group => _state.Groups[group].CopyLocations()).Where(static group => !group.IsEmpty)];
             groupsToRelocate.ForEach(source => _pendingGroups.AddGroup(source.GroupId));
@@ -148,7 +148,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
         List<WalGroupIndex> copies = groupsToRelocate.ConvertAll(relocator.CopyEntriesToTail);
         relocator.FlushCopies();
         Invariant.Check(_tail.IsFlushed);
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
             copies.ForEach(_state.Publish);
     }
 
@@ -157,7 +157,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
         _batches.Clear();
         _pendingGroups.Clear();
         UnwrittenReleaseRecords releases;
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
         {
             releases = _state.TakePendingReleases();
             foreach (WalAppendRequest request in requests)
@@ -174,7 +174,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
         }
         catch
         {
-            lock (_state.Gate)
+            using (Uninterruptible.Enter(_state.Gate))
                 _state.RestorePendingReleases(releases);
             throw;
         }
@@ -216,7 +216,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
         // Segments are freed only after the record that releases them is durable.
         Invariant.Check(_tail.IsFlushed && _tail.NextRecordOffset >= position + size);
         List<string> freedFileNames;
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
             freedFileNames = _state.Publish(releases);
         RecycleFiles(freedFileNames);
         if (_options.PreparesAhead && _tail.NextRecordOffset > _tail.Segment.Header.FileBytes / 2)
@@ -245,7 +245,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
         Span<byte> encodedBytes = ConcatenateBatches();
         Span<byte> records = encodedBytes[..^WalRecordHeader.SizeBytes];
         _tail.Commit(encodedBytes, _tail.FinalizeHeaders(records, _batchEndOffsets, _pendingGroups, 0, _tail.LastHeaderChecksum));
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
             PublishDurableRecords(position, records);
     }
 
@@ -266,7 +266,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
         }
 
         _tail.Commit(offsetInWrite, lastChecksum);
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
         {
             foreach (WalBatch batch in _batches)
             {
@@ -310,7 +310,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
             throw;
         }
 
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
             _state.SwitchToSegment(next);
     }
 
@@ -322,7 +322,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
             WriteSingleBatch(BuildSegmentStartBatch());
         long currentSequence = _tail.Segment.Header.Sequence;
         long firstRetainedSegment;
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
             firstRetainedSegment = _state.FirstRetainedSegment;
         _preallocator.DiscardPreparedSegment();
         _fileManager.StopReusingSegments(currentSequence);
@@ -333,7 +333,7 @@ internal sealed class WalGroupCommitWriter : IDisposable
     private WalBatch BuildSegmentStartBatch()
     {
         WalBatch startBatch = new();
-        lock (_state.Gate)
+        using (Uninterruptible.Enter(_state.Gate))
         {
             startBatch.AddRecord(WalRecordType.SegmentStart, 0, _state.RecordedOldestSegment, _tail.PreviousSegmentSealChecksum, 0, []);
             // Skip groups that exist only through an unwritten release. They can appear after the space for this block was computed.
