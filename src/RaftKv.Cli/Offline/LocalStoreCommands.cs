@@ -55,7 +55,8 @@ internal sealed class LocalStoreCommands(string path, CommandOutputWriter output
     public int Salvage(string targetPath, Func<StoreSalvageLoss, string> describe)
     {
         LocalSalvageReport report = Read(directory => LocalSalvage.Copy(
-            directory, () => OsDirectory.Open(targetPath), new LocalStoreOptions(), done => output.ShowProgress("copying", done.Done, done.Total)));
+            directory, () => OsDirectory.OpenForCopy(targetPath), new LocalStoreOptions(),
+            done => output.ShowProgress("copying", done.Done, done.Total)));
         List<string> losses = [.. report.Losses.Select(describe), .. report.LogGaps];
         if (report.StaleThroughRevision > 0)
         {

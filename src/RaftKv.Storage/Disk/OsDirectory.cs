@@ -41,7 +41,10 @@ public sealed class OsDirectory : IStorageDirectory
     internal static IStorageDirectory OpenReadOnly(string path) =>
         new OsDirectory(System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path)), handle: null) { IsReadOnly = true };
 
-    private static OsDirectory? Open(string path, bool createIfMissing)
+    /// <summary>Opens or creates the directory of a copy. Unlike a live store, a copy may be on a share that cannot flush directories.</summary>
+    internal static IStorageDirectory OpenForCopy(string path) => Open(path, createIfMissing: true, flushesByPath: true)!;
+
+    private static OsDirectory? Open(string path, bool createIfMissing, bool flushesByPath = false)
     {
         ArgumentException.ThrowIfNullOrEmpty(path);
         PlatformValidator.ThrowIfUnsupported();
@@ -52,7 +55,7 @@ public sealed class OsDirectory : IStorageDirectory
                 CreateDurably(fullPath);
             else if (!IsDirectory(fullPath))
                 return null;
-            return new OsDirectory(fullPath, OpenHandle(fullPath));
+            return new OsDirectory(fullPath, flushesByPath ? null : OpenHandle(fullPath));
         }
         catch (Exception error) when (OsErrorTranslator.IsSystemError(error))
         {

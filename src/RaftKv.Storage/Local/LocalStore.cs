@@ -193,7 +193,7 @@ public sealed class LocalStore : IDisposable
     {
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         cancellationToken.ThrowIfCancellationRequested();
-        using IStorageDirectory target = OsDirectory.Open(path);
+        using IStorageDirectory target = OsDirectory.OpenForCopy(path);
         return BackupTo(target, cancellationToken);
     }
 

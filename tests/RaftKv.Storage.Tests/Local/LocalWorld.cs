@@ -45,12 +45,13 @@ internal static class LocalWorld
 
     public static string[] Keys(IEnumerable<LocalEntry> entries) => [.. entries.Select(entry => entry.KeyText)];
 
-    /// <summary>Runs a class of tests in another process that has an environment variable.</summary>
-    public static Process StartTestProcess(Type tests, string variable, string value)
+    /// <summary>Runs a class of tests in another process that has an environment variable, optionally under a command.</summary>
+    public static Process StartTestProcess(Type tests, string variable, string value, params string[] wrapper)
     {
         string program = Environment.ProcessPath!;
         string[] assembly = Path.GetFileNameWithoutExtension(program) == "dotnet" ? [tests.Assembly.Location] : [];
-        return Process.Start(new ProcessStartInfo(program, [.. assembly, "--filter-class", tests.FullName!])
+        string[] command = [.. wrapper, program, .. assembly, "--filter-class", tests.FullName!];
+        return Process.Start(new ProcessStartInfo(command[0], command[1..])
         {
             RedirectStandardOutput = true,
             Environment = { [variable] = value, ["RAFTKV_LONG"] = "1" },
