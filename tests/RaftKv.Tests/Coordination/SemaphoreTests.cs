@@ -91,6 +91,45 @@ public sealed class SemaphoreTests
     });
 
     [Fact]
+    public void A_try_on_a_full_semaphore_only_reads() => SimulatedMember.Run(async member =>
+    {
+        await using SemaphoreHandle held = await member.Store.Semaphores.AcquireAsync("s", 1);
+        InterposedClient client = new(member.Store);
+
+        Assert.Null(await client.Semaphores.AcquireOrDefaultAsync("s", 1, new WaitOptions { WaitTimeout = TimeSpan.Zero }));
+
+        Assert.Equal(["RangeHere", "Range"], client.Calls);
+    });
+
+    [Fact, Long]
+    public void Refused_tries_do_not_keep_other_tries_from_free_slots() => SimulatedMember.Run(async member =>
+    {
+        InterposedClient client = new(member.Store) { Before = _ => member.DelayAsync(4000), After = _ => member.DelayAsync(4000) };
+        int admitted = 0, inside = 0;
+        List<Task> tries = [];
+        for (int i = 0; i < 4000; i++)
+        {
+            tries.Add(TryAsync());
+            await member.DelayAsync(2000);
+        }
+        await Task.WhenAll(tries);
+
+        Assert.InRange(admitted, 200, tries.Count);
+
+        async Task TryAsync()
+        {
+            await using SemaphoreHandle? slot =
+                await client.Semaphores.AcquireOrDefaultAsync("s", 3, new WaitOptions { WaitTimeout = TimeSpan.Zero });
+            if (slot is null)
+                return;
+            admitted++;
+            Assert.InRange(++inside, 1, 3);
+            await member.DelayAsync(50_000);
+            inside--;
+        }
+    });
+
+    [Fact]
     public void A_limit_of_zero_is_rejected_and_a_timed_out_waiter_leaves_no_key() => SimulatedMember.Run(async member =>
     {
         Semaphores semaphores = member.Store.Semaphores;
@@ -99,7 +138,7 @@ public sealed class SemaphoreTests
         InvalidRequestException refused = await Assert.ThrowsAsync<InvalidRequestException>(() => semaphores.AcquireAsync("s", 0).AsTask());
         Assert.Equal(RequestError.LimitOutOfRange, refused.Error);
         RaftKvException late = await Assert.ThrowsAsync<RaftKvException>(
-            () => semaphores.AcquireAsync("s", 1, new WaitOptions { WaitTimeout = TimeSpan.Zero }).AsTask());
+            () => semaphores.AcquireAsync("s", 1, new WaitOptions { WaitTimeout = TimeSpan.FromSeconds(1) }).AsTask());
         Assert.Equal((RaftKvError.Timeout, WriteOutcome.NotApplied), (late.Error, late.Outcome));
         Assert.Equal(1, await member.Store.CountAsync(KeyRange.Prefix("s/")));
     });

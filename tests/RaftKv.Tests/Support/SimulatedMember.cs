@@ -113,7 +113,7 @@ internal sealed class SimulatedMember
         }
     }
 
-    private Task DelayAsync(long micros)
+    public Task DelayAsync(long micros)
     {
         TaskCompletionSource elapsed = new();
         Cluster.Events.ScheduleAfter(micros, elapsed.SetResult);

@@ -32,6 +32,11 @@ internal sealed class LockTelemetry(IKeyValueStore store, TimeProvider timeProvi
         string outcome = "failed";
         try
         {
+            if (timeout == TimeSpan.Zero && rule.ReadsBeforeTry && !await waitQueue.CanAcquireImmediatelyAsync(rule, cancellationToken).InPlace())
+            {
+                outcome = "timeout";
+                return default;
+            }
             (WaitQueueEntry? entry, bool isBlockedLocally) = await waitQueue.WaitToAcquireAsync(
                 rule, rule.WaiterKeyValue, timeToLive, new WaitDeadline(timeProvider, timeout), cancellationToken).InPlace();
             outcome = entry is null ? "timeout" : "acquired";

@@ -23,6 +23,9 @@ internal abstract class AcquisitionRule
     /// <summary>Whether the rule needs the values of the older keys.</summary>
     public virtual bool NeedsPredecessorValues => false;
 
+    /// <summary>Whether every caller that will not wait reads the queue first. The key of a refused caller would block the next caller.</summary>
+    public virtual bool ReadsBeforeTry => false;
+
     /// <summary>How many older keys usually suffice for <see cref="CanDecideFromPredecessors"/>.</summary>
     public virtual int PredecessorPageSize => 1;
 
@@ -97,6 +100,8 @@ internal abstract class AcquisitionRule
         public override int PredecessorPageSize => (int)Math.Min(int.MaxValue, holdersMax + 1L);
 
         public override bool AdmitsImmediately(long queueLength) => queueLength <= holdersMax;
+
+        public override bool ReadsBeforeTry => true;
 
         public override bool MustSignalSuccessor => true;
 
