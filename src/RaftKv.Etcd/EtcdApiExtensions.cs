@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.ComponentModel;
 using System.Net;
 using Grpc.AspNetCore.Server.Model;
@@ -79,7 +80,7 @@ public static class EtcdApiExtensions
     }
 
     /// <summary>Serves the API on a Kestrel server of its own, with gRPC and HTTP/1.1 on one port. Call it after <see cref="AddEtcdApi"/>.</summary>
-    /// <param name="services">The services of an ASP.NET Core application. Register the store first, so that it stops after the server.</param>
+    /// <param name="services">The services of a web or worker host. Register the store first, so that it stops after the server.</param>
     /// <param name="address">The port or Unix socket to listen on. Call the method again to add another.</param>
     /// <param name="tls">The certificates. Default null, for no TLS.</param>
     /// <remarks>
@@ -92,6 +93,8 @@ public static class EtcdApiExtensions
         ArgumentNullException.ThrowIfNull(address);
         if (!services.Any(static service => service.ServiceType == typeof(SharedPortListenerFactory)))
             throw new InvalidOperationException("The etcd API's services are not registered. Call AddEtcdApi before AddEtcdServer.");
+        // Routing needs this listener, which only a web host registers.
+        services.TryAddSingleton(static _ => new DiagnosticListener("Microsoft.AspNetCore"));
         return services.AddSingleton(new ApiListenAddress(address, tls)).AddHostedService(
             static provider => new DedicatedEtcdApiServer(provider, MapApiEndpoints));
     }
