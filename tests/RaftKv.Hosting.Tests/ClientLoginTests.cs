@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Builder;
 using RaftKv.Client;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Testing;
@@ -56,6 +57,33 @@ public sealed class ClientLoginTests
         await using RaftKvClient client = Connect(port, "secret");
 
         Assert.Equal("1", (await client.GetAsync("key", new ReadOptions { Serializable = true }))?.ValueText);
+    }
+
+    // A login waits like this on a member that has lost its quorum, but still knows a leader.
+    [Fact]
+    public async Task A_local_read_does_not_wait_for_a_login_that_the_server_does_not_need()
+    {
+        TaskCompletionSource loginArrived = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        TaskCompletionSource quorumReturned = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
+        await store.PutAsync("key", "1");
+        await using EtcdPort port = await EtcdPort.OpenAsync(store, addMiddleware: server => server.Use(async (context, next) =>
+        {
+            if (context.Request.Path == "/etcdserverpb.Auth/Authenticate" && loginArrived.TrySetResult())
+                await quorumReturned.Task.WaitAsync(context.RequestAborted);
+            await next(context);
+        }));
+        await using RaftKvClient client = Connect(port, "secret");
+        ReadOptions local = new() { Serializable = true };
+
+        Task<KeyValue?> read = client.GetAsync("key", local).AsTask();
+        Assert.Same(read, await Task.WhenAny(read, loginArrived.Task));
+        Task put = client.PutAsync("key", "2").AsTask();
+        await loginArrived.Task.WaitAsync(Until.WaitLimit);
+
+        Assert.Equal(("1", "1"), ((await read)?.ValueText, (await client.GetAsync("key", local))?.ValueText));
+        quorumReturned.SetResult();
+        await put;
     }
 
     private static RaftKvClient Connect(EtcdPort port, string? password) => new(new RaftKvClientOptions

@@ -14,13 +14,15 @@ internal sealed class EtcdPort(WebApplication server, IPEndPoint address) : IAsy
 {
     public string Url => $"http://{address}";
 
-    public static async Task<EtcdPort> OpenAsync(KeyValueStore store, ILoggerFactory? log = null, IPEndPoint? address = null)
+    public static async Task<EtcdPort> OpenAsync(
+        KeyValueStore store, ILoggerFactory? log = null, IPEndPoint? address = null, Action<WebApplication>? addMiddleware = null)
     {
         address ??= FreePorts.Pick(1)[0];
         WebApplicationBuilder builder = WebApplication.CreateBuilder();
         builder.Services.AddSingleton(log ?? NullLoggerFactory.Instance).AddSingleton(store).AddEtcdApi();
         builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenEtcd(address));
         WebApplication server = builder.Build();
+        addMiddleware?.Invoke(server);
         server.MapEtcdApi();
         await server.StartAsync(TestContext.Current.CancellationToken);
         return new EtcdPort(server, address);

@@ -34,7 +34,8 @@ internal sealed class ClientAuthenticator(string? user, string? password, bool h
     /// <exception cref="UnsentException">The login has failed, and the request must not be sent.</exception>
     public async ValueTask<AuthHeaders> LogInIfNeededAsync(EndpointConnection connection, bool needsLeader, CancellationToken cancellationToken)
     {
-        if (!MustLogInFirst)
+        // A login needs a quorum, and a local read does not. So a local read waits for a login only if the server is known to require one.
+        if (!MustLogInFirst || !(needsLeader || hasCertificate || connection.HasReportedAuth))
             return CurrentHeaders;
         try
         {

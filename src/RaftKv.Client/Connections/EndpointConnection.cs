@@ -84,6 +84,9 @@ internal sealed class EndpointConnection : IDisposable
     /// <summary>Whether the server has responded on the current connection.</summary>
     public bool IsConnected => _probeTask is { IsCompletedSuccessfully: true, Result: null };
 
+    /// <inheritdoc cref="IGrpcChannel.HasReportedAuth"/>
+    public bool HasReportedAuth => _channel.HasReportedAuth;
+
     /// <summary>Starts a probe in the background.</summary>
     public void ProbeInBackground() => _ = GetOrStartProbe();
 

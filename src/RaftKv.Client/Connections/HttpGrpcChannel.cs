@@ -51,6 +51,8 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
 
     public CallInvoker Invoker { get; }
 
+    public bool HasReportedAuth { get; private set; }
+
     public async Task ProbeAsync(CancellationToken cancellationToken)
     {
         // The body is an empty gRPC message.
@@ -62,6 +64,7 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
             Headers = { TE = { new TransferCodingWithQualityHeaderValue("trailers") } },
         };
         using HttpResponseMessage response = await _http.SendAsync(request, cancellationToken).ConfigureAwait(false);
+        HasReportedAuth = response.Headers.Contains(IGrpcChannel.AuthHeaderName);
     }
 
     public void Reconnect() => _handler.Reconnect();

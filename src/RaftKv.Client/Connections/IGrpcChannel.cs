@@ -10,7 +10,13 @@ internal delegate IGrpcChannel ChannelFactory(Uri address, Action onClosed);
 /// <summary>Carries gRPC calls to one endpoint. It never retries a call.</summary>
 internal interface IGrpcChannel : IDisposable
 {
+    /// <summary>A member adds this header to its response to a probe while authentication is on.</summary>
+    const string AuthHeaderName = "raftkv-auth";
+
     CallInvoker Invoker { get; }
+
+    /// <summary>Whether the response to the last probe had <see cref="AuthHeaderName"/>.</summary>
+    bool HasReportedAuth => false;
 
     /// <summary>Sends a request that changes nothing, and returns at any response.</summary>
     /// <exception cref="HttpRequestException">The server cannot be reached.</exception>
