@@ -146,6 +146,45 @@ public sealed class CustomTransportAdapterTests : IMembershipHandler
         Assert.True(IsHeardByOne());
     }
 
+    [Fact]
+    public void A_member_does_not_take_its_own_pause_for_the_silence_of_a_peer()
+    {
+        StartBoth();
+        Run(2 * ElectionTicks);
+        _isLost = static _ => true;
+        Task<MembershipCallResult> inFlight = Forward();
+
+        for (int pause = 0; pause < 3; pause++)
+        {
+            _time.Advance(12 * TickInterval);
+            Assert.Empty(_adapters[One].DescribeUnreachablePeers());
+            Assert.True(IsHeardByOne());
+            Assert.True(_adapters[One].MayLackLeaseReads(Two));
+            Run(1);
+        }
+        Assert.False(inFlight.IsCompleted);
+
+        _time.Advance(11 * ElectionTicks * TickInterval);
+        Assert.False(IsHeardByOne());
+    }
+
+    [Fact]
+    public void The_first_message_of_a_member_after_its_pause_is_heard()
+    {
+        StartBoth();
+        _isLost = static _ => true;
+        for (int tick = 0; tick < 12; tick++)
+        {
+            _time.Advance(TickInterval);
+            _adapters[One].Tick();
+        }
+        _isLost = static _ => false;
+
+        _adapters[Two].Send(new TimeoutNow { Header = new(default, Two, One, new Term(1)) });
+
+        Assert.True(IsHeardByOne());
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -16,6 +16,7 @@ internal sealed class CustomTransportAdapter : IHostTransport, ITransportReceive
 
     private readonly ITransportReceiver _receiver;
     private readonly ITransport _transport;
+    private readonly ListeningClock _listeningClock;
     private readonly DatagramHandshake _handshake;
     private readonly DatagramMembershipClient _membershipClient;
     private readonly DatagramMembershipServer _membershipServer;
@@ -33,7 +34,8 @@ internal sealed class CustomTransportAdapter : IHostTransport, ITransportReceive
     {
         (_receiver, _scheduler) = (receiver, options.Scheduler);
         _ticksPerRound = Math.Max(1, options.ElectionTicks / HelloRoundsPerElectionTimeout);
-        _handshake = new DatagramHandshake(options, SendControl);
+        _listeningClock = new ListeningClock(options.Stamps, options.TickInterval, options.ElectionTimeout);
+        _handshake = new DatagramHandshake(options, _listeningClock, SendControl);
         _membershipClient = new DatagramMembershipClient(_handshake, SendControl, firstRequestId: options.Stamps.Now);
         _membershipServer = new DatagramMembershipServer(options, SendControl);
         _transport = openTransport(this);
@@ -58,6 +60,7 @@ internal sealed class CustomTransportAdapter : IHostTransport, ITransportReceive
 
     public void Tick()
     {
+        _listeningClock.Tick();
         if (++_tickCount % _ticksPerRound != 0)
         {
             _handshake.GreetNewPeers();
@@ -81,31 +84,31 @@ internal sealed class CustomTransportAdapter : IHostTransport, ITransportReceive
 
     public void Send(Message message)
     {
-        if (MaySendTo(message.To))
+        if (_handshake.PrepareToSend(message.To))
             _transport.Send(message);
     }
 
     public void SendMembers(NodeId to, MemberNotice notice)
     {
-        if (MaySendTo(to))
+        if (_handshake.PrepareToSend(to))
             _transport.SendMembers(to, notice);
     }
 
     public void SendRepair(NodeId to, RepairNotice notice)
     {
-        if (MaySendTo(to))
+        if (_handshake.PrepareToSend(to))
             _transport.SendRepair(to, notice);
     }
 
     public void SendAttestation(NodeId to, AttestationNotice notice)
     {
-        if (MaySendTo(to))
+        if (_handshake.PrepareToSend(to))
             _transport.SendAttestation(to, notice);
     }
 
     public void SendDatagram(NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
-        if (MaySendTo(to))
+        if (_handshake.PrepareToSend(to))
             _transport.SendDatagram(to, group, datagram);
     }
 
@@ -184,8 +187,6 @@ internal sealed class CustomTransportAdapter : IHostTransport, ITransportReceive
         (_transport as IDisposable)?.Dispose();
         return ValueTask.CompletedTask;
     }
-
-    private bool MaySendTo(NodeId to) => _handshake.FindPeer(to)?.Rejection is null;
 
     private bool Accept(NodeId from) => _isRunning && _handshake.Accept(from);
 

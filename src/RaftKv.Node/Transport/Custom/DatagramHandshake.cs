@@ -6,7 +6,7 @@ namespace RaftKv.Node.Transport;
 /// Exchanges cluster identities and the <c>LeaseReads</c> setting over a custom transport. Datagrams can be lost and belong to no connection, so each
 /// member sends a hello to each peer three times per election timeout. Thread-safe.
 /// </summary>
-internal sealed class DatagramHandshake(CustomTransportOptions options, Action<NodeId, ControlDatagram> send)
+internal sealed class DatagramHandshake(CustomTransportOptions options, ListeningClock listeningClock, Action<NodeId, ControlDatagram> send)
 {
     private const byte LeaseReadsFlag = 1;
 
@@ -18,7 +18,7 @@ internal sealed class DatagramHandshake(CustomTransportOptions options, Action<N
     public DatagramPeer? FindPeer(NodeId node) => _peers.GetValueOrDefault(node);
 
     public void UpdatePeers(IEnumerable<NodeId> peers) => _peers = new(peers.Where(node => node != options.Self)
-        .ToDictionary(static node => node, node => FindPeer(node) ?? new DatagramPeer(options.Stamps, options.ElectionTimeout)));
+        .ToDictionary(static node => node, node => FindPeer(node) ?? new DatagramPeer(options.Stamps, listeningClock, options.ElectionTimeout)));
 
     /// <summary>Sends a hello to every peer.</summary>
     /// <param name="connectedPeers">The transport's <see cref="ITransport.PeerFormats"/>.</param>
@@ -39,6 +39,15 @@ internal sealed class DatagramHandshake(CustomTransportOptions options, Action<N
             if (peer.IsHelloDue)
                 SendHello(node, peer);
         }
+    }
+
+    /// <summary>Returns whether a node may be sent anything. After a pause it greets first, or the node would drop what follows.</summary>
+    public bool PrepareToSend(NodeId to)
+    {
+        DatagramPeer? peer = FindPeer(to);
+        if (peer is { IsHelloOverdue: true })
+            SendHello(to, peer);
+        return peer?.Rejection is null;
     }
 
     /// <summary>Whether to accept what a node has sent. A sender that is not a peer is the transport's to reject.</summary>
@@ -78,6 +87,7 @@ internal sealed class DatagramHandshake(CustomTransportOptions options, Action<N
     {
         peer.IsHelloDue = false;
         SendGreeting(to, ControlDatagramKind.Hello, receiverStamp: 0);
+        peer.OnHelloSent();
     }
 
     private void SendGreeting(NodeId to, ControlDatagramKind kind, long receiverStamp)

@@ -1,7 +1,7 @@
 namespace RaftKv.Node.Transport;
 
 /// <summary>What is known about a peer of a custom transport from its greetings, that is, its hellos and welcomes. Thread-safe.</summary>
-internal sealed class DatagramPeer(StampClock stamps, TimeSpan electionTimeout)
+internal sealed class DatagramPeer(StampClock stamps, ListeningClock listeningClock, TimeSpan electionTimeout)
 {
     // A peer that is reachable for this many rounds of hellos without greeting runs an earlier release, or its transport drops datagrams.
     private const int UngreetedRoundsMax = 3;
@@ -14,7 +14,8 @@ internal sealed class DatagramPeer(StampClock stamps, TimeSpan electionTimeout)
     private readonly Lock _lock = new();
     private volatile string? _rejection;
     private volatile bool _isHelloDue = true;
-    private long? _lastAcceptedAt;
+    private long? _lastHelloSentAt;
+    private TimeSpan? _lastAcceptedAt;
     private long? _lastGreetedAt;
     private long _latestPeerStamp;
     private int _ungreetedRounds;
@@ -27,6 +28,16 @@ internal sealed class DatagramPeer(StampClock stamps, TimeSpan electionTimeout)
 
     /// <summary>Whether the peer is new, and has not been sent a hello yet.</summary>
     public bool IsHelloDue { get => _isHelloDue; set => _isHelloDue = value; }
+
+    /// <summary>Whether this process has missed rounds of hellos, so that the peer may regard it as silent.</summary>
+    public bool IsHelloOverdue
+    {
+        get
+        {
+            lock (_lock)
+                return _lastHelloSentAt is not null && !stamps.IsWithin(_lastHelloSentAt, electionTimeout * 0.75);
+        }
+    }
 
     /// <summary>Whether the peer is reachable, but does not greet.</summary>
     public bool LacksHandshake => Volatile.Read(ref _ungreetedRounds) >= (_rejection is null ? UngreetedRoundsMax : UngreetedRoundsMaxIfRejected);
@@ -57,7 +68,7 @@ internal sealed class DatagramPeer(StampClock stamps, TimeSpan electionTimeout)
         get
         {
             lock (_lock)
-                return !stamps.IsWithin(_lastAcceptedAt, electionTimeout);
+                return !listeningClock.IsWithin(_lastAcceptedAt, electionTimeout);
         }
     }
 
@@ -78,6 +89,12 @@ internal sealed class DatagramPeer(StampClock stamps, TimeSpan electionTimeout)
         }
     }
 
+    public void OnHelloSent()
+    {
+        lock (_lock)
+            _lastHelloSentAt = stamps.Now;
+    }
+
     /// <summary>Records a hello or a welcome.</summary>
     /// <param name="peerStamp">The stamp that the peer issued.</param>
     /// <param name="rejection">Why the peer belongs to another cluster, or null.</param>
@@ -86,7 +103,8 @@ internal sealed class DatagramPeer(StampClock stamps, TimeSpan electionTimeout)
         lock (_lock)
         {
             (_latestPeerStamp, _ungreetedRounds, _hasSentInRound, _rejection) = (peerStamp, 0, false, rejection);
-            _lastGreetedAt = _lastAcceptedAt = stamps.Now;
+            _lastGreetedAt = stamps.Now;
+            _lastAcceptedAt = listeningClock.Now;
         }
     }
 
@@ -116,7 +134,7 @@ internal sealed class DatagramPeer(StampClock stamps, TimeSpan electionTimeout)
             _hasSentInRound = true;
             if (needsGreeting || _rejection is not null)
                 return false;
-            _lastAcceptedAt = stamps.Now;
+            _lastAcceptedAt = listeningClock.Now;
             return true;
         }
     }

@@ -10,6 +10,8 @@ internal sealed class StampClock(TimeProvider clock, long processOffset)
 {
     public long Now => unchecked(clock.GetTimestamp() + processOffset);
 
+    public TimeSpan AgeOf(long ownStamp) => clock.GetElapsedTime(unchecked(ownStamp - processOffset));
+
     /// <summary>Whether this process issued a stamp less than a given time ago.</summary>
     public bool IsWithin(long? stamp, TimeSpan duration) =>
         stamp is { } issuedAt && unchecked(Now - issuedAt) is >= 0 and var age && age < duration.TotalSeconds * clock.TimestampFrequency;
