@@ -1,5 +1,5 @@
-using System.Diagnostics;
 using System.ComponentModel;
+using System.Diagnostics;
 using System.Net;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Health.V1;

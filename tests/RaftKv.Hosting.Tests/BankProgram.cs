@@ -42,6 +42,7 @@ internal static partial class BankProgram
     private const string RuntimeConfiguration = """
         {
           "runtimeOptions": {
+            "rollForward": "Major",
             "framework": { "name": "Microsoft.AspNetCore.App", "version": "10.0.0" },
             "configProperties": { "System.Globalization.Invariant": true, "System.Runtime.TieredPGO": false }
           }

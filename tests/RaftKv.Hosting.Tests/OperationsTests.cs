@@ -35,6 +35,7 @@ public sealed partial class OperationsTests
         await File.WriteAllTextAsync(Path.Combine(project, "Program.cs"), program, Cancel);
         await File.WriteAllTextAsync(Path.Combine(project, "Shop.csproj"), $"""
             <Project Sdk="Microsoft.NET.Sdk.Web">
+              <PropertyGroup><RollForward>Major</RollForward></PropertyGroup>
               <PropertyGroup><TargetFramework>net10.0</TargetFramework><ImplicitUsings>enable</ImplicitUsings></PropertyGroup>
               <ItemGroup><PackageReference Include="RaftKv.Hosting" Version="{await PackageFeed.VersionAsync()}" /></ItemGroup>
             </Project>

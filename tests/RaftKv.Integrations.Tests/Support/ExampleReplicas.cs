@@ -58,6 +58,7 @@ internal sealed class ExampleReplicas : IDisposable
         File.WriteAllText(Path.Combine(project, "Example.csproj"), $"""
             <Project Sdk="Microsoft.NET.Sdk.Web">
               <PropertyGroup>
+                <RollForward>Major</RollForward>
                 <TargetFramework>net10.0</TargetFramework>
                 <ImplicitUsings>enable</ImplicitUsings>
                 <InvariantGlobalization>true</InvariantGlobalization>
