@@ -687,6 +687,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     internal ValueTask ReadBarrierForKeysAsync<T>(T request, Func<T, IReadOnlyList<KeyRange>> listKeys, CancellationToken cancellationToken) =>
         PrepareReadAsync(ReadOptions.Default, request, listKeys, cancellationToken);
 
+    /// <summary>Lists a lease's keys in order, from this member's state. The list may be stale unless a read barrier precedes the call.</summary>
+    internal IReadOnlyList<ReadOnlyMemory<byte>> ListLocalKeysOfLease(long id) => _reader.Read(snapshot => snapshot.KeysOfLease(id));
+
     private static List<KeyRange> ListObservedKeys(Transaction transaction) => ObservedKeyRanges.Of(Operation.Nested(transaction));
 
     private ValueTask PrepareReadAsync(ReadOptions readOptions, CancellationToken cancellationToken) =>

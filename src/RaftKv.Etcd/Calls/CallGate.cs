@@ -59,7 +59,7 @@ internal sealed class CallGate(
             if (needsReadBarrier)
                 await store.ReadBarrierForKeysAsync(request, ReadBarrierPolicy.ListKeys, context.CancellationToken).ConfigureAwait(false);
             auditEntry = auditRecorder.CreateEntryUnlessExempt(context, request);
-            await authorizer.AuthorizeAsync(context, request).ConfigureAwait(false);
+            await authorizer.AuthorizeAsync(context, request, hasPassedBarrier: needsReadBarrier).ConfigureAwait(false);
             // This modifies the request, so it follows the check. A denial is then audited as the client sent it.
             if (needsReadBarrier)
                 ReadBarrierPolicy.MarkBarrierPassed(context, request);

@@ -60,23 +60,21 @@ internal sealed class LeaseService(
 
     public override async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, ServerCallContext context)
     {
-        IReadOnlyList<long> leaseIds = await ListLeaseIdsAsync(context.CancellationToken).ConfigureAwait(false);
+        // Without a leader, fall back to this member's local leases, which is what etcd always lists.
+        bool isLinearizable = store.Leader is not null;
+        IReadOnlyList<long> leaseIds = isLinearizable
+            ? await store.Leases.ListAsync(context.CancellationToken).ConfigureAwait(false)
+            : await ListLocalLeaseIdsAsync(context.CancellationToken).ConfigureAwait(false);
         LeaseLeasesResponse response = new() { Header = headers.ForCurrentRevision() };
-        foreach (long id in leaseIds)
-        {
-            // The ID of a lease with confidential keys is not itself confidential.
-            if (authorizer.IsAuthEnabled)
-                await authorizer.AuthorizeLeaseKeysAsync(context, id, Permission.Types.Type.Read).ConfigureAwait(false);
-            response.Leases.Add(new Wire.LeaseStatus { ID = id });
-        }
+        // The ID of a lease with confidential keys is not itself confidential.
+        if (authorizer.IsAuthEnabled)
+            await authorizer.AuthorizeLeaseKeysAsync(context, leaseIds, Permission.Types.Type.Read, isLinearizable).ConfigureAwait(false);
+        response.Leases.AddRange(leaseIds.Select(static id => new Wire.LeaseStatus { ID = id }));
         return response;
     }
 
-    // Without a leader, falls back to this member's local leases, which is what etcd always lists.
-    private async ValueTask<IReadOnlyList<long>> ListLeaseIdsAsync(CancellationToken cancellationToken)
+    private async ValueTask<IReadOnlyList<long>> ListLocalLeaseIdsAsync(CancellationToken cancellationToken)
     {
-        if (store.Leader is not null)
-            return await store.Leases.ListAsync(cancellationToken).ConfigureAwait(false);
         using Images.StoreImage image = await store.OpenImageAsync(serializable: true, cancellationToken).ConfigureAwait(false);
         return [.. image.ListLeases().Select(lease => lease.Id)];
     }
@@ -88,7 +86,8 @@ internal sealed class LeaseService(
         while (await requests.MoveNext(token).ConfigureAwait(false))
         {
             long id = requests.Current.ID;
-            await authorizer.AuthorizeLeaseKeysAsync(context, id, Permission.Types.Type.Write).ConfigureAwait(false);
+            // Each message needs a barrier of its own, because keys may have been attached since the previous message.
+            await authorizer.AuthorizeLeaseKeysAsync(context, [id], Permission.Types.Type.Write, hasPassedBarrier: false).ConfigureAwait(false);
             LeaseKeepAliveResponse response = new() { Header = headers.ForCurrentRevision(), ID = id };
             try
             {

@@ -14,6 +14,9 @@ internal sealed class RequestAuthorizer(
 {
     private const int ChecksMax = 3;
 
+    // Whether a read barrier has run since the request arrived. Only an instance for one request sets it.
+    private bool _hasPassedBarrier;
+
     /// <summary>Whether authentication is on.</summary>
     public bool IsAuthEnabled => accessChecker.IsAuthEnabled;
 
@@ -22,18 +25,28 @@ internal sealed class RequestAuthorizer(
         new(accessChecker.BindToStreamUser(context), confidentialKeyGuard, store, options);
 
     /// <summary>Rejects a request if its user lacks a required permission.</summary>
-    public ValueTask AuthorizeAsync(ServerCallContext context, object request) =>
-        IsUnrestricted(context) ? ValueTask.CompletedTask : ForOneRequest().CheckUntilStableAsync(context, request);
+    /// <param name="context">The call.</param>
+    /// <param name="request">The request.</param>
+    /// <param name="hasPassedBarrier">Whether a read barrier has just run, and began after the request arrived.</param>
+    public ValueTask AuthorizeAsync(ServerCallContext context, object request, bool hasPassedBarrier = false) =>
+        IsUnrestricted(context) ? ValueTask.CompletedTask : ForOneRequest(hasPassedBarrier).CheckUntilStableAsync(context, request);
 
-    /// <summary>Rejects a lease request unless the user has the permission for all keys attached to the lease.</summary>
-    public ValueTask AuthorizeLeaseKeysAsync(ServerCallContext context, long leaseId, Kind permission) =>
-        IsUnrestricted(context) ? ValueTask.CompletedTask : ForOneRequest().CheckLeaseKeysAsync(context, leaseId, permission);
+    /// <summary>Rejects a lease request unless the user has the permission for all keys attached to the leases.</summary>
+    public async ValueTask AuthorizeLeaseKeysAsync(ServerCallContext context, IEnumerable<long> leaseIds, Kind permission, bool hasPassedBarrier)
+    {
+        if (IsUnrestricted(context))
+            return;
+        RequestAuthorizer checks = ForOneRequest(hasPassedBarrier);
+        foreach (long leaseId in leaseIds)
+            await checks.CheckLeaseKeysAsync(context, leaseId, permission).ConfigureAwait(false);
+    }
 
     private bool IsUnrestricted(ServerCallContext context) => !accessChecker.IsAuthEnabled && !confidentialKeyGuard.IsClientRestricted(context);
 
-    private RequestAuthorizer ForOneRequest() => new(accessChecker.ForOneRequest(), confidentialKeyGuard, store, options);
+    private RequestAuthorizer ForOneRequest(bool hasPassedBarrier) =>
+        new(accessChecker.ForOneRequest(), confidentialKeyGuard, store, options) { _hasPassedBarrier = hasPassedBarrier };
 
-    // Looking up a lease waits for the leader. If permissions changed meanwhile, the earlier checks are repeated.
+    // Looking up a lease may wait for the leader. If permissions changed meanwhile, the earlier checks are repeated.
     private async ValueTask CheckUntilStableAsync(ServerCallContext context, object request)
     {
         object? checkedState = null;
@@ -97,12 +110,16 @@ internal sealed class RequestAuthorizer(
                 ? accessChecker.IsRootOrUserOrHasRole(context, user: null, AuthStore.RootName)
                 : !confidentialKeyGuard.IsClientRestricted(context)))
             return;
-        if (await store.Leases.GetAsync(leaseId, withKeys: true, context.CancellationToken).ConfigureAwait(false) is not { } leaseStatus)
-            return;
+        // A lagging member may lack a key that was attached through another member. See LaggingFollowerTests.
+        if (!_hasPassedBarrier)
+            await store.ReadBarrierForKeysAsync(leaseId, static _ => [], context.CancellationToken).ConfigureAwait(false);
+        _hasPassedBarrier = true;
+        context.CancellationToken.ThrowIfCancellationRequested();
+        IReadOnlyList<ReadOnlyMemory<byte>> keys = store.ListLocalKeysOfLease(leaseId);
         // The keys are sorted, and usually all lie under one permitted prefix.
-        if (leaseStatus.Keys is [var first, .., var last] && accessChecker.HasPermissionForSpan(context, permission, first.Span, last.Span))
+        if (keys is [var first, .., var last] && accessChecker.HasPermissionForSpan(context, permission, first.Span, last.Span))
             return;
-        foreach (ReadOnlyMemory<byte> key in leaseStatus.Keys)
+        foreach (ReadOnlyMemory<byte> key in keys)
             accessChecker.RequirePermission(context, permission, EtcdMessageConverter.ToByteString(key), ByteString.Empty);
     }
 
