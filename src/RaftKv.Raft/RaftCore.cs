@@ -194,6 +194,12 @@ public sealed class RaftCore
     public ReadStatus Read(long requestId) =>
         _runner.RunRequestOnCurrentRole(requestId, static (role, id) => role.RequestReadIndex(id), ReadStatus.Faulted);
 
+    /// <summary>
+    /// Sets whether a read's confirmation may start while earlier ones are in flight, which is the default. Turn it off while round trips are so
+    /// short that larger batches save more than the wait costs. It may be called at any time, and affects only speed.
+    /// </summary>
+    public void OverlapReads(bool isOn) => _runner.ReportEvent(isOn, static (protocol, overlaps) => protocol.OverlapsReads = overlaps);
+
     /// <summary>Reports that every Ready up to this number is durable.</summary>
     /// <param name="readyNumber">The number of a Ready that was taken. A number below an earlier report is ignored.</param>
     public void Persisted(long readyNumber) => _runner.OnPersisted(readyNumber);

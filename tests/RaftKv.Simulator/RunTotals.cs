@@ -10,6 +10,8 @@ internal sealed class RunTotals
     private long _runs;
     private long _actions;
     private long _commands;
+    private long _readShortcuts;
+    private long _runsWithReadShortcuts;
     private long _simulatedMicros;
 
     /// <summary>Runs whose checks gave up.</summary>
@@ -24,6 +26,8 @@ internal sealed class RunTotals
         Undecided += result.IsUndecided ? 1 : 0;
         _actions += result.Actions;
         _commands += result.Commands;
+        _readShortcuts += result.ReadShortcuts;
+        _runsWithReadShortcuts += result.ReadShortcuts > 0 ? 1 : 0;
         _simulatedMicros += result.SimulatedMicros;
     }
 
@@ -33,6 +37,6 @@ internal sealed class RunTotals
         double simulated = _simulatedMicros / 1e6;
         return string.Create(CultureInfo.InvariantCulture,
             $"{_runs} runs, {simulated:F0} s simulated in {wallSeconds:F1} s ({simulated / wallSeconds:F0} to 1), {_actions} actions, "
-            + $"{_commands} commands, {Undecided} undecided");
+            + $"{_commands} commands, {_readShortcuts} follower reads without a round in {_runsWithReadShortcuts} runs, {Undecided} undecided");
     }
 }

@@ -171,4 +171,7 @@ public sealed class NodeDriverOptions
 
     /// <summary>Whether a node's messages may come from a process without <c>LeaseReads</c>. They must then not renew the leader's lease.</summary>
     internal Func<NodeId, bool>? MayLackLeaseReads { get; init; }
+
+    /// <summary>The clock for <see cref="ReadOverlapPolicy"/>, which measures times far below a tick.</summary>
+    internal TimeProvider? Time { get; init; }
 }

@@ -71,6 +71,7 @@ internal sealed class NodeDriverFactory(
             IsAwaitingHasDataReport = host.IdentityTracker.IsHandshakePending,
             MayLackLeaseReads = options.LeaseReads ? host.Transport.MayLackLeaseReads : null,
             Session = sessionId,
+            Time = host.Scheduler,
             RequestTicks = (int)Math.Ceiling(options.RequestTimeout / options.TickInterval),
             StopTicks = (int)Math.Ceiling(options.StopTimeout / options.TickInterval),
             MachineDurable = machineRunner.DurablePosition,

@@ -115,6 +115,7 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
 
     public override void EmitPendingOutput()
     {
+        _forwardedReads.StartBatchForWaitingReads(Protocol.ReadRoundsInFlightMax);
         if (Protocol.Leader == NodeId.None)
             return;
         while (_forwardedProposals.HasUnsent)
@@ -133,7 +134,7 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
         {
             Header = Protocol.HeaderTo(Protocol.Leader),
             Session = Protocol.Options.Session,
-            Sequence = _forwardedReads.InFlightRequestSequence,
+            Sequence = _forwardedReads.NewestSequence,
         });
     }
 
@@ -184,6 +185,10 @@ internal sealed class FollowerRole(Protocol protocol) : RaftRoleBase(protocol)
     {
         if (response.Session != Protocol.Options.Session)
             return ReceiveStatus.Stale;
+        // The read index is a committed entry of the leader's term, so a log with that entry matches the leader's up to it (Raft 5.3). A heartbeat
+        // would report the commit only after this member's acknowledgement has reached the leader.
+        if (Protocol.Log.Contains(new LogPosition(response.Term, response.Index)))
+            Protocol.CommitTo(response.Index);
         IReadOnlyList<long> confirmedRequestIds = _forwardedReads.TakeIdsCompletedByResponse(response.Sequence);
         foreach (long requestId in confirmedRequestIds)
             Protocol.Outbox.Add(new ReadResult(requestId, ReadOutcome.Confirmed, response.Index));

@@ -1,3 +1,5 @@
+using RaftKv.Raft.Reads;
+
 namespace RaftKv.Raft.Roles;
 
 /// <summary>
@@ -19,7 +21,7 @@ internal sealed class LeaderLease(Protocol protocol)
     public void OnHeartbeatRoundSent(long round)
     {
         _sentRounds.Enqueue(new SentHeartbeatRound(round, protocol.CurrentTick));
-        if (_sentRounds.Count > 2 * protocol.Options.ElectionTicks)
+        if (_sentRounds.Count > (2 * protocol.Options.ElectionTicks) + LeaderReadQueue.RoundsInFlightMax)
             _sentRounds.Dequeue();
     }
 

@@ -164,9 +164,7 @@ internal sealed class LeaderRole : RaftRoleBase
         switch (message.Kind)
         {
             case MessageKind.ReadIndexRequest:
-                ReadIndexRequest readRequest = (ReadIndexRequest)message;
-                return _readCoordinator.AddRead(
-                    new LeaderReadRequest(readRequest.From, readRequest.Session, readRequest.Sequence)) == ReadStatus.Waiting
+                return _readCoordinator.AddForwardedReads((ReadIndexRequest)message) == ReadStatus.Waiting
                     ? ReceiveStatus.Accepted
                     : ReceiveStatus.NotForThisRole;
             case MessageKind.ProposeRequest:

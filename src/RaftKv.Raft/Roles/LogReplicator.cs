@@ -125,10 +125,13 @@ internal sealed class LogReplicator
         }
     }
 
-    public void BroadcastHeartbeat(long round)
+    public void BroadcastHeartbeat(long round, bool includesLearners)
     {
         foreach (PeerProgress peer in _peers)
-            SendHeartbeat(peer, round);
+        {
+            if (includesLearners || _protocol.Configuration.IsVoter(peer.Id))
+                SendHeartbeat(peer, round);
+        }
     }
 
     /// <summary>Whether every peer has responded since the last quorum check and has the whole log.</summary>

@@ -1,6 +1,7 @@
 using RaftKv.Raft.Log;
 using RaftKv.Raft.Membership;
 using RaftKv.Raft.Messages;
+using RaftKv.Raft.Reads;
 using RaftKv.Raft.Replication;
 
 namespace RaftKv.Raft.Roles;
@@ -88,6 +89,12 @@ internal sealed class Protocol
     /// The forwarded proposals that this member received as the leader of this term. Null if it has not led this term since startup.
     /// </summary>
     public ProposalDeduplicator? Deduplicator { private get; set; }
+
+    /// <inheritdoc cref="RaftCore.OverlapReads"/>
+    public bool OverlapsReads { private get; set; } = true;
+
+    /// <summary>How many heartbeat rounds or read index requests may be in flight for reads.</summary>
+    public int ReadRoundsInFlightMax => OverlapsReads ? LeaderReadQueue.RoundsInFlightMax : 1;
 
     /// <summary>Ticks since the start.</summary>
     public long CurrentTick { get; private set; }

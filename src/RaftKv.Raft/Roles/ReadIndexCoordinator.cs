@@ -1,3 +1,4 @@
+using RaftKv.Raft.Membership;
 using RaftKv.Raft.Messages;
 using RaftKv.Raft.Reads;
 
@@ -11,6 +12,7 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator repl
 {
     private readonly LeaderLease _lease = new(protocol);
     private readonly LeaderReadQueue _reads = new();
+    private Action<LeaderReadRequest, LogIndex>? _respond;
 
     /// <summary>The latest heartbeat round.</summary>
     public long HeartbeatRound { get; private set; } = 1;
@@ -26,25 +28,36 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator repl
         return ReadStatus.Waiting;
     }
 
+    /// <summary>Accepts another member's reads. They wait for a round unless their request is confirmation enough.</summary>
+    public ReadStatus AddForwardedReads(ReadIndexRequest request)
+    {
+        LeaderReadRequest read = new(request.From, request.Session, request.Sequence);
+        if (!IsConfirmedBySender(request))
+            return AddRead(read);
+        Respond(read, protocol.CommitIndex);
+        return ReadStatus.Waiting;
+    }
+
     /// <summary>
     /// Starts a round for the waiting reads, once an entry of this term is committed. Before that, the commit index may miss writes that earlier
     /// leaders acknowledged (Raft 8).
     /// </summary>
     public void StartRoundForWaitingReads()
     {
-        if (!_reads.CanStartHeartbeatRound || !protocol.HasCommittedInTerm)
+        if (!_reads.CanStartRound(protocol.ReadRoundsInFlightMax) || !protocol.HasCommittedInTerm)
             return;
         _reads.StartRound(HeartbeatRound + 1, protocol.CommitIndex);
-        StartHeartbeatRound();
+        // A learner's response confirms nothing. If a learner is promoted meanwhile, the next periodic round reaches it.
+        StartHeartbeatRound(includesLearners: false);
     }
 
     /// <summary>Sends heartbeats with a new round number.</summary>
-    public void StartHeartbeatRound()
+    public void StartHeartbeatRound(bool includesLearners = true)
     {
         HeartbeatRound++;
         if (protocol.Options.LeaseReads)
             _lease.OnHeartbeatRoundSent(HeartbeatRound);
-        replicator.BroadcastHeartbeat(HeartbeatRound);
+        replicator.BroadcastHeartbeat(HeartbeatRound, includesLearners);
         CompleteConfirmedReads();
     }
 
@@ -56,9 +69,7 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator repl
         long confirmedRound = replicator.QuorumConfirmedHeartbeatRound(HeartbeatRound);
         if (protocol.Options.LeaseReads)
             _lease.OnHeartbeatRoundConfirmed(confirmedRound);
-        (List<LeaderReadRequest> confirmedReads, LogIndex readIndex) = _reads.TakeConfirmed(confirmedRound);
-        foreach (LeaderReadRequest read in confirmedReads)
-            Respond(read, readIndex);
+        _reads.CompleteThrough(confirmedRound, _respond ??= Respond);
     }
 
     public void DropPendingReads()
@@ -79,6 +90,21 @@ internal sealed class ReadIndexCoordinator(Protocol protocol, LogReplicator repl
         && protocol.HasCommittedInTerm
         && !leadershipTransfer.HasEverSentTimeoutNow
         && _lease.IsHeld;
+
+    // The sender and this leader were both in this term after the sender's reads began. If the two are a quorum, no newer leader existed then. That
+    // proves nothing about any other read, because the request may have been delayed. Searches: the files reads_*.
+    private bool IsConfirmedBySender(ReadIndexRequest request) =>
+        protocol.HasCommittedInTerm && HasRecordedDisk(request) && FormsQuorumWith(request.From);
+
+    // A member that lost its disk may have forgotten a newer term. Configuration.Admits is too weak here, because it accepts an unknown identity.
+    private bool HasRecordedDisk(ReadIndexRequest request) =>
+        request.Incarnation != 0 && protocol.Configuration.IncarnationOf(request.From) == request.Incarnation;
+
+    private bool FormsQuorumWith(NodeId sender)
+    {
+        ReadOnlySpan<Ballot> ballots = [new(protocol.Self, Granted: true), new(sender, Granted: true)];
+        return JointQuorum.VoteResult(protocol.Configuration, ballots) == VoteResult.Won;
+    }
 
     private void Respond(LeaderReadRequest read, LogIndex readIndex)
     {

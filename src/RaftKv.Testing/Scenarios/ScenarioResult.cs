@@ -25,6 +25,9 @@ public sealed class ScenarioResult
     /// <summary>The number of commands that were committed and applied.</summary>
     public required long Commands { get; init; }
 
+    /// <inheritdoc cref="World.ReadShortcutCounter"/>
+    internal long ReadShortcuts { get; init; }
+
     /// <inheritdoc cref="World.SimulatedCluster.ActiveCheckers"/>
     internal IReadOnlyCollection<Type> ActiveCheckers { get; init; } = [];
 }

@@ -140,6 +140,7 @@ internal sealed class ScenarioRunner : IDisposable
             SimulatedMicros = Cluster.NowMicros,
             Actions = _actionCount,
             Commands = Cluster.InvariantChecker.AppliedCommandCount,
+            ReadShortcuts = Cluster.ReadShortcuts.Count,
             ActiveCheckers = Cluster.ActiveCheckers,
         };
     }

@@ -76,6 +76,8 @@ public sealed class SimulatedCluster
     /// <summary>Called when an operation of a feature has taken effect.</summary>
     internal Action<ExercisedFeature>? FeatureExercised { get; set; }
 
+    internal ReadShortcutCounter ReadShortcuts { get; } = new();
+
     /// <summary>Called when a member stops with a fault.</summary>
     internal Action<SimulatedNode, RaftKvException>? OnFaulted { get; set; }
 

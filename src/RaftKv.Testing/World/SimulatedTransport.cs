@@ -29,6 +29,7 @@ internal class SimulatedTransport(SimulatedCluster cluster, SimulatedNode node, 
     {
         if (message.Group == default)
             cluster.InvariantChecker.ElectionChecker.OnSend(message);
+        cluster.ReadShortcuts.OnSend(message);
         process.CheckDurableBeforeSend(message);
         NetworkTo(message.To)?.Send(message);
     }

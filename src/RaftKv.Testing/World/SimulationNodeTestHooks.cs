@@ -87,6 +87,9 @@ internal sealed class SimulationNodeTestHooks(SimulatedCluster cluster, Simulate
         if (input is BootstrapInput bootstrap)
             cluster.InvariantChecker.RecordFormat(bootstrap.InitialConfiguration.Format);
         cluster.InvariantChecker.ElectionChecker.OnInput(node.Id, Core, input);
+        // A leader lease would answer without a round too.
+        if (!cluster.Options.LeaseReads)
+            cluster.ReadShortcuts.OnInput(Core, input);
     }
 
     public void TraceEvent(string description, long number = 0)

@@ -21,6 +21,9 @@ internal sealed class LeaseManager
     // Leaves room in a command for the clock.
     private const int CommandOverheadBytes = 256;
 
+    // Several, so that a renewal does not wait for the round trip of an earlier renewal.
+    private const int ConfirmationsInFlightMax = 6;
+
     private readonly IRaftNode _node;
     private readonly KeyValueStateMachine _machine;
     private readonly StoreReader _reader;
@@ -40,7 +43,7 @@ internal sealed class LeaseManager
     // Requests that wait for the leases to be loaded, or for the result of an expiry.
     private List<LeaseCall> _deferredCalls = [];
     private List<LeaseCall> _callsAwaitingQuorum = [];
-    private bool _isConfirmingLeadership;
+    private int _confirmationsInFlight;
     private bool _isProposalInFlight;
 
     public LeaseManager(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? customLeaseClock)
@@ -218,9 +221,9 @@ internal sealed class LeaseManager
                     messages = CreateWallClockRequests(tracker);
                 if (tracker.TryCompleteExpiredKeySweep())
                     HandleDeferredCalls(tracker);
-                shouldConfirmLeadership = !_isConfirmingLeadership && _callsAwaitingQuorum.Count > 0;
+                shouldConfirmLeadership = _confirmationsInFlight < ConfirmationsInFlightMax && _callsAwaitingQuorum.Count > 0;
                 shouldPropose = !_isProposalInFlight && tracker.HasChangesToLog;
-                _isConfirmingLeadership |= shouldConfirmLeadership;
+                _confirmationsInFlight += shouldConfirmLeadership ? 1 : 0;
                 _isProposalInFlight |= shouldPropose;
             }
             stoppedSignal = !_isProposalInFlight && _handover is null or { IsFirstRoundSent: true } ? _stoppedSignal : null;
@@ -333,7 +336,7 @@ internal sealed class LeaseManager
                 (calls, _callsAwaitingQuorum, term) = (_callsAwaitingQuorum, [], _leadingTerm);
                 if (calls.Count == 0)
                 {
-                    _isConfirmingLeadership = false;
+                    _confirmationsInFlight--;
                     return;
                 }
             }

@@ -13,9 +13,11 @@ internal sealed class LeadershipChecker(bool leases)
     private readonly HashSet<(NodeId Candidate, Term Term, NodeId Voter)> _votes = [];
     private readonly HashSet<(NodeId Candidate, Term Term)> _transfers = [];
     private readonly HashSet<(NodeId Leader, Term Term)> _handedOver = [];
+    private readonly HashSet<(NodeId Leader, Term Term)> _soleVoters = [];
     private readonly Dictionary<(NodeId Leader, Term Term, long Round), Moment> _rounds = [];
     private readonly Dictionary<(NodeId Leader, Term Term, NodeId Voter), Moment> _echoes = [];
     private readonly Dictionary<(NodeId Node, long Session, long Sequence), long> _queries = [];
+    private readonly HashSet<(NodeId Node, long Session, long Sequence)> _queriesThatMayNeedNoRound = [];
     private readonly Dictionary<(NodeId Node, long Request), long> _reads = [];
     private readonly HashSet<(NodeId Voter, NodeId Candidate, Term Term, bool IsPreVote)> _unbound = [];
     private readonly Dictionary<NodeId, Word> _words = [];
@@ -31,6 +33,7 @@ internal sealed class LeadershipChecker(bool leases)
 
     public void Received(TestMember member, Message message)
     {
+        RecordIfSoleVoter(member);
         switch (message)
         {
             case AppendRequest or Heartbeat or SnapshotOffer when message.Term >= member.Core.Term:
@@ -42,11 +45,15 @@ internal sealed class LeadershipChecker(bool leases)
             case VoteRequest request when request.Transfer || !IsBound(member, message):
                 _unbound.Add((member.Id, message.From, message.Term, IsPreVote: false));
                 break;
+            case ReadIndexRequest query when member.Core.Protocol.Configuration.IncarnationOf(query.From) != 0:
+                _queriesThatMayNeedNoRound.Add((query.From, query.Session, query.Sequence));
+                break;
         }
     }
 
     public void Sent(TestMember member, Message message)
     {
+        RecordIfSoleVoter(member);
         switch (message)
         {
             case VoteRequest { Transfer: true } request:
@@ -75,6 +82,9 @@ internal sealed class LeadershipChecker(bool leases)
             case ReadIndexRequest query:
                 _queries.TryAdd((query.From, query.Session, query.Sequence), Step);
                 break;
+            case ReadIndexResponse response:
+                RequireRoundUnlessDiskIsRecorded(response);
+                break;
         }
     }
 
@@ -102,6 +112,23 @@ internal sealed class LeadershipChecker(bool leases)
         else
             RequireQuorum(core, voter => Echo(core, voter) is { } start && start.Step >= requested,
                 "a read is confirmed by a round since it was asked");
+    }
+
+    private void RecordIfSoleVoter(TestMember member)
+    {
+        if (member.Core.Protocol.Configuration.Voters is [var voter] && voter == member.Id)
+            _soleVoters.Add((member.Id, member.Core.Term));
+    }
+
+    // A stale read cannot expose this rule: without a recorded identity, a lost disk would deceive a heartbeat round too.
+    private void RequireRoundUnlessDiskIsRecorded(ReadIndexResponse response)
+    {
+        (NodeId, long, long) query = (response.To, response.Session, response.Sequence);
+        if (leases || _queriesThatMayNeedNoRound.Contains(query) || _soleVoters.Contains((response.From, response.Term)))
+            return;
+        long asked = _queries.GetValueOrDefault(query);
+        Require(_echoes.Any(echo => echo.Key.Leader == response.From && echo.Key.Term == response.Term && echo.Value.Step >= asked),
+            "a request from an unrecorded disk waits for a round");
     }
 
     private void RequireLease(NodeId self, RaftCore core)

@@ -12,7 +12,8 @@ internal sealed class PendingReads(NodeDriverOptions options)
     private const int PooledListCapacityMax = 4096;
 
     private readonly RequestDeadlineQueue _requests = new(options.RequestTicks);
-    private readonly Dictionary<long, List<ReadInput>> _submittedByRequestId = [];
+    private readonly Dictionary<long, (List<ReadInput> Reads, long Timestamp)> _submittedByRequestId = [];
+    private readonly ReadOverlapPolicy _overlapPolicy = new(options.Time);
     private readonly PriorityQueue<List<ReadInput>, long> _readsAwaitingApply = new();
     private readonly Stack<List<ReadInput>> _listPool = new();
     private List<ReadInput> _unsentReads = [];
@@ -39,21 +40,25 @@ internal sealed class PendingReads(NodeDriverOptions options)
         if (_unsentReads.Count == 0 || _isWaitingForLeader)
             return;
         long requestId = NextRequestId();
+        long now = _overlapPolicy.Now;
+        core.OverlapReads(_overlapPolicy.ShouldOverlap(now));
         if (core.Read(requestId) != ReadStatus.Waiting)
         {
             _isWaitingForLeader = true;
             return;
         }
-        _submittedByRequestId.Add(requestId, _unsentReads);
+        _submittedByRequestId.Add(requestId, (_unsentReads, now));
         _unsentReads = _listPool.TryPop(out List<ReadInput>? pooledList) ? pooledList : [];
     }
 
     public void OnReadResult(ReadResult result, LogIndex appliedIndex)
     {
-        if (!_submittedByRequestId.Remove(result.RequestId, out List<ReadInput>? reads))
+        if (!_submittedByRequestId.Remove(result.RequestId, out (List<ReadInput> Reads, long Timestamp) submitted))
             return;
+        List<ReadInput> reads = submitted.Reads;
         if (result.Outcome == ReadOutcome.Confirmed)
         {
+            _overlapPolicy.OnConfirmed(submitted.Timestamp);
             if (appliedIndex >= result.Index)
                 CompleteReads(reads);
             else
