@@ -11,6 +11,9 @@ internal sealed record ClusterSetup
     /// <summary>What is done before a member first starts, with its name, its data directory and its peer URL.</summary>
     public Action<string, string, string>? Prepare { get; init; }
 
+    /// <summary>The relays through which the members reach each other, or null for direct connections.</summary>
+    public DelayedLinks? Links { get; init; }
+
     /// <summary>Further flags of each member.</summary>
     public IReadOnlyList<string> Flags { get; init; } = [];
 

@@ -20,7 +20,9 @@ internal sealed class ServerCluster : IDisposable
         (Program, Directory) = (program, System.IO.Directory.CreateDirectory(directory).FullName);
         _certificates = setup.IsSecured ? new Certificates(directory) : null;
         string[] urls = [.. Loopback.FreePorts(2 * setup.Members).Select(port => $"{(setup.IsSecured ? "https" : "http")}://127.0.0.1:{port}")];
-        string all = string.Join(',', Enumerable.Range(0, setup.Members).Select(member => $"m{member}={urls[member]}"));
+        string[] advertised =
+            [.. urls[..setup.Members].Select(url => setup.Links is { } links ? $"{new Uri(url).Scheme}://{links.RelayTo(new Uri(url).Port)}" : url)];
+        string all = string.Join(',', Enumerable.Range(0, setup.Members).Select(member => $"m{member}={advertised[member]}"));
         Members = [.. Enumerable.Range(0, setup.Members).Select(member => Member(member, urls[member], urls[setup.Members + member]))];
         Leader = Members[0];
         for (int member = 0; member < setup.Members; member++)
@@ -30,7 +32,7 @@ internal sealed class ServerCluster : IDisposable
             [
                 .. program.Command, $"--name=m{member}", $"--data-dir={DataDirectory(member)}", $"--initial-cluster={all}",
                 $"--listen-client-urls={client}", $"--advertise-client-urls={client}", $"--listen-peer-urls={peer}",
-                $"--initial-advertise-peer-urls={peer}", "--quota-backend-bytes=8000000000", "--log-level=error",
+                $"--initial-advertise-peer-urls={advertised[member]}", "--quota-backend-bytes=8000000000", "--log-level=error",
                 .. _certificates?.Flags ?? [], .. setup.Flags,
             ],
             client,

@@ -16,11 +16,12 @@ internal sealed class StoreCluster : IAsyncDisposable
     /// <summary>The one that led when all had started.</summary>
     public KeyValueStore Leader { get; private set; } = null!;
 
-    public static async Task<StoreCluster> StartAsync(string directory, int members = 3, BackupOptions? backup = null)
+    public static async Task<StoreCluster> StartAsync(string directory, int members = 3, BackupOptions? backup = null, DelayedLinks? links = null)
     {
         Socket[] sockets = [.. Enumerable.Range(0, members).Select(_ => Loopback.Bind())];
-        Dictionary<NodeId, EndPoint> addresses =
-            sockets.Index().ToDictionary(socket => new NodeId(socket.Index + 1), socket => socket.Item.LocalEndPoint!);
+        Dictionary<NodeId, EndPoint> addresses = sockets.Index().ToDictionary(
+            socket => new NodeId(socket.Index + 1),
+            socket => links?.RelayTo(((IPEndPoint)socket.Item.LocalEndPoint!).Port) ?? socket.Item.LocalEndPoint!);
         StoreCluster cluster = new();
         try
         {

@@ -97,6 +97,7 @@ internal sealed class Application(int process, ILockBackend backend, Deliveries 
         (int Count, double Slowest)[] results = await Task.WhenAll(Enumerable.Range(0, callers).Select(async caller =>
         {
             double slowest = 0;
+            int number = 1 + process + (caller * Deployment.Processes);
             for (int count = 0; ; count++)
             {
                 long before = Stopwatch.GetTimestamp();
@@ -109,7 +110,11 @@ internal sealed class Application(int process, ILockBackend backend, Deliveries 
                     "put" => Member.PutAsync(),
                     "expiring" => Member.PutExpiringAsync(),
                     "lock" => backend.LockAsync(0),
-                    "locks" or "lone-lock" => backend.LockAsync(1 + process + (caller * Deployment.Processes)),
+                    "locks" or "lone-lock" => backend.LockAsync(number),
+                    "await-read" => Member.AwaitGetAsync(),
+                    "await-put" => Member.AwaitPutAsync(),
+                    "cache" => Member.SetAndGetCachedAsync(number),
+                    "decorated-locks" => Member.LockDecoratedAsync(number),
                     _ => throw new FormatException($"'{operation}' is not an operation."),
                 });
                 slowest = Math.Max(slowest, Stopwatch.GetElapsedTime(before).TotalMilliseconds);

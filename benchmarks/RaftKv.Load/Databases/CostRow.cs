@@ -3,12 +3,12 @@ using System.Diagnostics;
 namespace RaftKv.Load.Databases;
 
 /// <summary>One kind of work in <see cref="MemberCosts"/>.</summary>
-/// <param name="Name">Its name for <c>--rows</c>, and its operation in an <see cref="Application"/>.</param>
+/// <param name="Name">Its name for <c>--rows</c>.</param>
 /// <param name="What">The label of its figures.</param>
 /// <param name="Callers">The callers of all processes together. A single one runs on a follower.</param>
-/// <param name="Speedup">The target for the rate, as a multiple of the release's.</param>
+/// <param name="Speedup">The target for the rate, as a multiple of the release's, or null for none.</param>
 /// <param name="KilobytesMax">The target for the allocation.</param>
-internal sealed record CostRow(string Name, string What, int Callers, double Speedup = 1, double? KilobytesMax = null)
+internal sealed record CostRow(string Name, string What, int Callers, double? Speedup = 1, double? KilobytesMax = null)
 {
     public const string Drain = "drain";
 
@@ -16,6 +16,9 @@ internal sealed record CostRow(string Name, string What, int Callers, double Spe
     private const double SettledJitShare = 0.05;
     private const int LeadInMillis = 250;
     private const int LeadInSecondsMax = 1;
+
+    /// <summary>Its operation in an <see cref="Application"/>.</summary>
+    public string Operation { get; init; } = Name;
 
     /// <summary>Warms up frozen systems, and then measures them in turns.</summary>
     public async Task MeasureAsync(Deployment[] systems, int runs, int seconds, int warmUpSecondsMax)
@@ -48,7 +51,7 @@ internal sealed record CostRow(string Name, string What, int Callers, double Spe
 
     private void Record(Readings readings, Run run)
     {
-        readings.Add($"{What}: rate", run.Rate, "/s", Target.RatioAtLeast(Speedup) with { Peer = MemberCosts.Release });
+        readings.Add($"{What}: rate", run.Rate, "/s", Speedup is { } min ? Target.RatioAtLeast(min) with { Peer = MemberCosts.Release } : null);
         readings.Add($"{What}: CPU time", 1e6 * run.Used.CpuSeconds / run.Count, "µs");
         readings.Add($"{What}: allocated", run.Used.AllocatedBytes / 1000 / run.Count, "KB", KilobytesMax is { } max ? Target.AtMost(max) : null);
         if (run.SlowestMillis is { } slowest)
@@ -63,8 +66,8 @@ internal sealed record CostRow(string Name, string What, int Callers, double Spe
     {
         Usage before = await system.UsageAsync();
         double[][] results = Callers == 1
-            ? [await system.SendAsync(await system.FollowerAsync(), $"call-alone {Name} {millis}")]
-            : await system.SendAsync($"call {Name} {Callers} {millis}");
+            ? [await system.SendAsync(await system.FollowerAsync(), $"call-alone {Operation} {millis}")]
+            : await system.SendAsync($"call {Operation} {Callers} {millis}");
         double inTime = results.Sum(static one => one[0]);
         // Each caller's last call ends too late for the rate, but is part of the usage.
         return new Run(1000 * inTime / millis, inTime + Callers, await system.UsageAsync() - before, results.Max(static one => one[1]));

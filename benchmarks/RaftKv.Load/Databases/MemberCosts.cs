@@ -8,6 +8,8 @@ internal sealed class MemberCosts : IMeasurement
     public const string Release = "release";
 
     private const string Idle = "idle";
+    private const string AllCallRows = "calls";
+    private const double RateKept = 0.95;
     private const int FillPuts = 560_000;
 
     // The rows that write most come last, so that the others do not pay for the compaction of their history.
@@ -23,9 +25,24 @@ internal sealed class MemberCosts : IMeasurement
         new(CostRow.Drain, "one queue handler on a follower", Callers: 1),
     ];
 
+    // The ways to call a member, to detect a regression. They run only if they are named.
+    private static readonly CostRow[] CallRows =
+    [
+        new("read-1", "read, 1 caller on a follower", Callers: 1, RateKept) { Operation = "await-read" },
+        new("read-64", "read, 64 callers", Callers: 64, RateKept) { Operation = "await-read" },
+        new("read-1000", "read, 1,000 callers", Callers: 1000, RateKept) { Operation = "await-read" },
+        new("put-1", "put, 1 caller on a follower", Callers: 1, RateKept) { Operation = "await-put" },
+        new("plain-locks", "locks, 64 callers", Callers: 64, RateKept) { Operation = "locks" },
+        new("decorated-locks", "locks behind a decorator, 64 callers", Callers: 64, Speedup: null),
+        new("cache", "`IDistributedCache` set and get, 64 callers", Callers: 64, Speedup: null),
+        new("put-64", "put, 64 callers", Callers: 64, RateKept) { Operation = "await-put" },
+        new("task-put", "put with `AsTask`, 64 callers", Callers: 64, Speedup: null) { Operation = "put" },
+        new("put-1000", "put, 1,000 callers", Callers: 1000, RateKept) { Operation = "await-put" },
+    ];
+
     private readonly Stack<IDisposable> _started = [];
 
-    public static IEnumerable<string> RowNames => Rows.Select(static row => row.Name).Prepend(Idle);
+    public static IEnumerable<string> RowNames => [Idle, .. NamesOf(Rows), AllCallRows, .. NamesOf(CallRows)];
 
     public string Name => "costs";
 
@@ -33,7 +50,9 @@ internal sealed class MemberCosts : IMeasurement
 
     public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
-        string[] names = [.. options.Rows ?? RowNames];
+        string[] names = options.Rows ?? [Idle, .. NamesOf(Rows)];
+        if (names.Contains(AllCallRows))
+            names = [.. names, .. NamesOf(CallRows)];
         if (names.Except(RowNames).FirstOrDefault() is { } unknown)
             throw new ArgumentException($"--rows takes some of {string.Join(',', RowNames)}, not '{unknown}'.");
         try
@@ -64,7 +83,7 @@ internal sealed class MemberCosts : IMeasurement
         Freeze([.. members, .. unattested]);
         Deployment[] handlers = names.Contains(CostRow.Drain) ? await StartMembersAsync(options, directory, puts: 0) : [];
         Freeze(handlers);
-        foreach (CostRow row in Rows.Where(row => names.Contains(row.Name)))
+        foreach (CostRow row in CallRows.Concat(Rows).Where(row => names.Contains(row.Name)))
         {
             Deployment[] systems = row.Name switch
             {
@@ -109,6 +128,8 @@ internal sealed class MemberCosts : IMeasurement
         _started.Push(started);
         return started;
     }
+
+    private static IEnumerable<string> NamesOf(CostRow[] rows) => rows.Select(static row => row.Name);
 
     private static void Freeze(Deployment[] systems) => Array.ForEach(systems, static system => system.Freeze());
 

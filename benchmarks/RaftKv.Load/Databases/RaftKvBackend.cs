@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -8,7 +9,7 @@ using RaftKv.Hosting;
 namespace RaftKv.Load.Databases;
 
 /// <summary>An embedded member with default options, used through the public API.</summary>
-internal sealed class RaftKvBackend(KeyValueStore store) : IDataBackend
+internal sealed class RaftKvBackend(KeyValueStore store, IDistributedCache cache) : IDataBackend
 {
     /// <summary>The setting for a member without queue handlers, whose watches would add to the cost of other work.</summary>
     public const string NoHandlers = "--Handlers=false";
@@ -22,6 +23,7 @@ internal sealed class RaftKvBackend(KeyValueStore store) : IDataBackend
     private readonly byte[][] _keys = [.. Enumerable.Range(0, KeyCount).Select(static number => Encoding.ASCII.GetBytes($"/load/{number:D10}"))];
     private readonly string[] _counters = [.. Enumerable.Range(0, 10_000).Select(static number => $"counters/{number}")];
     private readonly byte[] _noise = RandomNumberGenerator.GetBytes(1 << 20);
+    private readonly PassThroughStore _decorated = new(store);
 
     public bool IsLeader => store.Status.Leader == store.Status.NodeId;
 
@@ -35,13 +37,14 @@ internal sealed class RaftKvBackend(KeyValueStore store) : IDataBackend
             (options.Peers, options.Listen, options.DataDirectory) = (peers, peers.Split(',')[process], Path.Combine(directory, $"member{process}")));
         foreach ((string name, int handlers) in settings.Contains(NoHandlers) ? [] : Deliveries.QueuesOf(process))
             raftKv.AddQueueHandler<WorkItem, Handler>(name, WorkJson.Default.WorkItem, new QueueHandlerOptions { ConcurrencyMax = handlers });
+        raftKv.AddDistributedCache();
         IHost host = builder.Build();
         await host.StartAsync();
         KeyValueStore store = host.Services.GetRequiredService<KeyValueStore>();
         using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(1));
         while (!store.Status.IsReady)
             await Task.Delay(50, timeout.Token);
-        return new RaftKvBackend(store);
+        return new RaftKvBackend(store, host.Services.GetRequiredService<IDistributedCache>());
     }
 
     public async Task EnqueueAsync(string queue) => await store.Queues.EnqueueAsync(queue, WorkItem.Create(), WorkJson.Default.WorkItem);
@@ -60,6 +63,18 @@ internal sealed class RaftKvBackend(KeyValueStore store) : IDataBackend
     public Task GetAsync() => store.GetAsync(AnyKey()).AsTask();
 
     public Task PutAsync() => store.PutAsync(AnyKey(), AnyValue()).AsTask();
+
+    public async Task AwaitGetAsync() => await store.GetAsync(AnyKey());
+
+    public async Task AwaitPutAsync() => await store.PutAsync(AnyKey(), AnyValue());
+
+    public async Task LockDecoratedAsync(int number) => await (await _decorated.Locks.AcquireAsync($"locks/{number}")).DisposeAsync();
+
+    public async Task SetAndGetCachedAsync(int number)
+    {
+        await cache.SetAsync($"{number}", AnyValue().ToArray());
+        await cache.GetAsync($"{number}");
+    }
 
     public Task PutExpiringAsync() => store.PutAsync(AnyKey(), AnyValue(), Expiring).AsTask();
 
