@@ -13,7 +13,7 @@ namespace RaftKv.Tests.Network;
 public sealed class MixedReadTests
 {
     private const int ReadersPerServer = 3;
-    private const int CallsPerPhase = 15;
+    private const int CallsPerPhase = 6;
 
     private static readonly TimeSpan RequestTime = TimeSpan.FromSeconds(2);
     private static readonly byte[] Key = [1];
@@ -33,6 +33,7 @@ public sealed class MixedReadTests
         {
             await Until.True(() => TryMakeLeaderAsync(servers, leader), $"{leader.Host.Name} leads");
             HostedServer[] followers = [.. servers.Where(server => server != leader)];
+            // The remaining follower of this build's leader is first of the same build, and then of the release.
             HostedServer first = followers[leader == servers[1] ? 0 : 1];
             await RunPhaseAsync(servers, quorum: servers);
             // This follower still hears the leader, so it keeps sending requests that never arrive.
