@@ -23,7 +23,7 @@ internal sealed record LocalCheck(IReadOnlyList<string>? LogDefects, IReadOnlyLi
             LocalDirectory.VerifyFiles(directory);
             checkpoint = LocalCheckpoint.Read(directory);
             LocalLogVerifier.ReadAndVerify(directory, checkpoint.Value, out List<WalDamage> harmlessDamage);
-            return new([.. harmlessDamage.Select(static damage => $"{damage.File}, offset {damage.Offset}: {damage.What}")], [], HasAllCommits: true);
+            return new([.. harmlessDamage.Select(static damage => damage.Describe())], [], HasAllCommits: true);
         }
         catch (StorageException error) when (IsDamage(error))
         {

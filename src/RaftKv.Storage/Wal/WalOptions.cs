@@ -64,6 +64,24 @@ public sealed class WalOptions
     /// <value>Default 0, which generates a random identity. A simulation sets it to be repeatable.</value>
     public long Identity { get; init; }
 
+    /// <summary>Whether to open a log whose end is missing or unreadable. Nothing that is appended to such a log can be relied on.</summary>
+    internal bool AcceptsUnknownEnd { get; private init; }
+
+    /// <summary>Called before each segment is read at the opening.</summary>
+    internal Action<WalProgress>? ReportProgress { get; private init; }
+
+    /// <summary>The options for examining a log in an <see cref="Disk.OverlayDirectory"/>.</summary>
+    internal static WalOptions ForScratchCopy(Action<WalProgress>? progress = null, bool acceptsUnknownEnd = false) => new()
+    {
+        SegmentBytes = 64 << 10,
+        SpareSegmentsMax = 0,
+        PreparesAhead = false,
+        KeepWhatFollowsDamage = true,
+        MarksCloseWithoutWrites = false,
+        AcceptsUnknownEnd = acceptsUnknownEnd,
+        ReportProgress = progress,
+    };
+
     internal void Validate()
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(SegmentBytes, 64 << 10);

@@ -18,7 +18,7 @@ namespace RaftKv.Storage.Mvcc;
 /// </remarks>
 public static class StoreSalvage
 {
-    private const string TemporaryName = MvccStore.FileName + ".salvage";
+    internal const string TemporaryName = MvccStore.FileName + ".salvage";
 
     /// <summary>Copies a store that is not open, without changing it. The copy is created atomically and durably.</summary>
     /// <param name="damaged">The directory that contains the damaged <c>store.db</c>.</param>
@@ -29,6 +29,14 @@ public static class StoreSalvage
     /// <exception cref="ArgumentException">The target already contains a store. Nothing was changed.</exception>
     /// <exception cref="StorageCorruptException">Neither meta page is valid, so nothing can be salvaged. Or the new file is damaged too.</exception>
     public static StoreSalvageReport Copy(IStorageDirectory damaged, IStorageDirectory target, Action<StoreProgress>? progress = null)
+    {
+        StoreSalvageReport report = CopyUnpublished(damaged, target, progress);
+        Publish(target);
+        return report;
+    }
+
+    /// <summary>Writes the copy under <see cref="TemporaryName"/>, where the caller can still change it before <see cref="Publish"/>.</summary>
+    internal static StoreSalvageReport CopyUnpublished(IStorageDirectory damaged, IStorageDirectory target, Action<StoreProgress>? progress)
     {
         ArgumentNullException.ThrowIfNull(damaged);
         ArgumentNullException.ThrowIfNull(target);
@@ -41,10 +49,29 @@ public static class StoreSalvage
         bool hasAllVersions = initialLosses.TrueForAll(loss => loss.Part == StoreSalvagePart.Blobs);
         MetaPage meta = ChooseCheckpoint(file, initialLosses);
         var progressCounter = new SalvageProgressCounter(meta, progress);
-        StoreSalvageReport report = (hasAllVersions ? Copy(file, meta, initialLosses, target, progressCounter, keepsHistory: true) : null)
+        return (hasAllVersions ? Copy(file, meta, initialLosses, target, progressCounter, keepsHistory: true) : null)
             ?? Copy(file, meta, initialLosses, target, progressCounter, keepsHistory: false)!;
+    }
+
+    internal static void Publish(IStorageDirectory target) =>
         AtomicFileWriter.RenameDurably(target, TemporaryName, MvccStore.FileName, overwrite: false);
-        return report;
+
+    /// <summary>Returns the checkpoint that would be copied, and whether the other one is damaged. Null if neither meta page is valid.</summary>
+    internal static (StorePosition Position, bool IsOtherDamaged)? FindCheckpoint(IStorageFile file)
+    {
+        if (ReadMetaPages(file, []).Count == 0)
+            return null;
+        List<StoreSalvageLoss> losses = [];
+        long[] metaFields = ChooseCheckpoint(file, losses).MetaFields;
+        return (new StorePosition(metaFields[MvccMetaFieldIndex.AppliedTerm], metaFields[MvccMetaFieldIndex.AppliedIndex]), losses.Count > 0);
+    }
+
+    /// <summary>Makes a scratch copy open at the checkpoint that would be copied, even if that is the older one.</summary>
+    internal static void DiscardOtherCheckpoint(OverlayDirectory scratchCopy)
+    {
+        using IStorageFile file = scratchCopy.Open(MvccStore.FileName);
+        long otherSlot = (ChooseCheckpoint(file, []).CheckpointSequence + 1) % 2;
+        file.Write(otherSlot * MetaPage.MetaPageStrideBytes, new byte[MetaPage.MetaPageStrideBytes]);
     }
 
     // Makes one attempt to copy. Returns null if the history should be kept but a version is lost.

@@ -13,7 +13,7 @@ internal static class LogOpener
             SegmentFileManager fileManager = new(directory, options);
             if (reader.IsNewLog)
                 return CreateLog(reader, fileManager, options);
-            reader.ReadAndReplaySegments(progress: null);
+            reader.ReadAndReplaySegments(options.ReportProgress, options.AcceptsUnknownEnd);
             verifyRecords?.Invoke(reader);
             List<WalDamage> damageFindings = reader.Damage;
             if (damageFindings.Count > 0 && !options.KeepWhatFollowsDamage)

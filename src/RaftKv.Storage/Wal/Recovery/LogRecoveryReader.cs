@@ -74,9 +74,10 @@ internal sealed class LogRecoveryReader : IDisposable
 
     /// <summary>Reads the segments needed and replays them.</summary>
     /// <param name="progress">Called before each segment with its file name, the number of segments read, and the total.</param>
+    /// <param name="acceptsUnknownEnd">Whether the log may continue beyond the records that can be read.</param>
     /// <exception cref="StorageCorruptException">The end of the log cannot be determined.</exception>
     /// <exception cref="WalFormatException">A file belongs to another log or has a later format.</exception>
-    public void ReadAndReplaySegments(Action<WalProgress>? progress)
+    public void ReadAndReplaySegments(Action<WalProgress>? progress, bool acceptsUnknownEnd = false)
     {
         ThrowIfNewerFormatOrForeign();
         (OldestNeededSegment, long latestSequence) = FindSegmentRange();
@@ -91,6 +92,8 @@ internal sealed class LogRecoveryReader : IDisposable
             ReadSegment(sequence, isLast: sequence == latestSequence);
         }
 
+        if (acceptsUnknownEnd)
+            return;
         if (SegmentScanResults[^1].IsSealed)
             ReadPreparedSegment(latestSequence + 1);
         if (SegmentScanResults[^1].HasUnreadableEnd)

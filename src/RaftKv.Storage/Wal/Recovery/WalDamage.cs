@@ -30,7 +30,11 @@ public enum WalDamageKind
 /// Whether later records of every group show what was lost. If not, a group's last entries or its state may be lost too.
 /// </param>
 public sealed record WalDamage(
-    WalDamageKind Kind, string File, long Offset, long Bytes, string What, IReadOnlyList<WalLoss> Lost, bool LossIsKnown);
+    WalDamageKind Kind, string File, long Offset, long Bytes, string What, IReadOnlyList<WalLoss> Lost, bool LossIsKnown)
+{
+    /// <summary>The place and the description, for messages.</summary>
+    internal string Describe() => $"{File}, offset {Offset}: {What}";
+}
 
 /// <summary>What a group lost.</summary>
 /// <param name="Group">The group.</param>

@@ -43,9 +43,3 @@ public sealed record WalGroupInfo(long Group, long FirstIndex, long LastIndex, i
 /// <param name="StoredBytes">Payload bytes as stored.</param>
 /// <param name="RawBytes">Payload bytes before compression.</param>
 public sealed record WalRecordInfo(long Offset, string Type, long Group, long Index, long Tag, byte Kind, int StoredBytes, int RawBytes);
-
-/// <summary>The progress of verifying a log.</summary>
-/// <param name="File">The segment that is read next.</param>
-/// <param name="SegmentsDone">Segments read.</param>
-/// <param name="Segments">The total number of segments.</param>
-public readonly record struct WalProgress(string File, int SegmentsDone, int Segments);

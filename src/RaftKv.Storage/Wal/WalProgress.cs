@@ -1,0 +1,7 @@
+namespace RaftKv.Storage.Wal;
+
+/// <summary>The progress of verifying a log.</summary>
+/// <param name="File">The segment that is read next.</param>
+/// <param name="SegmentsDone">Segments read.</param>
+/// <param name="Segments">The total number of segments.</param>
+public readonly record struct WalProgress(string File, int SegmentsDone, int Segments);
