@@ -3,6 +3,7 @@ using RaftKv.Backups;
 using RaftKv.Commands;
 using RaftKv.Encryption;
 using RaftKv.Images;
+using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
@@ -62,10 +63,22 @@ public static class StoreRecovery
     /// <param name="options">The member's options. Only the locations of the data and the log are used.</param>
     /// <param name="newClusterId">The name of the new cluster. It must differ from the old name.</param>
     /// <inheritdoc cref="ForceNewCluster(string, string)"/>
-    public static ForcedCluster ForceNewCluster(KeyValueStoreOptions options, string newClusterId)
+    public static ForcedCluster ForceNewCluster(KeyValueStoreOptions options, string newClusterId) =>
+        ForceNewCluster(options, newClusterId, acceptDamage: false);
+
+    /// <summary>Turns a surviving member into a new single-member cluster, optionally although some of its current data is damaged.</summary>
+    /// <param name="options">The member's options. Only the locations of the data and the log are used.</param>
+    /// <param name="newClusterId">The name of the new cluster. It must differ from the old name.</param>
+    /// <param name="acceptDamage">
+    /// Whether to continue although some current keys cannot be read, like <c>--accept-damage</c>. They stay unreadable, so run <c>raftkv salvage</c>
+    /// afterward. The call still refuses if the log cannot be applied.
+    /// </param>
+    /// <inheritdoc cref="ForceNewCluster(string, string)"/>
+    public static ForcedCluster ForceNewCluster(KeyValueStoreOptions options, string newClusterId, bool acceptDamage)
     {
         ArgumentNullException.ThrowIfNull(options);
-        return ClusterRecovery.ForceNewCluster(ForcedClusterStore.CreateNodeOptions(options), newClusterId, machineApplied: null);
+        return ClusterRecovery.ForceNewCluster(
+            ForcedClusterStore.CreateNodeOptions(options, acceptsDamage: acceptDamage), newClusterId, machineApplied: null);
     }
 
     /// <summary>
@@ -112,6 +125,7 @@ public static class StoreRecovery
             {
                 using (DecryptingStream content = OpenDecryptingStream())
                     ImportBackup(content, directory);
+                ThrowIfPartiallyRestored(directory);
                 using MvccStore store = RestoredDirectoryBuilder.FinalizeRestoredStore(
                     MvccStore.Open(directory, SmallCacheOptions), options, revisionBump);
                 revision = store.Revision;
@@ -189,6 +203,16 @@ public static class StoreRecovery
             offset += bytesRead;
         }
         importer.FlushAndVerify().Complete();
+    }
+
+    private static void ThrowIfPartiallyRestored(IStorageDirectory directory)
+    {
+        using MvccStore store = MvccStore.Open(directory, SmallCacheOptions);
+        if (BackupLoadProgress.IsStoredIn(store))
+        {
+            throw new InvalidDataException(
+                "it holds only a part of another backup, because it was copied while its cluster was being restored. Restore that backup instead");
+        }
     }
 
     private static LogPosition AppliedPositionOf(MvccStore store) =>

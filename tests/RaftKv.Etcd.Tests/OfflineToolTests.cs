@@ -55,22 +55,27 @@ public sealed class OfflineToolTests : IDisposable
         Assert.Contains(report, (await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync("new"))).Message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task Salvage_replays_the_writes_after_the_last_checkpoint()
+    {
+        await WriteAfterCheckpointAsync();
+
+        JsonNode report = await JsonAsync("salvage", $"--data-dir={Named("app")}", $"--output={Named("copy")}");
+
+        Assert.Equal((true, 3), ((bool)report["complete"]!, (long)report["keys"]!));
+    }
+
     [Theory]
     [InlineData("missing", "The log is missing")]
     [InlineData("damaged", "The log cannot be read")]
-    [InlineData("ahead", "The log has writes after")]
     public async Task Salvage_reports_the_writes_after_the_last_checkpoint_as_lost(string log, string loss)
     {
-        await (await WriteAsync()).DisposeAsync();
-        File.Copy(Named("app/store/store.db"), Named("checkpoint"));
-        await using (KeyValueStore store = await OpenAsync("app"))
-            await store.PutAsync("after", "the checkpoint");
-        File.Copy(Named("checkpoint"), Named("app/store/store.db"), overwrite: true);
+        await WriteAfterCheckpointAsync();
         foreach (string segment in Directory.GetFiles(Named("app/wal"), "*.wal"))
         {
             if (log == "missing")
                 File.Delete(segment);
-            else if (log == "damaged")
+            else
                 await File.WriteAllBytesAsync(segment, Enumerable.Repeat((byte)7, 1 << 16).ToArray());
         }
 
@@ -312,6 +317,15 @@ public sealed class OfflineToolTests : IDisposable
         KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = Named(name), RequestTimeout = TimeSpan.FromMinutes(1) });
 
     // An application at revision 4, with a backup of each form.
+    private async Task WriteAfterCheckpointAsync()
+    {
+        await (await WriteAsync()).DisposeAsync();
+        File.Copy(Named("app/store/store.db"), Named("checkpoint"));
+        await using (KeyValueStore store = await OpenAsync("app"))
+            await store.PutAsync("after", "the checkpoint");
+        File.Copy(Named("checkpoint"), Named("app/store/store.db"), overwrite: true);
+    }
+
     private async Task<KeyValueStore> WriteAsync()
     {
         KeyValueStore store = await OpenAsync("app");

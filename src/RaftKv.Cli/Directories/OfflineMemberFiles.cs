@@ -4,7 +4,6 @@ using RaftKv.EtcdFiles;
 using RaftKv.Node.Start;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
-using RaftKv.Storage.Wal;
 
 namespace RaftKv.Cli.Directories;
 
@@ -26,6 +25,12 @@ internal sealed class OfflineMemberFiles : IDisposable
     /// <summary>Whether the path is a backup instead of a member's directory.</summary>
     public bool IsBackup => _root is null;
 
+    /// <summary>The member's directory. A backup has none.</summary>
+    public IStorageDirectory Root => _root!;
+
+    /// <summary>Whether the member is a server, which always has a key-value store. An application may use a custom state machine.</summary>
+    public bool IsServer { get; private set; }
+
     /// <summary>Why only the first part of the backup could be read, or null.</summary>
     public string? DamageReason { get; private set; }
 
@@ -43,9 +48,9 @@ internal sealed class OfflineMemberFiles : IDisposable
     /// <exception cref="IOException">There is no store. The message describes what was found instead.</exception>
     public static string FindStoreDirectory(string dataDirectory)
     {
-        if (DataDirectoryLayout.HasStoreFiles(dataDirectory))
+        if (HasMemberFiles(dataDirectory))
             return dataDirectory;
-        if (DataDirectoryLayout.StorePath(dataDirectory) is var storePath && DataDirectoryLayout.HasStoreFiles(storePath))
+        if (DataDirectoryLayout.StorePath(dataDirectory) is var storePath && HasMemberFiles(storePath))
             return storePath;
         if (PathProbe.FileExists(dataDirectory))
             throw new IOException($"{dataDirectory} is a file. If it is a snapshot, use raftkv snapshot status or raftkv snapshot restore.");
@@ -63,7 +68,7 @@ internal sealed class OfflineMemberFiles : IDisposable
     /// <summary>Opens the files below a data directory, or a backup.</summary>
     /// <param name="path">The directory or the file.</param>
     /// <param name="readEncryptionKeys">Returns the keys for an encrypted backup.</param>
-    /// <param name="allowPartial">Whether to open a backup that can be unwrapped only in part. See <see cref="DamageReason"/>.</param>
+    /// <param name="allowPartial">Whether to open a server without its store, or a part of a backup (<see cref="DamageReason"/>).</param>
     /// <exception cref="IOException">A member is running in the directory, or the directory holds no member.</exception>
     public static OfflineMemberFiles Open(string path, Func<BackupKeyRing> readEncryptionKeys, bool allowPartial = false)
     {
@@ -80,6 +85,8 @@ internal sealed class OfflineMemberFiles : IDisposable
                 files._stores.Add(("store", new BackupFileDirectoryAdapter(path, extractedBackup?.Path)));
             else
                 files.OpenMemberDirectory(FindStoreDirectory(path));
+            if (files.IsServer && !allowPartial)
+                files.RequireSingleStore();
             return files;
         }
         catch (Exception e)
@@ -99,21 +106,15 @@ internal sealed class OfflineMemberFiles : IDisposable
             ? TrackForDisposal(OsDirectory.OpenReadOnly(logPath))
             : null;
 
-    /// <summary>Returns the error that a start would report if the log that <see cref="OpenLog"/> returned is lost, or null.</summary>
-    public string? DescribeLostLog(IStorageDirectory logFolder) =>
-        StartFactReader.ReadLog(_root!, logFolder, otherMembers: 0).Log == LogCondition.Missing ? LostLogGuard.DescribeLoss(_root!, logFolder) : null;
-
-    /// <inheritdoc cref="StoppedMemberChecker.FindStateDefects"/>
-    public List<string> FindStateDefects(WalVerification log) => StoppedMemberChecker.FindStateDefects(_root!, log);
-
-    /// <inheritdoc cref="StartForecast"/>
-    public string ForecastStart(IStorageDirectory? logFolder, WalVerification? log) => StartForecast.For(_root!, logFolder, log);
-
-    /// <summary>Describes a lost log or identity, or a state that does not fit the log. Returns null if there is no such defect.</summary>
-    public string? DescribeLostFiles(string? walDirectory) =>
-        OpenLog(walDirectory) is not { } logFolder
-            ? null
-            : DescribeLostLog(logFolder) ?? FindStateDefects(WalInspector.Verify(logFolder)).FirstOrDefault();
+    /// <summary>Describes a lost log or identity, an unfinished repair, or a state that does not fit the log. Null if there is none.</summary>
+    public string? DescribeLostFiles(string? walDirectory)
+    {
+        if (OpenLog(walDirectory) is not { } logFolder)
+            return null;
+        using ScratchLog log = new(Root, logFolder);
+        StoppedMemberChecker member = new(Root, log);
+        return member.LogDefects.Concat(member.StateDefects).FirstOrDefault();
+    }
 
     /// <summary>Returns the only key-value store.</summary>
     /// <exception cref="IOException">There is none, or there are several.</exception>
@@ -127,6 +128,10 @@ internal sealed class OfflineMemberFiles : IDisposable
             resource.Dispose();
     }
 
+    // A member that has lost its identity may have its stores in other groups, or only a log.
+    private static bool HasMemberFiles(string directory) =>
+        DataDirectoryLayout.HasStoreFiles(directory) || PathProbe.FileExists(System.IO.Path.Combine(directory, LostLogGuard.MarkerFileName));
+
     private void OpenMemberDirectory(string root)
     {
         _root = TrackForDisposal(OsDirectory.OpenReadOnly(root));
@@ -136,9 +141,7 @@ internal sealed class OfflineMemberFiles : IDisposable
             .. PathProbe.DirectoryExists(groupsPath) ? Directory.GetDirectories(groupsPath) : []];
         foreach (string folder in folders.Where(folder => PathProbe.FileExists(System.IO.Path.Combine(folder, MvccStore.FileName))))
             _stores.Add((System.IO.Path.GetRelativePath(root, folder), TrackForDisposal(OsDirectory.OpenReadOnly(folder))));
-        // A server always has a key-value store, whereas an application may use a custom state machine.
-        if (root != Path)
-            RequireSingleStore();
+        IsServer = root != Path;
     }
 
     private IStorageDirectory TrackForDisposal(IStorageDirectory directory)

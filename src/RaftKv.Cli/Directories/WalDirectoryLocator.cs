@@ -36,11 +36,14 @@ internal static class WalDirectoryLocator
     /// <param name="storePath">The store's directory.</param>
     /// <param name="logPath">A server's <c>--wal-dir</c> or an application's log directory. Null for the location that the member last used.</param>
     /// <exception cref="RaftKvException">The log is missing, or belongs to another member.</exception>
-    public static string? FindForStoppedMember(string storePath, string? logPath) => ClusterRecovery.FindLogDirectory(
-        storePath,
+    public static string? FindForStoppedMember(string storePath, string? logPath) =>
+        ClusterRecovery.FindLogDirectory(storePath, ResolveOption(logPath));
+
+    /// <summary>Returns the folder with the segments for the value of <c>--wal-dir</c>.</summary>
+    public static string? ResolveOption(string? logPath) =>
         logPath is not null && Path.Combine(logPath, DataDirectoryLayout.StoreFolderName) is var folder && PathProbe.DirectoryExists(folder)
             ? folder
-            : logPath);
+            : logPath;
 
     /// <summary>Moves the log of a superseded store aside, so that the new store can use the folder.</summary>
     /// <returns>The <c>--wal-dir</c> to use for serving the superseded store.</returns>

@@ -53,7 +53,8 @@ internal static class ForceNewClusterCommand
             bool? IsStatedStore(GroupId group) => storeGroups.Contains(group.Value) ? true : customGroups.Contains(group.Value) ? false : null;
             ValidateArguments(dataDirectory, storePath, serverIdentity, clusterName);
             string logPath = WalDirectoryLocator.FindForStoppedMember(storePath, parsed.GetValue(walDirOption)) ?? throw new IOException(
-                $"The member in {dataDirectory} uses a custom log store, so the application must call StoreRecovery.ForceNewCluster itself.");
+                $"The member in {dataDirectory} uses a custom log store, so the application must call StoreRecovery.ForceNewCluster itself. "
+                + "Its parameter acceptDamage replaces --accept-damage.");
             output.RequireConfirmation(parsed.GetValue(yesOption), ConfirmationWarning);
             (bool acceptsDamage, string format) = (parsed.GetValue(acceptDamageOption), parsed.GetValue(formatOption)!);
             if (serverIdentity is not null)
@@ -100,5 +101,6 @@ internal static class ForceNewClusterCommand
                 ["revision raised"] = forcedCluster.GroupsWithRaisedRevision.Contains(group.Group),
             }),
         ]),
+        ["groups that cannot continue"] = new JsonArray([.. forcedCluster.GroupsLeft.Select(static group => JsonValue.Create(group.Value))]),
     };
 }

@@ -8,7 +8,6 @@ using RaftKv.Node.Start;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
-using RaftKv.Storage.Wal;
 
 namespace RaftKv.Cli.Offline;
 
@@ -30,37 +29,38 @@ internal static class IntegrityCheckCommand
                 return local.Check();
             using OfflineMemberFiles files = OfflineMemberFiles.Open(parsed.GetValue(dataDirOption)!, () => keyFileOptions.ReadKeys(parsed));
             IStorageDirectory? walDirectory = ReadOrForecast(() => files.OpenLog(parsed.GetValue(walDirOption)), static () => "refuse");
-            string? logLoss = walDirectory is null ? null : files.DescribeLostLog(walDirectory);
-            WalVerification? walVerification = walDirectory is null || logLoss is not null ? null : ReadOrForecast(
-                () => WalInspector.Verify(walDirectory, progress => output.ShowProgress("log", progress.SegmentsDone, progress.Segments)),
-                StartForecast.ForUnreadableLog);
+            using ScratchLog? log = walDirectory is null
+                ? null
+                : new(files.Root, walDirectory, progress => output.ShowProgress("log", progress.SegmentsDone, progress.Segments));
+            string Forecast() => new StoppedMemberChecker(files.Root, log, OpenStore).Forecast.ToString();
+            if (log?.Unreadable is { } unreadable)
+                throw UnreadableFileError(unreadable, Forecast());
             List<string> defects = [];
             foreach ((string name, IStorageDirectory storeDirectory) in files.Stores)
             {
                 CheckReport report = ReadOrForecast(
                     () => StoreInspector.Check(storeDirectory, progress => output.ShowProgress(name, progress.Done, progress.Total)),
-                    files.IsBackup ? null : () => files.ForecastStart(walDirectory, walVerification));
+                    files.IsBackup ? null : Forecast);
                 defects.AddRange(report.Defects.Select(defect => files.Stores.Count > 1 ? $"{name}: {defect}" : defect));
             }
             bool isMemberStoreDamaged = defects.Count > 0 && !files.IsBackup;
-            if (walVerification is { IsSound: true })
-                defects.AddRange(files.FindStateDefects(walVerification));
-            bool isServer = !files.IsBackup && OfflineMemberFiles.FindStoreDirectory(files.Path) != files.Path;
-            string? serverDefect = isServer ? FindServerDefect(files.Path) : null;
+            StoppedMemberChecker? member = files.IsBackup ? null : new(files.Root, log, isMemberStoreDamaged ? OpenStore : null);
+            defects.AddRange(member?.StateDefects ?? []);
+            string? serverDefect = files.IsServer ? FindServerDefect(files.Path) : null;
             if (serverDefect is not null)
                 defects.Add(serverDefect);
-            string[] logDefects = logLoss is null ? [.. (walVerification?.Damage ?? []).Select(Describe)] : [logLoss];
+            string[] logDefects = [.. log?.Log.Recovery.Damage.Select(static damage => damage.Describe()) ?? [], .. member?.LogDefects ?? []];
             bool isIntact = logDefects.Length == 0 && defects.Count == 0;
             JsonObject result = new()
             {
                 ["sound"] = isIntact,
                 ["stores checked"] = files.Stores.Count,
-                ["log checked"] = walVerification is not null,
+                ["log checked"] = log is { Facts.Log: not LogCondition.Missing },
                 ["log"] = new JsonArray([.. logDefects.Select(defect => JsonValue.Create(defect))]),
                 ["store"] = new JsonArray([.. defects.Select(defect => JsonValue.Create(defect))]),
             };
-            if (!files.IsBackup)
-                result["start"] = serverDefect is null ? files.ForecastStart(walDirectory, walVerification) : "depends on the server's own files";
+            if (member is not null)
+                result["start"] = serverDefect is null ? member.Forecast.ToString() : "depends on the server's own files";
             if (isMemberStoreDamaged)
                 result["remedy"] = DamagedStoreRemedy;
             output.Write(parsed.GetValue(formatOption)!, result);
@@ -69,7 +69,10 @@ internal static class IntegrityCheckCommand
         return keyFileOptions.AddTo(command);
     }
 
-    internal static string Describe(WalDamage damage) => $"{damage.File}, offset {damage.Offset}: {damage.What}";
+    private static void OpenStore(IStorageDirectory folder) => new KeyValueStateMachine(folder, new MvccOptions { CacheBytes = 1 << 20 }).Dispose();
+
+    private static IOException UnreadableFileError(StorageCorruptException damage, string forecast) =>
+        new($"{damage.Message.TrimEnd('.')}. What a start would do: {forecast}.", damage);
 
     // A file that cannot be read at all ends the check. A start may still repair it, so the error says so.
     private static T ReadOrForecast<T>(Func<T> read, Func<string>? forecast)
@@ -80,7 +83,7 @@ internal static class IntegrityCheckCommand
         }
         catch (StorageCorruptException damage) when (forecast is not null)
         {
-            throw new IOException($"{damage.Message.TrimEnd('.')}. What a start would do: {forecast()}.", damage);
+            throw UnreadableFileError(damage, forecast());
         }
     }
 

@@ -1,19 +1,18 @@
 using System.CommandLine;
-using System.Globalization;
 using System.Text.Json.Nodes;
 using System.Web;
+using RaftKv.Backups;
 using RaftKv.Cli.Directories;
 using RaftKv.Cli.Settings;
 using RaftKv.Cli.Tools;
 using RaftKv.Node.Start;
-using RaftKv.Storage;
+using RaftKv.Raft;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
-using RaftKv.Storage.Wal;
 
 namespace RaftKv.Cli.Offline;
 
-/// <summary><c>raftkv salvage</c>: copies the readable data out of a damaged store.</summary>
+/// <summary><c>raftkv salvage</c>: copies the readable data out of a damaged store and its log.</summary>
 internal static class SalvageCommand
 {
     public static Command Create(CommandOutputWriter output, BackupKeyFileOptions keyFileOptions)
@@ -21,10 +20,15 @@ internal static class SalvageCommand
         Option<string> dataDirOption = OfflineMemberFiles.DataDirOption();
         Option<string?> walDirOption = WalDirectoryLocator.CreateOption();
         Option<string> outputOption = new("--output") { Description = "the output folder; pass its store.db to snapshot restore", Required = true };
+        Option<long?> groupOption = new("--group") { Description = "applications: the group to salvage, if several have a store" };
+        Option<long?> storeGroupOption = new("--key-value-group")
+        {
+            Description = "applications: like --group, and states that the group is a key-value store, if its files do not show that",
+        };
         Option<string> formatOption = CommandOutputWriter.CreateFormatOption();
         Command command = new("salvage", "copy the readable data out of a damaged store; a last resort without other members or backups")
         {
-            dataDirOption, walDirOption, outputOption, formatOption,
+            dataDirOption, walDirOption, outputOption, groupOption, storeGroupOption, formatOption,
         };
         command.SetAction(parsed =>
         {
@@ -32,52 +36,75 @@ internal static class SalvageCommand
                 return local.Salvage(parsed.GetValue(outputOption)!, Describe);
             using OfflineMemberFiles files = OfflineMemberFiles.Open(
                 parsed.GetValue(dataDirOption)!, () => keyFileOptions.ReadKeys(parsed), allowPartial: true);
-            IStorageDirectory storeDirectory = files.RequireSingleStore();
+            GroupId group = ChooseGroup(files, parsed.GetValue(groupOption), parsed.GetValue(storeGroupOption));
             using IStorageDirectory outputDirectory = OsDirectory.Open(parsed.GetValue(outputOption)!);
             if (outputDirectory.Exists(MvccStore.FileName))
                 throw new IOException($"{outputDirectory.Path} already holds a store; specify another folder.");
-            StoreSalvageReport report = StoreSalvage.Copy(
-                storeDirectory, outputDirectory, progress => output.ShowProgress("copying", progress.Done, progress.Total));
-            List<string> losses = [.. report.Losses.Where(loss => !files.IsBackup || !IsUnwrittenMetaPage(storeDirectory, loss)).Select(Describe)];
-            if (files.DamageReason is { } damage)
-                losses.Insert(0, $"The rest of {files.Path} was not read: {damage}");
-            if (DescribeLossInLog(files, parsed.GetValue(walDirOption), report) is { } lossInLog)
-                losses.Add(lossInLog);
+            void ShowProgress(StoreProgress progress) => output.ShowProgress("copying", progress.Done, progress.Total);
+            SalvageResult result = files.IsBackup ? CopyBackup(files, outputDirectory, ShowProgress) : new MemberSalvage(files.Root, group)
+            {
+                NamedLogFolder = WalDirectoryLocator.ResolveOption(parsed.GetValue(walDirOption)),
+                IsStatedStore = files.IsServer || parsed.GetValue(storeGroupOption) is not null,
+                Progress = ShowProgress,
+            }.CopyTo(outputDirectory);
+            List<string> losses = ListLosses(files, result);
             output.Write(parsed.GetValue(formatOption)!, new JsonObject
             {
                 ["complete"] = losses.Count == 0,
-                ["keys"] = report.Keys,
-                ["revision"] = report.Revision,
-                ["history kept"] = report.KeepsHistory,
+                ["keys"] = result.Copy.Keys,
+                ["revision"] = result.Copy.Revision,
+                ["history kept"] = result.Copy.KeepsHistory,
+                ["source"] = result.Source ?? "the log",
+                ["entries replayed"] = result.ReplayedEntries,
+                ["not known to be committed"] = result.UncommittedEntries,
                 ["losses"] = new JsonArray([.. losses.Select(loss => JsonValue.Create(loss))]),
+                ["notes"] = new JsonArray([.. result.Notes.Select(note => JsonValue.Create(note))]),
             });
             return losses.Count == 0 ? 0 : 1;
         });
         return keyFileOptions.AddTo(command);
     }
 
-    // The copy ends at a checkpoint. Only the log can show that no acknowledged write came later.
-    private static string? DescribeLossInLog(OfflineMemberFiles files, string? walDirectory, StoreSalvageReport report)
+    private static GroupId ChooseGroup(OfflineMemberFiles files, long? selected, long? statedStore)
     {
-        string consequence = $"so any writes after revision {report.Revision} are not in the copy";
-        try
+        if (selected is not null && statedStore is not null && selected != statedStore)
+            throw new SettingsException("--group and --key-value-group name different groups; give only one of them.");
+        if ((selected ?? statedStore) is { } id)
         {
-            if (files.OpenLog(walDirectory) is not { } logFolder)
-                return files.IsBackup ? null : $"The log is in a custom log store, which this tool cannot read, {consequence}.";
-            if (files.DescribeLostLog(logFolder) is not null)
-                return $"The log is missing from {logFolder.Path}, {consequence}.";
-            WalVerification log = WalInspector.Verify(logFolder);
-            if (!log.IsSound)
-                return $"The log cannot be read completely, {consequence}: {IntegrityCheckCommand.Describe(log.Damage[0])}";
-            long groupId = long.TryParse(Path.GetFileName(files.Stores[0].Name), CultureInfo.InvariantCulture, out long id) ? id : 0;
-            return StoppedMemberChecker.HasCommandsAfter(logFolder, log, groupId, report.Position.Index)
-                ? $"The log has writes after the store's last checkpoint, at revision {report.Revision}. They are not in the copy."
-                : null;
+            return files.IsBackup ? throw new SettingsException("A file holds one store; remove --group and --key-value-group.")
+                : id < 0 ? throw new SettingsException("A group's ID must be 0 or more.")
+                : new GroupId(id);
         }
-        catch (Exception e) when (e is RaftKvException or StorageException or IOException or UnauthorizedAccessException)
+        List<GroupId> groups = files.IsBackup ? [] : StateFileLocator.ListGroups(files.Root).FindAll(group =>
         {
-            return $"The log cannot be read, {consequence}: {e.Message}";
-        }
+            using IStorageDirectory folder = StateFileLocator.OpenFolderForReading(files.Root, group);
+            return folder.Exists(MvccStore.FileName) || folder.Exists(SalvageSource.SetAsideFileName);
+        });
+        return groups.Count <= 1
+            ? groups.FirstOrDefault()
+            : throw new IOException($"{files.Path} holds the stores of several groups ({string.Join(", ", groups)}); select one with --group.");
+    }
+
+    private static SalvageResult CopyBackup(OfflineMemberFiles files, IStorageDirectory target, Action<StoreProgress> progress)
+    {
+        StoreSalvageReport copy = StoreSalvage.CopyUnpublished(files.RequireSingleStore(), target, progress);
+        return new SalvageResult(copy, SalvagedCopyFinisher.FinishAndPublish(target, copy))
+        {
+            Source = files.Path,
+            Notes = ["This report covers only this file. If it is a member's store, salvage the data directory instead, to replay its log."],
+        };
+    }
+
+    private static List<string> ListLosses(OfflineMemberFiles files, SalvageResult result)
+    {
+        // A store that was set aside is read under the usual name.
+        IEnumerable<StoreSalvageLoss> pages = files.IsBackup
+            ? result.Copy.Losses.Where(loss => !IsUnwrittenMetaPage(files.RequireSingleStore(), loss))
+            : result.Copy.Losses.Select(loss => loss with { File = Path.GetFileName(result.Source) ?? loss.File });
+        List<string> losses = [.. pages.Select(Describe), .. result.Losses];
+        if (files.DamageReason is { } damage)
+            losses.Insert(0, $"The rest of {files.Path} was not read: {damage}");
+        return losses;
     }
 
     // A backup has only one checkpoint. Its second meta page is all zeros, which is not damage.

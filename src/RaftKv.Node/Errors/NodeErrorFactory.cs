@@ -20,7 +20,7 @@ internal static class NodeErrorFactory
         "move the data directory aside and keep it. If the other members have a quorum, start the member with an empty directory, and they will "
         + "resend the data. Otherwise restore a backup. " + SalvageAdvice;
 
-    public const string SalvageAdvice = "Without a backup, raftkv salvage copies a key-value store's last checkpoint.";
+    public const string SalvageAdvice = "Without a backup, raftkv salvage recovers what is readable of a key-value store and its log.";
 
     public static RaftKvException Stopped() =>
         new("The node was stopped.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped };
@@ -98,7 +98,8 @@ internal static class NodeErrorFactory
     /// <summary>A state machine without snapshots cannot be rebuilt.</summary>
     public static RaftKvException RebuildNeedsSnapshotSupport(NodeId node) => new(
         $"The state of member {node} differs from that of the majority, and its state machine does not support snapshots. Restart the "
-        + "member with an empty state machine if the log is complete. Otherwise, remove the member and add it again.",
+        + "member with an empty state machine if the log is complete. Otherwise, if the other members have a quorum, remove the member and "
+        + "add it again.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
     public static RaftKvException NoRebuildSource(NodeId node) => new(

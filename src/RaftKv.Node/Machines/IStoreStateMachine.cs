@@ -27,9 +27,6 @@ internal interface IStoreStateMachine : IStateMachine
     /// <summary>Receives the eraser of the log that holds this state machine's commands. The node calls it before it starts.</summary>
     void AttachLogEraser(ILogEraser logEraser);
 
-    /// <summary>Whether the state, or one of the commands that it is yet to apply, records that the store was restored.</summary>
-    bool HasRecordedRestore(IEnumerable<ReadOnlyMemory<byte>> commands) => false;
-
     /// <summary>
     /// From now on, damage that only maintenance meets fails no batch. The node calls it before it starts, and acts on
     /// <see cref="DetectedCorruption"/> instead. Behind an application's wrapper the node cannot see that property, so there the batch fails.

@@ -23,6 +23,13 @@ public sealed class EntryRepair
     /// <summary>The damage in the group's log. Until it is repaired, the store can be used only for the repair.</summary>
     public GroupDamage Damage => _groupLog.Damage;
 
+    /// <summary>Whether the group's log was missing or was set aside, and the member still waits to be readmitted.</summary>
+    internal bool IsWholeLogLost =>
+        Damage.IsDoubtful && _groupLog.EndIndex == LogIndex.Zero && LogDamageRecorder.WasPreviousLogQuarantined(_groupLog.Log);
+
+    /// <summary>Whether <see cref="TrySkipCoveredEntries"/> has moved the log's base.</summary>
+    internal bool HasSkippedEntries { get; private set; }
+
     /// <summary>
     /// Checks whether the damage can be repaired. First resolves any installation that a crash interrupted. A sole member, or one whose log does not
     /// support repair, tries to release the entries that its state machine already has.
@@ -31,13 +38,10 @@ public sealed class EntryRepair
     /// <param name="machine">The last command in the state machine, all of which is durable.</param>
     /// <returns>The damage that must be repaired from other members before <see cref="EntryStore.Restore"/>.</returns>
     /// <exception cref="RaftKvException">Data is missing, and no other member could provide it.</exception>
-    public GroupDamage Examine(NodeId self, LogPosition machine)
-    {
-        _ = PrepareRepair(self, machine);
-        return Damage;
-    }
+    public GroupDamage Examine(NodeId self, LogPosition machine) =>
+        PrepareRepair(self, machine).IsRefusal ? throw NodeErrorFactory.IrreparableLog(Damage.Places) : Damage;
 
-    /// <summary>Does the work of <see cref="Examine"/>, and returns the plan that it has followed.</summary>
+    /// <summary>Does the work of <see cref="Examine"/>, and returns the plan that it has followed, or the refusal.</summary>
     internal StartPlan PrepareRepair(NodeId self, LogPosition machine)
     {
         _stateReplacement.ResolveUntrustedState(machine);
@@ -54,10 +58,35 @@ public sealed class EntryRepair
         if (plan.Reason == StartReason.CheckpointHasEntries && !TryRelease(machine))
             plan = StartPolicy.PlanLogDamage(facts with { CheckpointHasEntries = false });
         if (plan.IsRefusal)
-            throw NodeErrorFactory.IrreparableLog(Damage.Places);
+            return plan;
         if (plan.Reason == StartReason.LostWrites && !Damage.IsDoubtful)
             Doubt();
-        return plan;
+        return IsWholeLogLost ? plan with { Reason = StartReason.LostLog } : plan;
+    }
+
+    /// <summary>Whether the log leads through a state's last entry, in index and term (Raft 5.3).</summary>
+    internal bool Continues(LogPosition state)
+    {
+        LogPosition logBase = _groupLog.State.LogBasePosition;
+        if (state.Index <= logBase.Index || state.Index > _groupLog.EndIndex || state.Index.Value < _groupLog.Log.FirstIndex(_groupLog.WalGroupId))
+            return state == logBase;
+        // If that entry is lost, a later entry of the same term proves it, because one leader has written both.
+        long term = _groupLog.Log.Tag(_groupLog.WalGroupId, state.Index.Value);
+        return term == WriteAheadLog.UnknownTag
+            ? Damage.Holes.Any(hole => hole.Last >= state.Index && hole.Anchor.Term == state.Term)
+            : term == state.Term.Value;
+    }
+
+    /// <summary>Like <see cref="TryRelease"/>, but only in memory, so that the caller can still refuse without having changed anything.</summary>
+    internal bool TrySkipCoveredEntries(LogPosition checkpoint)
+    {
+        if (Damage.IsDoubtful || _groupLog.Log.Recovery.DoubtfulGroups.Contains(_groupLog.WalGroupId) || _stateReplacement.IsInstalling
+            || !IncludesAllHoles(checkpoint) || !Continues(checkpoint) || _groupLog.FormatAt(checkpoint) is null)
+            return false;
+        _groupLog.State = _groupLog.StateWithBase(checkpoint);
+        _groupLog.RefreshDamage();
+        HasSkippedEntries = true;
+        return true;
     }
 
     private bool IncludesAllHoles(LogPosition machineDurable) => Damage.Holes.All(hole => hole.Last <= machineDurable.Index)

@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Storage.Wal;
@@ -70,6 +71,40 @@ public sealed class EntryStore
     /// <summary>The last durable entry.</summary>
     internal LogIndex LastIndex => new(_groupLog.Log.LastIndex(_groupLog.WalGroupId));
 
+    /// <summary>The last entry that the log records as committed.</summary>
+    internal LogIndex CommitIndex => _groupLog.State.HardState.Commit;
+
+    /// <summary>The newest readable configuration, committed or not.</summary>
+    internal Configuration LatestConfiguration => _groupLog.LatestReadableConfiguration(_groupLog.LastConfigurationIndex);
+
+    /// <inheritdoc cref="RaftGroupLog.FormatAt"/>
+    internal LogFormat? FormatAt(LogPosition position) => _groupLog.FormatAt(position);
+
+    /// <summary>Runs stages 7 and 8 of <see cref="StartPolicy"/>, for a start and for its forecast.</summary>
+    /// <returns>The plan that was followed, or a refusal for <see cref="CreateRefusal"/>.</returns>
+    internal StartPlan PrepareStart(NodeId self, LogPosition machineDurable, LogPosition machineApplied, bool supportsSnapshots)
+    {
+        // A state that the log can rebuild is trusted again below, but its start is still a repair.
+        StartPlan rebuildPlan = _groupLog.State.NeedsStateRebuild ? new(StartAction.Repair, StartReason.DamagedState) : default;
+        return Repair.PrepareRepair(self, machineDurable).Then(Replacement.PrepareRebuild(self, machineApplied, supportsSnapshots)).Then(rebuildPlan);
+    }
+
+    /// <summary>Says what the log or the state lacks, and what to do.</summary>
+    internal RaftKvException CreateRefusal(StartReason reason, LogPosition machineApplied)
+    {
+        string stateText = StatePath is null ? "The state machine's state" : $"The state in {StatePath}";
+        return reason switch
+        {
+            StartReason.StateAheadOfLog => RaftGroupLog.DamagedLogError(
+                $"Log entries are missing. {stateText} includes entry {machineApplied}, but the log (*.wal) ends at {_groupLog.EndIndex}. "
+                + NodeErrorFactory.LostFilesAdvice),
+            StartReason.LostState => RaftGroupLog.DamagedLogError(
+                $"{stateText} is missing or too old: it ends at entry {machineApplied.Index}, but the log begins after {Base}. "
+                + NodeErrorFactory.LostFilesAdvice),
+            _ => NodeErrorFactory.IrreparableLog(Repair.Damage.Places),
+        };
+    }
+
     /// <summary>Returns the state that the core starts from. First completes or abandons any installation that a crash interrupted.</summary>
     /// <param name="self">This member's ID.</param>
     /// <param name="machineApplied">The last command that the state machine has applied.</param>
@@ -81,12 +116,13 @@ public sealed class EntryStore
         Replacement.ResolvePendingInstall(machineApplied);
         (WriteAheadLog log, long walGroupId) = (_groupLog.Log, _groupLog.WalGroupId);
         LogPosition basePosition = _groupLog.State.LogBasePosition;
-        // Finish releasing the log's prefix, in case a crash interrupted that.
-        if (log.FirstIndex(walGroupId) <= basePosition.Index.Value)
+        // Finish releasing the log's prefix, in case a crash interrupted that. Skipped entries stay until their new base is durable.
+        if (log.FirstIndex(walGroupId) <= basePosition.Index.Value && !Repair.HasSkippedEntries)
             log.Release(walGroupId, basePosition.Index.Value);
-        LogIndex lastIndex = LogIndex.Max(basePosition.Index, new LogIndex(log.LastIndex(walGroupId)));
-        if (_groupLog.State.DescribeStateMismatch(self, _groupLog.PositionToContinue(self, machineApplied), lastIndex, StatePath) is { } mismatch)
-            throw RaftGroupLog.DamagedLogError(mismatch);
+        LogIndex lastIndex = _groupLog.EndIndex;
+        // A start has already decided this. Other callers have no member to rebuild the state from.
+        if (StartPolicy.PlanState(new StateFacts(_groupLog.CompareState(self, machineApplied), CanBeRebuilt: false)) is { IsRefusal: true } refusal)
+            throw CreateRefusal(refusal.Reason, machineApplied);
         if (lastIndex > basePosition.Index && log.FirstIndex(walGroupId) > basePosition.Index.Next.Value)
             throw RaftGroupLog.DamagedLogError($"The log should begin after {basePosition}, but its first entry is {log.FirstIndex(walGroupId)}.");
         IReadOnlyList<ConfigurationEntry> configurations = _groupLog.ReadConfigurations(lastIndex);
@@ -170,17 +206,31 @@ public sealed class EntryStore
         return WalEntryConverter.ToRaftEntries(walEntries);
     }
 
-    /// <summary>Reads every command in an intact log, without its envelope.</summary>
-    internal IEnumerable<ReadOnlyMemory<byte>> ReadCommands()
+    /// <summary>Reads every intact command, without its envelope.</summary>
+    internal IEnumerable<ReadOnlyMemory<byte>> ReadCommands() => ReadIntactEntries(Base.Index)
+        .Where(static entry => entry.Kind == EntryKind.Command && CommandEnvelopeCodec.TryReadHeader(entry.Payload.Span, out _, out _, out _))
+        .Select(static entry => entry.Payload[CommandEnvelopeCodec.HeaderBytes..]);
+
+    /// <summary>Reads the entries after an index, and leaves out those that a damaged log has lost.</summary>
+    internal IEnumerable<Entry> ReadIntactEntries(LogIndex after)
     {
-        for (LogIndex next = Base.Index.Next; next <= LastIndex && Read(new LogRange(next, LastIndex)).ToArray() is [.., var last] entries;
-            next = last.Index.Next)
+        (WriteAheadLog log, long walGroupId) = (_groupLog.Log, _groupLog.WalGroupId);
+        List<WalEntry> page = [];
+        for (long next = Math.Max(after.Next.Value, log.FirstIndex(walGroupId)); next <= LastIndex.Value; next += Math.Max(1, page.Count))
         {
-            foreach (Entry entry in entries)
+            page.Clear();
+            try
             {
-                if (entry.Kind == EntryKind.Command && CommandEnvelopeCodec.TryReadHeader(entry.Payload.Span, out _, out _, out _))
-                    yield return entry.Payload[CommandEnvelopeCodec.HeaderBytes..];
+                if (log.Tag(walGroupId, next) != WriteAheadLog.UnknownTag)
+                    log.Read(walGroupId, next, LastIndex.Value, ReadBytesMax, page);
             }
+            catch (Storage.StorageCorruptException) when (!Repair.Damage.IsNone)
+            {
+                // The page has the entries before the damaged one.
+            }
+            ReadOnlyMemory<Entry> entries = WalEntryConverter.ToRaftEntries(page);
+            for (int i = 0; i < entries.Length; i++)
+                yield return entries.Span[i];
         }
     }
 

@@ -117,7 +117,7 @@ public sealed class GroupDamage
         if (mayHaveLostData)
             lossDescriptions.Add("possibly newer entries or the term and vote");
         List<string> locations =
-            [.. log.Recovery.Damage.Take(LocationsListedMax).Select(damage => $"{damage.File}, offset {damage.Offset}: {damage.What}")];
+            [.. log.Recovery.Damage.Take(LocationsListedMax).Select(damage => damage.Describe())];
         if (log.Recovery.Damage.Count > LocationsListedMax)
             locations.Add($"and {log.Recovery.Damage.Count - LocationsListedMax} more");
         return $"{string.Join(", ", lossDescriptions)} of group {walGroupId} ({string.Join("; ", locations)})";

@@ -7,9 +7,9 @@ namespace RaftKv.Node.Persistence;
 /// <summary>The log writes that move a group's directory to another cluster, or start a new cluster from it.</summary>
 internal sealed class NewClusterLogWriter(RaftGroupLog groupLog)
 {
-    /// <summary>Persists the outcome of an installation that a crash interrupted, so that later starts need not determine it again.</summary>
+    /// <summary>Persists where the log begins after an interrupted installation or skipped damage, so that no later start must decide it.</summary>
     /// <param name="restoredState">The result of <see cref="EntryStore.Restore"/>.</param>
-    public void PersistInstallOutcome(RaftRestore restoredState)
+    public void PersistBase(RaftRestore restoredState)
     {
         groupLog.WriteState(groupLog.State);
         groupLog.Log.Release(groupLog.WalGroupId, restoredState.Base.Index.Value);

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
@@ -60,33 +59,6 @@ internal sealed record PersistedGroupState(HardState HardState, LogPosition LogB
 
     /// <summary>The snapshot that is being installed, or null.</summary>
     public PendingSnapshotInstall? PendingInstall { get; init; }
-
-    /// <summary>Compares a state machine's position with the log. A witness has no state, so it needs no entries.</summary>
-    public StateCondition CompareState(NodeId self, LogPosition machineApplied, LogIndex lastIndex) =>
-        machineApplied.Index > LogIndex.Max(LogBasePosition.Index, lastIndex) ? StateCondition.AheadOfLog
-        : machineApplied.Index < LogBasePosition.Index && !BaseConfiguration.IsWitness(self) ? StateCondition.BehindLog
-        : StateCondition.Fits;
-
-    /// <summary>Says why the log cannot continue a state machine's state, and what to do. Returns null if it can.</summary>
-    /// <param name="self">This member's ID.</param>
-    /// <param name="machineApplied">The last command that the state machine has applied.</param>
-    /// <param name="lastIndex">The log's last entry.</param>
-    /// <param name="statePath">Where the state is stored, or null if that is unknown.</param>
-    public string? DescribeStateMismatch(NodeId self, LogPosition machineApplied, LogIndex lastIndex, string? statePath)
-    {
-        string stateText = statePath is null ? "The state machine's state" : $"The state in {statePath}";
-        LogIndex logEnd = LogIndex.Max(LogBasePosition.Index, lastIndex);
-        return CompareState(self, machineApplied, lastIndex) switch
-        {
-            StateCondition.AheadOfLog =>
-                $"Log entries are missing. {stateText} includes entry {machineApplied}, but the log (*.wal) ends at {logEnd}. "
-                + NodeErrorFactory.LostFilesAdvice,
-            StateCondition.BehindLog =>
-                $"{stateText} is missing or too old: it ends at entry {machineApplied.Index}, but the log begins after {LogBasePosition}. "
-                + NodeErrorFactory.LostFilesAdvice,
-            _ => null,
-        };
-    }
 
     public byte[] Encode()
     {

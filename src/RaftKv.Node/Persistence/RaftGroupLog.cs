@@ -1,3 +1,4 @@
+using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Storage.Wal;
@@ -75,14 +76,17 @@ internal sealed class RaftGroupLog
     /// <summary>Releases the log's prefix. The new base is durable before any entry is removed.</summary>
     public void ReleasePrefix(LogIndex throughIndex, LogPosition newBase)
     {
-        WriteState(State with
-        {
-            LogBasePosition = newBase,
-            BaseConfiguration = ConfigurationAt(throughIndex),
-            ConfigurationIndexes = [.. State.ConfigurationIndexes.Where(index => index > throughIndex)],
-        });
+        WriteState(StateWithBase(newBase));
         Log.Release(WalGroupId, throughIndex.Value);
     }
+
+    /// <summary>Returns the state of a log that begins after a later entry.</summary>
+    public PersistedGroupState StateWithBase(LogPosition newBase) => State with
+    {
+        LogBasePosition = newBase,
+        BaseConfiguration = ConfigurationAt(newBase.Index),
+        ConfigurationIndexes = [.. State.ConfigurationIndexes.Where(index => index > newBase.Index)],
+    };
 
     /// <summary>Reads every configuration after the base.</summary>
     public List<ConfigurationEntry> ReadConfigurations(LogIndex lastIndex)
@@ -108,11 +112,17 @@ internal sealed class RaftGroupLog
         return State.BaseConfiguration;
     }
 
-    /// <summary>
-    /// Returns the position from which the log must continue a state. A witness needs no state, even if the entry that added it comes after the base.
-    /// </summary>
-    public LogPosition PositionToContinue(NodeId self, LogPosition machineApplied) =>
-        machineApplied.Index < State.LogBasePosition.Index && IsAddedAsWitness(self) ? State.LogBasePosition : machineApplied;
+    /// <summary>The last entry, or the base if the log has none.</summary>
+    public LogIndex EndIndex => LogIndex.Max(State.LogBasePosition.Index, new LogIndex(Log.LastIndex(WalGroupId)));
+
+    /// <summary>Compares a state machine's position with the log.</summary>
+    public StateCondition CompareState(NodeId self, LogPosition machineApplied) =>
+        machineApplied.Index > EndIndex ? StateCondition.AheadOfLog
+        : machineApplied.Index < State.LogBasePosition.Index && NeedsState(self) ? StateCondition.BehindLog
+        : StateCondition.Fits;
+
+    // A witness needs no state, even if the entry that added it comes after the base.
+    private bool NeedsState(NodeId member) => !State.BaseConfiguration.IsWitness(member) && !IsAddedAsWitness(member);
 
     private bool IsAddedAsWitness(NodeId member) => !State.BaseConfiguration.IsMember(member) && State.ConfigurationIndexes
         .Select(TryReadConfigurationAt).LastOrDefault(configuration => configuration?.IsMember(member) == true)?.IsWitness(member) == true;

@@ -110,17 +110,16 @@ public sealed class StateReplacement
     /// <summary>Compares an opened state with the log.</summary>
     internal StateCondition CompareState(NodeId self, LogPosition machineApplied) => _groupLog.State.NeedsStateRebuild
         ? StateCondition.Distrusted
-        : _groupLog.State.CompareState(
-            self, _groupLog.PositionToContinue(self, machineApplied), new LogIndex(_groupLog.Log.LastIndex(_groupLog.WalGroupId)));
+        : _groupLog.CompareState(self, machineApplied);
 
-    /// <summary>
-    /// Decides about the state once the log is intact, and treats a lost state that can be rebuilt as untrusted. After a refusal,
-    /// <see cref="EntryStore.Restore"/> throws the error.
-    /// </summary>
+    /// <summary>Decides about a state whose files cannot be opened. Whether its state machine has snapshots is not known yet.</summary>
+    internal StartPlan PlanDamagedState(NodeId self) => Plan(self, StateCondition.Damaged, supportsSnapshots: true);
+
+    /// <summary>Decides about the state once the log is intact, and treats a lost state that can be rebuilt as untrusted.</summary>
     internal StartPlan PrepareRebuild(NodeId self, LogPosition machineApplied, bool supportsSnapshots)
     {
         StateCondition state = _groupLog.Damage.IsNone ? CompareState(self, machineApplied) : StateCondition.Fits;
-        StartPlan plan = StartPolicy.PlanState(new StateFacts(state, state == StateCondition.BehindLog && supportsSnapshots && IsPossible(self)));
+        StartPlan plan = Plan(self, state, supportsSnapshots);
         _isStateLost = plan is { Action: StartAction.Repair, Reason: StartReason.LostState };
         return plan;
     }
@@ -155,4 +154,7 @@ public sealed class StateReplacement
         if (isPartlyInstalled)
             Distrust();
     }
+
+    private StartPlan Plan(NodeId self, StateCondition state, bool supportsSnapshots) =>
+        StartPolicy.PlanState(new StateFacts(state, CanBeRebuilt: state != StateCondition.Fits && supportsSnapshots && IsPossible(self)));
 }

@@ -20,6 +20,7 @@ internal sealed class DataDirectory : IDisposable
     private LogDirectory? _logDirectory;
     private CustomLogStoreHandle? _customLogStore;
     private IStorageDirectory? _defaultLogFolder;
+    private NodeIdentity? _identity;
 
     private DataDirectory(IStorageDirectory root, bool ownsRoot, IDisposable directoryLock)
     {
@@ -54,10 +55,20 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>The directory itself.</summary>
     public IStorageDirectory Root => _root;
 
+    /// <summary>The content of the file <c>identity</c>, or null if there is none.</summary>
+    public NodeIdentity? Identity => _identity ??= IdentityFile.Read(_root);
+
+    /// <inheritdoc cref="IdentityFile.CommitPending"/>
+    public void CommitPendingIdentity()
+    {
+        _identity = null;
+        IdentityFile.CommitPending(_root);
+    }
+
     /// <summary>Returns the node's identity, and creates one if the directory has none.</summary>
     public NodeIdentity GetOrCreateIdentity(RaftNodeOptions options)
     {
-        if (IdentityFile.Read(_root) is { } storedIdentity)
+        if (Identity is { } storedIdentity)
             return storedIdentity;
         ulong incarnation = BinaryPrimitives.ReadUInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(ulong)));
         (NodeId member, incarnation) = options.TestHooks?.NewIdentity ?? (options.UsesDiscovery ? GenerateNodeId() : options.NodeId, incarnation);
@@ -71,7 +82,7 @@ internal sealed class DataDirectory : IDisposable
     /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
     public void OpenLogLocation(RaftNodeOptions options)
     {
-        NodeIdentity? identity = IdentityFile.Read(_root);
+        NodeIdentity? identity = Identity;
         if (options.OpenLog is null)
             _logDirectory = LogDirectory.Open(_root, identity, options.LogDirectory);
         else
@@ -83,7 +94,7 @@ internal sealed class DataDirectory : IDisposable
     /// <exception cref="RaftKvException">A file is lost, and cannot be repaired. Nothing was changed.</exception>
     public StartPlan PlanLog(int otherMembers)
     {
-        NodeIdentity? identity = IdentityFile.Read(_root);
+        NodeIdentity? identity = Identity;
         // Opening a custom log store has already checked that it holds the recorded log.
         StartPlan plan = StartPolicy.PlanLog(StartFactReader.RecordedLogPlace(identity) == LogPlace.CustomStore
             ? new LogFacts(LogCondition.Present, otherMembers)
@@ -92,11 +103,12 @@ internal sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Treats a lost log like an unreadable one, so that its groups wait to be readmitted.</summary>
-    public void RecordLostLog() => MarkerFile.Create(CurrentLogFolder(IdentityFile.Read(_root)), OpenedLog.LostLogFileName);
+    public void RecordLostLog() => MarkerFile.Create(CurrentLogFolder(Identity), OpenedLog.LostLogFileName);
 
     /// <summary>Moves the log to the location that <see cref="OpenLogLocation"/> has checked, and records that location.</summary>
     public void RelocateLog(NodeIdentity identity, WalOptions options)
     {
+        _identity = null;
         _logDirectory?.MigrateAndRecordLocation(identity, options);
         _customLogStore?.MigrateAndRecordLocation(identity);
     }
@@ -114,10 +126,21 @@ internal sealed class DataDirectory : IDisposable
     public WriteAheadLog OpenLogAtCurrentLocation()
     {
         _ = PlanLog(otherMembers: 0);
-        NodeIdentity? identity = IdentityFile.Read(_root);
-        return identity?.ExternalLogLocation is not null && _customLogStore is not null
-            ? _customLogStore.OpenLog()
-            : WriteAheadLog.Open(CurrentLogFolder(identity), new WalOptions { KeepWhatFollowsDamage = true, MarksCloseWithoutWrites = false });
+        NodeIdentity? identity = Identity;
+        WalOptions options = new() { KeepWhatFollowsDamage = true, MarksCloseWithoutWrites = false };
+        try
+        {
+            return identity?.ExternalLogLocation is not null && _customLogStore is not null
+                ? _customLogStore.OpenLog()
+                : WriteAheadLog.Open(CurrentLogFolder(identity), options);
+        }
+        catch (Storage.StorageCorruptException damage)
+        {
+            throw new RaftKvException(
+                $"The log of the member in {_root.Path} cannot be read: {damage.Message}. {NodeErrorFactory.LostFilesAdvice}",
+                WriteOutcome.NotApplied, null, damage)
+            { Error = RaftKvError.Storage };
+        }
     }
 
     /// <summary>Opens the directory of a group's state machine. The state machine owns it, and outlives the node.</summary>

@@ -1,4 +1,3 @@
-using RaftKv.Node.Driver;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -19,6 +18,9 @@ namespace RaftKv.Node.Start;
 /// <param name="options">The member's options, for <see cref="RaftNodeOptions.StoreRecovery"/> and the formats.</param>
 internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAheadLog log, NodeId self, RaftNodeOptions options)
 {
+    private const string OtherSourceAdvice =
+        "Nothing was changed. Force the new cluster on another survivor, or restore a backup. " + NodeErrorFactory.SalvageAdvice;
+
     // With a group's ID, the name of an empty file that marks a store whose revision is yet to be raised. It counts only after the commit point.
     private const string RaiseMarkerPrefix = "raise-";
 
@@ -47,18 +49,24 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
     /// <summary>Whether an interrupted move has yet to raise the revision of a store.</summary>
     public static bool HasRevisionToRaise(IStorageDirectory root) => root.Exists(IdentityFile.PendingFileName) && root.List().Any(IsRaiseMarker);
 
-    /// <summary>Inspects every group in the log.</summary>
+    /// <summary>Inspects every group in the log, and every group whose log was lost.</summary>
     /// <param name="readAppliedPosition">Returns a group's last applied entry. If null, only the library's own state files are read.</param>
     /// <exception cref="RaftKvException">A group's log is damaged, or does not match its state machine.</exception>
-    public List<GroupInspection> InspectGroups(Func<GroupId, IStorageDirectory, LogPosition>? readAppliedPosition) =>
-    [
-        .. log.Groups.Where(id => id < WalGroupIdMapper.FirstReservedId && !log.State(id).IsEmpty)
-            .Select(id => InspectGroup(new GroupId(id), readAppliedPosition)),
-    ];
+    public List<GroupInspection> InspectGroups(Func<GroupId, IStorageDirectory, LogPosition>? readAppliedPosition)
+    {
+        IEnumerable<GroupId> groups =
+            log.Groups.Where(id => id < WalGroupIdMapper.FirstReservedId && !log.State(id).IsEmpty).Select(static id => new GroupId(id));
+        if (LogDamageRecorder.WasPreviousLogQuarantined(log))
+            groups = groups.Union(StateFileLocator.ListGroups(directory.Root)).DefaultIfEmpty();
+        return [.. groups.OrderBy(static group => group.Value).Select(group => InspectGroup(group, readAppliedPosition))];
+    }
 
     /// <summary>Writes the next identity and completes the move.</summary>
     public void MoveToNewCluster(NodeIdentity nextIdentity, IReadOnlyList<GroupInspection> inspections)
     {
+        // This comes before the commit point, because a start that completes the move may not know the state machine's position.
+        foreach (GroupInspection inspection in inspections.Where(static inspection => inspection.Store.Repair.HasSkippedEntries))
+            inspection.Store.NewClusterWriter.PersistBase(inspection.RestoredState);
         DeleteRaiseMarkers();
         foreach (GroupInspection inspection in inspections.Where(static inspection => inspection.RaisesRevision))
             MarkerFile.Create(directory.Root, RaiseMarkerPrefix + inspection.Group);
@@ -71,11 +79,15 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
     private GroupInspection InspectGroup(GroupId group, Func<GroupId, IStorageDirectory, LogPosition>? readAppliedPosition)
     {
         EntryStore store = new(log, group, Configuration.Empty);
-        if (!store.Repair.Damage.IsNone)
-            throw NodeErrorFactory.IrreparableLog(store.Repair.Damage.Places);
+        GroupInspection Skip(string reason) => new(group, store, new RaftRestore { Configuration = store.Configuration }, reason);
+        if (store.IsFresh)
+            return Skip($"{UnfinishedRepairs.LostLog}. {OtherSourceAdvice.TrimEnd('.')}");
         // A witness is not inspected further, because it has no state machine to query.
-        if (store.Configuration.IsWitness(self) || (store.MembershipInLog!.LatestConfiguration.IsWitness(self) && !store.Replacement.IsInstalling))
-            return new GroupInspection(group, store, new RaftRestore { Configuration = store.Configuration }, "is a witness and stores no data");
+        bool isWitness = store.Configuration.IsWitness(self) || (store.LatestConfiguration.IsWitness(self) && !store.Replacement.IsInstalling);
+        if (store.Repair.Damage.IsDoubtful || (isWitness && !store.Repair.Damage.IsNone))
+            throw NodeErrorFactory.IrreparableLog(store.Repair.Damage.Places);
+        if (isWitness)
+            return Skip("is a witness and stores no data");
         using IStorageDirectory stateFolder = directory.OpenStateMachineDirectory(group);
         try
         {
@@ -84,8 +96,8 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
         catch (Exception error) when ((error as StorageCorruptException ?? error.InnerException as StorageCorruptException) is { } damage)
         {
             throw new RaftKvException(
-                $"The state in {stateFolder.Path} is damaged: {damage.Message.TrimEnd('.')}. Force the new cluster on another survivor, or restore a "
-                + $"backup. {NodeErrorFactory.SalvageAdvice}", WriteOutcome.NotApplied, null, damage)
+                $"The state in {stateFolder.Path} is damaged: {damage.Message.TrimEnd('.')}. {OtherSourceAdvice}",
+                WriteOutcome.NotApplied, null, damage)
             { Error = RaftKvError.Storage };
         }
     }
@@ -95,8 +107,14 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
         EntryStore store = group.Log;
         bool isCommitted = group.Root.Exists(IdentityFile.PendingFileName);
         bool isMarked = isCommitted && group.Root.Exists(RaiseMarkerPrefix + group.Id);
+        LogPosition? ReadPosition(bool ofStore) => readAppliedPosition?.Invoke(group.Id, group.StateFolder) ?? ReadKnownPosition(group, ofStore);
+        bool hasStoreFile = group.StateFolder.Exists(MvccStore.FileName);
+        if (!isCommitted && UnfinishedRepairs.DescribeState(store, group.StateFolder, () => ReadPosition(hasStoreFile)) is { } setAside)
+            throw RaftGroupLog.DamagedLogError($"{setAside} {OtherSourceAdvice}");
         bool isStore = isMarked || options.StoreRecovery?.IsStore(group) == true;
-        LogPosition? applied = readAppliedPosition?.Invoke(group.Id, group.StateFolder) ?? ReadKnownPosition(group, isStore);
+        LogPosition? applied = ReadPosition(isStore);
+        if (!store.Repair.Damage.IsNone && !(applied is { } checkpoint && store.Repair.TrySkipCoveredEntries(checkpoint)))
+            throw NodeErrorFactory.IrreparableLog(store.Repair.Damage.Places);
         bool wasInstallingSnapshot = store.Replacement.IsInstalling;
         if (wasInstallingSnapshot && applied is null)
         {
@@ -107,10 +125,10 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
         }
         RaftRestore restoredState = store.Restore(self, applied ?? store.Base);
         if (wasInstallingSnapshot)
-            store.NewClusterWriter.PersistInstallOutcome(restoredState);
+            store.NewClusterWriter.PersistBase(restoredState);
         if (SkipReason(restoredState.ConfigurationAt(restoredState.Last)) is { } reason)
             return new GroupInspection(group.Id, store, restoredState, reason);
-        if (isStore && !isCommitted && group.StateFolder.Exists(MvccStore.FileName))
+        if (isStore && !isCommitted && hasStoreFile)
             Rehearse(group, restoredState);
         return new GroupInspection(group.Id, store, restoredState, null, isMarked || (isStore && options.StoreRecovery!.RaisesRevision));
     }
@@ -149,7 +167,7 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
             throw RaftGroupLog.DamagedLogError(
                 $"Some current data in {group.StateFolder.Path} is damaged: {damage.Message.TrimEnd('.')}. Nothing was changed. Force the new "
                 + "cluster on another survivor, or restore a backup. If this is the only copy, run raftkv force-new-cluster with --accept-damage, "
-                + "and then raftkv salvage, which copies the rest.");
+                + "or pass acceptDamage to StoreRecovery.ForceNewCluster. Then run raftkv salvage, which copies the rest.");
         }
     }
 
@@ -171,7 +189,7 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
         log.Dispose();
         DeleteRaiseMarkers();
         SecondClusterMarker.Delete(directory.Root);
-        IdentityFile.CommitPending(directory.Root);
+        directory.CommitPendingIdentity();
     }
 
     // The state changes last. A command that is applied after the change could have another result than the one that was acknowledged. A member that
@@ -188,14 +206,9 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
 
     private void ApplyLog(EntryStore store, RaftRestore restoredState, IStateMachine machine, bool writesCheckpoints)
     {
-        CommandApplier applier = new(machine, NodeId.None, session: 0, restoredState.Applied, options.SupportedLogFormats);
-        applier.Begin(run: 0, restoredState);
-        for (LogIndex appliedIndex = restoredState.Applied; appliedIndex < restoredState.Last;)
-        {
-            appliedIndex = applier.Apply([store.Read(new LogRange(appliedIndex.Next, restoredState.Last))]).Through.Index;
-            if (writesCheckpoints && machine.CheckpointDue)
-                machine.Checkpoint();
-        }
+        LogFormat format = restoredState.ConfigurationAt(restoredState.Applied).Format;
+        LogReplayer replayer = new(store, machine, restoredState.Applied, format, options.SupportedLogFormats);
+        replayer.ApplyThrough(restoredState.Last, writesCheckpoints);
     }
 
     private void DeleteRaiseMarkers() => directory.Root.DeleteMatchingDurably(IsRaiseMarker);
@@ -204,6 +217,9 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
     {
         if (currentConfiguration.IsWitness(self))
             return "is a witness and stores no data";
-        return currentConfiguration.IsMember(self) ? null : "is not a member";
+        return currentConfiguration.IsMember(self)
+            ? null
+            : $"is not a member according to its log. A start may have replaced a lost file {IdentityFile.FileName}. "
+                + OtherSourceAdvice.TrimEnd('.');
     }
 }

@@ -19,7 +19,9 @@ public sealed class ForcedCluster
     /// </summary>
     public required IReadOnlyList<ForcedGroup> Groups { get; init; }
 
-    /// <summary>The groups that cannot continue here, because the member does not belong to them or is a witness. In ascending order.</summary>
+    /// <summary>
+    /// The groups that cannot continue here, in ascending order. The member does not belong to them, is a witness, or has lost their log.
+    /// </summary>
     public required IReadOnlyList<GroupId> GroupsLeft { get; init; }
 
     /// <summary>The groups that were treated as key-value stores.</summary>

@@ -90,11 +90,14 @@ internal static class IdentityFile
         string path = Path.Combine(directory.Path, fileName);
         using IStorageFile file = directory.Open(fileName);
         if (file.Length is < FixedFieldsBytes + ChecksumBytes or > FileBytesMax)
-            throw new StorageCorruptException(path, 0, $"the identity file has an invalid length of {file.Length} bytes");
+            throw DamageError(path, 0, $"the identity file has an invalid length of {file.Length} bytes");
         byte[] bytes = new byte[file.Length];
         file.ReadExactly(0, bytes);
         return Decode(bytes, path);
     }
+
+    private static StorageCorruptException DamageError(string path, long offset, string what) =>
+        new(path, offset, $"{what}. Put back an intact copy of this file. If there is none, {NodeErrorFactory.ReplaceDirectoryAdvice}");
 
     private static byte[] Encode(NodeIdentity identity)
     {
@@ -116,9 +119,9 @@ internal static class IdentityFile
     {
         ReadOnlySpan<byte> content = bytes[..^ChecksumBytes];
         if (BinaryPrimitives.ReadUInt32LittleEndian(bytes[^ChecksumBytes..]) != Crc32C.Compute(content))
-            throw new StorageCorruptException(path, 0, "the checksum of the identity file does not match");
+            throw DamageError(path, 0, "the checksum of the identity file does not match");
         if (BinaryPrimitives.ReadUInt32LittleEndian(content) != Magic)
-            throw new StorageCorruptException(path, 0, "this is not an identity file");
+            throw DamageError(path, 0, "this is not an identity file");
         ushort version = BinaryPrimitives.ReadUInt16LittleEndian(content[4..]);
         if (version is not (VersionWithoutLogLocation or VersionWithLogLocation))
         {
@@ -127,7 +130,7 @@ internal static class IdentityFile
         }
         int clusterIdEnd = FixedFieldsBytes + BinaryPrimitives.ReadUInt16LittleEndian(content[6..]);
         if (version == VersionWithoutLogLocation ? clusterIdEnd != content.Length : clusterIdEnd + LogLocationHeaderBytes > content.Length)
-            throw new StorageCorruptException(path, 6, "the length of the cluster name does not match the size of the file");
+            throw DamageError(path, 6, "the length of the cluster name does not match the size of the file");
         return new NodeIdentity(
             Encoding.ASCII.GetString(content[FixedFieldsBytes..clusterIdEnd]),
             new NodeId(BinaryPrimitives.ReadInt64LittleEndian(content[8..])),

@@ -30,10 +30,7 @@ internal static class LostLogGuard
         // A separate location is recorded only once it holds a log.
         if (identity.ExternalLogLocation is not null)
             return true;
-        // Opening a folder for writing would create it.
-        using IStorageDirectory stateFolder = root is OsDirectory
-            ? OsDirectory.OpenReadOnly(StateFileLocator.FolderPath(root, default))
-            : root.OpenDirectory(DataDirectoryNames.StoreFolder);
+        using IStorageDirectory stateFolder = StateFileLocator.OpenFolderForReading(root, default);
         return stateFolder.List().Count > 0;
     }
 }

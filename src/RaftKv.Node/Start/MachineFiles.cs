@@ -1,5 +1,4 @@
 using System.ComponentModel;
-using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
@@ -39,8 +38,7 @@ public static class MachineFiles
         {
             return Open(directory(), open);
         }
-        catch (StorageCorruptException damage)
-            when (!StartPolicy.PlanState(new StateFacts(StateCondition.Damaged, store.Replacement.IsPossible(self))).IsRefusal)
+        catch (StorageCorruptException damage) when (!store.Replacement.PlanDamagedState(self).IsRefusal)
         {
             store.Replacement.Distrust();
             using (IStorageDirectory stateFolder = directory())

@@ -57,15 +57,18 @@ internal static class StartFactReader
     /// <param name="configured">The group's configured members.</param>
     /// <param name="options">The member's settings.</param>
     /// <param name="hostIncarnation">The process's incarnation.</param>
+    /// <param name="unknownMembers">The configured members that are not among the unchanged initial members.</param>
     public static GroupFacts ReadGroup(
-        EntryStore log, PersistedMembership? recorded, NodeId[] configured, RaftNodeOptions options, long hostIncarnation)
+        EntryStore log, PersistedMembership? recorded, NodeId[] configured, RaftNodeOptions options, long hostIncarnation,
+        out NodeId[] unknownMembers)
     {
         // After a disk replacement, the member may have installed an old snapshot that lists only the initial members.
         NodeId[]? initialMembers = recorded is { HasUnchangedMembers: true } && options.AutomaticVoterCount == 0
             && recorded.LatestConfiguration.Admits(options.NodeId, log.Incarnation(hostIncarnation))
                 ? recorded.LatestConfiguration.Members()
                 : null;
-        int unknownCount = initialMembers is null ? 0 : configured.Except(initialMembers).Count();
+        unknownMembers = initialMembers is null ? [] : [.. configured.Except(initialMembers).Order()];
+        int unknownCount = unknownMembers.Length;
         return new GroupFacts(
             ReadSetting(options),
             IsInLog: !log.IsFresh,

@@ -1,3 +1,4 @@
+using System.Globalization;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
@@ -14,6 +15,35 @@ internal static class StateFileLocator
     public static string FolderPath(IStorageDirectory root, GroupId group) => group == default
         ? Path.Combine(root.Path, DataDirectoryNames.StoreFolder)
         : Path.Combine(root.Path, DataDirectoryNames.GroupsFolder, group.ToString());
+
+    /// <summary>Opens the folder of a group's state machine, without creating it on a real disk.</summary>
+    public static IStorageDirectory OpenFolderForReading(IStorageDirectory root, GroupId group)
+    {
+        if (root is OsDirectory)
+            return OsDirectory.OpenReadOnly(FolderPath(root, group));
+        if (group == default)
+            return root.OpenDirectory(DataDirectoryNames.StoreFolder);
+        using IStorageDirectory groupsFolder = root.OpenDirectory(DataDirectoryNames.GroupsFolder);
+        return groupsFolder.OpenDirectory(group.ToString());
+    }
+
+    /// <summary>Lists the groups that have a folder, even if the log has lost them. Only a real disk can list folders.</summary>
+    public static List<GroupId> ListGroups(IStorageDirectory root)
+    {
+        if (root is not OsDirectory)
+            return [];
+        string groupsPath = Path.Combine(root.Path, DataDirectoryNames.GroupsFolder);
+        List<long> ids = PathProbe.DirectoryExists(FolderPath(root, default)) ? [0] : [];
+        foreach (string folder in PathProbe.DirectoryExists(groupsPath) ? Directory.GetDirectories(groupsPath) : [])
+        {
+            if (long.TryParse(Path.GetFileName(folder), NumberStyles.None, CultureInfo.InvariantCulture, out long id))
+                ids.Add(id);
+        }
+        return [.. ids.Order().Select(static id => new GroupId(id))];
+    }
+
+    /// <summary>The beginning of the name of the empty file that records a group's last finished erasure.</summary>
+    public static string ErasureMarkerPrefix(GroupId group) => $"erased-{group}-";
 
     /// <summary>The path of the file with a state machine's state, or null if only the application knows it.</summary>
     public static string? FilePath(IStorageDirectory root, GroupId group, IStateMachine machine) => machine switch

@@ -53,7 +53,13 @@ internal readonly record struct StartPlan(StartAction Action, StartReason Reason
     /// <summary>Adds a later stage. The result is the first refusal, or else the first repair, or else the first unusual step.</summary>
     public StartPlan Then(StartPlan next) => next.Weight > Weight ? next : this;
 
-    private int Weight => Action switch { StartAction.Resume => 0, StartAction.Repair => 2, StartAction.Refuse => 3, _ => 1 };
+    private int Weight => Action switch
+    {
+        StartAction.Resume => Reason == StartReason.None ? 0 : 1,
+        StartAction.Repair => 3,
+        StartAction.Refuse => 4,
+        _ => 2,
+    };
 
     /// <summary>Returns words such as "repair (lost log)".</summary>
     public override string ToString() => Reason == StartReason.None ? ToWords(Action) : $"{ToWords(Action)} ({ToWords(Reason)})";

@@ -13,7 +13,7 @@ namespace RaftKv.Node.Start;
 internal static class StartPolicy
 {
     // A member that has lost its log or its identity has forgotten its votes. Only a quorum without it can readmit it, which takes two others.
-    private const int OthersToReadmit = 2;
+    public const int OthersToReadmit = 2;
 
     /// <summary>Stage 1: is this the member's directory?</summary>
     public static StartPlan PlanDirectory(DirectoryFacts facts) => facts switch
@@ -127,7 +127,8 @@ internal static class StartPolicy
     /// <summary>Stage 6, only if the file "second-cluster" exists: another cluster's leader has claimed this member while it was alone.</summary>
     public static StartPlan PlanSecondCluster(bool wasRestored, Heard heard) => (wasRestored, heard) switch
     {
-        // A restored cluster was made on purpose. It runs, and the file is deleted, once the old cluster no longer dials it.
+        // Only the file "restored" proves an operator's decision, because the setting Restore also acts after a disk is lost. Such a cluster runs,
+        // and "second-cluster" is deleted, once the old cluster no longer dials it.
         (true, Heard.NotListened) => new(ListenFirst, SecondCluster),
         (true, Heard.Nobody) => new(Resume),
 

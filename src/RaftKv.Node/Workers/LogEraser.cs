@@ -12,7 +12,7 @@ internal sealed class LogEraser(
     HostRuntime host, GroupId group, GroupLogSink sink, EntryStore store, StateMachineRunner stateMachineRunner, bool ownsHost)
     : ILogEraser
 {
-    private readonly string _markerFilePrefix = $"erased-{group}-";
+    private readonly string _markerFilePrefix = Start.StateFileLocator.ErasureMarkerPrefix(group);
     private long _currentErasureId;
     private LogIndex _lastIndexToErase;
     private long _releaseThroughIndex;

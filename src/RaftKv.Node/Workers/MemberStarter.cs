@@ -26,7 +26,7 @@ internal static class MemberStarter
                 throw StartRefusals.ForDirectory(refusal.Reason, facts, directory.Root, options);
             directory.OpenLogLocation(options);
             StartPlan operationPlan = ForceNewClusterOperation.ResumeIfInterrupted(directory, facts, options);
-            StartPlan logPlan = directory.PlanLog(StartFactReader.CountOtherMembers(options, IdentityFile.Read(directory.Root)));
+            StartPlan logPlan = directory.PlanLog(StartFactReader.CountOtherMembers(options, directory.Identity));
             if (logPlan.Reason == StartReason.LostLog)
                 directory.RecordLostLog();
             return OpenResources(options, directory, operationPlan.Then(logPlan), openedResources);
@@ -52,13 +52,12 @@ internal static class MemberStarter
     {
         EntryStore log = new(host.Log, id, Configuration.Empty);
         PersistedMembership? recorded = log.MembershipInLog;
-        GroupFacts facts = StartFactReader.ReadGroup(log, recorded, members, options, host.Incarnation) with
+        GroupFacts facts = StartFactReader.ReadGroup(log, recorded, members, options, host.Incarnation, out NodeId[] unknownMembers) with
         {
             CanBeDialed = ownsHost && !host.Transport.IsStandalone && options.Listen is not { Port: 0 },
             IsSecondCluster = ownsHost && SecondClusterMarker.Exists(host.RootDirectory),
         };
         StartPlan plan = PlanWithListening(host, heard => StartPolicy.PlanGroup(facts with { Heard = heard }));
-        NodeId[] unknownMembers = [.. members.Except(recorded?.LatestConfiguration.Members() ?? members).Order()];
         if (plan.IsRefusal)
             throw StartRefusals.ForGroup(plan.Reason, recorded!.LatestConfiguration, unknownMembers, options);
         if (plan.Reason == StartReason.UnknownMembers)
@@ -72,7 +71,7 @@ internal static class MemberStarter
 
         IStateMachine machine = openMachine(log);
         if (facts.IsSecondCluster)
-            ResumeSecondCluster(host, log, machine);
+            ResumeSecondCluster(host);
         log.StatePath = StateFileLocator.FilePath(host.RootDirectory, id, machine);
         StateFileLocator.RecordLocation(host.RootDirectory, id, machine);
 
@@ -125,11 +124,11 @@ internal static class MemberStarter
         return host;
     }
 
-    private static void ResumeSecondCluster(HostRuntime host, EntryStore log, IStateMachine machine)
+    private static void ResumeSecondCluster(HostRuntime host)
     {
-        bool wasRestored = SoleMemberBootstrapGuard.WasRestored(host, machine, log.Repair.Damage.IsNone ? log.ReadCommands() : []);
+        bool wasRestored = DataDirectorySeeder.WasSeeded(host.RootDirectory);
         if (PlanWithListening(host, heard => StartPolicy.PlanSecondCluster(wasRestored, heard)).IsRefusal)
-            throw SecondClusterMarker.CreateError(host.RootDirectory, host.Options.NodeId, wasRestored);
+            throw SecondClusterMarker.CreateError(host.RootDirectory, host.Options.NodeId);
         SecondClusterMarker.Delete(host.RootDirectory);
     }
 

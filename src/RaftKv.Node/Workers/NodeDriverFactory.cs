@@ -30,11 +30,11 @@ internal sealed class NodeDriverFactory(
     /// <summary>The state machine, if it is the key-value store's.</summary>
     public IStoreStateMachine? Store { get; init; }
 
-    /// <exception cref="RaftKvException">The log cannot be repaired.</exception>
+    /// <exception cref="RaftKvException">The log cannot be repaired, or the state does not fit it.</exception>
     public NodeDriver CreateDriver()
     {
         RecoveryPlan = PrepareRecovery();
-        bool isIntact = RecoveryPlan.Action != StartAction.Repair;
+        bool isIntact = entryStore.Repair.Damage.IsNone && !entryStore.Replacement.IsDistrusted;
         RaftRestore restoredState = isIntact
             ? entryStore.Restore(options.NodeId, machineRunner.InitialPosition)
             : entryStore.Repair.RestoreMeanwhile(machineRunner.InitialPosition);
@@ -95,15 +95,17 @@ internal sealed class NodeDriverFactory(
 
     private StartPlan PrepareRecovery()
     {
-        StartPlan logPlan = entryStore.Repair.PrepareRepair(options.NodeId, machineRunner.DurablePosition);
-        StartPlan statePlan = entryStore.Replacement.PrepareRebuild(options.NodeId, machineRunner.InitialPosition, machineRunner.SupportsSnapshots);
-        if (statePlan is { Action: StartAction.Repair, Reason: StartReason.LostState })
+        StartPlan plan = entryStore.PrepareStart(
+            options.NodeId, machineRunner.DurablePosition, machineRunner.InitialPosition, machineRunner.SupportsSnapshots);
+        if (plan.IsRefusal)
+            throw entryStore.CreateRefusal(plan.Reason, machineRunner.InitialPosition);
+        if (plan.Reason == StartReason.LostState)
         {
             NodeLog.DamageReported(
                 host.Logger, options.NodeId, id, $"{entryStore.StatePath ?? "the state"} is missing or too old for the log",
                 "It rejects requests until the state is rebuilt from another member's.");
         }
-        return logPlan.Then(statePlan);
+        return plan;
     }
 
     private void ReportCommittedConfiguration(Configuration configuration, long incarnation)

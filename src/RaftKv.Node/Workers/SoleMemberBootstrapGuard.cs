@@ -17,10 +17,6 @@ internal static class SoleMemberBootstrapGuard
     private static readonly TimeSpan ListenDuration =
         TimeSpan.FromMilliseconds(AppContext.TryGetSwitch("RaftKv.ListenBriefly", out bool isBrief) && isBrief ? 1 : 1250);
 
-    /// <summary>Whether the cluster was restored on purpose, and not bootstrapped by accident.</summary>
-    public static bool WasRestored(HostRuntime host, IStateMachine machine, IEnumerable<ReadOnlyMemory<byte>> commandsInLog) =>
-        DataDirectorySeeder.WasSeeded(host.RootDirectory) || (machine as IStoreStateMachine)?.HasRecordedRestore(commandsInLog) == true;
-
     /// <summary>Starts the host and blocks. Returns whether a member of an existing cluster has dialed this one.</summary>
     public static bool ListenForCluster(HostRuntime host)
     {
@@ -40,15 +36,13 @@ internal static class SoleMemberBootstrapGuard
         HostRuntime host = group.Host;
         host.IdentityTracker.OnClaimedByOtherCluster = () =>
         {
-            bool wasRestored = false;
             try
             {
                 SecondClusterMarker.Create(host.RootDirectory);
-                wasRestored = WasRestored(host, group.Machine, []);
             }
             finally
             {
-                group.Post(new FaultInput(SecondClusterMarker.CreateError(host.RootDirectory, host.Options.NodeId, wasRestored)));
+                group.Post(new FaultInput(SecondClusterMarker.CreateError(host.RootDirectory, host.Options.NodeId)));
             }
         };
     }

@@ -26,6 +26,9 @@ internal sealed record ComparableStoreContents(
     public bool HasKeysWithLease(long leaseId) =>
         LeaseRemainingMillis.ContainsKey(leaseId) && Keys.Values.Any(key => key.Facts.EndsWith($" {leaseId}", StringComparison.Ordinal));
 
+    public bool HasSameDataAs(ComparableStoreContents other) =>
+        Keys.SequenceEqual(other.Keys) && (Leases, Records, Settings) == (other.Leases, other.Records, other.Settings);
+
     public static ComparableStoreContents Read(MvccReadTransaction view, long index, long revision = 0)
     {
         Storage.Mvcc.RangeResult allKeys = view.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1], Revision = revision });

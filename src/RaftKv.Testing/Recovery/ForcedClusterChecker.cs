@@ -21,18 +21,19 @@ internal static class ForcedClusterChecker
     {
         if (survivor.ComputeExpectedState() is not { } expected)
             return;
+        SalvageChecker.Verify(survivor, expected, random.Fork("salvage"));
         for (int recovery = 0; recovery < RecoveriesPerSurvivor; recovery++)
         {
             using ForcedSimulatedCluster forced = new(survivor, random);
             forced.ForceAndStart();
             ComparableStoreContents actual = forced.ReadContents(forced.Survivor);
-            Require(HaveSameData(expected, actual), $"member {survivor.Member} does not have the state after entry {expected.Index} of its log");
+            Require(actual.HasSameDataAs(expected), $"member {survivor.Member} does not have the state after entry {expected.Index} of its log");
             Require(actual.Revision > lastOldRevision, $"revision {actual.Revision} follows the old cluster's revision {lastOldRevision}");
             VerifyFencingTokens(forced, lastOldRevision);
             ComparableStoreContents joined = forced.ReadContents(forced.AddMember());
             actual = forced.ReadContents(forced.Survivor);
             Require(
-                joined.Revision == actual.Revision && HaveSameData(joined, actual),
+                joined.Revision == actual.Revision && joined.HasSameDataAs(actual),
                 $"the state of a new member, at revision {joined.Revision}, differs from the survivor's at revision {actual.Revision}");
         }
         survivor.Cluster.ActiveCheckers.Add(typeof(ForcedClusterChecker));
@@ -55,9 +56,6 @@ internal static class ForcedClusterChecker
     // The lock is never released, because the power fails next or the run ends.
     private static long TakeToken(ForcedSimulatedCluster forced, string lockName) =>
         forced.RunUntilComplete(forced.Store.Locks.AcquireAsync(lockName).AsTask()).FencingToken;
-
-    private static bool HaveSameData(ComparableStoreContents first, ComparableStoreContents second) =>
-        first.Keys.SequenceEqual(second.Keys) && (first.Leases, first.Records, first.Settings) == (second.Leases, second.Records, second.Settings);
 
     private static void Require(bool condition, string violation)
     {

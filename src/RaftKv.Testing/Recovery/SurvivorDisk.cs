@@ -39,7 +39,8 @@ internal sealed class SurvivorDisk : ICommandResults
     /// Returns the state after the last entry of the survivor's log, or null if that log does not list the survivor as a member. The survivor's store
     /// is not used: the commands that the old cluster committed take its place.
     /// </summary>
-    public ComparableStoreContents? ComputeExpectedState()
+    /// <param name="through">An earlier entry to stop at.</param>
+    public ComparableStoreContents? ComputeExpectedState(LogIndex? through = null)
     {
         IStorageDirectory root = _disk.CopyWithOnlyFlushedData().Root;
         using WriteAheadLog log = WriteAheadLog.Open(root.OpenDirectory(DataDirectoryNames.LogFolder), new() { KeepWhatFollowsDamage = true });
@@ -50,14 +51,16 @@ internal sealed class SurvivorDisk : ICommandResults
         if (!restored.ConfigurationAt(restored.Last).IsMember(Member))
             return null;
         using KeyValueStateMachine machine = new(new MemoryDirectory(), ExpectedStateLedger.StoreOptions, wakesWatchesInline: true);
-        foreach (Command command in Cluster.InvariantChecker.CommittedCommands.Where(command => command.Position.Index <= restored.Applied))
+        LogIndex last = through ?? restored.Last;
+        LogIndex lastCheckpointed = LogIndex.Min(restored.Applied, last);
+        foreach (Command command in Cluster.InvariantChecker.CommittedCommands.Where(command => command.Position.Index <= lastCheckpointed))
             machine.Apply([command], this);
         CommandApplier applier = new(machine, NodeId.None, session: 0, restored.Applied, ForcedSimulatedCluster.Formats);
         applier.Begin(run: 0, restored);
-        for (LogIndex index = restored.Applied.Next; index <= restored.Last; index = index.Next)
+        for (LogIndex index = restored.Applied.Next; index <= last; index = index.Next)
             applier.Apply([entries.Read(new LogRange(index, index))]);
         using MvccReadTransaction view = machine.Store.BeginRead();
-        return ComparableStoreContents.Read(view, restored.Last.Value);
+        return ComparableStoreContents.Read(view, last.Value);
     }
 
     bool ICommandResults.IsAwaited(int position) => false;

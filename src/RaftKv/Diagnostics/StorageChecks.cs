@@ -16,6 +16,10 @@ internal static class StorageChecks
     private const string FreeSpaceAdvice = "delete keys, then remove their history with `raftkv compact`";
     private const string RaiseQuotaAdvice = "raise `StoreBytesMax` (server: `--quota-backend-bytes`) and restart the members one by one";
 
+    // Without a majority for one state, the members that have it may be no quorum, and could then never readmit an emptied member.
+    private const string KeepOneStateAdvice = "Stop all members, and run `raftkv force-new-cluster` on one with the correct state. Move the "
+        + "directories of the others aside, and add them again. Do not only empty them, because the remaining members need a quorum.";
+
     public static IEnumerable<Finding> Run(ClusterFacts facts) =>
         facts.Answers.SelectMany(report => CheckDisk(report, facts.NameOf(report.Id), SnapshotBytesFor(report, facts)))
             .Concat(CheckAlarms(facts)).Concat(CheckQuotaAndHistorySize(facts)).Concat(CheckHashes(facts));
@@ -63,7 +67,7 @@ internal static class StorageChecks
             {
                 "NoSpace" => ("the store has reached its quota", $"To free space, {FreeSpaceAdvice}; or {RaiseQuotaAdvice}."),
                 "Corrupt" => ("the members hold different states, and no majority agrees", "Use the leader's log to decide which state is "
-                    + "correct, and restart the other members with empty directories."),
+                    + $"correct. {KeepOneStateAdvice}"),
                 _ => ("a newer release has raised it", "Read the leader's log."),
             };
             yield return new Finding(
@@ -103,8 +107,9 @@ internal static class StorageChecks
                     CheckNames.Hash, IsCritical: true, [memberName], $"A part of the store of member {memberName} cannot be read: {damage}",
                     report.IsDamageUnrepairable
                         ? $"Check its disk. {NodeErrorFactory.OnlyCopyAdvice}. Until then, compaction may not free space."
-                        : "Check its disk. If another voter has the data, the member rebuilds its store automatically; if reads keep failing, "
-                            + "restart it with an empty directory on another disk. If no other voter has the data, use `raftkv salvage` or a backup.")
+                        : "Check its disk. If another voter has the data, the member rebuilds its store automatically; if reads keep failing and "
+                            + "the other members have a quorum, restart it with an empty directory on another disk. If no other voter has the data, "
+                            + "use `raftkv salvage` or a backup.")
                 : new Finding(
                     CheckNames.Hash, IsCritical: false, [memberName],
                     $"The state of member {memberName} was damaged or had diverged, and is being rebuilt.",
@@ -132,13 +137,13 @@ internal static class StorageChecks
                 CheckNames.Hash, IsCritical: true, differingMemberNames,
                 $"Up to revision {FormatNumber(revision)} the history of {FormatMembers(differingMemberNames)} differs from that of "
                     + $"{FormatMembers(memberNamesByHash[0])}.",
-                $"Members repair this automatically unless `AttestationInterval` is zero. If it persists, "
+                $"Members repair this automatically unless `AttestationInterval` is zero. If it persists and the other members have a quorum, "
                 + $"stop {FormatMembers(differingMemberNames)}, check memory and disk, and restart with an empty directory.")
             : new Finding(
                 CheckNames.Hash, IsCritical: true, [.. memberNamesByHash[0], .. differingMemberNames],
                 $"Up to revision {FormatNumber(revision)} {FormatMembers([.. memberNamesByHash[0], .. differingMemberNames])} hold "
                 + "different histories, and no majority agrees.",
-                "Back up each with `raftkv snapshot save`, decide which is correct, and restart the others with empty directories.");
+                $"Back up each with `raftkv snapshot save`, and decide which is correct. {KeepOneStateAdvice}");
     }
 
     private static MemberFacts? FindMostUpToDateMember(ClusterFacts facts) => facts.Answers.MaxBy(static report => report.Applied);

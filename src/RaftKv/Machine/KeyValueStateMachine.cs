@@ -286,19 +286,6 @@ public sealed class KeyValueStateMachine
             ? null
             : CommandCodec.Encode(new UpdateRecordsCommand([FormerMemberRecords.CreateRecordChange(member, address)])).ToArray();
 
-    bool IStoreStateMachine.HasRecordedRestore(IEnumerable<ReadOnlyMemory<byte>> commands)
-    {
-        lock (_storeReplacementLock)
-        {
-            using MvccReadTransaction view = Store.BeginRead();
-            if (StoredRecordTable.ReadRestoreRecord(view).Revision > 0)
-                return true;
-        }
-        return commands.Any(static bytes => CommandCodec.TryDecode(bytes, MachineFormat.Newest, out StoreCommand? command) == OperationStatus.Done
-            && (command is LoadBackupCommand || (command is WriteBlobsCommand { Blobs: [var blob] }
-                && blob.Name.Span.SequenceEqual(BlobNames.ForRecord(KeyRange.ToUtf8(RestoreRecord.Name))))));
-    }
-
     bool IApplyHints.TakeObserved() => ReaderGate.TakeReaderEnteredFlag() | RevisionSignal.HasListeners;
 
     // Other commands can touch any number of keys. During a checkpoint or a rewrite, a writer may have to wait.

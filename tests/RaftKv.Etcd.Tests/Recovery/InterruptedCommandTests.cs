@@ -55,13 +55,15 @@ public sealed class InterruptedCommandTests
 
     [Theory]
     [InlineData(DirectoryKind.Store, "salvage")]
+    [InlineData(DirectoryKind.KilledStore, "salvage")]
     [InlineData(DirectoryKind.LocalStore, "salvage")]
     [InlineData(DirectoryKind.Survivor, "export")]
     [InlineData(DirectoryKind.TakenOver, "discard-etcd")]
     public async Task A_command_that_keeps_the_member_as_it_is_can_be_killed_and_repeated(DirectoryKind kind, string name)
     {
         using StoppedMember member = await StoppedMember.CreateAsync(kind);
-        string? before = (await member.StartAsync()).Data;
+        // A start would write the checkpoint that a killed store lacks.
+        string? before = kind == DirectoryKind.KilledStore ? Outcome.AllData : (await member.StartAsync()).Data;
         await KillAfterEachWriteAsync(
             member, [name, $"--data-dir={member.Data}", .. name == "discard-etcd" ? (string[])[] : [$"--output={member.Output}"]],
             RecoveryCommand.AllFor(member).Single(command => command.Name == name).ReadBackAsync!,

@@ -27,16 +27,38 @@ public sealed class RecoveryMatrixTests
             bool looksRestored = fault is "data/member/raftkv missing" or "data/member/raftkv/etcd-origin.json missing";
             if (hasFiles && start.Data is not (null or Outcome.AllData or Outcome.WaitsForPeers) && !looksRestored)
                 _failures.Add($"{fault}: a start serves {start.Data}");
-            before.PutBack();
-            foreach (RecoveryCommand command in RecoveryCommand.AllFor(member))
-            {
-                if (await CheckAsync(member, command, before, start) is { } failure)
-                    _failures.Add($"{fault}: {command.Name} {failure}");
-                if (!before.IsSameAs(new FolderImage(member.Root)))
-                    before.PutBack();
-            }
+            FolderImage started = new(member.Root);
+            await RunCommandsAsync(member, RecoveryCommand.AllFor(member), fault, before, start);
+            // A start that has only served, or has changed no file, leaves a directory that the table already has.
+            if (hasFiles && !looksRestored && started.Differences(before).Length > 0
+                && (start.Data != Outcome.AllData || started.Parts.Any(static part => part.EndsWith(".damaged", StringComparison.Ordinal))))
+                await RunCommandsAfterStartsAsync(member, fault, started, start);
         }
+
         Assert.True(_failures.Count == 0, string.Join('\n', _failures));
+    }
+
+    // A supervisor restarts the member before the operator takes the steps of recovery.md.
+    private async Task RunCommandsAfterStartsAsync(StoppedMember member, string fault, FolderImage startedOnce, Outcome start)
+    {
+        RecoveryCommand[] steps =
+            Array.FindAll(RecoveryCommand.AllFor(member), static command => command.Name is "check" or "salvage" or "force-new-cluster");
+        await RunCommandsAsync(member, steps, $"{fault}, started once", startedOnce, start);
+        await member.StartAsync();
+        Outcome third = await member.StartAsync();
+        await RunCommandsAsync(member, steps, $"{fault}, started three times", new FolderImage(member.Root), third);
+    }
+
+    private async Task RunCommandsAsync(StoppedMember member, RecoveryCommand[] commands, string fault, FolderImage before, Outcome start)
+    {
+        before.PutBack();
+        foreach (RecoveryCommand command in commands)
+        {
+            if (await CheckAsync(member, command, before, start) is { } failure)
+                _failures.Add($"{fault}: {command.Name} {failure}");
+            if (!before.IsSameAs(new FolderImage(member.Root)))
+                before.PutBack();
+        }
     }
 
     private static async Task<string?> CheckAsync(StoppedMember member, RecoveryCommand command, FolderImage before, Outcome start)

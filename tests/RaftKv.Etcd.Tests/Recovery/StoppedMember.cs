@@ -254,6 +254,9 @@ internal sealed class StoppedMember : IDisposable
         await leader.ProposeAsync(BitConverter.GetBytes(100L));
         await leader.Members.ChangeAsync(MembershipChange.AddWitness(witness.NodeId, witness.ListenEndPoint!));
         await Until.True(() => witness.Status.Raft.Configuration.IsWitness(witness.NodeId), "the witness has joined");
+        // Until now, the member has received whole commands.
+        LogIndex last = (await leader.ProposeAsync(BitConverter.GetBytes(0L))).Position.Index;
+        await Until.True(() => witness.Status.Raft.Durable >= last, "the witness has a command without its payload");
     }
 
     private async Task<Outcome> RunCounterAsync(string cluster, int commands)

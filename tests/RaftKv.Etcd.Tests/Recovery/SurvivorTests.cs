@@ -143,9 +143,14 @@ public sealed class SurvivorTests : IDisposable
             logs.Add(claimed.Log);
         }
         await Task.WhenAll(second.DisposeAsync().AsTask(), third.DisposeAsync().AsTask());
-        // Release 59cea8cd recorded a restore only in the store and its log.
+        // Release 59cea8cd recorded a restore only in the store and its log, as the setting Restore does. The operator must then decide.
         if (lacksMarker)
+        {
             File.Delete(Path.Combine(seats[0].DataDirectory, "member", "raftkv", "restored"));
+            await using (ServerRun refused = ServerRun.Here(seats[0].Flags()))
+                Assert.Equal(1, await refused.Ended.WaitAsync(Until.WaitLimit, TimeProvider.System));
+            await Tool.SucceedAsync("force-new-cluster", $"--data-dir={seats[0].DataDirectory}", "--yes");
+        }
 
         await using ServerRun restored = await ServerRun.Here(seats[0].Flags()).ServesAsync();
         Assert.Equal("1", (string?)(await seats[0].SucceedAsync("kv/range", $$"""{"key":"{{Seat.Base64("kept")}}"}"""))["count"]);

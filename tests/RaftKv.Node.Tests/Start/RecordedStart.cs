@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.RegularExpressions;
+using RaftKv.Node.Start;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
@@ -20,12 +21,18 @@ internal sealed partial record RecordedStart(string Outcome, string Writes)
 
     private static readonly int[] WarningsOfStart = [13, 15, 40, 44];
 
+    /// <summary>How the start differs from its forecast, or null.</summary>
+    public string? ForecastError { get; init; }
+
     public static async Task<RecordedStart> RunAsync(string kind, string[] changes, string settings)
     {
         using TestDirectory logDirectory = new();
         using ReservedPort port = new();
         using RecordingLogger log = new();
         SimulatedDisk disk = new PreparedDirectory(kind, Directory.CreateDirectory(logDirectory.Path).FullName, changes).Disk;
+        // The forecast gets a copy, because a simulated disk creates every folder that is opened.
+        SimulatedDisk copy = new PreparedDirectory(kind, logDirectory.Path, changes).Disk;
+        StartForecast? forecast = ForecastVerifier.Read(copy.Root, logDirectory.Path);
         List<string> writes = [];
         disk.Faults = operation =>
         {
@@ -58,7 +65,10 @@ internal sealed partial record RecordedStart(string Outcome, string Writes)
         });
         outcome += string.Concat(WarningsOfStart.Where(id => log.Lines(id).Length > 0).Select(id => $" (event {id})"));
         outcome = outcome.Replace(logDirectory.Path, "LOG", StringComparison.Ordinal).Replace('\\', '/');
-        return new RecordedStart(LongNumber().Replace(outcome, "N"), LongNumber().Replace(string.Join(", ", writes), "N"));
+        return new RecordedStart(LongNumber().Replace(outcome, "N"), LongNumber().Replace(string.Join(", ", writes), "N"))
+        {
+            ForecastError = ForecastVerifier.Compare(forecast, settings, outcome, log.Lines(16).SingleOrDefault()?.Split("plan: ")[1]),
+        };
     }
 
     private static async Task<string> StartAsync(string settings, RaftNodeOptions options)

@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 
 namespace RaftKv.Node.Tests.Start;
 
-/// <summary>Starts a member on every prepared directory with all settings, and compares the results with starts.txt.</summary>
+/// <summary>Starts a member on every prepared directory with all settings, and compares the results with starts.txt and the forecasts.</summary>
 /// <remarks>
 /// RAFTKV_REWRITE=1 rewrites the file. To compare two builds on all pairs of changes, run each with RAFTKV_STARTS set to a file to write.
 /// </remarks>
@@ -37,6 +37,14 @@ public sealed class StartRecordTests
             foreach (string settings in RecordedStart.Settings)
                 starts[(row, settings)] = await RecordedStart.RunAsync(directories[row].Kind, directories[row].Changes, settings);
         });
+        string[] wrongForecasts =
+        [
+            .. from start in starts
+               let directory = directories[start.Key.Item1]
+               where start.Value.ForecastError is not null
+               select $"{string.Join(", ", [directory.Kind, .. directory.Changes, start.Key.Item2])}: {start.Value.ForecastError}",
+        ];
+        Assert.True(wrongForecasts.Length == 0, string.Join('\n', wrongForecasts.Order(StringComparer.Ordinal)));
         (List<string> outcomes, List<string> writes) = ([], []);
         List<string> lines = [$"Each cell is outcome/writes, as numbered below. The columns: {string.Join(' ', RecordedStart.Settings)}"];
         foreach ((int row, (string kind, string[] changes)) in directories.Index())

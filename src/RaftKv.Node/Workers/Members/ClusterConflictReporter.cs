@@ -21,7 +21,8 @@ internal sealed class ClusterConflictReporter(
     NodeId self, string clusterId, ILogger logger, TimeProvider clock, Func<MemberDataAgeAndRevision?> getLocalDataSummary)
 {
     private const string ResolutionAdviceText =
-        "back up both, decide which cluster holds the data that you need, and start the members of the other one with empty directories";
+        "back up both, decide which cluster holds the data that you need, and start the members of the other one with empty directories "
+        + "while the chosen cluster has a quorum";
 
     // Bounds the memory that a sender with many node IDs can use. The cache of reports is cleared at this size.
     private const int CachedReportsMax = 64;

@@ -5,7 +5,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Backups;
 
-/// <summary>Restores the leases that keys in the middle of a change file are attached to, and that no earlier file contains.</summary>
+/// <summary>Restores the leases that keys are attached to, and that the backup files or a salvaged store lack.</summary>
 internal sealed class MissingLeaseRestorer
 {
     // The default time to live of a lock.
@@ -15,14 +15,17 @@ internal sealed class MissingLeaseRestorer
     private readonly SortedSet<long> _missingLeaseIds = [];
     private readonly HashSet<long> _lockKeyLeaseIds = [];
 
+    /// <summary>Whether a lease that holds a lock expires even if other keys are attached to it.</summary>
+    public bool ExpiresDataWithLocks { get; init; }
+
     /// <summary>Notes the lease of a key version that was just loaded.</summary>
-    public void TrackLeaseOfKeyVersion(MvccWriteTransaction batch, in BackupEntry version)
+    public void TrackLeaseOfKey(MvccWriteTransaction batch, ReadOnlySpan<byte> key, long leaseId)
     {
-        if (batch.GetBlob(BlobNames.ForLease(version.LeaseId)) is not null)
+        if (batch.GetBlob(BlobNames.ForLease(leaseId)) is not null)
             return;
-        _missingLeaseIds.Add(version.LeaseId);
-        if (LockKeyMatcher.Matches(version.Key.Span, version.LeaseId))
-            _lockKeyLeaseIds.Add(version.LeaseId);
+        _missingLeaseIds.Add(leaseId);
+        if (LockKeyMatcher.Matches(key, leaseId))
+            _lockKeyLeaseIds.Add(leaseId);
     }
 
     /// <summary>Uses a time to live from a file without a journal. If an ID was granted several times, the longest time applies.</summary>
@@ -35,7 +38,7 @@ internal sealed class MissingLeaseRestorer
     }
 
     /// <summary>Keeps the keys of the leases whose time to live is still unknown. Returns a warning if there are any.</summary>
-    public string? ResolveLeasesWithUnknownTtl(MvccWriteTransaction batch)
+    public string? ResolveLeasesWithUnknownTtl(MvccWriteTransaction batch, string sourceName = "backup")
     {
         List<long> nonExpiringLeaseIds = [];
         foreach (long leaseId in _missingLeaseIds.Where(leaseId => batch.GetBlob(BlobNames.ForLease(leaseId)) is null))
@@ -43,7 +46,7 @@ internal sealed class MissingLeaseRestorer
             if (batch.KeysOfLease(leaseId, default, bytesMax: 1).Count == 0)
                 continue;
             // A hold must expire, because its holder belongs to the old cluster and will never release it.
-            bool isLockLease = IsLockOrClaimLease(batch, leaseId);
+            bool isLockLease = (ExpiresDataWithLocks && _lockKeyLeaseIds.Contains(leaseId)) || IsLockOrClaimLease(batch, leaseId);
             LeaseAndRecordBackupCodec.PutLease(
                 batch, leaseId, isLockLease ? DefaultLockTtlMillis : (long)StoreRequestValidator.TimeToLiveMax.TotalMilliseconds);
             if (!isLockLease)
@@ -51,8 +54,8 @@ internal sealed class MissingLeaseRestorer
         }
         return nonExpiringLeaseIds.Count == 0
             ? null
-            : $"The backup lacks the time to live of {nonExpiringLeaseIds.Count} of the leases, so their keys were restored and will not expire. "
-                + "Put those keys again with a time to live, or delete them by revoking the leases. "
+            : $"The {sourceName} lacks the time to live of {nonExpiringLeaseIds.Count} of the leases, so their keys were restored and will not "
+                + "expire. Put those keys again with a time to live, or delete them by revoking the leases. "
                 + "The leases have the maximum time to live, and these hexadecimal IDs: "
                 + $"{string.Join(", ", nonExpiringLeaseIds.Take(LeaseIdsInWarningMax).Select(static leaseId => $"{leaseId:x}"))}"
                 + $"{(nonExpiringLeaseIds.Count > LeaseIdsInWarningMax ? " and others" : "")}.";

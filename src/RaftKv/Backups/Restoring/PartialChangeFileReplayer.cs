@@ -35,7 +35,7 @@ internal sealed class PartialChangeFileReplayer(BackupFileName file, long target
                     _possiblyLostValues[Convert.ToHexString(entry.Key.Span)] = storedPair.ModRevision;
                 break;
             case BackupEntryKind.KeyVersion when entry.LeaseId != 0 && entry.Revision > lastExactRevision:
-                _leaseRestorer.TrackLeaseOfKeyVersion(batch, entry);
+                _leaseRestorer.TrackLeaseOfKey(batch, entry.Key.Span, entry.LeaseId);
                 break;
             case BackupEntryKind.LeaseTableStart when !_hasJournal && targetRevision > lastExactRevision:
                 // Without a journal, it is unknown which leases were renewed before the target revision, so renew them all.

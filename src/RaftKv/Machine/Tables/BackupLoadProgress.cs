@@ -1,4 +1,5 @@
 using RaftKv.Commands;
+using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Machine;
 
@@ -19,6 +20,13 @@ internal sealed class BackupLoadProgress
 
     /// <summary>The beginning of an entry whose end is in the next piece.</summary>
     public ReadOnlyMemory<byte> PartialEntry { get; init; }
+
+    /// <summary>Whether a store holds only a part of a backup.</summary>
+    public static bool IsStoredIn(MvccStore store)
+    {
+        using MvccReadTransaction view = store.BeginRead();
+        return view.GetBlob(BlobNames.RestoreProgress.Span) is not null;
+    }
 
     public static BackupLoadProgress? Decode(byte[]? blob)
     {

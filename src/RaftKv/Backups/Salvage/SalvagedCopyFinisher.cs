@@ -1,0 +1,58 @@
+using RaftKv.Machine;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Backups;
+
+/// <summary>Says what lost blobs mean for a key-value store, and gives the keys of lost leases new ones.</summary>
+internal static class SalvagedCopyFinisher
+{
+    private const string LostBlobs = "Users, roles, leases and sessions share a damaged part of the store, so some or all of them are lost, and "
+        + "authentication may be off. Before clients can reach the new cluster, check its users and roles, create the missing ones, and enable "
+        + "authentication again. Restart the clients. Locks whose leases are lost expire about 10 s after the start.";
+
+    private const string PartialRestore = "The store holds only a part of a backup, because its cluster was being restored. The copy cannot be "
+        + "restored. Restore that backup again, into new directories.";
+
+    /// <summary>Completes the result of <see cref="StoreSalvage.CopyUnpublished"/>, and gives the file its final name.</summary>
+    /// <returns>The losses in plain words.</returns>
+    public static List<string> FinishAndPublish(IStorageDirectory target, StoreSalvageReport report)
+    {
+        List<string> losses = [];
+        using (MvccStore copy = MvccStore.OpenExisting(target, StoreSalvage.TemporaryName, new MvccOptions { CacheBytes = 16 << 20 }))
+        {
+            if (BackupLoadProgress.IsStoredIn(copy))
+                losses.Add(PartialRestore);
+            // A lost block of a compressed backup has no page, and may reach into the blobs.
+            if (report.Losses.Any(static loss => loss is { Part: StoreSalvagePart.Blobs } or { Part: not StoreSalvagePart.Checkpoint, Page: 0 }))
+            {
+                losses.Add(LostBlobs);
+                if (ReplaceLostLeases(copy) is { } warning)
+                    losses.Add(warning);
+            }
+        }
+        StoreSalvage.Publish(target);
+        return losses;
+    }
+
+    // A key whose lease does not exist would never expire, and nobody could revoke it.
+    private static string? ReplaceLostLeases(MvccStore copy)
+    {
+        MissingLeaseRestorer restorer = new() { ExpiresDataWithLocks = true };
+        string? warning;
+        using (MvccReadTransaction view = copy.BeginRead())
+        using (MvccWriteTransaction batch = copy.BeginWrite())
+        {
+            MvccCursor cursor = view.Cursor();
+            for (bool hasKey = cursor.SeekFirst(); hasKey; hasKey = cursor.MoveNext())
+            {
+                if (cursor.Lease != 0)
+                    restorer.TrackLeaseOfKey(batch, cursor.Key, cursor.Lease);
+            }
+            warning = restorer.ResolveLeasesWithUnknownTtl(batch, "copy");
+            batch.Commit(copy.Applied);
+        }
+        copy.Checkpoint();
+        return warning;
+    }
+}

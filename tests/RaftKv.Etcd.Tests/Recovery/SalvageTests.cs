@@ -1,0 +1,193 @@
+using System.Text;
+using RaftKv.Etcd.Tests.Support;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Etcd.Tests.Recovery;
+
+/// <summary>Which logs <c>raftkv salvage</c> replays, and what it advises about the others.</summary>
+[Long]
+public sealed class SalvageTests : IDisposable
+{
+    private StoppedMember _member = null!;
+
+    [Fact]
+    public async Task Without_an_identity_a_log_elsewhere_is_replayed_once_the_operator_names_it()
+    {
+        _member = await StoppedMember.CreateAsync(DirectoryKind.LogElsewhere);
+        EmptyStore("store");
+        File.Delete(At("identity"));
+
+        await AdvisesAsync("--wal-dir");
+
+        Assert.Contains("is unverified", (await RecoversAsync($"--wal-dir={_member.Log}")).Notes, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_log_that_contradicts_a_new_identity_is_replayed_once_the_operator_names_it()
+    {
+        _member = await StoppedMember.CreateAsync(DirectoryKind.KilledStore);
+        File.Copy(_member.Input("source/identity"), At("identity"), overwrite: true);
+
+        await AdvisesAsync($"--wal-dir {At("wal")}");
+
+        Assert.Contains("is unverified", (await RecoversAsync($"--wal-dir={At("wal")}")).Notes, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_group_of_unknown_kind_is_replayed_once_the_operator_states_its_kind()
+    {
+        _member = await StoppedMember.CreateAsync(DirectoryKind.KilledStore);
+        await File.WriteAllTextAsync(At("store/outbox"), "the state of a wrapper");
+
+        await AdvisesAsync("--key-value-group 0");
+
+        await RecoversAsync("--key-value-group=0");
+    }
+
+    [Fact]
+    public async Task The_operator_selects_one_of_several_groups()
+    {
+        _member = await StoppedMember.CreateAsync(DirectoryKind.Groups);
+        EmptyStore("groups/1");
+        EmptyStore("groups/2");
+        File.Delete(At("identity"));
+
+        await AdvisesAsync("select one with --group");
+        await AdvisesAsync("is not a key-value store", "--key-value-group=2");
+        await AdvisesAsync("holds no store.db", "--group=3");
+
+        await RecoversAsync("--group=1");
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_witness_is_never_replayed(bool hasLostIdentity)
+    {
+        _member = await StoppedMember.CreateAsync(DirectoryKind.Witness);
+        EmptyStore("store");
+        if (hasLostIdentity)
+            File.Delete(At("identity"));
+
+        await AdvisesAsync("is a witness", "--key-value-group=0");
+    }
+
+    [Fact]
+    public async Task A_log_with_another_term_at_the_checkpoint_is_not_replayed()
+    {
+        _member = await StoppedMember.CreateAsync(DirectoryKind.KilledStore);
+        ChangeStore(static batch => batch.Commit(new StorePosition(99, 2)));
+
+        SalvageReport report = await SalvageReport.RunAsync(_member.Data, _member.Output);
+
+        Assert.Equal(1, report.Revision);
+        Assert.Contains("does not continue the checkpoint", report.Losses, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_log_is_never_replayed_on_the_checkpoint_from_before_a_raised_revision()
+    {
+        _member = await StoppedMember.CreateAsync(DirectoryKind.Store);
+        await Tool.SucceedAsync(RecoveryCommand.ForceArguments(_member));
+        byte[] checkpoints = await File.ReadAllBytesAsync(At("store/store.db"));
+        await using (KeyValueStore store = await KeyValueStore.OpenAsync(_member.StoreOptions("new")))
+            await store.PutAsync("later", "0");
+        List<(bool, int)> results = [];
+
+        foreach (int metaPage in (int[])[0, 4096])
+        {
+            byte[] damaged = [.. checkpoints];
+            damaged[metaPage + 40] ^= 1;
+            await File.WriteAllBytesAsync(At("store/store.db"), damaged);
+            SalvageReport report = await SalvageReport.RunAsync(_member.Data, $"{_member.Output}{metaPage}");
+            results.Add((report.IsComplete, (int)report.Json["keys"]!));
+        }
+
+        Assert.Equal([(false, 2), (true, 3)], results.Order());
+    }
+
+    [Fact]
+    public async Task A_partial_restore_is_reported_and_its_copy_is_refused()
+    {
+        _member = await StoppedMember.CreateAsync(DirectoryKind.Store);
+        using (IStorageDirectory folder = OsDirectory.Open(At("store")))
+        {
+            StorePosition applied = StoreInspector.Inspect(folder).Applied;
+            ChangeStore(batch =>
+            {
+                // The progress of a restore: a stream's ID, the bytes applied, the revision, the position in it, and no partial entry.
+                batch.PutBlob([5], [1, 7, 10, (byte)batch.Revision, 1, 0]);
+                batch.Commit(applied);
+            });
+        }
+
+        Assert.Contains("only a part of a backup", (await SalvageReport.RunAsync(_member.Data, _member.Output)).Losses, StringComparison.Ordinal);
+
+        foreach (string[] flags in (string[][])[["--embedded", $"--data-dir={_member.Output}/app"], [$"--data-dir={_member.Output}/server"]])
+        {
+            Outcome restore = await RecoveryCommand.RunToolAsync(["snapshot", "restore", Path.Combine(_member.Output, "store.db"), .. flags]);
+            Assert.True(restore.IsRefusal && restore.Text.Contains("Restore that backup instead", StringComparison.Ordinal), restore.Text);
+            await Tool.SucceedAsync(["snapshot", "restore", _member.Input("backup"), .. flags]);
+        }
+    }
+
+    [Fact]
+    public async Task A_damaged_store_with_a_custom_log_store_is_forced_by_the_application_and_then_salvaged()
+    {
+        _member = await StoppedMember.CreateAsync(DirectoryKind.CustomLog);
+        string value = Incompressible.Text(100_000);
+        await using (KeyValueStore store = await KeyValueStore.OpenAsync(_member.StoreOptions()))
+            await Task.WhenAll(store.PutAsync("large", value).AsTask(), store.DeleteAsync("b").AsTask());
+        byte[] checkpoint = await File.ReadAllBytesAsync(At("store/store.db"));
+        await using (KeyValueStore store = await KeyValueStore.OpenAsync(_member.StoreOptions()))
+            await store.PutAsync("b", "70");
+        checkpoint[checkpoint.AsSpan().IndexOf(Encoding.ASCII.GetBytes(value[50_000..50_016]))] ^= 1;
+        await File.WriteAllBytesAsync(At("store/store.db"), checkpoint);
+
+        RaftKvException refusal = Assert.Throws<RaftKvException>(() => StoreRecovery.ForceNewCluster(_member.StoreOptions(), "new"));
+        Assert.Contains("pass acceptDamage", refusal.Message, StringComparison.Ordinal);
+        StoreRecovery.ForceNewCluster(_member.StoreOptions(), "new", acceptDamage: true);
+
+        Assert.True((await SalvageReport.RunAsync(_member.Data, _member.Output)).ListsAsLost("large"));
+        Assert.Equal(Outcome.AllData, (await RecoveryCommand.ReadSalvagedAsync(_member)).Data);
+    }
+
+    public void Dispose() => _member?.Dispose();
+
+    private async Task AdvisesAsync(string advice, params string[] flags)
+    {
+        Outcome outcome = await RecoveryCommand.RunToolAsync(["salvage", $"--data-dir={_member.Data}", $"--output={_member.Output}", .. flags]);
+        Assert.True(outcome.IsRefusal && outcome.Text.Contains(advice, StringComparison.Ordinal), outcome.Text);
+        Assert.DoesNotMatch("keys: [1-9]", outcome.Text);
+        if (Directory.Exists(_member.Output))
+            Directory.Delete(_member.Output, recursive: true);
+    }
+
+    private async Task<SalvageReport> RecoversAsync(params string[] flags)
+    {
+        SalvageReport report = await SalvageReport.RunAsync(_member.Data, _member.Output, flags);
+        Assert.True(report.IsComplete, report.Losses);
+        Assert.Equal(Outcome.AllData, (await RecoveryCommand.ReadSalvagedAsync(_member)).Data);
+        return report;
+    }
+
+    private void ChangeStore(Action<MvccWriteTransaction> changeAndCommit)
+    {
+        using IStorageDirectory folder = OsDirectory.Open(At("store"));
+        using MvccStore store = MvccStore.Open(folder, new MvccOptions());
+        using (MvccWriteTransaction batch = store.BeginWrite())
+            changeAndCommit(batch);
+        store.Checkpoint();
+    }
+
+    private void EmptyStore(string name)
+    {
+        using IStorageDirectory folder = OsDirectory.Open(At(name));
+        folder.Delete(MvccStore.FileName);
+        MvccStore.Open(folder, new MvccOptions()).Dispose();
+    }
+
+    private string At(string name) => Path.GetFullPath(name, _member.Data);
+}
