@@ -19,14 +19,15 @@ internal sealed class NewClusterLogWriter(RaftGroupLog groupLog)
     /// Stages a configuration entry, in a later term, that makes a member the only one. This commits the whole log, because the only voter has it.
     /// </summary>
     /// <param name="self">The member.</param>
+    /// <param name="incarnation">Its current disk. The log may record an earlier one, and no leader is left that could readmit the member.</param>
     /// <param name="restoredState">The result of <see cref="EntryStore.Restore"/>.</param>
     /// <param name="batch">Receives the entry and the state. Nothing is durable until the caller appends it.</param>
-    public void StageSingleMemberConfiguration(NodeId self, RaftRestore restoredState, WalBatch batch)
+    public void StageSingleMemberConfiguration(NodeId self, long incarnation, RaftRestore restoredState, WalBatch batch)
     {
         Configuration currentConfiguration = restoredState.ConfigurationAt(restoredState.Last);
         Configuration singleMemberConfiguration = new(
             [self],
-            incarnations: currentConfiguration.IncarnationOf(self) is var incarnation and not 0 ? [new MemberIncarnation(self, incarnation)] : [],
+            incarnations: currentConfiguration.IncarnationOf(self) != 0 ? [new MemberIncarnation(self, incarnation)] : [],
             addresses: currentConfiguration.AddressOf(self) is { } address ? [new MemberAddress(self, address)] : [],
             format: currentConfiguration.Format);
         Term lastTerm = restoredState.TermRuns.Count > 0 ? restoredState.TermRuns[^1].Term : restoredState.Base.Term;

@@ -174,11 +174,13 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
     private void CompleteMove(IReadOnlyList<GroupInspection> inspections)
     {
         WalBatch batch = new();
-        foreach (GroupInspection inspection in inspections)
+        long hostIncarnation = IdentityFile.ReadPending(directory.Root)!.DeriveRaftIncarnation(log.Identity);
+        foreach (GroupInspection inspection in inspections.Where(static inspection => inspection.SkipReason is null))
         {
-            if (inspection.SkipReason is null)
-                inspection.Store.NewClusterWriter.StageSingleMemberConfiguration(self, inspection.RestoredState, batch);
+            EntryStore store = inspection.Store;
+            store.NewClusterWriter.StageSingleMemberConfiguration(self, store.Incarnation(hostIncarnation), inspection.RestoredState, batch);
         }
+
         log.Append(batch);
         foreach (GroupInspection inspection in inspections.Where(static inspection => inspection.RaisesRevision))
         {

@@ -58,6 +58,18 @@ public sealed class SurvivorTests : IDisposable
         Assert.Equal(Outcome.AllData, (await RecoveryCommand.StartRaisedAsync(member)).Data);
     }
 
+    [Fact, Long]
+    public async Task A_survivor_that_has_replaced_its_lost_identity_serves_after_it_is_forced()
+    {
+        using StoppedMember member = await StoppedMember.CreateAsync(DirectoryKind.Survivor);
+        File.Delete(Path.Combine(member.Data, "member", "raftkv", "identity"));
+        Assert.Equal(Outcome.WaitsForPeers, (await member.StartAsync()).Data);
+
+        await Tool.SucceedAsync(RecoveryCommand.ForceArguments(member));
+
+        Assert.Equal(Outcome.AllData, (await RecoveryCommand.StartRaisedAsync(member)).Data);
+    }
+
     [Fact]
     public async Task A_store_whose_log_cannot_be_applied_stays_in_its_old_cluster()
     {
