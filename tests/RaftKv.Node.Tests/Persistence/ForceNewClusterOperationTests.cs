@@ -134,7 +134,7 @@ public sealed class ForceNewClusterOperationTests
     {
         IdentityFile.Create(root, Old);
         using IStorageDirectory files = root.OpenDirectory("wal");
-        using WriteAheadLog log = WriteAheadLog.Open(files, new WalOptions { SegmentBytes = 64 * 1024 });
+        using WriteAheadLog log = WriteAheadLog.Open(files, new WalOptions { SegmentBytes = 64 * 1024, Identity = (long)Old.Incarnation ^ 5 });
         WalBatch batch = new();
         for (int group = 0; group < groups; group++)
         {
