@@ -58,6 +58,18 @@ public sealed class SurvivorTests : IDisposable
         Assert.Equal(Outcome.AllData, (await RecoveryCommand.StartRaisedAsync(member)).Data);
     }
 
+    [Fact, Long]
+    public async Task A_survivor_that_has_replaced_its_lost_identity_serves_after_it_is_forced()
+    {
+        using StoppedMember member = await StoppedMember.CreateAsync(DirectoryKind.Survivor);
+        File.Delete(Path.Combine(member.Data, "member", "raftkv", "identity"));
+        Assert.Equal(Outcome.WaitsForPeers, (await member.StartAsync()).Data);
+
+        await Tool.SucceedAsync(RecoveryCommand.ForceArguments(member));
+
+        Assert.Equal(Outcome.AllData, (await RecoveryCommand.StartRaisedAsync(member)).Data);
+    }
+
     [Fact]
     public async Task A_store_whose_log_cannot_be_applied_stays_in_its_old_cluster()
     {
@@ -143,9 +155,14 @@ public sealed class SurvivorTests : IDisposable
             logs.Add(claimed.Log);
         }
         await Task.WhenAll(second.DisposeAsync().AsTask(), third.DisposeAsync().AsTask());
-        // Release 59cea8cd recorded a restore only in the store and its log.
+        // Release 59cea8cd recorded a restore only in the store and its log, as the setting Restore does. The operator must then decide.
         if (lacksMarker)
+        {
             File.Delete(Path.Combine(seats[0].DataDirectory, "member", "raftkv", "restored"));
+            await using (ServerRun refused = ServerRun.Here(seats[0].Flags()))
+                Assert.Equal(1, await refused.Ended.WaitAsync(Until.WaitLimit, TimeProvider.System));
+            await Tool.SucceedAsync("force-new-cluster", $"--data-dir={seats[0].DataDirectory}", "--yes");
+        }
 
         await using ServerRun restored = await ServerRun.Here(seats[0].Flags()).ServesAsync();
         Assert.Equal("1", (string?)(await seats[0].SucceedAsync("kv/range", $$"""{"key":"{{Seat.Base64("kept")}}"}"""))["count"]);
