@@ -21,6 +21,9 @@ internal sealed class FusionHybridCacheAdapter(IFusionCache cache, CacheTagEntry
 
     private readonly FactoryCallCoalescer _coalescer = new();
 
+    // Set only within the base class's async method, so neither the application nor its factory sees it.
+    private readonly AsyncLocal<TwoStepCacheFill?> _currentFill = new();
+
     public static FusionCacheOptions CreateOptions(Action<FusionCacheOptions>? configure)
     {
         // By default, FusionCache also notifies the other replicas when a factory has run. Without a second-level cache, the replicas would then
@@ -42,9 +45,22 @@ internal sealed class FusionHybridCacheAdapter(IFusionCache cache, CacheTagEntry
         return options;
     }
 
-    public override async ValueTask<T> GetOrCreateAsync<TState, T>(
+    // Must not be async, because an async method's caller does not see its change of an AsyncLocal.
+    public override ValueTask<T> GetOrCreateAsync<TState, T>(
         string key, TState state, Func<TState, CancellationToken, ValueTask<T>> factory, HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null, CancellationToken cancellationToken = default)
+    {
+        if (typeof(TState).DeclaringType != typeof(HybridCache))
+            return GetOrRunFactoryAsync(key, state, factory, options, tags, cancellationToken);
+        TwoStepCacheFill fill = new(cache, key, tags);
+        ValueTask<T> valueTask = GetOrRunFactoryAsync(key, (state, factory), fill.RunFactoryAsync, options, tags, cancellationToken);
+        _currentFill.Value = fill;
+        return valueTask;
+    }
+
+    private async ValueTask<T> GetOrRunFactoryAsync<TState, T>(
+        string key, TState state, Func<TState, CancellationToken, ValueTask<T>> factory, HybridCacheEntryOptions? options,
+        IEnumerable<string>? tags, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         FactoryCallCoalescer.PendingGetOrCreateCall call = new(policy.FlagsOf(options));
@@ -103,12 +119,17 @@ internal sealed class FusionHybridCacheAdapter(IFusionCache cache, CacheTagEntry
     public override async ValueTask SetAsync<T>(
         string key, T value, HybridCacheEntryOptions? options = null, IEnumerable<string>? tags = null, CancellationToken cancellationToken = default)
     {
-        if (!policy.AcceptsKey<T>(key))
+        TwoStepCacheFill? fill = _currentFill.Value is { } current && current.Key == key ? current : null;
+        _currentFill.Value = null;
+        if (!policy.AcceptsKey<T>(key) || fill is { IsOutdated: true })
             return;
         bool fitsInCache = true;
         await cache.SetAsync(
             key, value, entryOptions => fitsInCache = policy.TryApplyOptions(entryOptions, options, value), tags,
             CancellationToken.None).ConfigureAwait(false);
+        // A miss has changed no data, so the other replicas keep their copies.
+        if (fill is not null)
+            return;
         Task invalidationTask = cache.RemoveAsync(
             key, fitsInCache ? RemoveOnOtherReplicasOptions : RemoveOnAllReplicasOptions, CancellationToken.None).AsTask();
         await WaitForInvalidationAsync(invalidationTask, cancellationToken).ConfigureAwait(false);
