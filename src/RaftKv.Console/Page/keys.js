@@ -166,7 +166,13 @@ export function keyView(main, id, status) {
 
     // A text field would corrupt a value that is truncated, is binary or contains carriage returns, so those are read-only.
     function showValue(bytes) {
-        const isEditable = bytes.text !== undefined && !bytes.isCut && !bytes.text.includes("\r");
+        const obstacle = bytes.text === undefined ? "is not UTF-8 text"
+            : bytes.isCut ? "is too long"
+            : bytes.text.includes("\r") ? "has carriage returns (Windows line endings)"
+            : null;
+        const isEditable = !obstacle;
+        if (obstacle && status?.mayWrite)
+            about.append(`. The value cannot be edited here, because it ${obstacle}. Use raftkv put --file.`);
         value.value = isEditable ? bytes.text : "";
         value.parentElement.hidden = !isEditable;
         shown.hidden = isEditable;

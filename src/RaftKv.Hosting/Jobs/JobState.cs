@@ -71,7 +71,7 @@ internal sealed record JobState
         {
             throw new InvalidDataException(
                 $"The value of '{statePair.KeyText}' is not the state of a job: "
-                    + $"{JsonValueDeserializer.DescribeFault(jsonError, JobJson.Default.JobState)} "
+                    + $"{JsonValueDeserializer.DescribeFault(jsonError, statePair.Value.Span, JobJson.Default.JobState)} "
                     + "Restore the value, or delete the key to restart the schedule.");
         }
     }

@@ -146,14 +146,14 @@ internal sealed class QueueWorker<T>(
         string fault = "it is null.";
         try
         {
-            if ((value = JsonSerializer.Deserialize(item.Value.Span, itemTypeInfo)!) is not null)
+            if ((value = JsonSerializer.Deserialize(JsonValueDeserializer.SkipByteOrderMark(item.Value.Span), itemTypeInfo)!) is not null)
                 return null;
         }
         catch (Exception failure)
         {
             // The exception is not passed on, because its message and its JSON path can quote the item.
             fault = failure is JsonException error
-                ? JsonValueDeserializer.DescribeFault(error, itemTypeInfo)
+                ? JsonValueDeserializer.DescribeFault(error, item.Value.Span, itemTypeInfo)
                 : $"deserializing it throws {failure.GetType().Name}.";
         }
         value = default!;

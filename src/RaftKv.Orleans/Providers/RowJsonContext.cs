@@ -21,7 +21,7 @@ internal sealed partial class RowJsonContext : JsonSerializerContext
         {
             throw new OrleansException(
                 $"The key {pair.KeyText} has a value that Orleans did not write. Correct or delete it. It cannot be read as {typeof(T).Name}: "
-                + JsonValueDeserializer.DescribeFault(jsonError, typeInfo));
+                + JsonValueDeserializer.DescribeFault(jsonError, pair.Value.Span, typeInfo));
         }
     }
 }
