@@ -21,7 +21,7 @@ internal static class KeyCommands
     {
         (Argument<string> keyArgument, Option<bool> hexOption, Option<long> revisionOption, Option<bool> serializableOption) =
             (KeyArgument(), HexOption(), RevisionOption(), SerializableOption());
-        Option<string?> fileOption = new("--file") { Description = "write the raw value to this file" };
+        Option<string?> fileOption = new("--file") { Description = "write the raw value to this file or pipe" };
         Command command = new("get", "read the value of a key; fails if the key does not exist")
         {
             keyArgument,
@@ -39,8 +39,10 @@ internal static class KeyCommands
             ReadOnlyMemory<byte> value = foundPair?.Value ?? throw new IOException($"There is no key '{TerminalEscaper.Escape(keyBytes)}'.");
             if (parsed.GetValue(fileOption) is { } path)
             {
-                await AtomicFile.WriteAsync(path, stream => stream.WriteAsync(value, cancellationToken).AsTask()).ConfigureAwait(false);
-                output.WriteJsonOrLines(format, KeyTextConverter.ToJson(foundPair, includeValue: false), $"Wrote {value.Length} bytes to {path}");
+                (long bytes, bool isStream) = await OutputFile.WriteAsync(
+                    path, stream => stream.WriteAsync(value, cancellationToken).AsTask(), cancellationToken).ConfigureAwait(false);
+                (isStream ? output.ToErrorStream() : output)
+                    .WriteJsonOrLines(format, KeyTextConverter.ToJson(foundPair, includeValue: false), $"Wrote {bytes} bytes to {path}");
             }
             else if (format == "json")
                 output.Write(format, KeyTextConverter.ToJson(foundPair, includeValue: true));

@@ -25,7 +25,7 @@ internal static class SnapshotCommands
 
     private static Command CreateSaveCommand(CommandOutputWriter output, ClusterConnectionOptions options, BackupKeyFileOptions keyFileOptions)
     {
-        Argument<string> fileArgument = new("file") { Description = "the path or URL of the file to write; it is written atomically" };
+        Argument<string> fileArgument = new("file") { Description = "the path or URL to write to; a regular file is written atomically" };
         Option<bool> serializableOption = new("--serializable")
         {
             Description = "applications: save the member's local copy; works without a quorum, but may be stale",
@@ -36,18 +36,18 @@ internal static class SnapshotCommands
             string path = parsed.GetValue(fileArgument)!;
             void ReportProgress(long done, long total) => output.ShowProgress("saving", done, total);
             BackupKey? encryptionKey = keyFileOptions.ReadKeys(parsed).Current;
-            async Task WriteBackupAsync(FileStream partialFile)
+            async Task WriteBackupAsync(Stream file)
             {
-                await using EncryptingStream? encryptingStream = encryptionKey is null ? null : new(partialFile, encryptionKey);
+                await using EncryptingStream? encryptingStream = encryptionKey is null ? null : new(file, encryptionKey);
                 await cluster.BackupAsync(
-                    encryptingStream
-                        ?? (Stream)partialFile, parsed.GetValue(serializableOption), ReportProgress, cancellationToken).ConfigureAwait(false);
+                    encryptingStream ?? file, parsed.GetValue(serializableOption), ReportProgress, cancellationToken).ConfigureAwait(false);
                 encryptingStream?.Complete();
             }
             long fileLength;
+            bool isStream;
             try
             {
-                (path, fileLength) = await WriteToFileOrBucketAsync(path, WriteBackupAsync, cancellationToken).ConfigureAwait(false);
+                (path, fileLength, isStream) = await WriteToFileOrBucketAsync(path, WriteBackupAsync, cancellationToken).ConfigureAwait(false);
             }
             catch (RaftKvException busyError) when (busyError.Error == RaftKvError.Busy)
             {
@@ -55,21 +55,22 @@ internal static class SnapshotCommands
                     $"{busyError.Message}. A member with little memory computes one snapshot or hash at a time: try again later, "
                         + "or use another member.");
             }
-            output.WriteJsonOrLines(format, new JsonObject { ["file"] = path, ["bytes"] = fileLength }, $"Snapshot saved at {path}");
+            (isStream ? output.ToErrorStream() : output)
+                .WriteJsonOrLines(format, new JsonObject { ["file"] = path, ["bytes"] = fileLength }, $"Snapshot saved at {path}");
         });
     }
 
-    private static async Task<(string Location, long Bytes)> WriteToFileOrBucketAsync(
-        string location, Func<FileStream, Task> writeContent, CancellationToken cancellationToken)
+    private static async Task<(string Location, long Bytes, bool IsStream)> WriteToFileOrBucketAsync(
+        string location, Func<Stream, Task> writeContent, CancellationToken cancellationToken)
     {
         if (BucketUrlResolver.IsBucketUrl(location))
         {
             BucketSnapshotFile file = BucketSnapshotFile.FromUrl(location)
                 ?? throw new SettingsException($"{UrlRedactor.RedactAllUrls(location)} has no file name; end its path with a name, such as a.db");
-            return (file.ToString(), await file.UploadAsync(writeContent, cancellationToken).ConfigureAwait(false));
+            return (file.ToString(), await file.UploadAsync(writeContent, cancellationToken).ConfigureAwait(false), false);
         }
-        await AtomicFile.WriteAsync(location, writeContent).ConfigureAwait(false);
-        return (location, new FileInfo(location).Length);
+        (long bytes, bool isStream) = await OutputFile.WriteAsync(location, writeContent, cancellationToken).ConfigureAwait(false);
+        return (location, bytes, isStream);
     }
 
     private static Command CreateStatusCommand(CommandOutputWriter output, BackupKeyFileOptions keyFileOptions)

@@ -34,6 +34,9 @@ internal sealed class CommandOutputWriter(TextWriter output, TextWriter errors)
     /// <summary>Whether the output is a terminal, which can be redrawn.</summary>
     public bool IsTerminal { get; } = ReferenceEquals(output, StandardStreams.Output) && !Console.IsOutputRedirected;
 
+    /// <summary>Returns a writer that reports results on the error stream, so that they do not mix with a command's data.</summary>
+    public CommandOutputWriter ToErrorStream() => new(errors, errors);
+
     /// <summary>Writes a result, either as one line per field or as one JSON object.</summary>
     public void Write(string format, JsonObject result)
     {
