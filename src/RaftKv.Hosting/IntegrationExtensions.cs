@@ -4,10 +4,13 @@ using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using RaftKv.Coordination;
 using RaftKv.Hosting.Caching;
+using RaftKv.Hosting.Health;
 using RaftKv.Hosting.Locks;
 using RaftKv.Hosting.Protection;
 using RaftKv.Hosting.Settings;
@@ -62,11 +65,11 @@ public static class IntegrationExtensions
     /// </summary>
     /// <param name="builder">The store.</param>
     /// <param name="configuration">The application's <c>builder.Configuration</c>. Values from the store override the existing values.</param>
-    /// <param name="prefix">The key prefix of the settings.</param>
+    /// <param name="prefix">The key prefix of the settings, including its last slash.</param>
     /// <remarks>
     /// The settings are loaded when the store opens, shortly after startup, even without a quorum. Read them through
     /// <see cref="IOptionsMonitor{TOptions}"/> or from the configuration. If a value cannot be bound to your options, or makes a listener throw, the
-    /// error is logged with the key and the last valid value stays in effect.
+    /// error is logged with the key, the last valid value stays in effect, and the health check <c>raftkv-settings</c> is degraded.
     /// </remarks>
     public static RaftKvBuilder AddLiveConfiguration(this RaftKvBuilder builder, IConfigurationBuilder configuration, string prefix = "settings/")
     {
@@ -77,15 +80,28 @@ public static class IntegrationExtensions
         configuration.Add(configurationProvider);
         SettingsCatchUpTracker catchUpTracker = new(builder.Key, prefix);
         builder.Services.AddSingleton(catchUpTracker);
+        // The service key tells the reporters of several prefixes apart.
+        builder.Services.AddKeyedSingleton(
+            configurationProvider, (provider, _) => new SettingsProblemReporter(builder.Key, provider.GetRequiredService<ILogger<KeyValueStore>>()));
+        builder.Services.AddSingleton(GetReporter);
+        AddSettingsHealthCheck(builder);
         builder.Services.AddSingleton<IHostedService>(provider =>
         {
             ILogger logger = provider.GetRequiredService<ILogger<KeyValueStore>>();
-            ValidatingSettingsPublisher publisher = new(configurationProvider, new OptionsBindingValidator(builder.Services, provider), logger);
+            IKeyValueStore store = builder.GetStoreOrClient(provider);
+            SettingsProblemReporter reporter = GetReporter(provider);
+            StoreEnvironment.EmbeddedStoreOf(store)?.Diagnostics.AddRefusedSettings(() => reporter.RefusedKeys);
+            OptionsBindingValidator validator = new(builder.Services, provider, configurationProvider, logger);
+            ValidatingSettingsPublisher publisher = new(configurationProvider, validator, reporter, logger);
             CancellationToken applicationStarted = provider.GetService<IHostApplicationLifetime>()?.ApplicationStarted
                 ?? new CancellationToken(canceled: true);
-            return new LiveSettingsWatcher(builder.GetStoreOrClient(provider), prefix, publisher, catchUpTracker, logger, applicationStarted);
+            return new LiveSettingsWatcher(
+                store, prefix, publisher, catchUpTracker, logger, provider.GetService<IConfiguration>(), configurationProvider, applicationStarted);
         });
         return builder;
+
+        SettingsProblemReporter GetReporter(IServiceProvider provider) =>
+            provider.GetRequiredKeyedService<SettingsProblemReporter>(configurationProvider);
     }
 
     /// <summary>Stores the data protection keys in a store, so that all replicas accept each other's cookies and tokens.</summary>
@@ -108,6 +124,18 @@ public static class IntegrationExtensions
         KeyRingPreloadSuppressor.DisablePreload(protection.Services);
         return protection;
     }
+
+    // One check covers all prefixes of a store.
+    private static void AddSettingsHealthCheck(RaftKvBuilder builder) => builder.Services.PostConfigure<HealthCheckServiceOptions>(checks =>
+    {
+        string name = builder.Key is null ? "raftkv-settings" : $"raftkv-{builder.Key}-settings";
+        if (checks.Registrations.All(check => check.Name != name))
+            checks.Registrations.Add(new HealthCheckRegistration(name, CreateCheck, HealthStatus.Degraded, ["settings"]));
+
+        SettingsHealthCheck CreateCheck(IServiceProvider provider) => new(
+            [.. provider.GetServices<SettingsProblemReporter>().Where(reporter => reporter.StoreKey == builder.Key)],
+            [.. provider.GetServices<ConfidentialPrefix>().Where(marked => marked.StoreKey == builder.Key).Select(static marked => marked.Prefix)]);
+    });
 
     private static TimeProvider GetLeaseClock(RaftKvBuilder builder, IServiceProvider provider) =>
         TestOptionOverrides.LeaseClockOf(

@@ -144,7 +144,7 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
     // Hashes take as long as the stores are large. Empty pages show the tool that this member is alive.
     private OperatorResponse ServeDiagnosis(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
     {
-        Task<string> collectTask = store.Diagnostics.CollectAsync(request.WithHashes, stoppingToken);
+        Task<string> collectTask = store.Diagnostics.CollectWithKeysAsync(request.WithHashes, stoppingToken);
         while (Task.WhenAny(collectTask, Task.Delay(KeepAliveInterval, store.TimeProvider, CancellationToken.None))
             .GetAwaiter().GetResult() != collectTask)
             Send(connection, new OperatorResponse { More = true });

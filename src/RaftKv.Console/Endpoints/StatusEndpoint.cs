@@ -23,15 +23,13 @@ internal sealed class StatusEndpoint(
         if (!await ReplicatedObjectEndpoints.MayReadObjectStateAsync(guard, context).ConfigureAwait(false))
             diagnosis = diagnosis with { Findings = ReplicatedObjectEndpoints.RedactObjectFindings(diagnosis) };
         ConfidentialKeyRanges hiddenKeys = await guard.GetHiddenKeysAsync(context).ConfigureAwait(false);
-        diagnosis = diagnosis with
-        {
-            Findings =
-                [.. diagnosis.Findings.Where(
-                    finding => finding.Subject is null
-                        || JobAndQueueAccessPolicy.IsVisible(finding.Check, finding.Subject, guard.WorkPrefix, hiddenKeys))],
-        };
+        diagnosis = diagnosis with { Findings = [.. diagnosis.Findings.Where(IsVisible)] };
         await ConsoleRequestGuard.SendJsonAsync(
             context, ToDto(diagnosis, mayWrite), ConsoleJsonContext.Default.ClusterStatusResponse).ConfigureAwait(false);
+
+        bool IsVisible(Finding finding) => finding.Subject is not { } subject || (finding.Check == CheckNames.Setting
+            ? !hiddenKeys.Contains(KeyRange.ToUtf8(subject))
+            : JobAndQueueAccessPolicy.IsVisible(finding.Check, subject, guard.WorkPrefix, hiddenKeys));
     }
 
     private ClusterStatusResponse ToDto(ClusterDiagnosisResult diagnosis, bool mayWrite)

@@ -35,7 +35,7 @@ internal sealed class ClusterDiagnosisCache(KeyValueStore store, StuckWorkDetect
         ClusterFacts? previousFacts;
         lock (_lock)
             previousFacts = _recentResults.FindLast(diagnosis => time.GetElapsedTime(diagnosis.EndedAt) >= ClusterDiagnoser.LagSampleInterval)?.Facts;
-        ClusterFacts facts = ClusterFacts.Parse(await store.Diagnostics.CollectAsync(withHashes: false).ConfigureAwait(false));
+        ClusterFacts facts = ClusterFacts.Parse(await store.Diagnostics.CollectWithKeysAsync(withHashes: false).ConfigureAwait(false));
         // Without a leader all work waits, which the finding about the quorum explains.
         IReadOnlyList<Finding> jobAndQueueFindings = store.Status is { Leader: not null, Fault: null }
             ? await stuckWorkDetector.GetFindingsAsync().ConfigureAwait(false)

@@ -19,8 +19,8 @@ internal static partial class HostingLog
         "The live settings cannot be read from the store. The last known values stay in effect until a retry succeeds: {Reason}")]
     public static partial void SettingsUnread(ILogger logger, string reason);
 
-    [LoggerMessage(84, LogLevel.Error, "The setting {Key} of revision {Revision} cannot be used, so its last good value stays in effect: {Reason}")]
-    public static partial void SettingRefused(ILogger logger, string key, long revision, string reason);
+    [LoggerMessage(84, LogLevel.Error, "The setting {Key} of revision {Revision} cannot be used, so {Effect}: {Reason}")]
+    public static partial void SettingRefused(ILogger logger, string key, long revision, string effect, string reason);
 
     [LoggerMessage(85, LogLevel.Error, "A configuration change listener throws an exception, regardless of the settings in the store")]
     public static partial void ListenerFailed(ILogger logger, Exception failure);
@@ -45,4 +45,17 @@ internal static partial class HostingLog
 
     [LoggerMessage(357, LogLevel.Warning, "The live settings are no longer updated, and the last known values stay in effect: {Reason}")]
     public static partial void SettingsEnded(ILogger logger, string reason);
+
+    [LoggerMessage(380, LogLevel.Warning,
+        "The options {Options} are invalid, and no valid live settings are known for them. Reading them throws until that is corrected: {Reason}")]
+    public static partial void OptionsInvalid(ILogger logger, string options, string reason);
+
+    [LoggerMessage(381, LogLevel.Warning,
+        "The key {Key} becomes the setting '{Name}', whose name has an empty part. Check that the prefix '{Prefix}' ends with a slash, and that the "
+        + "key has no extra slash")]
+    public static partial void SettingNameHasEmptyPart(ILogger logger, string key, string name, string prefix);
+
+    [LoggerMessage(382, LogLevel.Warning,
+        "A service that the options {Options} depend on threw {ExceptionType} when it was disposed. The live settings are not affected")]
+    public static partial void OptionsDependencyNotDisposed(ILogger logger, string options, string exceptionType);
 }

@@ -1,13 +1,14 @@
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using RaftKv.Hosting.Running;
 
 namespace RaftKv.Hosting.Settings;
 
-/// <summary>
-/// Tests the configuration by creating and discarding all options that the application binds to it, including those not yet requested.
-/// </summary>
-internal sealed class OptionsBindingValidator(IServiceCollection registrations, IServiceProvider services)
+/// <summary>Tests settings by creating and discarding the options that the application binds to the configuration.</summary>
+internal sealed class OptionsBindingValidator(
+    IServiceCollection registrations, IServiceProvider services, StoreConfigurationProvider configuration, ILogger logger)
 {
     private readonly Type[] _changeTokenSourceTypes =
     [
@@ -15,38 +16,71 @@ internal sealed class OptionsBindingValidator(IServiceCollection registrations, 
             .Where(static type => type.IsConstructedGenericType && type.GetGenericTypeDefinition() == typeof(IOptionsChangeTokenSource<>)).Distinct(),
     ];
 
-    /// <summary>Returns the options that cannot be created from the configuration that this thread sees, each with its exception.</summary>
+    private bool _hasLoggedDisposalFailure;
+
+    /// <summary>All bound options, including those that the application has not requested yet.</summary>
+    public IEnumerable<BoundOptions> ListOptions() =>
+        _changeTokenSourceTypes.SelectMany(type => ListNames(type).Select(name => new BoundOptions(type, name))).Distinct();
+
+    /// <summary>Returns why the options cannot be created from the settings, or null if they can.</summary>
     [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Options are classes, which share their generic code.")]
     [UnconditionalSuppressMessage("Trimming", "IL2055", Justification = "Whoever binds options keeps their constructor.")]
-    public Dictionary<(Type Type, string? Name), Exception> FindFailures()
+    public SettingsFailure? FindFailure(BoundOptions options, SettingValues settings, ConfigurationReads reads)
     {
-        Dictionary<(Type, string?), Exception> failures = [];
         // A new scope creates fresh snapshots, and does not affect the options that the application uses.
-        using IServiceScope scope = services.CreateScope();
-        foreach (Type sourceType in _changeTokenSourceTypes)
+        AsyncServiceScope scope = services.CreateAsyncScope();
+        try
         {
             // Native AOT may be unable to instantiate this type. That fails with any settings, so the failure is never attributed to a setting.
-            RecordIfThrows(sourceType, null, () =>
-            {
-                Type type = typeof(IOptionsSnapshot<>).MakeGenericType(sourceType.GenericTypeArguments);
-                IOptionsSnapshot<object> snapshot = (IOptionsSnapshot<object>)scope.ServiceProvider.GetRequiredService(type);
-                foreach (IOptionsChangeTokenSource<object> tokenSource in services.GetServices(sourceType)
-                    .OfType<IOptionsChangeTokenSource<object>>())
-                    RecordIfThrows(sourceType, tokenSource.Name, () => snapshot.Get(tokenSource.Name));
-            });
+            Type type = typeof(IOptionsSnapshot<>).MakeGenericType(options.ChangeTokenSourceType.GenericTypeArguments);
+            configuration.RunWithTrialSettings(
+                settings, reads, () => ((IOptionsSnapshot<object>)scope.ServiceProvider.GetRequiredService(type)).Get(options.Name));
+            return null;
         }
-        return failures;
-
-        void RecordIfThrows(Type sourceType, string? name, Action create)
+        catch (OptionsValidationException failure)
         {
-            try
-            {
-                create();
-            }
-            catch (Exception failure)
-            {
-                failures[(sourceType, name)] = failure;
-            }
+            return new SettingsFailure(options, failure.Message, [.. failure.Failures]);
+        }
+        catch (Exception failure)
+        {
+            // The binder stops at the first value that it cannot convert, and quotes its name.
+            bool namesLastRead = reads.LastName is { } name && settings[name] is not null && Quotes(failure, name);
+            return new SettingsFailure(options, failure.Message, [failure.Message], namesLastRead ? reads.LastName : null);
+        }
+        finally
+        {
+            _ = DisposeInBackgroundAsync(scope, options);
+        }
+    }
+
+    private static bool Quotes(Exception? failure, string name) =>
+        failure is not null && (failure.Message.Contains($"'{name}'", StringComparison.OrdinalIgnoreCase) || Quotes(failure.InnerException, name));
+
+    [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Options are classes, which share their generic code.")]
+    private string?[] ListNames(Type sourceType)
+    {
+        try
+        {
+            return [.. services.GetServices(sourceType).OfType<IOptionsChangeTokenSource<object>>().Select(static source => source.Name)];
+        }
+        catch (Exception)
+        {
+            // The names are unknown, for example under Native AOT, so only the unnamed options can be tested.
+            return [Options.DefaultName];
+        }
+    }
+
+    // The application's services may dispose slowly or throw. Neither says anything about the settings.
+    private async Task DisposeInBackgroundAsync(AsyncServiceScope scope, BoundOptions options)
+    {
+        try
+        {
+            await scope.DisposeAsync().ConfigureAwait(false);
+        }
+        catch (Exception failure)
+        {
+            if (!Interlocked.Exchange(ref _hasLoggedDisposalFailure, true))
+                HostingLog.OptionsDependencyNotDisposed(logger, options.ToString(), failure.GetType().Name);
         }
     }
 }

@@ -1,117 +1,97 @@
 using Microsoft.Extensions.Logging;
 using RaftKv.Hosting.Running;
-using Values = System.Collections.Immutable.ImmutableDictionary<string, string?>;
 
 namespace RaftKv.Hosting.Settings;
 
 /// <summary>Applies only those setting changes to the configuration that the application can use. Not thread-safe.</summary>
-internal sealed class ValidatingSettingsPublisher(StoreConfigurationProvider configuration, OptionsBindingValidator bindingValidator, ILogger logger)
+internal sealed class ValidatingSettingsPublisher(
+    StoreConfigurationProvider configuration, OptionsBindingValidator validator, SettingsProblemReporter reporter, ILogger logger)
 {
-    // With more rejected values than this, the search for values that are valid only in combination is skipped.
-    private const int CombinationSearchValuesMax = 16;
+    private const int ListenerFallbacksMax = 100;
 
-    // Values that made a listener throw. They are remembered, because retrying them would publish them again on every change of another key.
-    private readonly Dictionary<string, (string? Value, Exception Reason)> _valuesRejectedByListeners = new(StringComparer.OrdinalIgnoreCase);
-    private Values _publishedValues = Values.Empty.WithComparers(StringComparer.OrdinalIgnoreCase);
+    // Remembered, because retrying these values would publish them again on every change of another key.
+    private readonly List<ListenerRefusal> _listenerRefusals = [];
+    private SettingValues _published = SettingValues.Empty;
+    private SettingValues _desired = SettingValues.Empty;
 
-    /// <summary>Publishes the valid subset of the wanted settings. Rejected settings keep their previous values.</summary>
-    /// <param name="desiredValues">All settings.</param>
-    /// <param name="isFallback">
-    /// Whether older values replace rejected ones. The rejected values are still in the store, so they stay remembered.
-    /// </param>
-    /// <returns>The names of the rejected settings, each with the reason.</returns>
-    public Dictionary<string, Exception> PublishValidSettings(IReadOnlyDictionary<string, string> desiredValues, bool isFallback = false)
+    /// <summary>The settings of the last update, or null before the first one.</summary>
+    public StoredSettings? Stored { get; private set; }
+
+    public bool HasProblems => reporter.RefusedKeys.Count + reporter.InvalidOptions.Count > 0;
+
+    public async Task UpdateAsync(SettingsHistory history, CancellationToken cancellationToken)
     {
-        Dictionary<string, Exception> errorsByName = new(StringComparer.OrdinalIgnoreCase);
-        foreach ((string name, (string? value, Exception reason)) in _valuesRejectedByListeners)
+        string[] suspects = _published.Differences(_desired);
+        _desired = history.Current.CopyInto(_desired, static _ => true);
+        SettingsTrials trials = new(validator, _listenerRefusals, cancellationToken);
+        // The first trial also shows which options read which settings.
+        _ = trials.FailuresOf(_desired);
+        ForgetOutdatedRefusals(history.Current, trials);
+        Stored = history.Current;
+        // Only a listener knows what it accepts. While it refuses a value, it is offered the previous one, so it never sees an outdated good value.
+        for (int fallbacks = 0; fallbacks <= (history.IsEmpty ? 0 : ListenerFallbacksMax); fallbacks++)
         {
-            if (desiredValues.GetValueOrDefault(name) == value)
-                errorsByName[name] = reason;
-            else if (!isFallback)
-                _valuesRejectedByListeners.Remove(name);
+            LastGoodSettingsFinder finder = new(trials, history, _published, _desired);
+            SettingValues valid = await finder.FindAsync(suspects).ConfigureAwait(false);
+            PublishWhatListenersAccept(valid, trials);
+            if (_published.Fingerprint == valid.Fingerprint)
+                break;
         }
-        string[] changedNames =
-        [
-            .. desiredValues.Keys.Union(_publishedValues.Keys, StringComparer.OrdinalIgnoreCase)
-                .Where(name => desiredValues.GetValueOrDefault(name) != _publishedValues.GetValueOrDefault(name) && !errorsByName.ContainsKey(name))
-                .Order(StringComparer.Ordinal),
-        ];
-        if (changedNames.Length == 0)
-            return errorsByName;
+        reporter.Report(Stored, _desired, _published, trials);
+    }
 
-        // First test the changes without publishing them. Options that already fail with the current settings do not count against a change.
-        Values previousValues = _publishedValues;
-        Lazy<Dictionary<(Type, string?), Exception>> baselineFailures = new(
-            () => configuration.RunWithTrialSettings(previousValues, bindingValidator.FindFailures));
-        Values acceptedValues = ApplyValidChanges(previousValues, changedNames, desiredValues, errorsByName, values =>
-            configuration.RunWithTrialSettings(values, bindingValidator.FindFailures).FirstOrDefault(
-                failure => !baselineFailures.Value.ContainsKey(failure.Key)).Value);
+    private void ForgetOutdatedRefusals(StoredSettings current, SettingsTrials trials)
+    {
+        if (Stored is not { } previous || _listenerRefusals.Count == 0)
+            return;
+        string[] writtenNames = [.. current.Names.Union(previous.Names).Where(name => current.ModRevisionOf(name) != previous.ModRevisionOf(name))];
+        _listenerRefusals.RemoveAll(refusal => refusal.Names.Any(refused => writtenNames.Any(written => SharesSection(refused, written))));
 
-        // Listener failures can be detected only by publishing the values.
-        if (acceptedValues == previousValues || PublishAndGetListenerError(acceptedValues) is null)
-            return errorsByName;
-        changedNames = [.. changedNames.Where(name => !errorsByName.ContainsKey(name))];
-        if (PublishAndGetListenerError(previousValues) is { } unrelatedFailure)
-            HostingLog.ListenerFailed(logger, unrelatedFailure);
+        // The root is the section only of options that are bound to it. Other top-level settings are unrelated.
+        bool SharesSection(string refused, string written) => SettingNames.SectionOf(refused) is { Length: > 0 } section
+            ? SettingNames.IsIn(written, section)
+            : SettingNames.Comparer.Equals(refused, written) || trials.Reads.Values.Any(reads => reads.HasRead(refused) && reads.HasRead(written));
+    }
+
+    // Listener failures can be detected only by publishing the values.
+    private void PublishWhatListenersAccept(SettingValues valid, SettingsTrials trials)
+    {
+        SettingValues previous = _published;
+        Dictionary<UInt128, (SettingValues Values, Exception Error)> failures = [];
+        if (valid.Fingerprint == previous.Fingerprint || TryPublish(valid))
+            return;
+        // The rollback keeps required settings. Without them, the options' listeners would not be called, and would seem to accept anything.
+        SettingValues rolledBack = new SectionSearch(valid, previous, trials, trials.IsNoWorse).Run();
+        SettingValues accepted = valid;
+        if (TryPublish(rolledBack))
+            accepted = new SectionSearch(rolledBack, valid, trials, (current, next) => trials.IsNoWorse(current, next) && TryPublish(next)).Run();
         else
-            acceptedValues = ApplyValidChanges(previousValues, changedNames, desiredValues, errorsByName, PublishAndGetListenerError);
-        foreach (string name in changedNames.Where(errorsByName.ContainsKey))
-            _valuesRejectedByListeners.TryAdd(name, (desiredValues.GetValueOrDefault(name), errorsByName[name]));
-        if (acceptedValues != _publishedValues)
-            PublishAndGetListenerError(acceptedValues);
-        return errorsByName;
-    }
+            HostingLog.ListenerFailed(logger, SettingValueRedactor.Redact(failures[rolledBack.Fingerprint].Error, previous, valid));
+        if (_published.Fingerprint != accepted.Fingerprint)
+            Publish(accepted);
 
-    // Bisects the changes, so that finding one bad value among n takes about 2 log n trials.
-    private static Values ApplyValidChanges(
-        Values acceptedValues, string[] changedNames, IReadOnlyDictionary<string, string> desiredValues, Dictionary<string, Exception> errorsByName,
-        Func<Values, Exception?> validate)
-    {
-        List<string> rejectedNames = [];
-        Bisect(changedNames);
-        // Retry the rejected values together, leaving out one at a time. A minimum and a maximum, for example, may be valid only in combination.
-        if (changedNames.Length > 2 && rejectedNames.Count is > 1 and <= CombinationSearchValuesMax)
-            _ = rejectedNames.Exists(excluded => AcceptOrGetError([.. rejectedNames.Where(name => name != excluded)]) is null);
-        return acceptedValues;
-
-        void Bisect(string[] names)
+        string[] refusedNames = accepted.Differences(valid);
+        foreach ((SettingValues values, Exception error) in failures.Values)
         {
-            if (AcceptOrGetError(names) is not { } failure)
-                return;
-            if (names is [var name])
-            {
-                errorsByName[name] = failure;
-                rejectedNames.Add(name);
-                return;
-            }
-            Bisect(names[..(names.Length / 2)]);
-            Bisect(names[(names.Length / 2)..]);
+            if (Array.FindAll(refusedNames, name => values[name] == valid[name]) is { Length: > 0 } names)
+                _listenerRefusals.Add(new ListenerRefusal(names, values, SettingValueRedactor.Redact(error.Message, previous, valid)));
         }
 
-        Exception? AcceptOrGetError(string[] names)
+        bool TryPublish(SettingValues values)
         {
-            Values candidate = names.Aggregate(
-                acceptedValues, (values, name) =>
-                    desiredValues.TryGetValue(name, out string? value) ? values.SetItem(name, value) : values.Remove(name));
-            if (validate(candidate) is { } failure)
-                return failure;
-            acceptedValues = candidate;
-            Array.ForEach(names, name => errorsByName.Remove(name));
-            return null;
+            if (failures.ContainsKey(values.Fingerprint))
+                return false;
+            // IOptionsMonitor is a listener too, and throws for options that are already known to fail.
+            if (Publish(values).FirstOrDefault(error => trials.FailuresOf(values).All(known => known.Message != error.Message)) is not { } thrown)
+                return true;
+            failures[values.Fingerprint] = (values, thrown);
+            return false;
         }
     }
 
-    private Exception? PublishAndGetListenerError(Values values)
+    private IReadOnlyList<Exception> Publish(SettingValues values)
     {
-        _publishedValues = values;
-        try
-        {
-            configuration.Publish(values);
-            return null;
-        }
-        catch (AggregateException failures)
-        {
-            return failures.Flatten().InnerExceptions[0];
-        }
+        _published = values;
+        return configuration.Publish(values);
     }
 }

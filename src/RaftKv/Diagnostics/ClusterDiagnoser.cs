@@ -12,7 +12,8 @@ internal static class ClusterDiagnoser
     public static IReadOnlyList<Finding> Evaluate(ClusterFacts facts, ClusterFacts? earlierFacts) =>
     [
         .. AvailabilityChecks.Run(facts, earlierFacts).Concat(StorageChecks.Run(facts)).Concat(CertificateAndBackupChecks.Run(facts))
-            .Concat(ReplicatedObjectChecks.Run(facts)).Concat(ZoneChecks.Run(facts)).OrderBy(static finding => !finding.IsCritical),
+            .Concat(ReplicatedObjectChecks.Run(facts)).Concat(ZoneChecks.Run(facts)).Concat(LiveSettingChecks.Run(facts))
+            .OrderBy(static finding => !finding.IsCritical),
     ];
 
     /// <summary>Whether the absence of findings proves that the cluster is healthy. If not, the caller needs another sample.</summary>

@@ -102,6 +102,9 @@ internal sealed class MemberFacts
     /// <summary>The total number of object replicas, including those omitted from the list.</summary>
     public int ObjectCount { get; set; }
 
+    /// <summary>Null unless the member's application refuses live settings.</summary>
+    public RefusedSettingFacts? RefusedSettings { get; set; }
+
     public HashFacts? Hash { get; set; }
 
     /// <summary>A counter that grows while the member computes a hash.</summary>
@@ -129,6 +132,9 @@ internal sealed record AlarmFacts(string Kind, bool EndsByItself);
 
 /// <summary>A certificate that a member depends on.</summary>
 internal sealed record CertificateFacts(string Purpose, string Subject, DateTimeOffset NotBefore, DateTimeOffset NotAfter);
+
+/// <summary>The number of refused live settings, and the keys of the first few.</summary>
+internal sealed record RefusedSettingFacts(int Count, IReadOnlyList<string> Keys);
 
 /// <summary>A fingerprint of the history between two revisions.</summary>
 internal sealed record HashFacts(long CompactedRevision, long Revision, uint Value);

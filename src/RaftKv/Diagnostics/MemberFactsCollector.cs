@@ -24,6 +24,8 @@ internal sealed class MemberFactsCollector(
     public const int ListedItemsMax = 256;
 
     private const int HashStepsPerStopCheck = 4096;
+    private const int ListedSettingsMax = 10;
+    private const int ListedSettingKeyLengthMax = 200;
 
     private readonly DiskUsageMeter _diskUsageMeter = options.Storage is null ? new(options.DataDirectory, options.LogDirectory) : new();
 
@@ -32,6 +34,9 @@ internal sealed class MemberFactsCollector(
 
     /// <summary>Additional certificates to monitor, by purpose. The certificates for connections between members are always monitored.</summary>
     public ConcurrentDictionary<string, Func<X509Certificate2Collection>> CertificateSourcesByPurpose { get; } = new();
+
+    /// <summary>Each function returns the refused keys under one prefix of live settings.</summary>
+    public ConcurrentQueue<Func<IReadOnlyList<string>>> RefusedSettingSources { get; } = new();
 
     /// <summary>Returns the facts that are available without reading any file.</summary>
     public MemberFacts CollectWithoutDiskAccess()
@@ -76,6 +81,8 @@ internal sealed class MemberFactsCollector(
             Alarms = [.. machine.Alarms.Select(static alarm => new AlarmFacts(alarm.Kind.ToString(), alarm.EndsByItself)).Distinct()],
         };
         AddUnrepairableDamage(facts);
+        if (RefusedSettingSources.SelectMany(static getKeys => getKeys()).Distinct().ToArray() is { Length: > 0 } keys)
+            facts.RefusedSettings = new(keys.Length, [.. keys.Where(static key => key.Length <= ListedSettingKeyLengthMax).Take(ListedSettingsMax)]);
         addComponentFacts(facts);
         return facts;
     }

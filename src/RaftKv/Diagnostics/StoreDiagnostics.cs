@@ -47,6 +47,10 @@ public sealed class StoreDiagnostics
     /// </returns>
     [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public async Task<string> CollectAsync(bool withHashes, CancellationToken cancellationToken = default) =>
+        SerializeWithoutKeys(await CollectFactsAsync(withHashes, cancellationToken).InPlace());
+
+    /// <summary>Also includes the keys of refused settings, for callers that may list keys.</summary>
+    internal async Task<string> CollectWithKeysAsync(bool withHashes, CancellationToken cancellationToken = default) =>
         JsonSerializer.Serialize(await CollectFactsAsync(withHashes, cancellationToken).InPlace(), DiagnosticsJsonContext.Default.ClusterFacts);
 
     /// <summary>
@@ -60,6 +64,16 @@ public sealed class StoreDiagnostics
         if (facts.Answers.Any(static report => report.Leader is not null))
             return null;
         facts.Answers = [.. facts.Answers.Select(report => report.Id == self.Value || report.Applied <= applied ? report : report.ToLogPosition())];
+        return SerializeWithoutKeys(facts);
+    }
+
+    /// <summary>Adds a function that returns the keys of refused live settings. It must be fast and must not throw.</summary>
+    internal void AddRefusedSettings(Func<IReadOnlyList<string>> getKeys) => _factsCollector.RefusedSettingSources.Enqueue(getKeys);
+
+    private static string SerializeWithoutKeys(ClusterFacts facts)
+    {
+        foreach (MemberFacts report in facts.Answers)
+            report.RefusedSettings = report.RefusedSettings is { } refused ? refused with { Keys = [] } : null;
         return JsonSerializer.Serialize(facts, DiagnosticsJsonContext.Default.ClusterFacts);
     }
 

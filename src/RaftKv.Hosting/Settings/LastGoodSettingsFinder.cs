@@ -1,0 +1,127 @@
+namespace RaftKv.Hosting.Settings;
+
+/// <summary>
+/// Finds the values that a replica would have if it had seen every revision. For each invalid section, it goes back to a valid state, and applies
+/// the later states as a running replica did. All of that happens in trials, so listeners see only the result.
+/// </summary>
+internal sealed class LastGoodSettingsFinder(SettingsTrials trials, SettingsHistory history, SettingValues published, SettingValues desired)
+{
+    // Each version has two states: one before it, and one after it.
+    private const int StatesPerKeyMax = 2 * 100;
+    private const int StatesMax = 10 * StatesPerKeyMax;
+
+    // A trial binds all keys of a section, so a large section gets fewer trials.
+    private const int BoundKeysPerSectionMax = 200_000;
+    private const int TrialsPerSectionMin = 300;
+    private const int TrialsPerSectionMax = 5000;
+
+    private readonly ValidSettingsSelector _selector = new(trials);
+    private int _trialLimit;
+
+    /// <param name="suspects">The names that the last update refused.</param>
+    public async Task<SettingValues> FindAsync(string[] suspects)
+    {
+        SettingValues values = _selector.Select(published, desired, suspects);
+        if (history.IsEmpty || trials.FailuresOf(desired).Length == 0)
+            return values;
+        // Failing options come first, because their failure can hide whether a section within them is valid.
+        foreach (BoundOptions options in trials.FailingOptions(values))
+            values = await RecoverOptionsAsync(options, values).ConfigureAwait(false);
+        foreach (string section in ListInvalidSections(values))
+            values = await RecoverSectionAsync(name => SettingNames.IsIn(name, section), values).ConfigureAwait(false);
+        // A refused value may depend on a recovered one of another section.
+        return _selector.Select(values, desired, []);
+    }
+
+    // A record that was refused as a whole counts as one section, with its subsections.
+    private string[] ListInvalidSections(SettingValues values)
+    {
+        HashSet<string> sectionsWithValues = new(values.Items.Keys.SelectMany(SettingNames.SectionsAround).Append(""), SettingNames.Comparer);
+        return
+        [
+            .. values.Differences(desired)
+                .Select(name => SettingNames.SectionsAround(name).TakeWhile((section, up) => up == 0 || !sectionsWithValues.Contains(section)).Last())
+                .Distinct(SettingNames.Comparer).OrderBy(static section => section.Length),
+        ];
+    }
+
+    private async Task<SettingValues> RecoverOptionsAsync(BoundOptions options, SettingValues values)
+    {
+        Func<string, bool> isInScope = trials.Reads[options].DependsOn;
+        ResetTrialLimit(isInScope);
+        long[] deletions = await history.FindDeletionsAsync(isInScope, 0).ConfigureAwait(false);
+        // A refused or deleted key is the likely cause, and has a much shorter history than all keys.
+        foreach (IEnumerable<string> names in (IEnumerable<string>[])[values.Differences(desired), desired.Items.Keys])
+        {
+            IAsyncEnumerable<StoredSettings> states = WalkBackAsync([.. names.Where(isInScope)], deletions);
+            (SettingValues replayed, _) = await ReplayAsync(values, isInScope, states, IsValid).ConfigureAwait(false);
+            if (IsValid(replayed))
+                return replayed;
+        }
+        return values;
+
+        bool IsValid(SettingValues state) => trials.FailureOf(options, state) is null && trials.IsNoWorse(values, state);
+    }
+
+    // Follows only the refused keys, because a section can have many others. If that shows another key to be the cause, it follows that key too.
+    private async Task<SettingValues> RecoverSectionAsync(Func<string, bool> isInScope, SettingValues values)
+    {
+        ResetTrialLimit(isInScope);
+        HashSet<string> followedNames = new(values.Differences(desired).Where(isInScope), SettingNames.Comparer);
+        long[] deletions = [];
+        for (int followedCount = 0; followedCount < followedNames.Count + deletions.Length && trials.Count < _trialLimit;)
+        {
+            followedCount = followedNames.Count + deletions.Length;
+            (SettingValues replayed, long validRevision) =
+                await ReplayAsync(values, isInScope, WalkBackAsync(followedNames, deletions), IsValid).ConfigureAwait(false);
+            if (IsValid(replayed))
+                values = replayed;
+            followedNames.UnionWith(values.Differences(desired).Where(isInScope));
+            if (deletions.Length == 0 && followedNames.Any(name => values[name] is null || desired[name] is null))
+                deletions = await history.FindDeletionsAsync(isInScope, validRevision + 1).ConfigureAwait(false);
+        }
+        return values;
+
+        bool IsValid(SettingValues state) => trials.AddsNoViolation(values, state);
+    }
+
+    // Changes only the names in scope. The revision is that of the valid state at which the replay began, or 0 if the history has none.
+    private async Task<(SettingValues Values, long ValidRevision)> ReplayAsync(
+        SettingValues values, Func<string, bool> isInScope, IAsyncEnumerable<StoredSettings> earlierStates, Func<SettingValues, bool> isValid)
+    {
+        SettingValues replayed = values.With(values.Differences(published).Where(isInScope), published);
+        long validRevision = 0;
+        Stack<SettingValues> states = new([history.Current.CopyInto(values, isInScope)]);
+        await foreach (StoredSettings stored in earlierStates.TakeWhile(_ => trials.Count < _trialLimit).ConfigureAwait(false))
+        {
+            SettingValues state = stored.CopyInto(states.Peek(), isInScope);
+            if (isValid(state))
+            {
+                replayed = state;
+                validRevision = stored.Revision;
+                break;
+            }
+            if (state != states.Peek())
+                states.Push(state);
+        }
+        if (validRevision == 0 && states.Count == 1)
+            return (values, 0);
+
+        string[] refusedNames = [];
+        while (states.TryPop(out SettingValues? state))
+        {
+            // The current state applies even if no trials are left.
+            if (states.Count > 0 && trials.Count >= _trialLimit)
+                continue;
+            replayed = _selector.Select(replayed, state, refusedNames);
+            refusedNames = replayed.Differences(state);
+        }
+        return (replayed, validRevision);
+    }
+
+    private IAsyncEnumerable<StoredSettings> WalkBackAsync(HashSet<string> names, long[] deletions) =>
+        history.WalkBackAsync(names, deletions).Take((int)Math.Min(StatesMax, (names.Count + deletions.LongLength) * StatesPerKeyMax));
+
+    private void ResetTrialLimit(Func<string, bool> isInScope) => _trialLimit =
+        trials.Count + Math.Clamp(BoundKeysPerSectionMax / (desired.Items.Keys.Count(isInScope) + 1), TrialsPerSectionMin, TrialsPerSectionMax);
+}

@@ -1,0 +1,33 @@
+namespace RaftKv.Hosting.Settings;
+
+/// <summary>The keys under the settings' prefix at one revision, by configuration name.</summary>
+internal sealed class StoredSettings
+{
+    private readonly Dictionary<string, KeyValue> _pairsByName = new(SettingNames.Comparer);
+
+    public StoredSettings(string prefix, IEnumerable<KeyValue> pairs, long revision)
+    {
+        Prefix = prefix;
+        Revision = revision;
+        // Configuration names are case-insensitive. If several keys map to one name, the last written wins.
+        foreach (KeyValue pair in pairs.OrderBy(static pair => pair.ModRevision).ThenBy(static pair => pair.KeyText, StringComparer.Ordinal))
+            _pairsByName[NameOf(pair.KeyText)] = pair;
+    }
+
+    public string Prefix { get; }
+
+    public long Revision { get; }
+
+    public IEnumerable<string> Names => _pairsByName.Keys;
+
+    public string NameOf(string key) => key[Prefix.Length..].Replace('/', ':');
+
+    public string KeyOf(string name) => _pairsByName.GetValueOrDefault(name)?.KeyText ?? Prefix + name.Replace(':', '/');
+
+    /// <summary>The revision of a setting's last put, or 0 if the setting does not exist.</summary>
+    public long ModRevisionOf(string name) => _pairsByName.GetValueOrDefault(name)?.ModRevision ?? 0;
+
+    /// <summary>Replaces the values of the selected names with the stored ones. A byte order mark is not part of a value.</summary>
+    public SettingValues CopyInto(SettingValues values, Func<string, bool> isSelected) => Names.Union(values.Items.Keys, SettingNames.Comparer)
+        .Where(isSelected).Aggregate(values, (copy, name) => copy.With(name, _pairsByName.GetValueOrDefault(name)?.ValueText.TrimStart('\uFEFF')));
+}

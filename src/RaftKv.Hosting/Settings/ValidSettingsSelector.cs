@@ -1,0 +1,53 @@
+namespace RaftKv.Hosting.Settings;
+
+/// <summary>Decides which changes apply when the stored settings move from one state to the next.</summary>
+internal sealed class ValidSettingsSelector(SettingsTrials trials)
+{
+    private const int RemovalTrialsMax = 100;
+
+    /// <summary>Returns the target, except that refused settings keep their current values or have none.</summary>
+    public SettingValues Select(SettingValues current, SettingValues target, string[] suspects)
+    {
+        if (trials.FailuresOf(target).Length == 0)
+            return target;
+        SettingValues accepted = new SectionSearch(current, target, trials, trials.AddsNoViolation).Run(suspects);
+        if (trials.FailuresOf(accepted).Length == 0)
+            return accepted;
+
+        // Some options failed before these changes too. They must block nothing, but they may be valid without some of their settings.
+        accepted = new SectionSearch(accepted, target, trials, trials.IsNoWorse).Run(suspects);
+        string[] changedNames = current.Differences(accepted);
+        foreach (BoundOptions options in trials.FailingOptions(accepted).Where(options => changedNames.Any(trials.Reads[options].DependsOn)))
+        {
+            if (FindValidSubset(options, accepted) is { } subset)
+                accepted = new SectionSearch(subset, target, trials, trials.IsNoWorse).Run();
+        }
+        return accepted;
+    }
+
+    private SettingValues? FindValidSubset(BoundOptions options, SettingValues values)
+    {
+        string[] names = [.. values.Items.Keys.Where(trials.Reads[options].DependsOn).Order(SettingNames.Comparer)];
+        return SectionSearch.ListOmissions(names).Concat(ListSectionRemovals(names)).Take(RemovalTrialsMax)
+            .Select(removed => values.With(removed, SettingValues.Empty))
+            .FirstOrDefault(subset => trials.FailureOf(options, subset) is null && trials.IsNoWorse(values, subset));
+    }
+
+    // Goes from large parts to small ones. Removing a part finds a bad one. Removing its siblings finds a good one, if at least one is required.
+    private static IEnumerable<string[]> ListSectionRemovals(string[] names)
+    {
+        Queue<(string[][] Siblings, string[] Parent)> parts = new([([names], names)]);
+        while (parts.TryDequeue(out (string[][] Siblings, string[] Parent) part))
+        {
+            string[] partNames = SettingNames.Flatten(part.Siblings);
+            yield return partNames;
+            yield return [.. part.Parent.Except(partNames)];
+            if (partNames.Length < 2)
+                continue;
+            if (part.Siblings.Length == 1)
+                part = (SettingNames.SplitIntoSiblings(partNames), partNames);
+            parts.Enqueue((part.Siblings[..(part.Siblings.Length / 2)], part.Parent));
+            parts.Enqueue((part.Siblings[(part.Siblings.Length / 2)..], part.Parent));
+        }
+    }
+}
