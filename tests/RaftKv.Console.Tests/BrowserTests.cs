@@ -92,6 +92,29 @@ public sealed class BrowserTests
     }
 
     [Fact]
+    public async Task The_editor_keeps_a_byte_order_mark_and_says_why_it_cannot_edit_a_value()
+    {
+        await using ConsoleHost host = await ConsoleHost.StartAsync(static options => options.AllowsWrites = true);
+        await host.Store.PutAsync("k", "\uFEFF{}\n");
+        await using Browser browser = await Browser.OpenAsync();
+        IPage page = await browser.NewPageAsync(width: 1200, height: 520);
+        ILocator about = page.Locator("main p[role=status]");
+        await page.GotoAsync($"{host.Address}#/key/aw");
+        await Assertions.Expect(about).ToContainTextAsync("Version 1");
+
+        await page.GetByRole(AriaRole.Button, new() { Name = "Save" }).ClickAsync();
+
+        await Assertions.Expect(about).ToContainTextAsync("Version 2");
+        Assert.Equal("\uFEFF{}\n", (await host.Store.GetAsync("k"))!.ValueText);
+        foreach ((string value, string cause) in new[] { ("{}\r\n", "Windows line endings"), ("{\0}\0", "not UTF-8 text") })
+        {
+            await host.Store.PutAsync("k", value);
+            await page.GetByRole(AriaRole.Button, new() { Name = "Refresh" }).ClickAsync();
+            await Assertions.Expect(about).ToContainTextAsync(cause);
+        }
+    }
+
+    [Fact]
     public async Task Keys_can_be_edited_by_keyboard_and_HTML_in_them_is_shown_as_text()
     {
         const string Hostile = "<img src=x onerror=\"document.title='run'\"><script>document.title='run'</script>";

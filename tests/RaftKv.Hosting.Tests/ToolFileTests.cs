@@ -27,6 +27,10 @@ public sealed class ToolFileTests
             ("\uFEFF\r\n", Encoding.UTF8, "empty"),
             ($"// Tea\n{Json}", Encoding.UTF8, "comment"),
             ("""{"Name":"thé",}""", Encoding.UTF8, "trailing comma"),
+            ("""{"Due":"31.12.2030"}""", Encoding.UTF8, "'Due'.*ISO 8601"),
+            ("""{"Count":2.0}""", Encoding.UTF8, "'Count'.*whole number"),
+            ("""{"Count":NaN}""", Encoding.UTF8, "finite numbers"),
+            ($"```json\n{Json}\n```", Encoding.UTF8, "backticks"),
             ("{}", Encoding.UTF8, "required property 'Name'"),
         ];
         foreach ((string text, Encoding encoding, string? cause) in files)
@@ -116,5 +120,9 @@ public sealed class ToolFileTests
     private sealed class Order
     {
         public required string Name { get; init; }
+
+        public int Count { get; init; }
+
+        public DateTime? Due { get; init; }
     }
 }

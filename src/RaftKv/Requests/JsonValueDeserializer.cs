@@ -40,19 +40,36 @@ internal static class JsonValueDeserializer
         if (!Utf8.IsValid(value))
             return "it is not UTF-8 text. Save it as UTF-8.";
         string? firstName = error.Path?.Split('.', '[').ElementAtOrDefault(1);
-        string property = typeInfo.Properties.FirstOrDefault(known => known.Name.Equals(firstName, StringComparison.OrdinalIgnoreCase)) is { } match
-            ? $" at the property '{match.Name}'"
-            : "";
+        JsonPropertyInfo? match = typeInfo.Properties.FirstOrDefault(known => known.Name.Equals(firstName, StringComparison.OrdinalIgnoreCase));
+        string property = match is null ? "" : $" at the property '{match.Name}'";
         string position = error is { LineNumber: { } line, BytePositionInLine: { } offset } ? $" (line {line + 1}, byte {offset + 1})" : "";
         // The reader's errors arrive wrapped in the serializer's.
         if (error.InnerException is JsonException)
             return $"it is not valid JSON{position}.{SuggestSyntaxFix(error, value)}";
         return error.Path == "$" && typeInfo.Properties.FirstOrDefault(IsMissing) is { } missing
             ? $"it lacks the required property '{missing.Name}'."
-            : $"it does not fit that type{property}{position}.";
+            : $"it does not fit that type{property}{position}.{DescribeExpectedValue(match)}";
 
         bool IsMissing(JsonPropertyInfo known) => known.IsRequired && error.Message.Contains("missing required", StringComparison.Ordinal)
             && error.Message.Contains($"'{known.Name}'", StringComparison.Ordinal);
+    }
+
+    private static string DescribeExpectedValue(JsonPropertyInfo? property)
+    {
+        // A custom converter has its own format.
+        if (property is not { CustomConverter: null } || property.Options.Converters.Any(converter => converter.CanConvert(property.PropertyType)))
+            return "";
+        Type type = Nullable.GetUnderlyingType(property.PropertyType) ?? property.PropertyType;
+        return (type == typeof(DateTimeOffset) ? TypeCode.DateTime : Type.GetTypeCode(type)) switch
+        {
+            _ when type.IsEnum => $" Write a value of {type.Name}.",
+            TypeCode.DateTime => " Write an ISO 8601 date, such as \"2030-12-31T23:59:00Z\".",
+            TypeCode.Boolean => " Write true or false, without quotes.",
+            TypeCode.String => " Write a string in double quotes.",
+            >= TypeCode.SByte and <= TypeCode.UInt64 => $" Write a whole number that fits {type.Name}, without quotes or a decimal point.",
+            >= TypeCode.Single and <= TypeCode.Decimal => " Write a number without quotes.",
+            _ => "",
+        };
     }
 
     // Recognizes the usual mistakes in files that people edit, by the text at which the reader stopped.
@@ -68,6 +85,8 @@ internal static class JsonValueDeserializer
             [(byte)'/', (byte)'/' or (byte)'*', ..] => " Remove the comment.",
             [(byte)'}' or (byte)']', ..] when json[..offset].TrimEnd(" \t\r\n"u8) is [.., (byte)','] => " Remove the trailing comma.",
             [(byte)'\'', ..] or [0xE2, 0x80, >= 0x98 and <= 0x9E, ..] => " Use straight double quotes.",
+            [(byte)'`', ..] => " Remove the backticks.",
+            var rest when rest.StartsWith("NaN"u8) || rest.StartsWith("Infinity"u8) => " JSON has only finite numbers.",
             [0xC2, 0xA0, ..] or [0xE2, 0x80, 0x8B, ..] or [0xEF, 0xBB, 0xBF, ..] or [< 0x20, ..] => " Remove or escape the invisible character.",
             _ => "",
         };
