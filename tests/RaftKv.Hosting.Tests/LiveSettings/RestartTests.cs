@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Primitives;
+using RaftKv.Client;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Coordination;
 using static RaftKv.Hosting.Tests.LiveSettings.SettingsReplica;
@@ -83,6 +84,42 @@ public sealed class RestartTests
         Assert.NotNull(replica.Monitor<SmtpOptions>().CurrentValue.Host);
         Assert.Matches("last good value stays", Assert.Single(replica.Logged(84)));
         Assert.Equal(HealthStatus.Degraded, await replica.CheckHealthAsync());
+    }
+
+    [Long]
+    [Fact]
+    public async Task A_client_finds_the_last_good_values_in_the_servers_history()
+    {
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
+        await WriteAsync(store, "Host=a Port=587 ! Port=58x Host", "Smtp/");
+        await store.PutAsync("elsewhere", "");
+        await using EtcdPort port = await EtcdPort.OpenAsync(store);
+        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = port.Url, RequestTimeout = Until.WaitLimit });
+
+        await using SettingsReplica replica = await StartAsync(client, AddSmtp);
+
+        Assert.Equal("Host=a,Port=587", replica.Describe("Smtp"));
+    }
+
+    [Long]
+    [Fact]
+    public async Task Valid_settings_apply_while_the_history_cannot_be_read()
+    {
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
+        await WriteAsync(store, "Host=a Port=587 Port=58x", "Smtp/");
+        Interposed failing = new(store);
+
+        await using SettingsReplica replica = await StartAsync(failing, builder =>
+        {
+            AddSmtp(builder);
+            // Only the reads that follow a trial fail, because the test's own reads use this store too.
+            AsyncLocal<bool> hasTried = new();
+            builder.Services.PostConfigure<SmtpOptions>(_ => hasTried.Value = true);
+            failing.Before = call => hasTried.Value && builder.Configuration["Smtp:Host"] is null ? Interposed.NoLeader(call) : Task.CompletedTask;
+        });
+
+        Assert.Matches("default applies.*last good value", string.Concat(replica.Logged(84)));
+        Assert.Equal("Host=a,Port=587", replica.Describe("Smtp"));
     }
 
     [Fact]
