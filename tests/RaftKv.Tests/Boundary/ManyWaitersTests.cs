@@ -85,7 +85,7 @@ public sealed partial class ManyWaitersTests
             catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
             {
                 if (failures++ % 100 == 0)
-                    frames = Math.Max(frames, new StackTrace().FrameCount);
+                    frames = Math.Max(frames, Math.Max(new StackTrace().FrameCount, new StackTrace(failure).FrameCount));
             }
         }
     });

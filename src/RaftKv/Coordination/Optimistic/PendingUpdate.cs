@@ -1,3 +1,5 @@
+using System.Runtime.ExceptionServices;
+
 namespace RaftKv.Coordination;
 
 /// <summary>One call in an <see cref="UpdatePipeline"/>.</summary>
@@ -12,7 +14,7 @@ internal sealed record PendingUpdate(
     private readonly ExecutionContext? _callerExecutionContext = ExecutionContext.Capture();
 
     /// <summary>The call's exception, or null after its commit. The task never faults, because a canceled caller would not observe it.</summary>
-    public TaskCompletionSource<Exception?> Completion { get; } = new();
+    public TaskCompletionSource<ExceptionDispatchInfo?> Completion { get; } = new();
 
     /// <summary>The key as the last conflict returned it. Retrying from it saves a read, and so beats the processes that must read first.</summary>
     public RangeResult? ConflictReadResult { get; set; }

@@ -51,7 +51,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
             };
             Enqueue(updateQueue, update);
             if (await update.Completion.Task.WaitAsync(cancellationToken).InPlace() is { } failure)
-                ExceptionDispatchInfo.Throw(failure);
+                failure.Throw();
         }
         finally
         {
@@ -170,11 +170,13 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         }
         catch (Exception failure)
         {
-            Complete(firstUpdate, failure);
+            // The stack trace is captured once, so that it does not grow with each caller.
+            ExceptionDispatchInfo captured = ExceptionDispatchInfo.Capture(failure);
+            Complete(firstUpdate, captured);
             // The updates that waited for this read fail with it. Otherwise their timeouts would add up during an outage.
             while (failure is RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout }
                 && Dequeue(updateQueue, sequenceNumberMax: lastSequenceNumber) is { } waitingUpdate)
-                Complete(waitingUpdate, failure);
+                Complete(waitingUpdate, captured);
             return;
         }
 
@@ -232,7 +234,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         }
         catch (Exception failure)
         {
-            Complete(update, failure);
+            Complete(update, ExceptionDispatchInfo.Capture(failure));
             return AttemptOutcome.Failed;
         }
     }
@@ -246,7 +248,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         }
         catch (Exception failure)
         {
-            Complete(update, failure);
+            Complete(update, ExceptionDispatchInfo.Capture(failure));
         }
     }
 
@@ -261,13 +263,13 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
     private AttemptOutcome RequeueOrTimeOut(KeyUpdateQueue updateQueue, PendingUpdate update)
     {
         if (update.Deadline.IsExpired)
-            Complete(update, OptimisticTransactionRunner.ConflictTimeoutError([update.Key]));
+            Complete(update, ExceptionDispatchInfo.Capture(OptimisticTransactionRunner.ConflictTimeoutError([update.Key])));
         else
             Enqueue(updateQueue, update);
         return AttemptOutcome.Conflicted;
     }
 
-    private void Complete(PendingUpdate update, Exception? failure) =>
+    private void Complete(PendingUpdate update, ExceptionDispatchInfo? failure) =>
         InlineCompletionRunner.RunAsLibraryThread(store, () => update.Completion.SetResult(failure));
 
     private sealed class KeyUpdateQueue(string key, object sharingScope)

@@ -94,7 +94,10 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wakeDispatch
             allConsumers = [.. _waitingConsumers];
             _waitingConsumers.Clear();
         }
-        InlineCompletionRunner.RunAsLibraryThread(store, () => Array.ForEach(allConsumers, consumer => consumer.SetException(failure)));
+        // The stack trace is captured once. Otherwise each consumer would copy the frames that all earlier ones have added to it.
+        Task<ClaimedItem?> failedTask = Task.FromException<ClaimedItem?>(failure);
+        _ = failedTask.Exception;
+        InlineCompletionRunner.RunAsLibraryThread(store, () => Array.ForEach(allConsumers, consumer => consumer.SetFromTask(failedTask)));
     }
 
     private async Task<ClaimedItem?> WaitAsync(WaitingConsumer consumer, WaitDeadline deadline)
