@@ -267,7 +267,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
         };
     }
 
-    bool IRaftNode.IsShortOfSpace => _runtime.IsLowOnDiskSpace || _runtime.Host.LogWriteWorker.IsDiskFull;
+    bool IRaftNode.IsShortOfSpace => _runtime.DiskSpace.RejectsOrStallsWrites;
 
     Task ILocalRaftNode.WaitUntilMayCloseAsync() => _runtime.WaitUntilMayCloseAsync();
 
@@ -317,7 +317,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
             return ValueTask.FromException<CommandResult>(DiskFullError(
                 "The disk has no space for the log, and no other member is the leader and can take the write. Free disk space."));
         }
-        if (_runtime.LacksDiskSpaceFor(payload))
+        if (_runtime.DiskSpace.Rejects(payload))
         {
             return ValueTask.FromException<CommandResult>(DiskFullError(
                 "The disk is nearly full, so only commands that free space are accepted. Delete keys and compact, or free disk space."));

@@ -258,7 +258,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         else
             keyCopy.CopyFrom(key.Span);
         await readBarrierTask.InPlace();
-        if (isBarrierPending && !_machine.FitsInCache)
+        if (isBarrierPending && !_machine.StoreFile.FitsInCache)
             await new ReadThreadAwaitable(_node, cancellationToken);
         return keyLength > InlineKeyBuffer.BytesMax ? _reader.Get(key.Span) : _reader.Get(keyCopy[..keyLength]);
     }
@@ -276,7 +276,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _validator.CheckRange(range);
         StoreRequestValidator.CheckRangeOptions(readOptions);
         ValueTask readBarrierTask = PrepareReadAsync(readOptions, range, cancellationToken);
-        bool canReadInline = range.IsSingle && readOptions.Revision == 0 && _machine is { IsOpen: true, FitsInCache: true };
+        bool canReadInline = range.IsSingle && readOptions.Revision == 0 && _machine.StoreFile is { IsOpen: true, FitsInCache: true };
         await (canReadInline ? readBarrierTask : ReadThreadAwaitable.SwitchAfterBarrierAsync(readBarrierTask, _node, cancellationToken)).InPlace();
         return _reader.Range(range, readOptions);
     }

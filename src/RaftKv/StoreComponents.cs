@@ -68,12 +68,12 @@ internal sealed class StoreComponents
         _maintenanceScheduler.OnWitnessTick = Watches.WakeAll;
         MemberFactsCollector factsCollector = new(node, machine, Reader, options, () => Status, AddDiagnosticFacts, () => Backups?.Status);
         Diagnostics = new StoreDiagnostics(node, options.ClusterId, factsCollector);
-        machine.OnSnapshotDiskFull =
+        machine.Snapshots.OnDiskFull =
             new SnapshotSpaceMonitor(node, machine, Diagnostics.QueryOtherStoreBytesAsync, Logger).OnDiskFull;
         ObjectScheduler = new ObjectReplicaScheduler(CreateObjectHostServices());
         ObjectOperations = new ObjectOperations(ObjectScheduler);
         Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms) { Zone = options.Zone };
-        ErasureConditionWaiter erasureWaiter = new(node, machine.ErasureProgressSignal);
+        ErasureConditionWaiter erasureWaiter = new(node, machine.Erasure.ProgressSignal);
         _erasureStarter = new ErasureStarter(node, machine, Reader, Proposer, erasureWaiter, Backups, Logger);
         Erasure = new ErasureService(node, Reader, _erasureStarter, erasureWaiter, Backups, member => Diagnostics.NameOf(member));
         if (node.IsOpen)
@@ -230,7 +230,7 @@ internal sealed class StoreComponents
         KeepsOldValues = _options.Backup is not null,
         WaitUntilOpenAsync = Node.OpenOnDemandAsync,
         GetStoreBytesUsed = () => Machine.Store.UsedBytes,
-        GetPendingErasureRevision = () => Machine.AppliedErasureRecord.PendingRequestRevision,
+        GetPendingErasureRevision = () => Machine.Metadata.ErasureRecord.PendingRequestRevision,
         QuotaBytes = StoreSpaceMonitor.QuotaOf(_options.StoreBytesMax),
         ReserveBytesBeyondQuota = _options.StoreBytesMax - StoreSpaceMonitor.QuotaOf(_options.StoreBytesMax),
         LimitHistoryAsync = LimitHistoryOfObjectsAsync,
@@ -246,14 +246,14 @@ internal sealed class StoreComponents
     // Called once the node is open, because its log does not exist before.
     private void SubscribeToErasures()
     {
-        _eraser = new LocalFileEraser(Node, Machine, Machine.LogEraser, Reader, Proposer, Backups, _options);
-        Machine.ErasureChanged += WakeForErasure;
+        _eraser = new LocalFileEraser(Node, Machine, Machine.Erasure.LogEraser, Reader, Proposer, Backups, _options);
+        Machine.Erasure.Changed += WakeForErasure;
         WakeForErasure();
     }
 
     private void WakeForErasure()
     {
-        if (Machine.AppliedErasureRecord.PendingRequestRevision > 0)
+        if (Machine.Metadata.ErasureRecord.PendingRequestRevision > 0)
         {
             ObjectScheduler.WakeAll();
             Backups?.RequestImmediateBackup();
@@ -320,7 +320,7 @@ internal sealed class StoreComponents
         _eraser?.Stop();
         Backups?.Dispose();
         _metrics?.Dispose();
-        await Machine.ReaderGate.CloseAsync().InPlace();
+        await Machine.StoreFile.ReaderGate.CloseAsync().InPlace();
         Machine.Close(writesCheckpoint: WritesCheckpointOnClose && Node.Status.StopReason is not { Error: not RaftKvError.Stopped });
     }
 }

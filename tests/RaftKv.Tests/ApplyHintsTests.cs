@@ -28,8 +28,8 @@ public sealed class ApplyHintsTests : IDisposable
     public void TakeObserved_reports_a_read_only_once()
     {
         Assert.False(Hints.TakeObserved());
-        _machine.ReaderGate.Enter();
-        _machine.ReaderGate.Leave();
+        _machine.StoreFile.ReaderGate.Enter();
+        _machine.StoreFile.ReaderGate.Leave();
         Assert.Equal([true, false], [Hints.TakeObserved(), Hints.TakeObserved()]);
     }
 

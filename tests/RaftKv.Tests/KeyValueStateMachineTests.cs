@@ -199,7 +199,7 @@ public sealed class KeyValueStateMachineTests
 
         Assert.Throws<ObjectDisposedException>(() => machine.OpenSlice(default, format: 1));
 
-        Assert.True(machine.ReaderGate.CloseAsync().IsCompleted);
+        Assert.True(machine.StoreFile.ReaderGate.CloseAsync().IsCompleted);
     }
 
     // As the machine says that it keeps no commands, their memory is another's afterwards.

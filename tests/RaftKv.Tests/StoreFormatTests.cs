@@ -85,9 +85,9 @@ public sealed class StoreFormatTests
             offset += read;
         }
         copy.Verify();
-        long generation = receiver.RecordChangeGeneration;
+        long generation = receiver.Metadata.RecordChangeGeneration;
         copy.Install();
-        Assert.True(receiver.RecordChangeGeneration > generation, "Copies of records would outlive the state that they were read from.");
+        Assert.True(receiver.Metadata.RecordChangeGeneration > generation, "Copies of records would outlive the state that they were read from.");
     }
 
     // All that members compare: the slices of the state, and the hash of the history.

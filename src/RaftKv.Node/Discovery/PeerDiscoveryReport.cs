@@ -59,7 +59,7 @@ internal sealed record PeerDiscoveryReport
     /// <summary>The node's zone, or null. Like the ordinal, it is sent only together with <see cref="DiscoveryInfo"/>.</summary>
     public string? Zone { get; init; }
 
-    /// <inheritdoc cref="Driver.NodeDriverOptions.PodOrdinal"/>
+    /// <inheritdoc cref="Driver.DriverAutopilotOptions.PodOrdinal"/>
     public int? PodOrdinal { get; init; }
 
     /// <summary>Whether a configuration has this node, with this incarnation, as a voter.</summary>

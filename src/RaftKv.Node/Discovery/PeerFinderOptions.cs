@@ -20,7 +20,7 @@ internal sealed class PeerFinderOptions
 
     public string? Zone { get; init; }
 
-    /// <inheritdoc cref="Driver.NodeDriverOptions.PodOrdinal"/>
+    /// <inheritdoc cref="Driver.DriverAutopilotOptions.PodOrdinal"/>
     public int? PodOrdinal { get; init; }
 
     public required LogFormatRange SupportedFormats { get; init; }

@@ -114,7 +114,7 @@ public interface INodeObserver
         // Optional: for logging and metrics.
     }
 
-    /// <summary>The state machine has reported damage (<see cref="IStoreStateMachine.DetectedCorruption"/>).</summary>
+    /// <summary>The state machine has reported damage (<see cref="IStoreIntegrity.DetectedCorruption"/>).</summary>
     /// <param name="damage">The file, the offset and the defect.</param>
     /// <param name="willRebuild">Whether a rebuild of the state starts now. False while this member is the only voter that stores data.</param>
     internal void DamageReported(string damage, bool willRebuild)

@@ -69,7 +69,7 @@ public sealed class NodeDriver
     public bool IsRebuilding => _repairCoordinator.IsRebuildingState;
 
     /// <inheritdoc cref="RaftNodeStatus.IsPartiallyRestored"/>
-    internal bool IsPartiallyRestored => _context.Options.GetPartialRestoreReason?.Invoke() is not null;
+    internal bool IsPartiallyRestored => _context.Options.Integrity.GetPartialRestoreReason?.Invoke() is not null;
 
     /// <summary>Whether this member is the leader and has found that the states differ, with no majority for any of them.</summary>
     public bool IsStateDisputed => _components.DivergenceDetector.StatesDifferWithoutMajority;
@@ -287,7 +287,7 @@ public sealed class NodeDriver
         }
         _components.Membership.OnMessageFrom(message.From);
         _components.Requests.CatchUpTracker.OnMessage(message);
-        bool mayLackLeaseReads = _context.Options.MayLackLeaseReads?.Invoke(message.From) == true;
+        bool mayLackLeaseReads = _context.Options.Connections.MayLackLeaseReads?.Invoke(message.From) == true;
         _core.Receive(message);
         if (mayLackLeaseReads || _context.Transport.HasPeerWithoutLeaseReads)
             _core.EndLease();

@@ -49,26 +49,12 @@ public sealed class NodeDriverOptions
     /// <value>Default null, for no description.</value>
     public Func<string>? Outages { get; init; }
 
-    /// <summary>Returns the members that have reported in a handshake, since the last call, that they have the group's data.</summary>
-    internal Func<IReadOnlyCollection<NodeId>>? TakeMembersWithData { get; init; }
-
-    /// <summary>
-    /// Returns whether a member's address accepts connections, but the member has not yet reported whether it has the group's data.
-    /// </summary>
-    internal Func<NodeId, bool>? IsAwaitingHasDataReport { get; init; }
-
-    /// <summary>Whether the member may start a <see cref="StartupElectionTrigger"/>. The core must use pre-vote.</summary>
-    internal bool CampaignsAtStartup { get; init; }
-
     /// <summary>The target number of voters for automatic membership. In that mode a removed member keeps running and is added again.</summary>
     /// <value>Default 0, for manual membership.</value>
     public int Voters { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.Zone"/>
     public string? Zone { get; init; }
-
-    /// <summary>The number at the end of the host name, as in the pods of a StatefulSet, or null. Low ordinals are preferred as voters.</summary>
-    internal int? PodOrdinal { get; init; }
 
     /// <summary>Identifies this run of the member. Must match the core's.</summary>
     public required long Session { get; init; }
@@ -85,18 +71,9 @@ public sealed class NodeDriverOptions
     /// <value>Default 0; see <see cref="Persistence.StateReplacement.Rebuilds"/>.</value>
     public int Rebuilds { get; init; }
 
-    /// <inheritdoc cref="IStoreStateMachine.IsWaitingForSnapshotSpace"/>
-    internal Func<bool>? IsWaitingForSnapshotSpace { get; init; }
-
-    /// <inheritdoc cref="IStoreStateMachine.PartialRestoreReason"/>
-    internal Func<string?>? GetPartialRestoreReason { get; init; }
-
     /// <summary>Ticks between the comparisons of two slices of the state.</summary>
     /// <value>Ticks; default 0, which disables comparison.</value>
     public int AttestationTicks { get; init; }
-
-    /// <inheritdoc cref="IStoreStateMachine.NextSliceStart"/>
-    internal ReadOnlyMemory<byte> FirstSliceStart { get; init; }
 
     /// <summary>Ticks without a message from a leader before a member starts an election. Must match the core's.</summary>
     /// <value>Ticks; default 10.</value>
@@ -137,41 +114,19 @@ public sealed class NodeDriverOptions
     /// <value>Entries; default 4,096; at least 1. Fewer are released if they total several megabytes.</value>
     public long ReleaseEntriesMin { get; init; } = ReleaseEntriesMinDefault;
 
-    /// <summary>Whether the disk is short of space. The log is then released as soon as that is safe.</summary>
-    internal Func<bool>? IsShortOfSpace { get; init; }
+    internal DriverConnectionOptions Connections { get; init; } = new();
 
-    /// <summary>Returns the error of a log write that is waiting for disk space, or null if none is.</summary>
-    internal Func<string?>? GetLogFullReason { get; init; }
+    internal DriverAutopilotOptions Autopilot { get; init; } = new();
 
-    /// <summary>The last entry that an erasure needs released. Entries up to it are not kept for lagging members.</summary>
-    internal Func<LogIndex>? GetErasureReleaseIndex { get; init; }
+    internal DriverIntegrityOptions Integrity { get; init; } = new();
 
-    /// <inheritdoc cref="IStoreStateMachine.CreateMemberRemovalCommand"/>
-    internal Func<NodeId, string?, int, byte[]?>? CreateMemberRemovalCommand { get; init; }
+    internal DriverDiskSpaceOptions DiskSpace { get; init; } = new();
 
-    /// <summary>
-    /// Whether the log's disk will soon be short of space. Only <see cref="LogBytesKeptWhenLowOnSpace"/> are then kept for other members.
-    /// </summary>
-    internal Func<bool>? IsNearSpaceShortage { get; init; }
-
-    /// <summary>How much log is kept for other members while <see cref="IsNearSpaceShortage"/>, in bytes.</summary>
-    internal long LogBytesKeptWhenLowOnSpace { get; init; } = long.MaxValue;
-
-    /// <inheritdoc cref="IStoreStateMachine.DetectedCorruption"/>
-    internal Func<Storage.StorageCorruptException?>? GetStateDamage { get; init; }
-
-    /// <summary>Whether <see cref="GetStateDamage"/> has failed a batch, so that nothing is applied until the state is replaced.</summary>
-    internal Func<bool>? IsApplyHalted { get; init; }
-
-    /// <summary>Appends the known outages to the error of a request that found no leader.</summary>
-    internal string AppendOutageDescription(string message) => Outages?.Invoke() is { Length: > 0 } outages ? $"{message} {outages}" : message;
-
-    /// <summary>Whether the member's settings give it no way to connect to other members.</summary>
-    internal bool IsStandalone { get; init; }
-
-    /// <summary>Whether a node's messages may come from a process without <c>LeaseReads</c>. They must then not renew the leader's lease.</summary>
-    internal Func<NodeId, bool>? MayLackLeaseReads { get; init; }
+    internal DriverErasureOptions Erasure { get; init; } = new();
 
     /// <summary>The clock for <see cref="ReadOverlapPolicy"/>, which measures times far below a tick.</summary>
     internal TimeProvider? Time { get; init; }
+
+    /// <summary>Appends the known outages to the error of a request that found no leader.</summary>
+    internal string AppendOutageDescription(string message) => Outages?.Invoke() is { Length: > 0 } outages ? $"{message} {outages}" : message;
 }

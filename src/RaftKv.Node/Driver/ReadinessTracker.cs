@@ -39,7 +39,7 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents c
             return "The member's state is being rebuilt from another member.";
         if (context.State.Leader == NodeId.None || _catchUpTracker.HasLostLeader)
             return ElectionStallReason ?? _noLeaderReason;
-        if (context.Options.GetPartialRestoreReason?.Invoke() is { } restoreReason)
+        if (context.Options.Integrity.GetPartialRestoreReason?.Invoke() is { } restoreReason)
             return restoreReason;
         if (!_catchUpTracker.IsCaughtUp || components.SnapshotCoordinator.IsInstalling)
             return "The member is catching up with the leader.";
@@ -72,14 +72,14 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents c
             context.Observer.Stalled(_loggedStallReason = ElectionStallReason);
     }
 
-    private string? DescribeFullLog() => context.Options.GetLogFullReason?.Invoke() is { } reason
+    private string? DescribeFullLog() => context.Options.DiskSpace.GetLogFullReason?.Invoke() is { } reason
         ? $"The disk has no space for the log, so this member cannot vote or become the leader. Free disk space. {reason}"
         : null;
 
     private string? DescribeMissingNetworkSettings(Configuration configuration)
     {
         NodeId self = context.Options.Self;
-        NodeId[] otherVoters = context.Options.IsStandalone ? [.. configuration.Voters.ToArray().Where(voter => voter != self)] : [];
+        NodeId[] otherVoters = context.Options.Connections.IsStandalone ? [.. configuration.Voters.ToArray().Where(voter => voter != self)] : [];
         return otherVoters.Length == 0
             ? null
             : $"The data directory belongs to a cluster that needs the votes of {MemberListFormatter.Format(otherVoters)}, but neither Peers nor "

@@ -89,7 +89,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
     /// </summary>
     public void CheckForDamage()
     {
-        if (_divergenceDetector.IsStateDivergedOrCorrupt || context.Options.GetStateDamage?.Invoke() is not { } damage)
+        if (_divergenceDetector.IsStateDivergedOrCorrupt || context.Options.Integrity.GetStateDamage?.Invoke() is not { } damage)
             return;
         bool canRebuild = HasOtherVoterWithData(components.Membership.Configuration, context.Options.Self);
         if (canRebuild || !_hasLoggedDamage)
@@ -100,7 +100,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverComponents 
             _divergenceDetector.CorruptionError = damage;
             StopServing();
         }
-        else if (context.Options.IsApplyHalted?.Invoke() == true)
+        else if (context.Options.Integrity.IsApplyHalted?.Invoke() == true)
         {
             // Stop: applying has halted, and the last other voter has left since the batch failed, so no rebuild is possible.
             stopCoordinator.StopImmediately(NodeErrorFactory.OnlyCopyDamaged(damage));

@@ -155,7 +155,7 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
             throw NodeErrorFactory.FormatNotSupported(self, format, options.SupportedLogFormats);
         using IForcedClusterState state = options.StoreRecovery!.Open(directory.OpenStateMachineDirectory(group.Id));
         ApplyLog(group.Log, restoredState, state.Machine, writesCheckpoints: false);
-        if (options.StoreRecovery.RaisesRevision && state.Machine is IStoreStateMachine { PartialRestoreReason: not null })
+        if (options.StoreRecovery.RaisesRevision && state.Machine is IStoreStateMachine { RestoreGate.PartialRestoreReason: not null })
         {
             throw DirectoryErrors.WrongDirectory(
                 $"{group.StateFolder.Path} holds only a part of a backup, because its cluster was being restored. Nothing was changed. Force the "

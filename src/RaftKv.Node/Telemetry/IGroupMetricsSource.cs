@@ -11,7 +11,7 @@ internal interface IGroupMetricsSource
     RaftNodeStatus Status { get; }
 
     /// <summary>Whether disk space is so short that only commands that free space are accepted.</summary>
-    bool IsLowOnDiskSpace { get; }
+    bool RejectsGrowth { get; }
 
     /// <summary>Pages of committed entries that wait for the machine.</summary>
     int ApplyQueueLength { get; }

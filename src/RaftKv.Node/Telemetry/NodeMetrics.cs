@@ -103,7 +103,7 @@ internal sealed class NodeMetrics : IDisposable
         AddGroupGauge("raftkv.log.length", "{entry}", host,
             group => group.Status.Raft.Last.Index.Value - group.Status.Raft.Base.Index.Value);
         AddGroupGauge("raftkv.log.repairing", "{group}", host, group => group.Status.IsRepairing ? 1 : 0);
-        AddGroupGauge("raftkv.disk.short", "{group}", host, group => group.IsLowOnDiskSpace ? 1 : 0);
+        AddGroupGauge("raftkv.disk.short", "{group}", host, group => group.RejectsGrowth ? 1 : 0);
         AddGroupGauge("raftkv.state.rebuilding", "{group}", host, group => group.Status.IsRebuilding ? 1 : 0);
         AddGroupGauge("raftkv.proposals.pending", "{proposal}", host, group => group.Status.PendingProposals);
         AddGroupGauge("raftkv.reads.pending", "{read}", host, group => group.Status.PendingReads);

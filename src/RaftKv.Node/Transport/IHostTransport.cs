@@ -35,6 +35,6 @@ internal interface IHostTransport : ITransport
     /// <summary>Describes which peers are unreachable and why. Empty if all are reachable.</summary>
     string DescribeUnreachablePeers() => "";
 
-    /// <inheritdoc cref="Driver.NodeDriverOptions.MayLackLeaseReads"/>
+    /// <inheritdoc cref="Driver.DriverConnectionOptions.MayLackLeaseReads"/>
     bool MayLackLeaseReads(NodeId node) => false;
 }

@@ -39,7 +39,8 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     {
         Id = id;
         _host = host;
-        (_ownsHost, _testHooks) = (ownsHost, options.TestHooks);
+        _ownsHost = ownsHost;
+        _testHooks = options.TestHooks;
         StatusPublisher = new NodeStatusPublisher(host.Logger, host.Metrics, options.NodeId, id);
         ProposalLimiter = new AdaptiveRequestLimiter(options.PendingProposalsMax, host.MemoryBudget.RequestQuota);
         ReadLimiter = new AdaptiveRequestLimiter(options.PendingReadsMax, host.MemoryBudget.RequestQuota);
@@ -56,9 +57,10 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         LeaderLeaseClock? leaseClock = options.LeaseReads ? new LeaderLeaseClock(host.Clock, options.TickInterval) : null;
         _logEraser = new(host, id, _logSink, entryStore, _machineRunner, ownsHost);
         IStoreStateMachine? storeMachine = machine as IStoreStateMachine;
-        storeMachine?.AttachLogEraser(_logEraser);
-        storeMachine?.PauseMaintenanceOnDamage();
-        _driverFactory = new NodeDriverFactory(id, options, host, entryStore, _machineRunner, _logSink, StatusPublisher)
+        storeMachine?.Erasure.AttachLogEraser(_logEraser);
+        storeMachine?.Integrity.PauseMaintenanceOnDamage();
+        DiskSpace = new GroupDiskSpace(id, host, _machineRunner.DiskSpaceGuard);
+        _driverFactory = new NodeDriverFactory(id, options, host, entryStore, _machineRunner, _logSink, StatusPublisher, DiskSpace)
         {
             GetErasedThroughIndex = () => _logEraser.ReleaseThroughIndex,
             Store = storeMachine,
@@ -115,7 +117,9 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     public AdaptiveRequestLimiter ReadLimiter { get; }
 
-    public bool IsLowOnDiskSpace => _machineRunner.DiskSpaceGuard is { } diskSpaceGuard && (diskSpaceGuard.IsLowOnSpace || !_host.Log.HasRoom);
+    public GroupDiskSpace DiskSpace { get; }
+
+    public bool RejectsGrowth => DiskSpace.RejectsGrowth;
 
     /// <summary>Returns this group, unless its log has a format that this build does not support.</summary>
     /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotSpoken"/>.</exception>
@@ -149,9 +153,6 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     }
 
     public void Post(RequestInput request, bool isOnlyRequest) => _host.Loop.Post(_driverRunner, request, isOnlyRequest);
-
-    /// <summary>Whether to reject a command because it needs disk space and little is left.</summary>
-    public bool LacksDiskSpaceFor(ReadOnlyMemory<byte> command) => IsLowOnDiskSpace && !_machineRunner.DiskSpaceGuard!.FreesSpace(command);
 
     public void ReclaimDiskSpace() => _machineRunner.ReclaimDiskSpace();
 

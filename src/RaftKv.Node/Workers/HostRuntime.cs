@@ -35,7 +35,7 @@ internal sealed class HostRuntime : IHostMetricsSource
 
     // Owned by the timer: when it last tried to free space for the log, and whether the shortage has been logged.
     private readonly OptionalTimestamp _diskSpaceCheckedAt = new();
-    private bool _isLogLowOnSpace;
+    private bool _isLogOutOfRoom;
 
     /// <summary>Creates a host over an open directory and log, and owns them from then on. Nothing runs before <see cref="Start"/>.</summary>
     public HostRuntime(
@@ -291,19 +291,19 @@ internal sealed class HostRuntime : IHostMetricsSource
         Discovery?.Tick();
         LogCompactor?.QueueCompactionIfLogChanged();
         StateMachineReadThreads.AddThreadIfBlocked();
-        if (_isLogLowOnSpace || !Log.HasRoom)
+        if (_isLogOutOfRoom || !Log.HasRoom)
             FreeLogSpace();
     }
 
     // Checkpoints let the log release entries and reuse their space.
     private void FreeLogSpace()
     {
-        if (_isLogLowOnSpace == Log.HasRoom)
+        if (_isLogOutOfRoom == Log.HasRoom)
         {
-            _isLogLowOnSpace = !Log.HasRoom;
-            Services.LogDiskSpaceChange(_isLogLowOnSpace ? "the log has no space for its next segment" : null);
+            _isLogOutOfRoom = !Log.HasRoom;
+            Services.LogDiskSpaceChange(_isLogOutOfRoom ? "the log has no space for its next segment" : null);
         }
-        if (!_isLogLowOnSpace || _diskSpaceCheckedAt.Elapsed(_clock) < DiskSpaceCheckInterval)
+        if (!_isLogOutOfRoom || _diskSpaceCheckedAt.Elapsed(_clock) < DiskSpaceCheckInterval)
             return;
         _diskSpaceCheckedAt.SetToNow(_clock);
         foreach (IHostedGroup group in Groups)

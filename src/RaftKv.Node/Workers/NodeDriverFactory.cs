@@ -9,7 +9,7 @@ namespace RaftKv.Node.Workers;
 /// <summary>Creates a group's drivers from its log and state machine: one at startup, and a new one after each repair or rebuild.</summary>
 internal sealed class NodeDriverFactory(
     GroupId id, RaftNodeOptions options, HostRuntime host, EntryStore entryStore, StateMachineRunner machineRunner, ILogSink logSink,
-    NodeStatusPublisher publisher)
+    NodeStatusPublisher publisher, GroupDiskSpace diskSpace)
 {
     private static readonly long DefaultInflightBytesMax = new RaftOptions { Self = default }.InflightBytesMax;
 
@@ -24,7 +24,7 @@ internal sealed class NodeDriverFactory(
     /// <summary>The incarnation of the last driver created.</summary>
     public long LastDriverIncarnation { get; private set; }
 
-    /// <inheritdoc cref="NodeDriverOptions.GetErasureReleaseIndex"/>
+    /// <inheritdoc cref="DriverErasureOptions.GetErasureReleaseIndex"/>
     public required Func<LogIndex> GetErasedThroughIndex { get; init; }
 
     /// <summary>The state machine, if it is the key-value store's.</summary>
@@ -41,7 +41,8 @@ internal sealed class NodeDriverFactory(
         // Each driver gets a new session, so that it does not receive the results of the previous driver's requests.
         long sessionId = host.Scheduler.NextRandom();
         machineRunner.Applier.Begin(sessionId, restoredState);
-        long incarnation = LastDriverIncarnation = entryStore.Incarnation(host.Incarnation);
+        long incarnation = entryStore.Incarnation(host.Incarnation);
+        LastDriverIncarnation = incarnation;
         RaftCore core = new(CreateCoreOptions(sessionId, incarnation), restoredState, _random);
         NodeDriverOptions driverOptions = new()
         {
@@ -52,7 +53,6 @@ internal sealed class NodeDriverFactory(
             IsDistrusted = entryStore.Replacement.IsDistrusted,
             Rebuilds = entryStore.Replacement.Rebuilds,
             AttestationTicks = machineRunner.SupportsConsistencyChecks ? (int)Math.Ceiling(options.AttestationInterval / options.TickInterval) : 0,
-            FirstSliceStart = Store?.NextSliceStart ?? default,
             ElectionTicks = options.ElectionTicks,
             HeartbeatTicks = options.HeartbeatTicks,
             ReplaceVoterTicks = ToUnreachableTimeoutTicks(options.ReplaceVoterAfter),
@@ -60,16 +60,10 @@ internal sealed class NodeDriverFactory(
             AdmittedAt = entryStore.AdmittedAt(options.NodeId),
             IsRemoved = options.AutomaticVoterCount == 0 && entryStore.Repair.IsRemoved(options.NodeId, machineRunner.InitialPosition),
             Voters = options.AutomaticVoterCount,
-            CampaignsAtStartup = options.AutomaticVoterCount > 0 && options.ElectionDelayTicks == 0,
-            IsStandalone = host.Transport.IsStandalone,
             Zone = options.Zone,
-            PodOrdinal = PodOrdinalParser.OrdinalOf(options),
             MembersChanged = configuration => host.OnConfigurationChanged(id, configuration),
             MembersCommitted = configuration => ReportCommittedConfiguration(configuration, incarnation),
             Outages = () => publisher.ExplainNoLeader(host.DescribeUnreachablePeers()),
-            TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
-            IsAwaitingHasDataReport = host.IdentityTracker.IsHandshakePending,
-            MayLackLeaseReads = options.LeaseReads ? host.Transport.MayLackLeaseReads : null,
             Session = sessionId,
             Time = host.Scheduler,
             RequestTicks = (int)Math.Ceiling(options.RequestTimeout / options.TickInterval),
@@ -78,16 +72,11 @@ internal sealed class NodeDriverFactory(
             GivesState = machineRunner.SupportsSnapshots,
             LogBytesKeptMax = options.LogBytesKeptMax,
             ReleaseEntriesMin = options.ReleaseEntriesMin,
-            GetStateDamage = () => machineRunner.StateCorruptionError,
-            IsApplyHalted = () => machineRunner.IsHaltedForRepair,
-            GetErasureReleaseIndex = GetErasedThroughIndex,
-            CreateMemberRemovalCommand = Store is null ? null : Store.CreateMemberRemovalCommand,
-            IsWaitingForSnapshotSpace = Store is null ? null : () => Store.IsWaitingForSnapshotSpace,
-            GetPartialRestoreReason = () => Store?.PartialRestoreReason,
-            IsNearSpaceShortage = () => host.Log.IsLowOnSpace || host.LogCompactor?.IsBlockedBy(id) == true,
-            LogBytesKeptWhenLowOnSpace = options.LogSegmentBytes / 2,
-            GetLogFullReason = () => host.LogWriteWorker.DiskFullReason,
-            IsShortOfSpace = () => !host.Log.HasRoom || machineRunner.DiskSpaceGuard is { IsLowOnSpace: true },
+            Connections = CreateConnectionOptions(),
+            Autopilot = CreateAutopilotOptions(),
+            Integrity = CreateIntegrityOptions(),
+            DiskSpace = CreateDiskSpaceOptions(),
+            Erasure = CreateErasureOptions(),
         };
         WasMemberAtDriverCreation = driverOptions.AdmittedAt is not null || !isIntact;
         INodeObserver observer = options.TestHooks?.Intercept(publisher, core, driverOptions) ?? publisher;
@@ -123,6 +112,43 @@ internal sealed class NodeDriverFactory(
     private long ToUnreachableTimeoutTicks(TimeSpan timeout) =>
         Math.Max((long)Math.Ceiling(timeout / options.TickInterval), 2L * options.ElectionTicks);
 
+    private DriverConnectionOptions CreateConnectionOptions() => new()
+    {
+        IsStandalone = host.Transport.IsStandalone,
+        TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
+        IsAwaitingHasDataReport = host.IdentityTracker.IsHandshakePending,
+        MayLackLeaseReads = options.LeaseReads ? host.Transport.MayLackLeaseReads : null,
+    };
+
+    private DriverAutopilotOptions CreateAutopilotOptions() => new()
+    {
+        CampaignsAtStartup = options.AutomaticVoterCount > 0 && options.ElectionDelayTicks == 0,
+        PodOrdinal = PodOrdinalParser.OrdinalOf(options),
+    };
+
+    private DriverIntegrityOptions CreateIntegrityOptions() => new()
+    {
+        FirstSliceStart = Store?.Integrity.NextSliceStart ?? default,
+        GetStateDamage = () => machineRunner.StateCorruptionError,
+        IsApplyHalted = () => machineRunner.IsHaltedForRepair,
+        GetPartialRestoreReason = () => Store?.RestoreGate.PartialRestoreReason,
+    };
+
+    private DriverDiskSpaceOptions CreateDiskSpaceOptions() => new()
+    {
+        IsLogOrStateOutOfRoom = () => diskSpace.IsLogOrStateOutOfRoom,
+        ShouldKeepLessLog = () => diskSpace.ShouldKeepLessLog,
+        ReducedLogBytesKeptMax = options.LogSegmentBytes / 2,
+        GetLogFullReason = () => host.LogWriteWorker.DiskFullReason,
+        IsWaitingForSnapshotSpace = Store is null ? null : () => Store.Snapshots.IsWaitingForSnapshotSpace,
+    };
+
+    private DriverErasureOptions CreateErasureOptions() => new()
+    {
+        GetErasureReleaseIndex = GetErasedThroughIndex,
+        CreateMemberRemovalCommand = Store is null ? null : Store.Erasure.CreateMemberRemovalCommand,
+    };
+
     private RaftOptions CreateCoreOptions(long sessionId, long incarnation) => new()
     {
         Self = options.NodeId,
@@ -141,7 +167,7 @@ internal sealed class NodeDriverFactory(
         PendingReadsMax = options.PendingReadsMax,
         ForwardedProposalsMax = options.PendingProposalsMax,
         AdmitsForwardedProposal = envelope =>
-            Store is null || Store.AdmitsForwardedCommand(envelope[Math.Min(envelope.Length, CommandEnvelopeCodec.HeaderBytes)..]),
+            Store is null || Store.RestoreGate.AdmitsForwardedCommand(envelope[Math.Min(envelope.Length, CommandEnvelopeCodec.HeaderBytes)..]),
         // A follower with the same memory budget would drop anything beyond this, and all later entries would have to be reread and resent.
         InflightBytesMax = Math.Min(DefaultInflightBytesMax, host.MemoryBudget.EntryLimiter.SingleGroupUnwrittenBytesMax),
     };

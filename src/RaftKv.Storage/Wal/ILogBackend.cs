@@ -11,7 +11,7 @@ internal interface ILogBackend : IDisposable
 
     bool HasDiskSpace { get; }
 
-    bool IsLowOnSpace { get; }
+    bool IsNearlyOutOfRoom { get; }
 
     void Append(WalBatch batch);
 

@@ -40,7 +40,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
 
     public bool HasDiskSpace => _writer.Preallocator.HasDiskSpace;
 
-    public bool IsLowOnSpace => _fileManager.IsLowOnSpace;
+    public bool IsNearlyOutOfRoom => _fileManager.IsNearlyOutOfRoom;
 
     public bool CanErase => true;
 

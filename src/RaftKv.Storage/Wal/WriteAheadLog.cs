@@ -39,7 +39,7 @@ public sealed class WriteAheadLog : IDisposable
     /// Whether the disk had space for fewer than two more segments when the newest one was prepared. It is an early warning, before
     /// <see cref="HasRoom"/> becomes false.
     /// </summary>
-    internal bool IsLowOnSpace => _backend.IsLowOnSpace;
+    internal bool IsNearlyOutOfRoom => _backend.IsNearlyOutOfRoom;
 
     /// <summary>Whether lost entries can be restored with <see cref="WalBatch.AddRepair"/>. It is false for an <see cref="ILogStore"/>.</summary>
     public bool CanRepair => _backend is SegmentFileLogBackend;

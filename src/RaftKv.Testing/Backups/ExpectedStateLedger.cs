@@ -91,8 +91,8 @@ internal sealed class ExpectedStateLedger(byte[]? initialStoreFile, int sessions
             && backupState.LastSuccessTime != _lastBackupSuccessTime)
             _savedBackups.UnionWith([lastChangeFile, lastFullBackup]);
         _lastBackupSuccessTime = backupState.LastSuccessTime;
-        if (machine.AppliedErasureRecord.Revision > _lastErasure.Revision)
-            _lastErasure = (machine.AppliedErasureRecord.Revision, _previousCompactedRevision);
+        if (machine.Metadata.ErasureRecord.Revision > _lastErasure.Revision)
+            _lastErasure = (machine.Metadata.ErasureRecord.Revision, _previousCompactedRevision);
         // A chain of files offers no restore points until its full backup is saved, and none after a gap.
         long? newestSavedRevision = backupState.LastChangeFile is { } file && _savedBackups.Contains(file) ? file.Revision : null;
         // This also applies to a file that is recorded only after the erasure.

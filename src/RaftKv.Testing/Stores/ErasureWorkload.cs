@@ -24,7 +24,7 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
 
     /// <summary>The revision of the newest erasure that any member has applied.</summary>
     public long ErasedRevision => _erasedRevision = workload.Cluster.Nodes
-        .Select(static node => (node.Machine as KeyValueStateMachine)?.AppliedErasureRecord.Revision ?? 0).Append(_erasedRevision).Max();
+        .Select(static node => (node.Machine as KeyValueStateMachine)?.Metadata.ErasureRecord.Revision ?? 0).Append(_erasedRevision).Max();
 
     /// <summary>Adds secrets and erasures to some scenarios, and power failures that are likely to interrupt the erasures.</summary>
     public static Scenario AddErasureSteps(Scenario scenario)
@@ -90,14 +90,14 @@ internal sealed class ErasureWorkload(KeyValueWorkload workload)
         if (workload.TrustedMembers().FirstOrDefault() is not { } member)
             return true;
         // The watches learn of a revision without changes only with the next change.
-        if (MachineOf(member).AppliedErasureRecord.RequestedRevision == MachineOf(member).Store.Revision && !_isWriteInFlight)
+        if (MachineOf(member).Metadata.ErasureRecord.RequestedRevision == MachineOf(member).Store.Revision && !_isWriteInFlight)
             workload.FailRunOnError(WriteToAdvanceWatchesAsync(member));
-        return MachineOf(member).AppliedErasureRecord.PendingRequestRevision == 0
+        return MachineOf(member).Metadata.ErasureRecord.PendingRequestRevision == 0
             && (ErasedRevision == 0 || workload.TrustedMembers().All(HasFinishedErasure));
     }
 
     public IEnumerable<string> FindViolations() =>
-        workload.TrustedMembers().SelectMany(node => FindUnerasedSecrets(node, MachineOf(node).AppliedErasureRecord.Revision));
+        workload.TrustedMembers().SelectMany(node => FindUnerasedSecrets(node, MachineOf(node).Metadata.ErasureRecord.Revision));
 
     private static KeyValueStateMachine MachineOf(SimulatedNode node) => (KeyValueStateMachine)node.Machine!;
 

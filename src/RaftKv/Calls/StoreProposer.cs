@@ -63,7 +63,7 @@ internal sealed class StoreProposer(
     public async ValueTask<long> OpenSessionAsync(CancellationToken cancellationToken)
     {
         StoreCallDeadline deadline = timeout.StartDeadline();
-        await WaitForActiveFormatAsync(MachineFormat.Second, cancellationToken).InPlace();
+        await WaitForActiveFormatAsync(MachineFormat.FirstWithSessions, cancellationToken).InPlace();
         WriteDeduplicationStamp firstStamp = new(node.DrawNumber() | 1, Slot: 0, Sequence: 1, CreatesSession: true);
         OperationCommand emptyCommand = new(Operation.Nested(Transaction.Always()));
         await deadline.WithDeadline(
@@ -111,7 +111,7 @@ internal sealed class StoreProposer(
         StoreCallDeadline deadline = timeout.StartDeadline();
         for (int attempt = 0; ; attempt++)
         {
-            WriteDeduplicationStamp stamp = hasCallerStamp || node.Status.ActiveFormat.Machine < MachineFormat.Second
+            WriteDeduplicationStamp stamp = hasCallerStamp || !MachineFormat.HasSessions(node.Status.ActiveFormat.Machine)
                 ? callerStamp
                 : _session.AcquireSlot() ?? default;
             bool hasResult = false;

@@ -27,7 +27,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     /// <summary>The index of the current store. Use it only inside <see cref="Read"/>.</summary>
     public KeyCreationOrderIndex CreationOrderIndex => _creationOrderIndexes.GetOrCreateValue(machine.Store);
 
-    public long RecordChangeGeneration => machine.RecordChangeGeneration;
+    public long RecordChangeGeneration => machine.Metadata.RecordChangeGeneration;
 
     public long CompactedRevision => machine.Store.CompactedRevision;
 
@@ -61,7 +61,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
         finally
         {
-            machine.ReaderGate.Leave();
+            machine.StoreFile.ReaderGate.Leave();
         }
     }
 
@@ -96,11 +96,11 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         {
             EnsureReadable(node.Status);
             bool hadGateClosed = machine.RestoreGate.BeginRead();
-            return new StoreImage(machine.ReaderGate, machine.RestoreGate.EndRead(hadGateClosed, machine.Store.BeginRead()));
+            return new StoreImage(machine.StoreFile.ReaderGate, machine.RestoreGate.EndRead(hadGateClosed, machine.Store.BeginRead()));
         }
         catch
         {
-            machine.ReaderGate.Leave();
+            machine.StoreFile.ReaderGate.Leave();
             throw;
         }
     }
@@ -122,7 +122,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
         finally
         {
-            machine.ReaderGate.Leave();
+            machine.StoreFile.ReaderGate.Leave();
         }
     }
 
@@ -180,7 +180,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     {
         try
         {
-            machine.ReaderGate.Enter();
+            machine.StoreFile.ReaderGate.Enter();
         }
         catch (ObjectDisposedException disposedError)
         {

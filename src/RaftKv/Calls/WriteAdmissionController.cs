@@ -22,10 +22,11 @@ internal sealed class WriteAdmissionController(
     private readonly OptionalTimestamp _pendingCompactionSeenAt = new();
 
     /// <summary>Whether the quota or an alarm rejects puts.</summary>
-    public bool RefusesPuts => machine.IsOpen && (machine.Alarms.Count > 0 || spaceMonitor.IsFull);
+    public bool RefusesPuts => machine.StoreFile.IsOpen && (machine.Metadata.Alarms.Count > 0 || spaceMonitor.IsFull);
 
     /// <inheritdoc cref="KeyValueStoreStatus.WriteRefusal"/>
-    public string? RefusalReason => RefusesPuts ? CreateAlarmError(machine.Alarms is [var alarm, ..] ? alarm.Kind : AlarmKind.NoSpace).Message
+    public string? RefusalReason =>
+        RefusesPuts ? CreateAlarmError(machine.Metadata.Alarms is [var alarm, ..] ? alarm.Kind : AlarmKind.NoSpace).Message
         : node.IsShortOfSpace ? "The disk is nearly full, so this member rejects puts. Delete keys and compact, or free disk space."
         : null;
 
@@ -39,11 +40,11 @@ internal sealed class WriteAdmissionController(
     /// <exception cref="RaftKvException">The command is rejected, and was not proposed.</exception>
     public bool TryAdmit(StoreCommand command)
     {
-        if (!machine.IsOpen)
+        if (!machine.StoreFile.IsOpen)
             return true;
         if (ReservedSpaceAccessScope.CurrentReason is not ReservedSpaceAccessReason.None and var reservedSpaceReason
             && (command is OperationCommand || command.CanGrowStore)
-            && node.Status.ActiveFormat.Machine >= MachineFormat.Eighth)
+            && MachineFormat.HasSpaceReserve(node.Status.ActiveFormat.Machine))
         {
             command.ReservedSpaceReason = reservedSpaceReason;
         }
@@ -93,7 +94,7 @@ internal sealed class WriteAdmissionController(
         bool isFull = command.ReservedSpaceReason == ReservedSpaceAccessReason.None
             ? spaceMonitor.IsFull
             : command.ReservedSpaceReason == ReservedSpaceAccessReason.CleanupStep && !spaceMonitor.HasReserveLeft();
-        return StoredAlarmTable.FindBlockingAlarm(command, machine.Alarms) ?? (isFull && command.CanGrowStore ? AlarmKind.NoSpace : null);
+        return StoredAlarmTable.FindBlockingAlarm(command, machine.Metadata.Alarms) ?? (isFull && command.CanGrowStore ? AlarmKind.NoSpace : null);
     }
 
     // Whether the command lacks room now, but may get it from a checkpoint, or because the leader drops the history up to a revision.
@@ -103,7 +104,7 @@ internal sealed class WriteAdmissionController(
             return IsStoreInService;
         bool isLowOnDiskSpace = command.ReservedSpaceReason == ReservedSpaceAccessReason.None && spaceMonitor.IsLeaderDiskLow;
         if ((!isLowOnDiskSpace && FindBlockingAlarm(command) is null) || !IsStoreInService || machine.Store.IsSweepPaused
-            || machine.Alarms.Any(static alarm => alarm is not { Kind: AlarmKind.NoSpace, EndsByItself: true }) || !mayDropHistory())
+            || machine.Metadata.Alarms.Any(static alarm => alarm is not { Kind: AlarmKind.NoSpace, EndsByItself: true }) || !mayDropHistory())
         {
             return false;
         }

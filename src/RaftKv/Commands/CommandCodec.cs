@@ -546,7 +546,7 @@ internal static class CommandCodec
     private static void WriteCompare(FieldWriter writer, Compare compare)
     {
         if (compare.Target == CompareTarget.Lease)
-            writer.EnsureFirstByteAtLeast(MachineFormat.Second);
+            writer.EnsureFirstByteAtLeast(MachineFormat.FirstWithLeases);
         writer.WriteByte((byte)compare.Target);
         writer.WriteByte((byte)compare.Relation);
         WriteKeyRange(writer, compare.Keys);
@@ -560,7 +560,7 @@ internal static class CommandCodec
     {
         CompareTarget target = (CompareTarget)reader.ReadByte();
         CompareRelation relation = (CompareRelation)reader.ReadByte();
-        CompareTarget targetMax = reader.FormatVersion < MachineFormat.Second ? CompareTarget.Value : CompareTarget.Lease;
+        CompareTarget targetMax = MachineFormat.HasLeases(reader.FormatVersion) ? CompareTarget.Lease : CompareTarget.Value;
         if (target < CompareTarget.Version || target > targetMax || relation is < CompareRelation.Equal or > CompareRelation.Less)
             reader.MarkFailed();
         KeyRange range = ReadKeyRange(ref reader);

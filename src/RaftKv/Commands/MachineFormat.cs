@@ -38,6 +38,44 @@ internal static class MachineFormat
     /// <summary>The newest format that this build supports.</summary>
     public const int Newest = Ninth;
 
+    public const int FirstWithSessions = Second;
+
+    public const int FirstWithLeases = Second;
+
+    public static bool HasSessions(int format) => format >= FirstWithSessions;
+
+    public static bool HasLeases(int format) => format >= FirstWithLeases;
+
+    public static bool HasAlarms(int format) => format >= Second;
+
+    public static bool HasRecords(int format) => format >= Second;
+
+    public static bool LimitsResponseSize(int format) => format >= Second;
+
+    /// <summary>Whether the comparison of the members' states covers blobs as well as keys.</summary>
+    public static bool HashesBlobs(int format) => format >= Second;
+
+    public static bool LoadsBackups(int format) => format >= Fourth;
+
+    public static bool DropsTransientValues(int format) => format >= Fourth;
+
+    public static bool StoresWriteEffects(int format) => format >= Fifth;
+
+    public static bool HasClusterClock(int format) => format >= Sixth;
+
+    public static bool HasSpaceReserve(int format) => format >= Eighth;
+
+    /// <summary>Whether every possible leader starts a requested erasure. Earlier builds leave that to the caller's member.</summary>
+    public static bool LeaderStartsErasures(int format) => format >= Eighth;
+
+    public static bool RemembersEndedLeases(int format) => format >= Eighth;
+
+    /// <summary>Whether a backup records the cluster's clock, so that the next file may list only the leases that have changed.</summary>
+    public static bool BacksUpLeaseChanges(int format) => format >= Ninth;
+
+    /// <summary>Whether the size of a range in key order counts only the pairs up to its limit.</summary>
+    public static bool MeasuresRangesUpToLimit(int format) => format >= Ninth;
+
     /// <summary>Whether backups and state transfers are compressed while a format is active. Builds without format 7 cannot read them.</summary>
     public static bool CompressesSnapshots(int format) => format >= Seventh;
 

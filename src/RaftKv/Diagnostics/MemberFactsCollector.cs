@@ -78,7 +78,7 @@ internal sealed class MemberFactsCollector(
                 .. node.Members.List().Where(static member => member is { Match: not null, Lag: not null }).Take(ListedItemsMax)
                     .Select(static member => new PeerFacts(member.NodeId.Value, member.Match!.Value.Value, member.Lag!.Value)),
             ],
-            Alarms = [.. machine.Alarms.Select(static alarm => new AlarmFacts(alarm.Kind.ToString(), alarm.EndsByItself)).Distinct()],
+            Alarms = [.. machine.Metadata.Alarms.Select(static alarm => new AlarmFacts(alarm.Kind.ToString(), alarm.EndsByItself)).Distinct()],
         };
         AddUnrepairableDamage(facts);
         if (RefusedSettingSources.SelectMany(static getKeys => getKeys()).Distinct().ToArray() is { Length: > 0 } keys)
@@ -124,7 +124,7 @@ internal sealed class MemberFactsCollector(
 
     private void AddUnrepairableDamage(MemberFacts facts)
     {
-        if (machine.IsOpen && Machine.UnrepairableDamage.Describe(node, machine.Store) is not null)
+        if (machine.StoreFile.IsOpen && Machine.UnrepairableDamage.Describe(node, machine.Store) is not null)
             (facts.Damage, facts.IsDamageUnrepairable) = (machine.Store.CorruptionError?.Message, true);
     }
 

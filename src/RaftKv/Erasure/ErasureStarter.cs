@@ -42,12 +42,12 @@ internal sealed class ErasureStarter(
     /// <summary>How long an erasure can take to start while the backups work.</summary>
     public TimeSpan StartTimeout => ObjectSnapshotTimeout + (backupScheduler?.Timeout ?? TimeSpan.Zero);
 
-    private bool IsErasurePending => !_isStopped && node.Status.StopReason is null && machine.AppliedErasureRecord.PendingRequestRevision > 0;
+    private bool IsErasurePending => !_isStopped && node.Status.StopReason is null && machine.Metadata.ErasureRecord.PendingRequestRevision > 0;
 
     // Before format 8, the leader may run a release that leaves this work to the caller's member.
     private bool ShouldStartErasure =>
-        IsErasurePending && (node.Status.TermIfLeader is not null || (node.Status.ActiveFormat.Machine < MachineFormat.Eighth
-            && Volatile.Read(ref _localRequestRevision) > machine.AppliedErasureRecord.Revision));
+        IsErasurePending && (node.Status.TermIfLeader is not null || (!MachineFormat.LeaderStartsErasures(node.Status.ActiveFormat.Machine)
+            && Volatile.Read(ref _localRequestRevision) > machine.Metadata.ErasureRecord.Revision));
 
     /// <summary>Requests an erasure, and returns the request's revision.</summary>
     public async Task<long> RequestAsync(bool isForced, CancellationToken cancellationToken)
@@ -56,7 +56,7 @@ internal sealed class ErasureStarter(
         lock (_lock)
             _localRequestRevision = Math.Max(_localRequestRevision, revision);
         // This member may have become responsible only now, after the request was applied.
-        machine.ErasureProgressSignal.Notify();
+        machine.Erasure.ProgressSignal.Notify();
         if (isForced)
         {
             RecordChange forcedErasureChange = new()
@@ -139,15 +139,15 @@ internal sealed class ErasureStarter(
         await waiter.WaitAsync(
             () =>
                 !ShouldStartErasure
-                    || (unerasedObjects = UnerasedObjectFinder.FindUnerasedObjectNames(reader, requestRevision = machine.UserErasureRequestRevision))
-                        .Count == 0,
+                    || (unerasedObjects = UnerasedObjectFinder.FindUnerasedObjectNames(
+                        reader, requestRevision = machine.Metadata.UserErasureRequestRevision)).Count == 0,
             ObjectSnapshotTimeout).InPlace();
         // An object's commands are live keys until a snapshot replaces them. Only a later revision covers their deletion.
         if (ShouldStartErasure && UnerasedObjectFinder.StoreHasAnyObject(reader))
             await ProposeAsync(new EraseCommand(ErasureStep.Request, memberId: node.Status.NodeId.Value)).InPlace();
-        long revision = machine.AppliedErasureRecord.RequestedRevision;
+        long revision = machine.Metadata.ErasureRecord.RequestedRevision;
         // The erasure would also count for a call that has arrived meanwhile, so the objects must be checked for that call first.
-        if (machine.UserErasureRequestRevision != requestRevision || !await WaitForBackupAsync(revision).InPlace())
+        if (machine.Metadata.UserErasureRequestRevision != requestRevision || !await WaitForBackupAsync(revision).InPlace())
             return;
         await ProposeAsync(
             new EraseCommand(

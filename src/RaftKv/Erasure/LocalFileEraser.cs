@@ -53,7 +53,7 @@ internal sealed class LocalFileEraser(
         lock (_lock)
         {
             _hasWork = true;
-            if (_isRunning || machine.AppliedErasureRecord.Revision == 0)
+            if (_isRunning || machine.Metadata.ErasureRecord.Revision == 0)
                 return;
             _isRunning = true;
         }
@@ -70,7 +70,7 @@ internal sealed class LocalFileEraser(
         {
             while (TryTakeWork())
             {
-                if (await AttemptErasureAsync(machine.AppliedErasureRecord.Revision).InPlace() is not { } retryDelay)
+                if (await AttemptErasureAsync(machine.Metadata.ErasureRecord.Revision).InPlace() is not { } retryDelay)
                     continue;
                 await _jobRunner.Pause(retryDelay, _stopSource.Token);
                 lock (_lock)
@@ -125,7 +125,7 @@ internal sealed class LocalFileEraser(
         if (!isLogErased || machine.Store.ErasedRevision < revision || report is not { Step: ErasureStep.Done })
         {
             // A transfer that stays idle while this member applies its own report was abandoned.
-            machine.SnapshotReceiver?.MarkIdle();
+            machine.Snapshots.Receiver?.MarkIdle();
             if (!isLogErased)
                 await _jobRunner.Wait(eraser.BeginErasureAsync(revision), _stopSource.Token);
             await ProposeReportAsync(revision, report = report is { Step: ErasureStep.Working } ? report : new(ErasureStep.Working, "")).InPlace();
@@ -183,7 +183,7 @@ internal sealed class LocalFileEraser(
             await YieldAsync();
             rewriter.SwitchToCopy();
             // A reader may be about to begin its transaction on the old file.
-            await WaitAtMostAsync(StepTimeout, machine.ReaderGate.WaitUntilEmptyAsync).InPlace();
+            await WaitAtMostAsync(StepTimeout, machine.StoreFile.ReaderGate.WaitUntilEmptyAsync).InPlace();
         }
         catch (Exception failure) when (failure is RaftKvException or StorageCorruptException
             && UnrepairableDamage.Describe(node, machine.Store) is { } damage)

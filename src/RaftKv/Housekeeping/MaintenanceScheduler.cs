@@ -82,7 +82,7 @@ internal sealed class MaintenanceScheduler : IDisposable
         OnTick?.Invoke();
         if (_node.Status.IsWitness)
             OnWitnessTick?.Invoke();
-        if (_machine.IsOpen && _node.Status.StopReason is null)
+        if (_machine.StoreFile.IsOpen && _node.Status.StopReason is null)
         {
             _historySizeMonitor.MeasureIfStoreIsLarge(_machine.Store.UsedBytes);
             if (_revisionAgeRecord is { IsStale: true } ageRecord && !_node.Status.IsWitness && !Interlocked.Exchange(ref _isLoadingAges, true))
@@ -141,9 +141,9 @@ internal sealed class MaintenanceScheduler : IDisposable
 
     private ChangeAlarmCommand? NextAlarmCommand(RaftNodeStatus status, TimeSpan now, bool isFull, bool shouldDropHistory)
     {
-        if (status.ActiveFormat.Machine < MachineFormat.Second)
+        if (!MachineFormat.HasAlarms(status.ActiveFormat.Machine))
             return null;
-        IReadOnlyList<StoreAlarm> alarms = _machine.Alarms;
+        IReadOnlyList<StoreAlarm> alarms = _machine.Metadata.Alarms;
         bool mayShrink = shouldDropHistory
             && (_machine.Store.CompactedRevision < _machine.RevisionSignal.Revision || _machine.Store.CompactionPending);
         if (isFull && !mayShrink && _spaceMonitor.IsFull && !alarms.Any(alarm => alarm.Kind == AlarmKind.NoSpace))
@@ -156,7 +156,7 @@ internal sealed class MaintenanceScheduler : IDisposable
     }
 
     private UpdateRecordsCommand? NextRecordCommand(RaftNodeStatus status, TimeSpan now) =>
-        status.ActiveFormat.Machine >= MachineFormat.Second && _machine.Alarms.Count == 0
+        MachineFormat.HasRecords(status.ActiveFormat.Machine) && _machine.Metadata.Alarms.Count == 0
             ? _historySizeMonitor.Policy.PendingRecordCommand ?? _revisionAgeRecord?.TakeDueCommand(now, status.NodeId)
             : null;
 
@@ -200,7 +200,8 @@ internal sealed class MaintenanceScheduler : IDisposable
     private async Task ProposeAsync(StoreCommand command)
     {
         TraceSuppressor.Suppress();
-        bool shouldReport = command is not ChangeAlarmCommand { ClearsAlarm: false } raiseCommand || !_machine.Alarms.Contains(raiseCommand.Alarm);
+        bool shouldReport = command is not ChangeAlarmCommand { ClearsAlarm: false } raiseCommand
+            || !_machine.Metadata.Alarms.Contains(raiseCommand.Alarm);
         try
         {
             StoreResult result = await _proposer.ProposeWithoutSessionAsync(command).InPlace();

@@ -30,11 +30,11 @@ internal sealed class SnapshotSpaceMonitor(IRaftNode node, KeyValueStateMachine 
     /// <summary>Called after a transfer has found the disk full, and has deleted its file.</summary>
     public void OnDiskFull()
     {
-        long? freeBytes = machine.Directory.MeasureFreeBytes();
+        long? freeBytes = machine.StoreFile.Directory.MeasureFreeBytes();
         bool isFirstFailure = _storeAtFailure != machine.Store;
         _storeAtFailure = machine.Store;
         _retryDelay = isFirstFailure ? PollInterval : TimeSpan.FromTicks(Math.Min(2 * _retryDelay.Ticks, RetryDelayMax.Ticks));
-        machine.IsWaitingForSnapshotSpace = true;
+        machine.Snapshots.IsWaitingForSnapshotSpace = true;
         _ = WaitForRoomAsync(freeBytes, isFirstFailure);
     }
 
@@ -46,13 +46,16 @@ internal sealed class SnapshotSpaceMonitor(IRaftNode node, KeyValueStateMachine 
             long failedAt = node.Time.GetTimestamp();
             long neededBytesAtFailure = await queryStoreBytes().InPlace();
             if (shouldReport)
-                StoreLogMessages.NoRoomForSnapshot(logger, node.Status.NodeId, machine.Directory.Path, neededBytesAtFailure, freeBytesAtFailure);
+            {
+                StoreLogMessages.NoRoomForSnapshot(
+                    logger, node.Status.NodeId, machine.StoreFile.Directory.Path, neededBytesAtFailure, freeBytesAtFailure);
+            }
             while (node.Status.StopReason is null)
             {
                 await Task.Delay(PollInterval, node.Time).InPlace();
                 long neededBytes = await queryStoreBytes().InPlace();
                 await new ReadThreadAwaitable(node, CancellationToken.None);
-                long? freeBytes = machine.Directory.MeasureFreeBytes();
+                long? freeBytes = machine.StoreFile.Directory.MeasureFreeBytes();
                 bool hasMoreRoom = freeBytes > freeBytesAtFailure * RoomGrowthMin
                     || (neededBytes > 0 && neededBytes * RoomGrowthMin < neededBytesAtFailure);
                 // If the sizes do not explain the failure, only another attempt can tell.
@@ -66,7 +69,7 @@ internal sealed class SnapshotSpaceMonitor(IRaftNode node, KeyValueStateMachine 
         }
         finally
         {
-            machine.IsWaitingForSnapshotSpace = false;
+            machine.Snapshots.IsWaitingForSnapshotSpace = false;
         }
     }
 }

@@ -21,7 +21,7 @@ public sealed class StoreAlarms
         (_node, _machine, _proposer) = (node, machine, proposer);
 
     /// <summary>The active alarms according to this member's local state, which may be stale.</summary>
-    public IReadOnlyList<StoreAlarm> Current => _machine.Alarms;
+    public IReadOnlyList<StoreAlarm> Current => _machine.Metadata.Alarms;
 
     /// <summary>Lists the active alarms, with a linearizable read.</summary>
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]

@@ -25,7 +25,7 @@ internal sealed class StoreMetrics : IDisposable
         _meter.CreateObservableGauge("raftkv.store.history", () => machine.Store.Revision - machine.Store.CompactedRevision, "{revision}");
         _meter.CreateObservableGauge("raftkv.watches", () => watchHub.WatchCount, "{watch}");
         _meter.CreateObservableCounter("raftkv.watch.reads", () => watchHub.HistoryReadCount, "{read}");
-        _meter.CreateObservableGauge("raftkv.store.alarms", () => machine.Alarms.Count, "{alarm}");
+        _meter.CreateObservableGauge("raftkv.store.alarms", () => machine.Metadata.Alarms.Count, "{alarm}");
         _meter.CreateObservableCounter("raftkv.lease.expired", getExpiredLeaseCount, "{lease}");
         if (options.Backup is not null)
         {

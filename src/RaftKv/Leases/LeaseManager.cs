@@ -64,7 +64,7 @@ internal sealed class LeaseManager
     /// <summary>Whether a log entry of the lease manager is in flight.</summary>
     public bool IsProposalInFlight => Volatile.Read(ref _isProposalInFlight);
 
-    private bool HasClusterClock => _node.Status.ActiveFormat.Machine >= MachineFormat.Sixth;
+    private bool HasClusterClock => MachineFormat.HasClusterClock(_node.Status.ActiveFormat.Machine);
 
     private NodeId[] Voters => [.. _node.Status.Raft.Configuration.Voters];
 
@@ -189,8 +189,8 @@ internal sealed class LeaseManager
 
     private ClusterClockRecord ObserveClusterClock()
     {
-        ClusterClockRecord record = _machine.ClockRecord;
-        if (_machine.IsOpen)
+        ClusterClockRecord record = _machine.Metadata.ClockRecord;
+        if (_machine.StoreFile.IsOpen)
             _clockEstimator.ObserveClusterTime(record.ReadingLogIndex, record.Reading.Time, _localClock.Now());
         return record;
     }
@@ -270,7 +270,7 @@ internal sealed class LeaseManager
         (NodeId self, NodeId[] voters, long now) = (_node.Status.NodeId, Voters, _localClock.Now().MillisIncludingDowntime);
         tracker.AddWallClockSample(self, _localClock.WallClockUnixMillis, now, voters);
         LeaseClockMessage wallClockRequest = new LeaseClockMessage.WallClockRequest(
-            _leadingTerm!.Value.Value, now, _machine.ClockRecord.ReadingLogIndex, tracker.ClusterTime);
+            _leadingTerm!.Value.Value, now, _machine.Metadata.ClockRecord.ReadingLogIndex, tracker.ClusterTime);
         return [.. voters.Where(voter => voter != self).Select(voter => (voter, wallClockRequest))];
     }
 

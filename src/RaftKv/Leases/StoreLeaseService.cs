@@ -87,7 +87,7 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
     public async ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
     {
         StoreCallDeadline deadline = _node.CallTimeout.StartDeadline();
-        await _proposer.WaitForActiveFormatAsync(MachineFormat.Second, cancellationToken).InPlace();
+        await _proposer.WaitForActiveFormatAsync(MachineFormat.FirstWithLeases, cancellationToken).InPlace();
         LeaderLeaseResponse response = await deadline.WithDeadline(
             _router.RequestAsync(id, isKeepAlive: true, cancellationToken), WriteOutcome.Unknown).InPlace();
         if (response.Outcome == LeaseRequestOutcome.NotFound)
@@ -103,7 +103,7 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
     public async ValueTask<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default)
     {
         StoreCallDeadline deadline = _node.CallTimeout.StartDeadline();
-        await _proposer.WaitForActiveFormatAsync(MachineFormat.Second, cancellationToken).InPlace();
+        await _proposer.WaitForActiveFormatAsync(MachineFormat.FirstWithLeases, cancellationToken).InPlace();
         LeaderLeaseResponse response = await deadline.WithDeadline(
             _router.RequestAsync(id, isKeepAlive: false, cancellationToken), WriteOutcome.NotApplied).InPlace();
         if (response.Outcome == LeaseRequestOutcome.NotFound)

@@ -37,7 +37,9 @@ internal sealed class CommandRunner
         MetadataChangeJournal? journal = null)
     {
         Alarms = new StoredAlarmTable(transaction, alarms);
-        (_transaction, _sessions, _journal) = (transaction, sessions, journal);
+        _transaction = transaction;
+        _sessions = sessions;
+        _journal = journal;
         Leases = new StoredLeaseTable(transaction, throwIfAborted) { ChangedLeases = journal?.ChangedLeases };
         _records = new StoredRecordTable(transaction);
         WriteBatchStoreView batchView = new(transaction, Leases, throwIfAborted) { Journal = journal };
@@ -54,13 +56,13 @@ internal sealed class CommandRunner
     /// <summary>Whether a command of the batch may have changed a record.</summary>
     public bool MayHaveChangedRecords { get; private set; }
 
-    /// <inheritdoc cref="KeyValueStateMachine.SpaceReserveCreditBytes"/>
+    /// <inheritdoc cref="AppliedMetadata.SpaceReserveCreditBytes"/>
     public long SpaceReserveCreditBytes { get; private set; }
 
     /// <summary>The state of the erasure, if a command of the batch has changed it.</summary>
     public ErasureRecord? ChangedErasureRecord { get; private set; }
 
-    /// <summary>The new <see cref="KeyValueStateMachine.UserErasureRequestRevision"/>, if a command of the batch has changed it.</summary>
+    /// <summary>The new <see cref="AppliedMetadata.UserErasureRequestRevision"/>, if a command of the batch has changed it.</summary>
     public long? UserErasureRequestRevision { get; private set; }
 
     /// <summary>Whether the batch has any step of an erasure.</summary>
@@ -76,7 +78,7 @@ internal sealed class CommandRunner
     {
         _transaction.BeginCommand();
         _journal?.BeginCommand(entry.Position.Index.Value);
-        if (entry.Format >= MachineFormat.Fourth
+        if (MachineFormat.DropsTransientValues(entry.Format)
             && (TransientValueRules ??= TransientValueRuleRecords.ReadAll(_transaction)) != _appliedTransientValueRules)
             _transaction.DropOldValues(_appliedTransientValueRules = TransientValueRules);
         if (TryApplyPlainPut(entry, out StoreResult putResult))
@@ -84,7 +86,10 @@ internal sealed class CommandRunner
         if (CommandCodec.TryDecode(entry.Payload, entry.Format, out StoreCommand? command, out WriteDeduplicationStamp stamp) != OperationStatus.Done)
             return _operationRunner.CreateRejectedResult(StoreCommandStatus.Malformed, 0);
         if (command is UpdateRecordsCommand or WriteBlobsCommand or LoadBackupCommand)
-            (MayHaveChangedRecords, TransientValueRules) = (true, null);
+        {
+            MayHaveChangedRecords = true;
+            TransientValueRules = null;
+        }
         HasRestorePiece |= command is LoadBackupCommand;
         if (command is WriteBlobsCommand or LoadBackupCommand)
             _journal?.MarkCommandUnrecorded();
@@ -135,7 +140,7 @@ internal sealed class CommandRunner
             return lastWrite.ToResult(_transaction.CompactedRevision);
         long revisionBefore = _transaction.Revision;
         StoreResult result = Run(command, entry, isAwaited, hasSession: true);
-        bool storesWriteEffect = entry.Format >= MachineFormat.Fifth && command is OperationCommand;
+        bool storesWriteEffect = MachineFormat.StoresWriteEffects(entry.Format) && command is OperationCommand;
         SessionSlot slot = SessionSlot.Of(
             stamp.Sequence, result, storesWriteEffect ? _operationRunner.EffectSince(revisionBefore) : WriteEffect.Unknown);
         _sessions.SetSlot(session, stamp.Slot, slot, entry.Position.Index.Value, _transaction);

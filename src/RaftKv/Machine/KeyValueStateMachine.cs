@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.ComponentModel;
 using RaftKv.Commands;
-using RaftKv.Housekeeping;
 using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Raft;
@@ -17,39 +16,35 @@ namespace RaftKv;
 /// </summary>
 /// <remarks>
 /// Readers see each batch of commands atomically. A compaction begins a new batch. A command that this release cannot decode changes nothing and
-/// returns an error; it never stops the member.
+/// returns an error; it never stops the member. A batch becomes visible in this order:
+/// <list type="number">
+/// <item>
+/// Apply. The commands run in one write transaction, and readers still see the previous batch. If the batch leaves a backup partially restored, the
+/// restore gate closes now, so that reads fail instead of seeing that state.
+/// </item>
+/// <item>
+/// Commit. Reads that begin from now on see the whole batch, and open reads keep their view. The metadata in memory (the generation of records, the
+/// clock, alarms and the state of an erasure) follows, so it can briefly be older than a read. Until a checkpoint, only the log is durable.
+/// </item>
+/// <item>
+/// Publish. The lease events are raised. The new revision is then announced, which wakes watches and other waiters, so an announced revision is
+/// always in the store. After that, the restore gate opens if the restore is complete, and the workers of an erasure are woken.
+/// </item>
+/// </list>
+/// The node hands results to callers only after <see cref="Apply"/> returns, so a caller that has its result sees all of this on that member.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class KeyValueStateMachine
     : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IStoreStateMachine, IDisposable
 {
     private readonly MvccOptions _options;
-    private IStorageDirectory? _directory;
-
-    // Held while a snapshot replaces the store, and by operations that use the store without entering the reader gate.
-    private readonly Lock _storeReplacementLock = new();
-
-    // Held while the store is written, so that an erasure can replace its file between two batches. Taken after _storeReplacementLock.
-    private readonly Lock _writeLock = new();
-    private volatile MvccStore? _store;
+    private readonly SmallResponseBufferAllocator _responseAllocator = new();
     private bool _isClosed;
-    private volatile bool _isCheckpointing;
-    private volatile bool _isWaitingForSnapshotSpace;
 
     // These cache the state of the store in _storeOfCachedState. They are used only while commands are applied.
     private SessionTable _sessions = new();
     private MvccStore? _storeOfCachedState;
     private TransientValues[]? _transientValueRules;
-    private volatile IReadOnlyList<StoreAlarm> _alarms = [];
-    private volatile ClusterClockRecord _clockRecord = ClusterClockRecord.None;
-    private volatile ErasureRecord _appliedErasureRecord = ErasureRecord.None;
-    private readonly SmallResponseBufferAllocator _responseAllocator = new();
-    private long _recordChangeGeneration;
-    private long _userErasureRequestRevision;
-    private long _spaceReserveCreditBytes;
-
-    // The size of the commands that were applied since the last checkpoint.
-    private long _commandBytesSinceCheckpoint;
 
     /// <summary>Opens the state machine in a directory, and creates an empty store if there is none.</summary>
     /// <param name="directory">The store's directory. Disposing the state machine closes it.</param>
@@ -66,30 +61,25 @@ public sealed class KeyValueStateMachine
     internal KeyValueStateMachine(MvccOptions options, bool wakesWatchesInline = false)
     {
         _options = options;
+        StoreFile = new StoreFileOwner(options, LoadCachedState);
+        Integrity = new StoreIntegrity(StoreFile);
+        Snapshots = new StoreSnapshotTransfers(StoreFile, InstallSnapshot);
+        Erasure = new ErasureHooks(Integrity.AttestationCursor);
         RevisionSignal = new RevisionSignal(wakesWatchesInline);
         WaiterTaskOptions = wakesWatchesInline ? TaskCreationOptions.None : TaskCreationOptions.RunContinuationsAsynchronously;
     }
 
-    /// <summary>Raised after each batch that changed leases or the clock, once it can be read and before its results are returned.</summary>
+    /// <summary>Raised when a batch that changed leases or the clock is published.</summary>
     internal event Action<IReadOnlyList<LeaseChange>>? LeasesChanged;
 
-    /// <summary>Raised with the leases that have lost a key in a batch, once the batch can be read.</summary>
+    /// <summary>Raised when a batch is published, with the leases that have lost a key in it.</summary>
     internal event Action<IReadOnlyCollection<long>>? KeysDetachedFromLeases;
 
     /// <summary>Raised on the applying thread before each compaction, once all earlier commands can be read.</summary>
     internal event Action<MvccStore>? Compacting;
 
-    /// <summary>Raised after <see cref="AppliedErasureRecord"/> or a member's report may have changed. Handlers must only schedule work.</summary>
-    internal event Action? ErasureChanged;
-
     /// <summary>The MVCC store. You can read it at any time, but must not write it. The instance is replaced when a snapshot is installed.</summary>
-    public MvccStore Store => _store!;
-
-    /// <summary>The store's directory.</summary>
-    internal IStorageDirectory Directory => _directory!;
-
-    /// <summary>Whether the store has been opened.</summary>
-    internal bool IsOpen => _store is not null;
+    public MvccStore Store => StoreFile.Store;
 
     /// <inheritdoc/>
     public LogPosition Applied => ToLogPosition(Store.Applied);
@@ -101,7 +91,7 @@ public sealed class KeyValueStateMachine
     /// <remarks>
     /// It is also true after many commands that changed little, such as failed transactions, because the log keeps them until a checkpoint.
     /// </remarks>
-    public bool CheckpointDue => Store.CheckpointDue || Volatile.Read(ref _commandBytesSinceCheckpoint) / 2 >= _options.CheckpointBytes;
+    public bool CheckpointDue => StoreFile.CheckpointDue;
 
     /// <inheritdoc/>
     public bool CheckpointsBesideApply => true;
@@ -113,21 +103,29 @@ public sealed class KeyValueStateMachine
     /// <remarks>Always false: keys and values are copied into pages, and results have their own memory.</remarks>
     public bool KeepsCommands => false;
 
-    /// <summary>Whether the store is so small that reading a key seldom waits for the disk.</summary>
-    internal bool FitsInCache => Store.UsedBytes <= _options.CacheBytes;
+    internal StoreFileOwner StoreFile { get; }
 
-    /// <summary>Counts the store's readers, so that the store is replaced or closed only between reads.</summary>
-    internal ReaderGate ReaderGate { get; } = new();
+    internal AppliedMetadata Metadata { get; } = new();
+
+    internal StoreIntegrity Integrity { get; }
+
+    internal StoreSnapshotTransfers Snapshots { get; }
 
     internal RestoreGate RestoreGate { get; } = new();
 
-    string? IStoreStateMachine.PartialRestoreReason => RestoreGate.ClosedReason;
+    internal ErasureHooks Erasure { get; }
 
     internal RevisionSignal RevisionSignal { get; }
 
-    long IRevisionedMachine.Revision => RevisionSignal.Revision;
+    IStoreIntegrity IStoreStateMachine.Integrity => Integrity;
 
-    StorageCorruptException? IStoreStateMachine.DetectedCorruption => _store?.CorruptionError;
+    IStoreSnapshots IStoreStateMachine.Snapshots => Snapshots;
+
+    IStoreRestoreGate IStoreStateMachine.RestoreGate => RestoreGate;
+
+    IStoreErasure IStoreStateMachine.Erasure => Erasure;
+
+    long IRevisionedMachine.Revision => RevisionSignal.Revision;
 
     /// <summary>
     /// The settings of the store. They are no constructor argument, because <see cref="KeyValueStore.Over"/> creates a store on a state machine that
@@ -144,54 +142,8 @@ public sealed class KeyValueStateMachine
     /// <summary>How many sessions are kept. Simulations lower it, on all members, so that short runs evict some.</summary>
     internal int SessionsMax { get; init; } = SessionTable.SessionsMax;
 
-    /// <summary>Increases after a change of records becomes readable, and before the change is acknowledged.</summary>
-    internal long RecordChangeGeneration => Volatile.Read(ref _recordChangeGeneration);
-
-    /// <summary>
-    /// By how much the applied commands have extended the reserve (<see cref="ReservedSpaceAccessReason.FreesSpace"/>). The total is not stored.
-    /// </summary>
-    internal long SpaceReserveCreditBytes => Volatile.Read(ref _spaceReserveCreditBytes);
-
-    /// <summary>The last applied reading of the cluster's clock.</summary>
-    internal ClusterClockRecord ClockRecord => _clockRecord;
-
-    /// <summary>The last applied state of the erasure.</summary>
-    internal ErasureRecord AppliedErasureRecord => _appliedErasureRecord;
-
-    /// <summary>
-    /// The revision of the last request for an erasure that came from a caller. It is not stored, so after a start it is that of any last request.
-    /// </summary>
-    internal long UserErasureRequestRevision => Volatile.Read(ref _userErasureRequestRevision);
-
-    /// <summary>Notified after each step of an erasure, and after each change of records, such as the state of the backups.</summary>
-    internal ProgressSignal ErasureProgressSignal { get; } = new();
-
     /// <summary>Rewrites the store's file for an erasure. Null until the store is opened.</summary>
     internal StoreFileRewriter? Rewriter { get; private set; }
-
-    /// <summary>The receiver of the last state transfer, if there was one.</summary>
-    internal IdleTrackingSnapshotReceiver? SnapshotReceiver { get; private set; }
-
-    /// <summary>
-    /// The eraser of the node's log, or null if no node runs this state machine directly. It is not part of <see cref="IRaftNode"/>, because an
-    /// application's wrapper of a node could not forward it.
-    /// </summary>
-    internal ILogEraser? LogEraser { get; private set; }
-
-    /// <summary>Called on the transfer's thread after a snapshot has not fit on the disk.</summary>
-    internal Action? OnSnapshotDiskFull { get; set; }
-
-    /// <inheritdoc cref="IStoreStateMachine.IsWaitingForSnapshotSpace"/>
-    internal bool IsWaitingForSnapshotSpace { get => _isWaitingForSnapshotSpace; set => _isWaitingForSnapshotSpace = value; }
-
-    bool IStoreStateMachine.IsWaitingForSnapshotSpace => _isWaitingForSnapshotSpace;
-
-    internal AttestationCursor AttestationCursor { get; } = new();
-
-    ReadOnlyMemory<byte> IStoreStateMachine.NextSliceStart => AttestationCursor.NextSliceStart;
-
-    /// <summary>The active alarms.</summary>
-    internal IReadOnlyList<StoreAlarm> Alarms => _alarms;
 
     /// <summary>The task options for waiters on this state machine. They continue inline only in single-threaded simulations.</summary>
     internal TaskCreationOptions WaiterTaskOptions { get; }
@@ -219,39 +171,25 @@ public sealed class KeyValueStateMachine
     internal void Open(IStorageDirectory directory)
     {
         ArgumentNullException.ThrowIfNull(directory);
-        (_directory, _isClosed) = (directory, false);
-        AttestationCursor.LoadAndDelete(directory);
-        _store = OpenStore();
+        _isClosed = false;
+        StoreFile.Open(directory, prepare: Integrity.AttestationCursor.LoadAndDelete);
         Rewriter = new StoreFileRewriter(this, _options);
-        RevisionSignal.Publish(_store.Revision);
+        RevisionSignal.Publish(Store.Revision);
     }
 
     /// <summary>Opens a state machine on a copy of this one's store. Disposing it closes only that copy.</summary>
     internal KeyValueStateMachine OpenCopy(string fileName, MvccOptions options)
     {
         KeyValueStateMachine copy = new(options) { SessionsMax = SessionsMax };
-        copy._store = copy.LoadCachedState(MvccStore.OpenExisting(_directory!, fileName, options));
+        copy.StoreFile.OpenCopy(StoreFile.Directory, fileName);
         return copy;
-    }
-
-    /// <summary>Runs an action while no batch, checkpoint or installation runs. Readers continue.</summary>
-    /// <param name="action">The action.</param>
-    /// <param name="prepare">Runs first, after any running checkpoint has ended and while batches still run.</param>
-    internal void RunExclusive(Action action, Action? prepare = null)
-    {
-        lock (_storeReplacementLock)
-        {
-            prepare?.Invoke();
-            lock (_writeLock)
-                action();
-        }
     }
 
     /// <inheritdoc/>
     public void Apply(ReadOnlySpan<Command> commands, ICommandResults results)
     {
         ArgumentNullException.ThrowIfNull(results);
-        using Lock.Scope writeScope = _writeLock.EnterScope();
+        using Lock.Scope writeScope = StoreFile.EnterWriteScope();
         int startIndex = 0;
         for (int i = 0; i < commands.Length; i++)
         {
@@ -268,160 +206,107 @@ public sealed class KeyValueStateMachine
         ApplyInOneTransaction(commands, startIndex, results);
     }
 
-    bool IStoreStateMachine.AdmitsForwardedCommand(ReadOnlyMemory<byte> command) => RestoreGate.Admits(command);
-
-    void IStoreStateMachine.AttachLogEraser(ILogEraser logEraser) => LogEraser = logEraser;
-
-    void IStoreStateMachine.PauseMaintenanceOnDamage() => PauseMaintenanceOnDamage();
-
-    /// <inheritdoc cref="IStoreStateMachine.PauseMaintenanceOnDamage"/>
-    internal KeyValueStateMachine PauseMaintenanceOnDamage()
+    // Applies the commands from an index on as one batch. The class's remarks say what readers see at each step.
+    private void ApplyInOneTransaction(ReadOnlySpan<Command> commands, int startIndex, ICommandResults results)
     {
-        Store.PausesMaintenanceOnDamage = true;
-        return this;
+        AppliedBatch batch;
+        using (MvccWriteTransaction transaction = Store.BeginWrite())
+        {
+            batch = ApplyCommands(transaction, commands, startIndex, results);
+            Commit(transaction, batch, commands[^1].Position);
+        }
+        Publish(batch, commands[startIndex..]);
     }
 
-    byte[]? IStoreStateMachine.CreateMemberRemovalCommand(NodeId member, string? address, int format) =>
-        format < MachineFormat.Second
-            ? null
-            : CommandCodec.Encode(new UpdateRecordsCommand([FormerMemberRecords.CreateRecordChange(member, address)])).ToArray();
+    private AppliedBatch ApplyCommands(MvccWriteTransaction transaction, ReadOnlySpan<Command> commands, int startIndex, ICommandResults results)
+    {
+        transaction.RaiseFormat(MachineFormat.StoreFileFormatFor(commands[^1].Format));
+        // An uncommitted batch leaves the cached sessions ahead of the store, so they are then reloaded.
+        SessionTable sessions = _storeOfCachedState == Store ? _sessions : SessionTable.Load(transaction, SessionsMax);
+        MetadataChangeJournal? journal = ApplyOptions.Journal;
+        journal?.BeginBatch(Store);
+        CommandRunner runner = new(transaction, sessions, Metadata.Alarms, ThrowIfAborted, ApplyOptions.ResponseBytesMax, journal)
+        {
+            TransientValueRules = _storeOfCachedState == Store ? _transientValueRules : null,
+        };
+        _storeOfCachedState = null;
+        long commandBytes = 0;
+        for (int i = startIndex; i < commands.Length; i++)
+        {
+            ThrowIfAborted();
+            results.Begin(i);
+            commandBytes += commands[i].Payload.Length;
+            bool isAwaited = results.IsAwaited(i);
+            StoreResult result = runner.Run(commands[i], isAwaited);
+            if (isAwaited)
+                results.Set(i, ResultCodec.Encode(result, _responseAllocator));
+        }
+        results.Begin(commands.Length);
+        sessions.Save(transaction);
+        IReadOnlyCollection<long>? leasesWithDetachedKeys = transaction.LeasesWithDetachedKeys;
+        bool opensRestoreGate = (runner.HasRestorePiece || RestoreGate.IsClosed)
+            && !RestoreGate.CloseIfPartial(transaction.GetBlob(BlobNames.RestoreProgress.Span), transaction.Revision);
+        return new AppliedBatch
+        {
+            Runner = runner,
+            Sessions = sessions,
+            CommandBytes = commandBytes,
+            PutCount = transaction.PutCount,
+            LeasesWithDetachedKeys = leasesWithDetachedKeys,
+            ChangesClock = runner.Leases.ClockRecord is { } clock && clock.ReadingLogIndex != Metadata.ClockRecord.ReadingLogIndex,
+            OpensRestoreGate = opensRestoreGate,
+        };
+    }
 
-    bool IApplyHints.TakeObserved() => ReaderGate.TakeReaderEnteredFlag() | RevisionSignal.HasListeners;
+    private void Commit(MvccWriteTransaction transaction, in AppliedBatch batch, LogPosition lastPosition)
+    {
+        transaction.Commit(new StorePosition(lastPosition.Term.Value, lastPosition.Index.Value));
+        Metadata.Update(batch.Runner);
+        _sessions = batch.Sessions;
+        _transientValueRules = batch.Runner.TransientValueRules;
+        _storeOfCachedState = Store;
+    }
+
+    private void Publish(in AppliedBatch batch, ReadOnlySpan<Command> commands)
+    {
+        Rewriter?.RecordCommands(commands);
+        StoreFile.AddCommandBytes(batch.CommandBytes);
+        if (batch.Runner.Leases.Changes.Count > 0 || batch.ChangesClock)
+            LeasesChanged?.Invoke(batch.Runner.Leases.Changes);
+        if (batch.LeasesWithDetachedKeys is { } leaseIds)
+            KeysDetachedFromLeases?.Invoke(leaseIds);
+        StoreFile.CleanUpAfterBatch(commands.Length, batch.PutCount, stepsMin: CleanupStepsPerRound / 4);
+        RevisionSignal.Publish(Store.Revision);
+        if (batch.OpensRestoreGate)
+            RestoreGate.Open();
+        Erasure.PublishBatch(batch.Runner);
+    }
+
+    bool IApplyHints.TakeObserved() => StoreFile.ReaderGate.TakeReaderEnteredFlag() | RevisionSignal.HasListeners;
 
     // Other commands can touch any number of keys. During a checkpoint or a rewrite, a writer may have to wait.
     bool IApplyHints.IsQuick(ReadOnlyMemory<byte> command) => Rewriter is not { IsActive: true }
-        && !_isCheckpointing && FitsInCache && !Store.TidyDue && CommandCodec.TryDecodePlainPut(command, MachineFormat.Newest, out _, out _, out _);
-
-    // Applies the commands from an index on, in one transaction.
-    private void ApplyInOneTransaction(ReadOnlySpan<Command> commands, int startIndex, ICommandResults results)
-    {
-        IReadOnlyList<LeaseChange> leaseChanges;
-        IReadOnlyCollection<long>? leasesWithDetachedKeys;
-        ClusterClockRecord previousClockRecord = _clockRecord;
-        bool hasErasureStep;
-        bool hasErasureProgress;
-        bool opensRestoreGate;
-        (long commandBytes, long putCount) = (0, 0);
-        using (MvccWriteTransaction transaction = Store.BeginWrite())
-        {
-            transaction.RaiseFormat(MachineFormat.StoreFileFormatFor(commands[^1].Format));
-            // An uncommitted batch leaves the cached sessions ahead of the store, so they are then reloaded.
-            SessionTable sessions = _storeOfCachedState == Store ? _sessions : SessionTable.Load(transaction, SessionsMax);
-            MetadataChangeJournal? journal = ApplyOptions.Journal;
-            journal?.BeginBatch(Store);
-            CommandRunner runner = new(transaction, sessions, _alarms, ThrowIfAborted, ApplyOptions.ResponseBytesMax, journal)
-            {
-                TransientValueRules = _storeOfCachedState == Store ? _transientValueRules : null,
-            };
-            _storeOfCachedState = null;
-            for (int i = startIndex; i < commands.Length; i++)
-            {
-                ThrowIfAborted();
-                results.Begin(i);
-                commandBytes += commands[i].Payload.Length;
-                bool isAwaited = results.IsAwaited(i);
-                StoreResult result = runner.Run(commands[i], isAwaited);
-                if (isAwaited)
-                    results.Set(i, ResultCodec.Encode(result, _responseAllocator));
-            }
-            results.Begin(commands.Length);
-            sessions.Save(transaction);
-            (leasesWithDetachedKeys, putCount) = (transaction.LeasesWithDetachedKeys, transaction.PutCount);
-            LogPosition lastPosition = commands[^1].Position;
-            opensRestoreGate = (runner.HasRestorePiece || RestoreGate.IsClosed)
-                && !RestoreGate.CloseIfPartial(transaction.GetBlob(BlobNames.RestoreProgress.Span), transaction.Revision);
-            transaction.Commit(new StorePosition(lastPosition.Term.Value, lastPosition.Index.Value));
-            if (runner.MayHaveChangedRecords)
-                Interlocked.Increment(ref _recordChangeGeneration);
-            (leaseChanges, _clockRecord) = (runner.Leases.Changes, runner.Leases.ClockRecord ?? previousClockRecord);
-            _alarms = runner.Alarms.ActiveAlarms;
-            Volatile.Write(ref _spaceReserveCreditBytes, _spaceReserveCreditBytes + runner.SpaceReserveCreditBytes);
-            hasErasureProgress = runner.HasErasureStep || runner.MayHaveChangedRecords;
-            Volatile.Write(ref _userErasureRequestRevision, runner.UserErasureRequestRevision ?? _userErasureRequestRevision);
-            (hasErasureStep, _appliedErasureRecord) = (runner.HasErasureStep, runner.ChangedErasureRecord ?? _appliedErasureRecord);
-            (_sessions, _transientValueRules, _storeOfCachedState) = (sessions, runner.TransientValueRules, Store);
-        }
-        Rewriter?.RecordCommands(commands[startIndex..]);
-        Interlocked.Add(ref _commandBytesSinceCheckpoint, commandBytes);
-        if (leaseChanges.Count > 0 || _clockRecord.ReadingLogIndex != previousClockRecord.ReadingLogIndex)
-            LeasesChanged?.Invoke(leaseChanges);
-        if (leasesWithDetachedKeys is not null)
-            KeysDetachedFromLeases?.Invoke(leasesWithDetachedKeys);
-        CleanUpAfterBatch(commands.Length - startIndex, putCount);
-        RevisionSignal.Publish(Store.Revision);
-        if (opensRestoreGate)
-            RestoreGate.Open();
-        if (hasErasureStep)
-        {
-            // The position may contain an erased key.
-            AttestationCursor.NextSliceStart = [];
-            ErasureChanged?.Invoke();
-        }
-        if (hasErasureProgress)
-            ErasureProgressSignal.Notify();
-    }
+        && !StoreFile.IsCheckpointing && StoreFile.FitsInCache && !Store.TidyDue
+        && CommandCodec.TryDecodePlainPut(command, MachineFormat.Newest, out _, out _, out _);
 
     /// <inheritdoc/>
-    public void Checkpoint()
-    {
-        lock (_storeReplacementLock)
-        {
-            long checkpointedBytes = Volatile.Read(ref _commandBytesSinceCheckpoint);
-            _isCheckpointing = true;
-            try
-            {
-                Store.Checkpoint();
-            }
-            finally
-            {
-                _isCheckpointing = false;
-            }
-            Interlocked.Add(ref _commandBytesSinceCheckpoint, -checkpointedBytes);
-        }
-    }
+    public void Checkpoint() => StoreFile.Checkpoint();
 
     /// <inheritdoc/>
     /// <remarks>The snapshot is the store as of the last checkpoint. Writes and later checkpoints continue while it is read.</remarks>
-    public IMachineSnapshot OpenSnapshot()
-    {
-        lock (_storeReplacementLock)
-            return new StoreSnapshot(new StoreExporter(Store.BeginBackup(), exportsDump: false));
-    }
-
-    IMachineSnapshot IStoreStateMachine.OpenSnapshot(int activeFormat)
-    {
-        if (!MachineFormat.CompressesSnapshots(activeFormat))
-            return OpenSnapshot();
-        lock (_storeReplacementLock)
-        {
-            try
-            {
-                if (Store.CheckpointPrecedesCompaction)
-                    Checkpoint();
-            }
-            catch (StorageFullException)
-            {
-                // The previous checkpoint is larger, but just as valid.
-            }
-            return new StoreSnapshot(new StoreExporter(Store.BeginBackup(), exportsDump: true));
-        }
-    }
+    public IMachineSnapshot OpenSnapshot() => StoreFile.OpenPageSnapshot();
 
     /// <inheritdoc/>
-    public IMachineReceiver BeginReceive() => SnapshotReceiver = new IdleTrackingSnapshotReceiver(new StoreSnapshotReceiver(this, _directory!));
+    public IMachineReceiver BeginReceive() => Snapshots.BeginReceive();
 
     /// <inheritdoc/>
     public IMachineSlice OpenSlice(ReadOnlyMemory<byte> from, int format) => StoreSliceHasher.Open(this, from, format);
 
     /// <inheritdoc/>
-    public bool Idle() => RunCleanupSteps(CleanupStepsPerRound);
+    public bool Idle() => StoreFile.RunCleanupSteps(CleanupStepsPerRound);
 
     /// <inheritdoc/>
-    public bool KeepHeadroom()
-    {
-        lock (_writeLock)
-            return Store.KeepHeadroom();
-    }
+    public bool KeepHeadroom() => StoreFile.KeepHeadroom();
 
     /// <inheritdoc/>
     public void MakeRoom() => Store.ShrinkAgain();
@@ -438,10 +323,10 @@ public sealed class KeyValueStateMachine
     {
         try
         {
-            if (writesCheckpoint && !_isClosed && IsOpen && Store.Applied != Store.Durable)
+            if (writesCheckpoint && !_isClosed && StoreFile.IsOpen && Store.Applied != Store.Durable)
                 Checkpoint();
-            if (writesCheckpoint && !_isClosed && IsOpen)
-                AttestationCursor.Save(_directory!, Store.UsedBytes);
+            if (writesCheckpoint && !_isClosed && StoreFile.IsOpen)
+                Integrity.AttestationCursor.Save(StoreFile.Directory, Store.UsedBytes);
         }
         catch (StorageException)
         {
@@ -458,80 +343,23 @@ public sealed class KeyValueStateMachine
     {
         _isClosed = true;
         Rewriter?.Dispose();
-        _store?.Dispose();
-        _directory?.Dispose();
+        StoreFile.Dispose();
     }
 
-    /// <summary>Replaces the store with a verified copy of another member's store, while no read is running.</summary>
-    internal void ReplaceStore(StoreRestore restore)
+    private void InstallSnapshot(StoreRestore restore)
     {
-        // Wait for the readers before taking the lock, because one of them may be about to write a checkpoint.
-        ReaderGate.PauseAndDrain();
-        try
-        {
-            lock (_storeReplacementLock)
-            {
-                Store.Dispose();
-                restore.Complete();
-                MvccStore received = OpenStore();
-                received.PausesMaintenanceOnDamage = Store.PausesMaintenanceOnDamage;
-                _store = received;
-                Interlocked.Increment(ref _recordChangeGeneration);
-            }
-        }
-        finally
-        {
-            ReaderGate.Resume();
-        }
+        StoreFile.ReplaceStore(restore, beforeReadersResume: Metadata.MarkRecordsChanged);
         RevisionSignal.PublishStoreReplaced(Store.Revision);
-        ErasureChanged?.Invoke();
-        ErasureProgressSignal.Notify();
+        Erasure.PublishStoreReplaced();
     }
 
-    private MvccStore OpenStore() => LoadCachedState(MvccStore.Open(_directory!, _options));
-
-    private MvccStore LoadCachedState(MvccStore store)
+    private void LoadCachedState(MvccStore store)
     {
-        try
-        {
-            _alarms = StoredAlarmTable.ReadAll(store);
-            using MvccReadTransaction view = store.BeginRead();
-            ErasureRecord erasure = ErasureRecord.Read(view);
-            Volatile.Write(ref _userErasureRequestRevision, erasure.RequestedRevision);
-            (_clockRecord, _appliedErasureRecord) = (ClusterClockRecord.Read(view), erasure);
-            if (!RestoreGate.CloseIfPartial(view.GetBlob(BlobNames.RestoreProgress.Span), view.Revision))
-                RestoreGate.Open();
-            return store;
-        }
-        catch
-        {
-            store.Dispose();
-            throw;
-        }
-    }
-
-    // Cleanup keeps pace with the writes that make it necessary, because a busy member is never idle. A put beyond one for each command counts twice,
-    // for itself and for its deletion. Counting the deletions instead would double the time that a large one blocks the writer.
-    private void CleanUpAfterBatch(int commandCount, long putCount)
-    {
-        const int stepsPerCallMax = 4096;
-        long stepsLeft = Math.Max(CleanupStepsPerRound / 4, commandCount + (2 * Math.Max(0, putCount - commandCount)));
-        while (RunCleanupSteps((int)Math.Min(stepsLeft, stepsPerCallMax)) && stepsLeft > stepsPerCallMax)
-            stepsLeft -= stepsPerCallMax;
-    }
-
-    // A full disk postpones the cleanup. It must not fail the preceding batch, which is already committed.
-    private bool RunCleanupSteps(int stepsMax)
-    {
-        try
-        {
-            lock (_writeLock)
-                return Store.Tidy(stepsMax);
-        }
-        catch (StorageFullException)
-        {
-            return false;
-        }
+        Metadata.LoadAlarms(store);
+        using MvccReadTransaction view = store.BeginRead();
+        Metadata.LoadErasureAndClock(view);
+        if (!RestoreGate.CloseIfPartial(view.GetBlob(BlobNames.RestoreProgress.Span), view.Revision))
+            RestoreGate.Open();
     }
 
     private void ThrowIfAborted()

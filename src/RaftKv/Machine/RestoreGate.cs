@@ -1,4 +1,5 @@
 using RaftKv.Commands;
+using RaftKv.Node;
 
 namespace RaftKv.Machine;
 
@@ -6,7 +7,7 @@ namespace RaftKv.Machine;
 /// Keeps requests away from a store that holds only a part of a backup (<see cref="RestoreChunkApplier"/>). It follows the stored state, so it works
 /// whatever the member's settings are. It never affects how a committed entry is applied, because members of earlier releases have no such gate.
 /// </summary>
-internal sealed class RestoreGate
+internal sealed class RestoreGate : IStoreRestoreGate
 {
     /// <summary>The directories may hold the only copy of acknowledged writes, so no message recommends emptying them.</summary>
     public const string StartOverAdvice = "stop all members, move their data directories aside, and start them all with the setting Restore";
@@ -22,6 +23,8 @@ internal sealed class RestoreGate
 
     /// <summary>Why the store must not be served, or null.</summary>
     public string? ClosedReason => _closedReason;
+
+    string? IStoreRestoreGate.PartialRestoreReason => ClosedReason;
 
     public bool IsClosed => _closedReason is not null;
 
@@ -50,6 +53,8 @@ internal sealed class RestoreGate
 
     /// <summary>Whether a command may be appended to the log now.</summary>
     public bool Admits(ReadOnlyMemory<byte> command) => !IsClosed || CommandCodec.IsRestorePiece(command);
+
+    bool IStoreRestoreGate.AdmitsForwardedCommand(ReadOnlyMemory<byte> command) => Admits(command);
 
     public RaftKvException CreateError() => new(_closedReason ?? InProgressMessage, WriteOutcome.NotApplied) { Error = RaftKvError.Repairing };
 

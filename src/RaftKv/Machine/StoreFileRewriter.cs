@@ -36,7 +36,7 @@ internal sealed class StoreFileRewriter(KeyValueStateMachine machine, MvccOption
     /// <summary>Whether the copy is too far behind for <see cref="SwitchToCopy"/> to be quick.</summary>
     public bool IsCopyBehind => _spool?.UnreadBytes > ReplayBatchBytes;
 
-    private IStorageDirectory Directory => machine.Directory;
+    private IStorageDirectory Directory => machine.StoreFile.Directory;
 
     /// <summary>Records a batch that the store has committed. Called by the writer. A failure affects only the rewrite.</summary>
     public void RecordCommands(ReadOnlySpan<Command> commands)
@@ -86,7 +86,7 @@ internal sealed class StoreFileRewriter(KeyValueStateMachine machine, MvccOption
     public void CatchUpCopy() => RunStep(ReplaySpooledCommands);
 
     /// <summary>Pauses the writer, applies the last commands to the copy, and makes the copy the store's file.</summary>
-    public void SwitchToCopy() => RunStep(() => machine.RunExclusive(ReplaceFile, prepare: ReplaySpooledCommands));
+    public void SwitchToCopy() => RunStep(() => machine.StoreFile.RunExclusive(ReplaceFile, prepare: ReplaySpooledCommands));
 
     /// <summary>
     /// Closes the replaced file, and deletes the temporary files. After <see cref="SwitchToCopy"/>, wait for the current readers first.
@@ -105,7 +105,7 @@ internal sealed class StoreFileRewriter(KeyValueStateMachine machine, MvccOption
         IReadOnlyList<string> deletedPaths = [];
         RunStep(() =>
         {
-            if (machine.SnapshotReceiver?.DisposeIfIdle() == false)
+            if (machine.Snapshots.Receiver?.DisposeIfIdle() == false)
                 throw StoreReplacedError();
             deletedPaths = Directory.DeleteMatchingDurably(static name => name.StartsWith(MvccStore.FileName + ".", StringComparison.Ordinal));
         });
@@ -133,11 +133,14 @@ internal sealed class StoreFileRewriter(KeyValueStateMachine machine, MvccOption
     private MvccReadTransaction BeginSpoolingCommands(long erasureRevision)
     {
         MvccReadTransaction? view = null;
-        machine.RunExclusive(() =>
+        machine.StoreFile.RunExclusive(() =>
         {
-            if (machine.AppliedErasureRecord.Revision < erasureRevision)
+            if (machine.Metadata.ErasureRecord.Revision < erasureRevision)
                 throw StoreReplacedError();
-            (_sourceStore, _spoolFailure, _spool) = (machine.Store, null, new CommandSpool(Directory.Create(SpoolFileName)));
+            CommandSpool spool = new(Directory.Create(SpoolFileName));
+            _sourceStore = machine.Store;
+            _spoolFailure = null;
+            _spool = spool;
             view = _sourceStore.BeginRead();
         });
         return view!;
@@ -208,9 +211,10 @@ internal sealed class StoreFileRewriter(KeyValueStateMachine machine, MvccOption
     private void CloseRewriteFiles()
     {
         if (IsActive)
-            machine.RunExclusive(StopSpoolingCommands);
+            machine.StoreFile.RunExclusive(StopSpoolingCommands);
         CloseCopy();
         _oldFile?.Dispose();
-        (_oldFile, _sourceStore) = (null, null);
+        _oldFile = null;
+        _sourceStore = null;
     }
 }

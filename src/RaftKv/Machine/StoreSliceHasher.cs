@@ -41,14 +41,14 @@ internal sealed class StoreSliceHasher : IMachineSlice
     /// <param name="format">The active machine format. Blobs are hashed only from format 2 on, because older members hash only keys.</param>
     public static StoreSliceHasher Open(KeyValueStateMachine machine, ReadOnlyMemory<byte> startCursor, int format)
     {
-        machine.ReaderGate.Enter();
+        machine.StoreFile.ReaderGate.Enter();
         try
         {
-            return new StoreSliceHasher(machine, machine.Store.BeginRead(), startCursor, format >= MachineFormat.Second);
+            return new StoreSliceHasher(machine, machine.Store.BeginRead(), startCursor, MachineFormat.HashesBlobs(format));
         }
         catch
         {
-            machine.ReaderGate.Leave();
+            machine.StoreFile.ReaderGate.Leave();
             throw;
         }
     }
@@ -57,7 +57,7 @@ internal sealed class StoreSliceHasher : IMachineSlice
     {
         _view.BeginBackgroundScan();
         SliceDigest digest = HashSlice();
-        _machine.AttestationCursor.NextSliceStart = digest.Next.ToArray();
+        _machine.Integrity.AttestationCursor.NextSliceStart = digest.Next.ToArray();
         return digest;
     }
 
@@ -83,7 +83,8 @@ internal sealed class StoreSliceHasher : IMachineSlice
         long lastRevision = _view.Revision + (cost.Revisions / 2);
         // MaintenanceScheduler clears the alarm after a time that assumes one slice in each interval.
         return intervals <= 1 ? null : new SlicePause(
-            intervals, () => _machine.RevisionSignal.Revision > lastRevision || _machine.Alarms.Any(static alarm => alarm.Kind == AlarmKind.Corrupt));
+            intervals,
+            () => _machine.RevisionSignal.Revision > lastRevision || _machine.Metadata.Alarms.Any(static alarm => alarm.Kind == AlarmKind.Corrupt));
     }
 
     private SliceDigest HashBlobs(ReadOnlyMemory<byte> afterBlobName)
@@ -119,6 +120,6 @@ internal sealed class StoreSliceHasher : IMachineSlice
     public void Dispose()
     {
         _view.Dispose();
-        _machine.ReaderGate.Leave();
+        _machine.StoreFile.ReaderGate.Leave();
     }
 }

@@ -6,7 +6,7 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Machine;
 
 /// <summary>Receives a snapshot of another member's store next to the current store, and then replaces the current store.</summary>
-internal sealed class StoreSnapshotReceiver(KeyValueStateMachine machine, IStorageDirectory directory) : IMachineReceiver
+internal sealed class StoreSnapshotReceiver(IStorageDirectory directory, Action<StoreRestore> install, Action onDiskFull) : IMachineReceiver
 {
     private StoreImporter? _importer;
     private StoreRestore? _verifiedRestore;
@@ -14,7 +14,8 @@ internal sealed class StoreSnapshotReceiver(KeyValueStateMachine machine, IStora
     public void Begin(long? length)
     {
         _importer?.Dispose();
-        (_importer, _verifiedRestore) = (new StoreImporter(directory, length ?? 0), null);
+        _importer = new StoreImporter(directory, length ?? 0);
+        _verifiedRestore = null;
     }
 
     public void Write(long offset, ReadOnlySpan<byte> bytes)
@@ -43,7 +44,7 @@ internal sealed class StoreSnapshotReceiver(KeyValueStateMachine machine, IStora
         }
     }
 
-    public void Install() => machine.ReplaceStore(_verifiedRestore ?? _importer!.FlushAndVerify());
+    public void Install() => install(_verifiedRestore ?? _importer!.FlushAndVerify());
 
     public void Dispose() => _importer?.Dispose();
 
@@ -54,6 +55,6 @@ internal sealed class StoreSnapshotReceiver(KeyValueStateMachine machine, IStora
         _importer = null;
         if (directory.Exists(StoreRestore.TemporaryName))
             directory.Delete(StoreRestore.TemporaryName);
-        machine.OnSnapshotDiskFull?.Invoke();
+        onDiskFull();
     }
 }

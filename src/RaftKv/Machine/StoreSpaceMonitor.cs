@@ -44,7 +44,7 @@ internal sealed class StoreSpaceMonitor(IRaftNode node, KeyValueStateMachine mac
     public bool IsLeaderDiskLow => node.IsShortOfSpace && node.Status.TermIfLeader is not null;
 
     /// <summary>Whether puts are rejected until the store shrinks.</summary>
-    public bool MustShrink => IsFull || IsLeaderDiskLow || (!IsWellBelowQuota && machine.Alarms is [{ Kind: AlarmKind.NoSpace }, ..]);
+    public bool MustShrink => IsFull || IsLeaderDiskLow || (!IsWellBelowQuota && machine.Metadata.Alarms is [{ Kind: AlarmKind.NoSpace }, ..]);
 
     /// <summary>Whether a full disk is about to reject work that frees space. Checkpoints return the pages that the work has copied.</summary>
     public bool NeedsCheckpointForSpace(ReservedSpaceAccessReason accessReason) =>
@@ -62,11 +62,12 @@ internal sealed class StoreSpaceMonitor(IRaftNode node, KeyValueStateMachine mac
             return true;
         lock (_lock)
         {
-            (long usedBytes, long creditBytes) = (machine.Store.UsedBytes, machine.SpaceReserveCreditBytes);
+            long usedBytes = machine.Store.UsedBytes;
+            long creditBytes = machine.Metadata.SpaceReserveCreditBytes;
             long extendedLimitBytes = _reserveLimitBytes + (creditBytes - _reserveCreditBytes)
                 ?? (usedBytes < storeBytesMax ? storeBytesMax : long.MaxValue);
-            (_reserveLimitBytes, _reserveCreditBytes) =
-                (Math.Min(extendedLimitBytes, Math.Max(storeBytesMax, usedBytes + (_reserveBytes / 2))), creditBytes);
+            _reserveLimitBytes = Math.Min(extendedLimitBytes, Math.Max(storeBytesMax, usedBytes + (_reserveBytes / 2)));
+            _reserveCreditBytes = creditBytes;
             return usedBytes < _reserveLimitBytes;
         }
     }

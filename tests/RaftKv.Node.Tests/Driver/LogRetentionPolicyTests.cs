@@ -150,10 +150,8 @@ public sealed class LogRetentionPolicyTests
             Session = 1,
             GivesState = givesState,
             LogBytesKeptMax = keptBytesMax,
-            LogBytesKeptWhenLowOnSpace = 3 << 20,
-            IsShortOfSpace = () => _isShort,
-            IsNearSpaceShortage = () => _isLow,
-            GetErasureReleaseIndex = () => _erased,
+            DiskSpace = new() { ReducedLogBytesKeptMax = 3 << 20, IsLogOrStateOutOfRoom = () => _isShort, ShouldKeepLessLog = () => _isLow },
+            Erasure = new() { GetErasureReleaseIndex = () => _erased },
         };
         LogRetentionPolicy retention = new(options, core.Status, () => _followers);
         if (sent is not null)

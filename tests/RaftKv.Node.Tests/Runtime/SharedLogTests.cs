@@ -128,8 +128,16 @@ public sealed class SharedLogTests : IDisposable
         return bytes;
     }
 
-    private sealed class ErasingMachine : IStoreStateMachine
+    private sealed class ErasingMachine : IStoreStateMachine, IStoreIntegrity, IStoreSnapshots, IStoreRestoreGate, IStoreErasure
     {
+        public IStoreIntegrity Integrity => this;
+
+        public IStoreSnapshots Snapshots => this;
+
+        public IStoreRestoreGate RestoreGate => this;
+
+        public IStoreErasure Erasure => this;
+
         public ILogEraser? Log { get; private set; }
 
         public StorageCorruptException? DetectedCorruption => null;

@@ -85,7 +85,8 @@ internal sealed class FaultMonitor(KeyValueWorkload workload, Func<long?> getDec
 
     /// <summary>Whether a member's store refuses puts, or is about to.</summary>
     public bool IsFull(SimulatedNode node) => node is { IsWorking: true, Machine: KeyValueStateMachine machine }
-        && (machine.Alarms.Count > 0 || (workload.Application!.StoreQuotaBytes is > 0 and var quota && machine.Store.UsedBytes > quota * 3 / 4));
+        && (machine.Metadata.Alarms.Count > 0
+            || (workload.Application!.StoreQuotaBytes is > 0 and var quota && machine.Store.UsedBytes > quota * 3 / 4));
 
     private bool HasDecoratorThrownSince(long micros) => getDecoratorThrowMicros() >= micros;
 
@@ -131,7 +132,7 @@ internal sealed class FaultMonitor(KeyValueWorkload workload, Func<long?> getDec
             return false;
         (NodeId[] members, NodeId[] voters) = ([.. status.Configuration.Members()], [.. status.Configuration.Voters]);
         bool isChanged = !members.SequenceEqual(_members) || !voters.SequenceEqual(_voters);
-        long erased = ((KeyValueStateMachine)leader.Machine!).AppliedErasureRecord.Revision;
+        long erased = ((KeyValueStateMachine)leader.Machine!).Metadata.ErasureRecord.Revision;
         if (isChanged)
             _cluster.FeatureExercised?.Invoke(ExercisedFeature.Members);
         if (isChanged && _cluster.Options.Peers is not null)

@@ -56,7 +56,8 @@ internal sealed class QuotaWorkload : FeatureWorkload
     public override void Poll()
     {
         _faultAt = _app.Monitor.Faults == FaultClasses.None ? _faultAt : _app.Now;
-        foreach (Replica replica in _app.Replicas.Where(static candidate => candidate.Node.Machine is KeyValueStateMachine { Alarms.Count: > 0 }))
+        foreach (Replica replica in _app.Replicas.Where(
+            static candidate => candidate.Node.Machine is KeyValueStateMachine { Metadata.Alarms.Count: > 0 }))
             _app.Require(replica.Store.Status.WriteRefusal is not null, $"Member {replica.Node.Id} refuses writes, and does not report it.");
         if (_hasFilled && _app.Leader?.Store.Status.WriteRefusal is not null)
             _app.MarkExercised(ExercisedFeature.Quota);
@@ -120,7 +121,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
         }
     }
 
-    private bool IsDrained() => _app.Leader is { } leader && !HasItems() && ((KeyValueStateMachine)leader.Node.Machine!).Alarms.Count == 0;
+    private bool IsDrained() => _app.Leader is { } leader && !HasItems() && ((KeyValueStateMachine)leader.Node.Machine!).Metadata.Alarms.Count == 0;
 
     private bool HasItems()
     {

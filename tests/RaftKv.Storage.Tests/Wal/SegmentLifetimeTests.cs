@@ -97,8 +97,8 @@ public sealed class SegmentLifetimeTests
     {
         _disk.CapacityBytes = 3 * WalWorld.SegmentBytes;
         using WriteAheadLog log = WalWorld.Open(_disk);
-        Assert.False(log.IsLowOnSpace);
+        Assert.False(log.IsNearlyOutOfRoom);
         WalWorld.Fill(log, 60);
-        Assert.True(log.IsLowOnSpace);
+        Assert.True(log.IsNearlyOutOfRoom);
     }
 }

@@ -104,7 +104,7 @@ public sealed class ClusterErasureTests
         _world.Run(bank.ExecuteAsync(new Transfer("reserve", "other", 1)));
         WriteSecret();
         _ = Store.EraseAsync();
-        _world.Cluster.RunUntil(() => ((KeyValueStateMachine)survivor.Machine!).AppliedErasureRecord.PendingRequestRevision > 0);
+        _world.Cluster.RunUntil(() => ((KeyValueStateMachine)survivor.Machine!).Metadata.ErasureRecord.PendingRequestRevision > 0);
 
         caller.Crash();
         _world.Cluster.Run(10_000_000);

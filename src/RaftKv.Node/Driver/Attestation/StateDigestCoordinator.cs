@@ -33,7 +33,7 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
     private bool _passLacksMajorityDigest;
 
     // Where the last slice of any leader ended. A new term continues there, because no term may last for a whole pass.
-    private ReadOnlyMemory<byte> _resumeSliceStart = options.FirstSliceStart;
+    private ReadOnlyMemory<byte> _resumeSliceStart = options.Integrity.FirstSliceStart;
 
     /// <summary>Whether the members' states differ with no majority. Stays true until a whole pass finds no such slice.</summary>
     public bool StatesDifferWithoutMajority { get; private set; }
@@ -45,7 +45,8 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
     {
         if (options.AttestationTicks == 0 || core.Role != Role.Leader || activeFormat.Library < LibraryFormatVersions.FirstWithStateDigests)
         {
-            (_term, StatesDifferWithoutMajority) = (Term.Zero, false);
+            _term = Term.Zero;
+            StatesDifferWithoutMajority = false;
             return;
         }
         if (_term != core.Term)
@@ -66,7 +67,10 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
         _nextRoundTick = nowTick + options.AttestationTicks;
         _awaitsLocalDigest = true;
         if (_nextSliceStart.IsEmpty)
-            (StatesDifferWithoutMajority, _passLacksMajorityDigest) = (StatesDifferWithoutMajority && _passLacksMajorityDigest, false);
+        {
+            StatesDifferWithoutMajority = StatesDifferWithoutMajority && _passLacksMajorityDigest;
+            _passLacksMajorityDigest = false;
+        }
         _rounds.Add(new StateDigestRound(result.Position, _nextSliceStart));
         if (_rounds.Count > RetainedRoundsMax)
             _rounds.RemoveAt(0);
@@ -84,7 +88,8 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
             _awaitsLocalDigest = false;
             round.Pause = localDigest.Pause;
             _hasLogGrownDuringPass |= !localDigest.From.IsEmpty && localDigest.Position.Index != _lastSliceLogIndex.Next;
-            (_nextSliceStart, _lastSliceLogIndex) = (localDigest.Next, localDigest.Position.Index);
+            _nextSliceStart = localDigest.Next;
+            _lastSliceLogIndex = localDigest.Position.Index;
             bool isPassComplete = _nextSliceStart.IsEmpty;
             _isComparisonPassRunning = !isPassComplete || _hasLogGrownDuringPass;
             _hasLogGrownDuringPass &= !isPassComplete;
@@ -138,8 +143,13 @@ internal sealed class StateDigestCoordinator(NodeDriverOptions options, ITranspo
 
     private void BeginTerm(Term term, long nowTick)
     {
-        (_term, _nextRoundTick, _awaitsLocalDigest, _nextSliceStart, _lastSliceLogIndex, _hasLogGrownDuringPass, _isComparisonPassRunning) =
-            (term, nowTick + options.AttestationTicks, false, default, LogIndex.Zero, false, false);
+        _term = term;
+        _nextRoundTick = nowTick + options.AttestationTicks;
+        _awaitsLocalDigest = false;
+        _nextSliceStart = default;
+        _lastSliceLogIndex = LogIndex.Zero;
+        _hasLogGrownDuringPass = false;
+        _isComparisonPassRunning = false;
         _rounds.Clear();
     }
 

@@ -132,7 +132,8 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
     // The record precedes the change in the log, so no removal can be committed without it.
     private bool TryProposeRemovalRecord(NodeId member, Configuration configuration)
     {
-        if (_options.CreateMemberRemovalCommand?.Invoke(member, configuration.AddressOf(member), configuration.Format.Machine) is not { } command)
+        if (_options.Erasure.CreateMemberRemovalCommand?.Invoke(member, configuration.AddressOf(member), configuration.Format.Machine)
+            is not { } command)
             return true;
         Memory<byte> envelope = CommandEnvelopeCodec.CopyPayloadAfterHeader(command, new byte[CommandEnvelopeCodec.HeaderBytes + command.Length]);
         // No caller waits for the result.

@@ -68,7 +68,7 @@ internal sealed class MemberAutopilot(
         _options.Session, _isStopping || (_isDraining && LatestConfiguration.IsVoter(_options.Self)), _options.Zone)
     {
         IsDraining = _isDraining && !_isStopping,
-        PodOrdinal = _options.PodOrdinal,
+        PodOrdinal = _options.Autopilot.PodOrdinal,
         UptimeInElectionTimeouts = (ushort)Math.Min(ushort.MaxValue, (context.State.CurrentTick - LeaderContactStartTick) / _options.ElectionTicks),
     };
 

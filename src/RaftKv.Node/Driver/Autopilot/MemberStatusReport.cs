@@ -23,7 +23,7 @@ internal sealed record MemberStatusReport(long SessionId, bool IsStopping, strin
     /// </remarks>
     public bool IsDraining { get; init; }
 
-    /// <inheritdoc cref="NodeDriverOptions.PodOrdinal"/>
+    /// <inheritdoc cref="DriverAutopilotOptions.PodOrdinal"/>
     public int? PodOrdinal { get; init; }
 
     /// <summary>For how many election timeouts this process has been in contact with a leader, apart from elections.</summary>

@@ -102,7 +102,7 @@ internal sealed class DuplicateBootstrapGuard
     private bool HasWaited(int electionTimeouts) => _context.State.CurrentTick >= electionTimeouts * _context.Options.ElectionTicks;
 
     private bool IsStillWaitingFor(NodeId member) => !HasWaited(
-        _context.Options.IsAwaitingHasDataReport?.Invoke(member) == true
+        _context.Options.Connections.IsAwaitingHasDataReport?.Invoke(member) == true
             ? LongWaitElectionTimeouts
             : _unreachableMembers.Contains(member) ? 0 : ResponseWaitElectionTimeouts);
 
@@ -113,7 +113,7 @@ internal sealed class DuplicateBootstrapGuard
     {
         // Check who is awaited before collecting who has data. A handshake updates the two in the opposite order, so no member is missed.
         _awaitedMembers = [.. _membersYetToRespond.Where(IsStillWaitingFor)];
-        foreach (NodeId memberWithData in _isGuardLifted ? [] : _context.Options.TakeMembersWithData?.Invoke() ?? [])
+        foreach (NodeId memberWithData in _isGuardLifted ? [] : _context.Options.Connections.TakeMembersWithData?.Invoke() ?? [])
             MarkHasData(memberWithData, FirstEntryIndex);
         LogIndex candidateLogIndexMin = _membersWithData.Count > 0
             ? _membersWithData.Values.Max()

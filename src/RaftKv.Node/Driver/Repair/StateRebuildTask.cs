@@ -162,7 +162,7 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
     // A member that has just started knows no leader. Before the first fetch it waits for one, unless there is no source at all.
     private void FetchIfDue()
     {
-        if (_options.IsWaitingForSnapshotSpace?.Invoke() == true)
+        if (_options.DiskSpace.IsWaitingForSnapshotSpace?.Invoke() == true)
             return;
         // A member that discarded its log knows no other members until a leader contacts it.
         if (!_knowsMembers)

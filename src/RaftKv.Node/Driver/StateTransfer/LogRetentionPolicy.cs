@@ -21,12 +21,12 @@ internal sealed class LogRetentionPolicy
     private readonly Func<IReadOnlyList<PeerStatus>> _getFollowers;
     private readonly int _unresponsiveTicksMax;
     private readonly long _lowSpaceRetainedBytes;
-    private readonly Func<bool>? _isNearSpaceShortage;
+    private readonly Func<bool>? _shouldKeepLessLog;
     private readonly Func<LogIndex>? _getErasureReleaseIndex;
 
     // One index for every ReleaseBytesMin bytes of unreleased entries.
     private readonly Queue<LogIndex> _releaseBoundaries = [];
-    private readonly Func<bool>? _isShortOfSpace;
+    private readonly Func<bool>? _isLogOrStateOutOfRoom;
     private readonly int _spaceShortageTicksMax;
     private readonly NodeId _self;
     private readonly long _releaseEntriesMin;
@@ -46,14 +46,17 @@ internal sealed class LogRetentionPolicy
         _releaseEntriesMin = options.ReleaseEntriesMin;
         _supportsSnapshots = options.GivesState;
         _hasAutomaticMembership = options.Voters > 0;
-        (_isShortOfSpace, _spaceShortageTicksMax) = (options.IsShortOfSpace, 2 * options.ElectionTicks);
+        _isLogOrStateOutOfRoom = options.DiskSpace.IsLogOrStateOutOfRoom;
+        _spaceShortageTicksMax = 2 * options.ElectionTicks;
         _checkpointIndex = options.MachineDurable.Index;
         _releasedThrough = initialStatus.Base.Index;
         _retainedTail = new LogTailStartEstimator(initialStatus.Applied, options.LogBytesKeptMax);
         _tailForResponsiveFollowers = new LogTailStartEstimator(initialStatus.Applied, options.LogBytesKeptMax);
-        (_getFollowers, _unresponsiveTicksMax) = (getFollowers, options.ElectionTicks);
-        (_isNearSpaceShortage, _lowSpaceRetainedBytes) = (options.IsNearSpaceShortage, options.LogBytesKeptWhenLowOnSpace);
-        _getErasureReleaseIndex = options.GetErasureReleaseIndex;
+        _getFollowers = getFollowers;
+        _unresponsiveTicksMax = options.ElectionTicks;
+        _shouldKeepLessLog = options.DiskSpace.ShouldKeepLessLog;
+        _lowSpaceRetainedBytes = options.DiskSpace.ReducedLogBytesKeptMax;
+        _getErasureReleaseIndex = options.Erasure.GetErasureReleaseIndex;
         _tailRetainedOnLowSpace = new LogTailStartEstimator(initialStatus.Applied, Math.Min(options.LogBytesKeptMax, _lowSpaceRetainedBytes));
         OutgoingSnapshots = new OutgoingSnapshotTracker(options);
         SetConfiguration(initialStatus.Configuration);
@@ -137,7 +140,7 @@ internal sealed class LogRetentionPolicy
     /// <summary>Returns the entry through which to release the log now, or null if a release is not worthwhile.</summary>
     public LogIndex? TryBeginRelease(LogIndex appliedIndex, long nowTick)
     {
-        bool isShortOfSpace = _isShortOfSpace?.Invoke() == true;
+        bool isShortOfSpace = _isLogOrStateOutOfRoom?.Invoke() == true;
         if (!isShortOfSpace)
             _lastTickWithEnoughSpace = nowTick;
         // Without snapshots, a replica that joins automatically needs the whole log.
@@ -150,7 +153,7 @@ internal sealed class LogRetentionPolicy
         // The limit applies to entries kept for other members, in addition to those that the local state machine needs. If the disk stays short of
         // space, none are kept for others. Puts are rejected meanwhile, so the running members have caught up.
         bool retainsNoTail = nowTick - _lastTickWithEnoughSpace > _spaceShortageTicksMax;
-        bool isInOrNearSpaceShortage = isShortOfSpace || _isNearSpaceShortage?.Invoke() == true;
+        bool isInOrNearSpaceShortage = isShortOfSpace || _shouldKeepLessLog?.Invoke() == true;
         LogIndex firstRetainedIndex = !_supportsSnapshots ? LogIndex.Zero
             : retainsNoTail ? releaseThroughIndex
             : isInOrNearSpaceShortage ? _tailRetainedOnLowSpace.TailStartIndex

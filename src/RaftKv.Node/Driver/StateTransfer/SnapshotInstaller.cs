@@ -45,7 +45,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
             BeginInstall(request.AtLeast, request.Configuration, hasState: false);
             return;
         }
-        if (!_isFetching && context.Options.IsWaitingForSnapshotSpace?.Invoke() == true)
+        if (!_isFetching && context.Options.DiskSpace.IsWaitingForSnapshotSpace?.Invoke() == true)
         {
             // The state machine has reported the cause. The leader repeats its offer with each heartbeat.
             _core.SnapshotFailed();

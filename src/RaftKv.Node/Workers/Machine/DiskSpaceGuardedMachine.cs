@@ -22,10 +22,10 @@ internal sealed class DiskSpaceGuardedMachine(
     private ITimer? _reclaimRetryTimer;
     private int _isReclaimQueued;
     private bool _isWaitingForSpace; // the current batch found the disk full
-    private volatile bool _isLowOnSpace;
+    private volatile bool _lacksHeadroom;
 
-    /// <summary>Whether space is short, so that only commands that free space are accepted.</summary>
-    public bool IsLowOnSpace => _isLowOnSpace;
+    /// <summary>Whether the state's file cannot grow enough, so that only commands that free space are accepted.</summary>
+    public bool LacksHeadroom => _lacksHeadroom;
 
     /// <summary>Whether a batch that finds the disk full fails instead of waiting.</summary>
     public bool IsStopping => _stopCancellation.IsCancellationRequested;
@@ -43,7 +43,7 @@ internal sealed class DiskSpaceGuardedMachine(
     {
         machine.Apply(commands, results);
         // While space is short, the timer checks instead, because querying the device for every batch would be slow.
-        if (!_isLowOnSpace || _isWaitingForSpace)
+        if (!_lacksHeadroom || _isWaitingForSpace)
             CheckSpace();
         _isWaitingForSpace = false;
     }
@@ -81,7 +81,7 @@ internal sealed class DiskSpaceGuardedMachine(
     {
         Volatile.Write(ref _isReclaimQueued, 0);
         machine.MakeRoom();
-        if (_isLowOnSpace)
+        if (_lacksHeadroom)
             CheckSpace();
         requestCheckpoint();
     }
@@ -104,9 +104,9 @@ internal sealed class DiskSpaceGuardedMachine(
 
     private void UpdateLowSpaceState(string? shortageReason)
     {
-        if (_isLowOnSpace == shortageReason is not null)
+        if (_lacksHeadroom == shortageReason is not null)
             return;
-        _isLowOnSpace = shortageReason is not null;
+        _lacksHeadroom = shortageReason is not null;
         host.LogDiskSpaceChange(shortageReason);
     }
 }

@@ -83,7 +83,7 @@ internal sealed class OutgoingSnapshotProvider(
     private OutgoingSnapshotReader? TryOpen(LogPosition minimumPosition)
     {
         IMachineSnapshot snapshot =
-            machine is IStoreStateMachine store ? store.OpenSnapshot(publisher.Status.ActiveFormat.Machine) : machine.OpenSnapshot();
+            machine is IStoreStateMachine store ? store.Snapshots.OpenSnapshot(publisher.Status.ActiveFormat.Machine) : machine.OpenSnapshot();
         OutgoingSnapshotReader? snapshotReader = null;
         try
         {

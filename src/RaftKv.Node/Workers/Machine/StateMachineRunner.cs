@@ -63,8 +63,8 @@ internal sealed class StateMachineRunner
     /// <summary>Whether the state machine supports snapshots.</summary>
     public bool SupportsSnapshots => _machine is ISnapshotMachine;
 
-    /// <inheritdoc cref="IStoreStateMachine.DetectedCorruption"/>
-    public StorageCorruptException? StateCorruptionError => (_machine as IStoreStateMachine)?.DetectedCorruption;
+    /// <inheritdoc cref="IStoreIntegrity.DetectedCorruption"/>
+    public StorageCorruptException? StateCorruptionError => (_machine as IStoreStateMachine)?.Integrity.DetectedCorruption;
 
     /// <inheritdoc cref="ApplyQueue.IsHaltedForRepair"/>
     public bool IsHaltedForRepair => _applyQueue.IsHaltedForRepair;
@@ -83,7 +83,7 @@ internal sealed class StateMachineRunner
 
     /// <inheritdoc cref="ApplyQueue.ScheduleOrReturnApplyWork"/>
     public IInlinableWorkItem? ScheduleOrReturnApplyWork(bool isNeededNow) =>
-        _applyQueue.ScheduleOrReturnApplyWork(isNeededNow, hasDiskSpace: DiskSpaceGuard is not { IsLowOnSpace: true });
+        _applyQueue.ScheduleOrReturnApplyWork(isNeededNow, hasDiskSpace: DiskSpaceGuard is not { LacksHeadroom: true });
 
     /// <summary>Asks the state machine to free disk space and to checkpoint, so that more of the log can be released.</summary>
     public void ReclaimDiskSpace()

@@ -138,7 +138,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
             _dialedByMemberWithData.TrySetResult();
     }
 
-    /// <inheritdoc cref="Driver.NodeDriverOptions.IsAwaitingHasDataReport"/>
+    /// <inheritdoc cref="Driver.DriverConnectionOptions.IsAwaitingHasDataReport"/>
     public bool IsHandshakePending(NodeId member)
     {
         lock (_lock)

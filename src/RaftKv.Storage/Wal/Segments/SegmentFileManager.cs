@@ -14,10 +14,10 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
     private readonly Lock _gate = new();
     private readonly List<string> _spareFileNames = [];
     private readonly HashSet<string> _damagedFiles = [];
-    private volatile bool _isLowOnSpace;
+    private volatile bool _isNearlyOutOfRoom;
 
-    /// <inheritdoc cref="WriteAheadLog.IsLowOnSpace"/>
-    public bool IsLowOnSpace => _isLowOnSpace;
+    /// <inheritdoc cref="WriteAheadLog.IsNearlyOutOfRoom"/>
+    public bool IsNearlyOutOfRoom => _isNearlyOutOfRoom;
 
     /// <summary>The files of earlier segments are deleted when they are released, instead of being reused.</summary>
     public long FirstReusableSegment { get; private set; }
@@ -96,7 +96,7 @@ internal sealed class SegmentFileManager(IStorageDirectory directory, WalOptions
             if (file.Length != length)
                 file.SetLength(length);
             keepsFile = false;
-            _isLowOnSpace = directory.MeasureFreeBytes() < 2 * options.SegmentBytes;
+            _isNearlyOutOfRoom = directory.MeasureFreeBytes() < 2 * options.SegmentBytes;
             WalSegmentHeader header = new(logIdentity, sequence, length);
             byte[] headerArea = new byte[WalSegmentHeader.HeaderAreaBytes + WalRecordHeader.SizeBytes];
             header.Encode(headerArea.AsSpan(0, WalSegmentHeader.HeaderAreaBytes));

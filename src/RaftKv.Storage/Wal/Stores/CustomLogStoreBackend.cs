@@ -30,7 +30,7 @@ internal sealed class CustomLogStoreBackend : ILogBackend
     // Always true, because a store reports a full disk only by throwing.
     public bool HasDiskSpace => true;
 
-    public bool IsLowOnSpace => false;
+    public bool IsNearlyOutOfRoom => false;
 
     public bool CanErase => _store.CanErase;
 

@@ -62,7 +62,7 @@ internal sealed class BootstrapRestoreRunner(
 
     private bool WasRestored()
     {
-        machine.ReaderGate.Enter();
+        machine.StoreFile.ReaderGate.Enter();
         try
         {
             using MvccReadTransaction view = machine.Store.BeginRead();
@@ -70,7 +70,7 @@ internal sealed class BootstrapRestoreRunner(
         }
         finally
         {
-            machine.ReaderGate.Leave();
+            machine.StoreFile.ReaderGate.Leave();
         }
     }
 
@@ -78,7 +78,7 @@ internal sealed class BootstrapRestoreRunner(
 
     private bool IsRestorePending(out BackupLoadProgress? progress, out long revision)
     {
-        machine.ReaderGate.Enter();
+        machine.StoreFile.ReaderGate.Enter();
         try
         {
             using MvccReadTransaction view = machine.Store.BeginRead();
@@ -90,7 +90,7 @@ internal sealed class BootstrapRestoreRunner(
         }
         finally
         {
-            machine.ReaderGate.Leave();
+            machine.StoreFile.ReaderGate.Leave();
         }
     }
 
@@ -116,7 +116,7 @@ internal sealed class BootstrapRestoreRunner(
         }
         finally
         {
-            using IStorageDirectory scratchDirectory = machine.Directory.OpenDirectory(ScratchFolder);
+            using IStorageDirectory scratchDirectory = machine.StoreFile.Directory.OpenDirectory(ScratchFolder);
             foreach (string name in scratchDirectory.List())
                 scratchDirectory.Delete(name);
         }
@@ -139,7 +139,7 @@ internal sealed class BootstrapRestoreRunner(
                 throw BackupCatalog.CreateRestoreError(
                     $"The cluster is only partially restored, and this member lacks the setting Restore. To resume the restore, {ResumeAdvice}.");
             }
-            if (node.Status.ActiveFormat.Machine >= MachineFormat.Fourth)
+            if (MachineFormat.LoadsBackups(node.Status.ActiveFormat.Machine))
                 await RestoreAsync(restoreOptions, progress is null ? null : RestoreStreamPosition.Decode(progress)).InPlace();
             else if (!options.ActivatesFormats)
             {
@@ -175,15 +175,15 @@ internal sealed class BootstrapRestoreRunner(
         LogStep($"restores revision {plan.Revision} of {BackupFileName.ToDisplayString(plan.LastChangeFile.CapturedAt)} from {reader}");
         StoreMemory memoryBudget = options.DivideMemoryBudget();
         // Every attempt builds this store again, and the log makes its content durable.
-        using NonFlushingDirectory scratchDirectory = new(machine.Directory.OpenDirectory(ScratchFolder));
+        using NonFlushingDirectory scratchDirectory = new(machine.StoreFile.Directory.OpenDirectory(ScratchFolder));
         BuildScratchStore(reader, plan, scratchDirectory, memoryBudget.CacheBytes);
         // From here on the member's own cache fills, and this store is only scanned.
         using MvccStore store = MvccStore.Open(scratchDirectory, new MvccOptions { CacheBytes = ScanCacheBytes });
         // A resumed restore must send the same bytes, even if the format was raised meanwhile.
         RestoreStreamPosition startPosition = resumePosition
             ?? new(
-                plan.LastChangeFile, plan.Revision, plan.HighestKnownRevision, HasLeaseTimes: node.Status.ActiveFormat.Machine >= MachineFormat.Sixth,
-                Offset: 0);
+                plan.LastChangeFile, plan.Revision, plan.HighestKnownRevision,
+                HasLeaseTimes: MachineFormat.HasClusterClock(node.Status.ActiveFormat.Machine), Offset: 0);
         using MvccReadTransaction view = store.BeginRead();
         long initialRevision = plan.HighestKnownRevision + StoreRecovery.RevisionBump;
         await ProposePiecesAsync(

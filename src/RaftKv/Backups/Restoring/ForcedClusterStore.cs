@@ -11,8 +11,7 @@ namespace RaftKv.Backups;
 /// </summary>
 internal sealed class ForcedClusterStore(IStorageDirectory directory, long cacheBytes) : IForcedClusterState
 {
-    private readonly KeyValueStateMachine _machine =
-        new KeyValueStateMachine(directory, new MvccOptions { CacheBytes = cacheBytes }).PauseMaintenanceOnDamage();
+    private readonly KeyValueStateMachine _machine = OpenMachine(directory, cacheBytes);
 
     public IStateMachine Machine => _machine;
 
@@ -67,4 +66,11 @@ internal sealed class ForcedClusterStore(IStorageDirectory directory, long cache
     }
 
     public void Dispose() => _machine.Dispose();
+
+    private static KeyValueStateMachine OpenMachine(IStorageDirectory directory, long cacheBytes)
+    {
+        KeyValueStateMachine machine = new(directory, new MvccOptions { CacheBytes = cacheBytes });
+        machine.Integrity.PauseMaintenanceOnDamage();
+        return machine;
+    }
 }

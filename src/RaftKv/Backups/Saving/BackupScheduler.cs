@@ -228,7 +228,7 @@ internal sealed class BackupScheduler : IDisposable
     }
 
     private static bool IsBackupLeader(RaftNodeStatus status) =>
-        status is { TermIfLeader: not null, Raft.Configuration.Identity: not 0, ActiveFormat.Machine: >= MachineFormat.Second };
+        status is { TermIfLeader: not null, Raft.Configuration.Identity: not 0 } && MachineFormat.HasRecords(status.ActiveFormat.Machine);
 
     private static void Cancel(IEnumerable<BackupJob> jobs)
     {

@@ -242,7 +242,7 @@ internal sealed class BackupWriter
     private async Task<(BackupState State, BackupTargetAuditor Audit)> AuditTargetAsync(BackupJob job, BackupState state, bool isFinalRound)
     {
         IReadOnlyList<string> names = await job.ListFiles();
-        _missingFolderPolicy.ThrowIfOutage(names, state, isErasurePending: _machine.AppliedErasureRecord.PendingRequestRevision > 0, isFinalRound);
+        _missingFolderPolicy.ThrowIfOutage(names, state, isErasurePending: _machine.Metadata.ErasureRecord.PendingRequestRevision > 0, isFinalRound);
         (_roundsSinceAudit, _roundsPerAuditWhileBusy) = (0, Math.Min(RoundsPerTargetAuditMax, names.Count / ListedFilesPerRound));
         BackupTargetAuditor auditor = new(job, _reader, names, state);
         if (await auditor.HasForeignFilesAsync().InPlace())

@@ -38,7 +38,7 @@ internal sealed class LeaseSectionEncoder
         (_job, _view, _listBlobs, _previous) = (job, view, listBlobs, previous);
         ClusterClockRecord clockRecord = job.ReadFromOpenView(() => ClusterClockRecord.Read(view));
         _clusterTime = clockRecord == ClusterClockRecord.None ? null : clockRecord.Reading.Time;
-        Clock = format >= MachineFormat.Ninth ? clockRecord.Reading.Time : null;
+        Clock = MachineFormat.BacksUpLeaseChanges(format) ? clockRecord.Reading.Time : null;
         if (Clock is not null && previous?.LeaseClock is not null && changedLeaseIds is not null)
         {
             (_changedLeaseIds, Digest) = (changedLeaseIds, changedLeaseIds.Length == 0 ? previous.LeaseAndRecordDigests.Leases : UnknownDigest);

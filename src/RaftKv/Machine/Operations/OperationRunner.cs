@@ -46,7 +46,7 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         TransactionBranchPath branchPath = BranchPath.Evaluate(operation, view);
         if (FindRejection(operation, branchPath) is { } rejectedResult)
             return rejectedResult;
-        bool enforcesResponseLimit = format >= MachineFormat.Second;
+        bool enforcesResponseLimit = MachineFormat.LimitsResponseSize(format);
         // A single pair cannot exceed ResponseSizeCalculator.BytesMax, which is twice the largest request. Measure it only if a response is built.
         bool needsResponseSize = ResponseSizeCalculator.PairsMax(operation) > (hasSession || isAwaited ? 0 : 1)
             && (enforcesResponseLimit || isAwaited);

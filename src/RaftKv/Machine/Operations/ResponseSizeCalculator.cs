@@ -129,7 +129,7 @@ internal sealed class ResponseSizeCalculator
 
     // In key order, the selection ends at the limit. For any other order, it is known only after reading and sorting all pairs.
     private IEnumerable<Storage.Mvcc.KeyValue> ListCandidatePairs(RangeOperation range) =>
-        _format >= MachineFormat.Ninth && range.Options is { SortBy: SortBy.Key, Limit: > 0 }
+        MachineFormat.MeasuresRangesUpToLimit(_format) && range.Options is { SortBy: SortBy.Key, Limit: > 0 }
             ? MvccQueryAdapter.EnumerateMatchingKeys(_view, range.Keys, range.Options)
                 .Where(pair => range.Revision != 0 || !IsOverwrittenOrDeleted(pair.Key)).Take(range.Limit)
             : MvccQueryAdapter.EnumeratePairsWithoutValues(_view, range.Keys, range.Revision);

@@ -53,7 +53,7 @@ internal sealed class StoredLeaseTable(MvccWriteTransaction transaction, Action?
         }
         transaction.DeleteBlob(blobName);
         ChangedLeases?.Add(CurrentLogIndexAndFormat.Index, id);
-        if (CurrentLogIndexAndFormat.Format >= MachineFormat.Eighth)
+        if (MachineFormat.RemembersEndedLeases(CurrentLogIndexAndFormat.Format))
             EndedLeaseRingBuffer.Add(transaction, id, LeaseRecord.Decode(blob).TimeToLiveMillis, CurrentLogIndexAndFormat.Index);
         _changes.Add(new LeaseChange(id, null));
         return true;

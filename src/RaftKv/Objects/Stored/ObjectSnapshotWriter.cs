@@ -45,7 +45,7 @@ internal sealed class ObjectSnapshotWriter(ObjectHostServices host, ObjectKeyLay
     public async Task WriteAsync(
         KeyValue checkpointEntry, ObjectSnapshotHeader header, SerializedState state, long appliedRevision, Action<ObjectSnapshotHeader?> validate)
     {
-        if (!_isHistoryLimitConfigured && host.Node.Status.ActiveFormat.Machine >= MachineFormat.Second)
+        if (!_isHistoryLimitConfigured && MachineFormat.HasRecords(host.Node.Status.ActiveFormat.Machine))
         {
             await host.LimitHistoryAsync(_storeBytesAtFirstUse ?? host.GetStoreBytesUsed()).InPlace();
             _isHistoryLimitConfigured = true;

@@ -1,0 +1,21 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>What the transport and its handshakes tell a driver about the other members.</summary>
+internal sealed class DriverConnectionOptions
+{
+    /// <summary>Whether the member's settings give it no way to connect to other members.</summary>
+    public bool IsStandalone { get; init; }
+
+    /// <summary>Returns the members that have reported in a handshake, since the last call, that they have the group's data.</summary>
+    public Func<IReadOnlyCollection<NodeId>>? TakeMembersWithData { get; init; }
+
+    /// <summary>
+    /// Returns whether a member's address accepts connections, but the member has not yet reported whether it has the group's data.
+    /// </summary>
+    public Func<NodeId, bool>? IsAwaitingHasDataReport { get; init; }
+
+    /// <summary>Whether a node's messages may come from a process without <c>LeaseReads</c>. They must then not renew the leader's lease.</summary>
+    public Func<NodeId, bool>? MayLackLeaseReads { get; init; }
+}

@@ -1,0 +1,17 @@
+namespace RaftKv.Node.Driver;
+
+/// <summary>How a driver learns whether the state machine's state is complete and undamaged.</summary>
+internal sealed class DriverIntegrityOptions
+{
+    /// <inheritdoc cref="IStoreIntegrity.NextSliceStart"/>
+    public ReadOnlyMemory<byte> FirstSliceStart { get; init; }
+
+    /// <inheritdoc cref="IStoreIntegrity.DetectedCorruption"/>
+    public Func<Storage.StorageCorruptException?>? GetStateDamage { get; init; }
+
+    /// <summary>Whether <see cref="GetStateDamage"/> has failed a batch, so that nothing is applied until the state is replaced.</summary>
+    public Func<bool>? IsApplyHalted { get; init; }
+
+    /// <inheritdoc cref="IStoreRestoreGate.PartialRestoreReason"/>
+    public Func<string?>? GetPartialRestoreReason { get; init; }
+}
