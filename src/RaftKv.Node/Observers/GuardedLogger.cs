@@ -68,7 +68,8 @@ internal class GuardedLogger : ILogger
     {
         try
         {
-            return _inner ??= _createInner() ?? NullLogger.Instance;
+            _inner ??= _createInner() ?? NullLogger.Instance;
+            return _inner;
         }
         catch (Exception failure)
         {

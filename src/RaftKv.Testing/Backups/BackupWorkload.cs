@@ -136,7 +136,7 @@ internal sealed class BackupWorkload
     public bool IsFullyBackedUp()
     {
         if (Environment.Target.HasBackupOfCorruptState || Environment.Cluster.Leader is not { IsWorking: true } leader
-            || leader.Driver!.Status.Configuration.Identity == 0 || leader.Driver.ActiveFormat.Machine < Commands.MachineFormat.Second)
+            || leader.Driver!.Status.Configuration.Identity == 0 || !Commands.MachineFormat.HasRecords(leader.Driver.ActiveFormat.Machine))
             return _activeFaultCount == 0;
         try
         {
