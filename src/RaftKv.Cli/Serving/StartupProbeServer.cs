@@ -96,7 +96,7 @@ internal sealed class StartupProbeServer(ServerSettings settings, ClientPortBind
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => portBinder.ListenForProbes(kestrel, addresses));
         builder.Services.AddSingleton(loggerFactory).AddSingleton(TimeProvider.System).AddSingleton<IHostLifetime, NoOpHostLifetime>()
-            .AddSingleton<ConnectionLimit>().AddSingleton<SharedPortListenerFactory>()
+            .AddSingleton<GuardedLogger<ConnectionLimit>>().AddSingleton<ConnectionLimit>().AddSingleton<SharedPortListenerFactory>()
             .AddSingleton<IConnectionListenerFactory>(static provider => provider.GetRequiredService<SharedPortListenerFactory>())
             .Configure<EtcdApiOptions>(static api => api.ConnectionsMax = FileDescriptorBudget.MaxClientConnections())
             .Configure<SocketTransportOptions>(sockets => sockets.CreateBoundListenSocket = address =>
