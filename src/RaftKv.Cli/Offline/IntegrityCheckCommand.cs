@@ -61,6 +61,8 @@ internal static class IntegrityCheckCommand
             };
             if (member is not null)
                 result["start"] = serverDefect is null ? member.Forecast.ToString() : "depends on the server's own files";
+            if (member?.Warning is { } warning)
+                result["warning"] = warning;
             if (isMemberStoreDamaged)
                 result["remedy"] = DamagedStoreRemedy;
             output.Write(parsed.GetValue(formatOption)!, result);

@@ -48,6 +48,9 @@ internal sealed class StoppedMemberChecker
     /// <summary>A lost identity, and each state that is unreadable, missing or untrusted, does not fit its log, or is a second cluster's.</summary>
     public List<string> StateDefects { get; } = [];
 
+    /// <summary>Why intact files may still not be enough to serve, or null.</summary>
+    public string? Warning { get; private set; }
+
     public StartForecast Forecast { get; }
 
     private StartPlan CheckSecondCluster()
@@ -80,6 +83,11 @@ internal sealed class StoppedMemberChecker
             {
                 string loss = entries.Repair.IsWholeLogLost ? UnfinishedRepairs.LostLog : "may have lost its last log entries, or its term and vote";
                 LogDefects.Add($"Group {group} {loss}. {RepairAdvice}");
+            }
+            if (_self != NodeId.None && entries.LatestConfiguration is { Voters.IsEmpty: false } members && !members.IsMember(_self))
+            {
+                Warning ??= $"The log of group {group} does not list member {_self}, so the member serves only after a leader adds it. It is "
+                    + $"joining or was removed, or a start has replaced a lost file {IdentityFile.FileName}. {NodeErrorFactory.SalvageAdvice}";
             }
             using IStorageDirectory stateFolder = StateFileLocator.OpenFolderForReading(_root, group);
             plan = plan.Then(CheckGroup(new StoredGroup(group, _root, stateFolder, entries)));

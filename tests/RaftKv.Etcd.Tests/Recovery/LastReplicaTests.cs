@@ -48,6 +48,7 @@ public sealed class LastReplicaTests(LastReplica replica) : IClassFixture<LastRe
         Outcome check = await CheckAsync();
         Assert.True(before.IsSameAs(new FolderImage(replica.Data)));
         Assert.True(check.IsRefusal || expected == Result.Everything, check.Text);
+        Assert.Equal(fault == "lost identity" && starts > 0, check.Text.Contains("does not list member", Ordinal));
         SalvageReport report = await SalvageAsync();
         await using (KeyValueStore restored = await RestoreAsync())
         {
