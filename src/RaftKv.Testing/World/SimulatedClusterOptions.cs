@@ -101,6 +101,9 @@ public sealed class SimulatedClusterOptions
     /// <summary>Receives the members' log messages.</summary>
     internal ILoggerFactory? LoggerFactory { get; init; }
 
+    /// <summary>Whether the log prepares its next segment early, as in production. Otherwise it finds a full disk only when a write fails.</summary>
+    internal bool HasLogReserve { get; init; }
+
     /// <summary>The application's code that throws, or null if the scenario has none.</summary>
     internal ApplicationFaults? ApplicationFaults { get; init; }
 
@@ -150,6 +153,10 @@ public sealed class SimulatedClusterOptions
     // As in production, a log that is recreated at a later start gets a different identity.
     internal WalOptions WalOptionsFor(NodeId member, long bootNumber) => new()
     {
-        SegmentBytes = SegmentBytes, Identity = (bootNumber << 32) | member.Value, PreparesAhead = false, KeepWhatFollowsDamage = true,
+        SegmentBytes = SegmentBytes,
+        Identity = (bootNumber << 32) | member.Value,
+        PreparesAhead = HasLogReserve,
+        PreparesSegmentsInline = HasLogReserve,
+        KeepWhatFollowsDamage = true,
     };
 }

@@ -232,7 +232,8 @@ public sealed class FullStoreTests
     }
 
     private void Open(int members = 1, long bytesMax = BytesMax, int format = MachineFormat.Newest) =>
-        _world = new StoreWorld(seed: 1, options: new KeyValueStoreOptions { StoreBytesMax = bytesMax }, members: members, format: format);
+        _world = new StoreWorld(
+            seed: 1, options: new KeyValueStoreOptions { StoreBytesMax = bytesMax }, members: members, format: format, hasLogReserve: true);
 
     private void LimitDisk(int mebibytes = 8) => Member.Disk.CapacityBytes = Member.Disk.UsedBytes + (mebibytes << 20);
 

@@ -15,7 +15,7 @@ internal sealed class StoreWorld
 
     public StoreWorld(
         ulong seed, long logBytesKeptMax = 1 << 28, KeyValueStoreOptions? options = null, int members = 3, int attestationTicks = 0, int format = 2,
-        int voters = 0, int libraryFormat = 2)
+        int voters = 0, int libraryFormat = 2, bool hasLogReserve = false)
     {
         _options = options ?? new KeyValueStoreOptions();
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
@@ -28,6 +28,7 @@ internal sealed class StoreWorld
             Formats = new LogFormatRange(LogFormat.First, new LogFormat(libraryFormat, format)),
             ReleaseEntriesMin = 4,
             LogBytesKeptMax = logBytesKeptMax,
+            HasLogReserve = hasLogReserve,
         });
         Cluster.RunUntil(() => Cluster.Nodes.All(node => Store(node) is not null && node.Requests!.Status.ActiveFormat.Machine == format));
     }
