@@ -34,6 +34,7 @@ internal static class SalvageChecker
             long writes = disk.Writes;
             using MemoryDirectory target = new();
             SalvageResult result = new MemberSalvage(disk.Root, default) { IsStatedStore = true }.CopyTo(target);
+            survivor.Cluster.ActiveCheckers.Add(typeof(SalvageChecker));
             Require(disk.Writes == writes, fault, "the source was changed");
 
             using MvccStore copy = MvccStore.Open(target, ExpectedStateLedger.StoreOptions);
