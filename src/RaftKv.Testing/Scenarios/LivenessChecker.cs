@@ -28,8 +28,8 @@ internal sealed class LivenessChecker(
         runner.Cluster.Network.BandwidthLimiter.RemoveLimits();
         runner.Cluster.Network.Faults = Network.NetworkFaults.None;
         // Skip the first phase during a membership change, because the quorum is unclear. With a witness, not every quorum has the data.
-        // With Peers, a shutdown is a membership change too.
-        if (!faultTracker.IsMembershipChanging && !runner.Cluster.Nodes.Any(node => node.IsWitness || (faultTracker.UsesPeers && node.IsShuttingDown))
+        // With Peers, a graceful stop is a membership change too: the voter hands its vote to a learner, which this phase would pause.
+        if (!faultTracker.IsMembershipChanging && !runner.Cluster.Nodes.Any(node => node.IsWitness || (faultTracker.UsesPeers && node.IsLeaving))
             && ChooseQuorum() is { } quorum)
         {
             faultTracker.ProtectedQuorum = [.. quorum.Select(node => node.Id)];

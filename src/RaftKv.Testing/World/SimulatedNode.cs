@@ -25,6 +25,7 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
     private bool _joinsExistingCluster;
     private long _replacementDiskCount;
     private long _shutdownBootNumber;
+    private long _stopBootNumber;
 
     internal SimulatedNode(SimulatedCluster cluster, NodeId id, bool isInitialMember, SplittableRandom random)
     {
@@ -89,6 +90,9 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
 
     /// <summary>Whether the application in the current process has begun a graceful shutdown.</summary>
     internal bool IsShuttingDown => IsUp && _shutdownBootNumber == BootNumber;
+
+    /// <summary>Whether the current process is leaving gracefully, because its application shuts down or through <see cref="Stop"/>.</summary>
+    internal bool IsLeaving => IsShuttingDown || (IsUp && _stopBootNumber == BootNumber);
 
     /// <summary>Whether the application is shutting down, and has not begun to stop its member.</summary>
     internal bool IsServingDuringShutdown { get => field && IsShuttingDown; set; }
@@ -202,6 +206,7 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
     public void Stop()
     {
         WasStopRequested |= IsUp;
+        _stopBootNumber = BootNumber;
         _process?.Discovery?.BeginStop();
         _process?.HandleInputNow(StopInput.Instance);
     }
