@@ -169,7 +169,8 @@ public sealed class SimulatedNetwork
 
     internal void SendDatagram(NodeId from, NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
-        _traceHash.Add(_events.NowMicros, from.Value, to.Value, datagram.Length);
+        // Even the length would differ between runs, because a member's diagnostics include the real process ID, memory size and wall-clock time.
+        _traceHash.Add(_events.NowMicros, from.Value, to.Value);
         Transmit(from, to, () => _getMember(to).ReceiveDatagram(from, group, datagram));
     }
 
