@@ -56,17 +56,25 @@ public sealed class StuckPeerTests
         using MemoryWatch followers = new(Cluster, Follower, BudgetBytes);
         Term term = leader.Status.Term;
 
+        // These are observed during the writes, because the connection is closed after 20 s of silence, and the writes may take longer.
+        bool hasQueuedForSocket = false;
+        bool hasFilledSocket = false;
+
         await process.SignalAsync("STOP");
         await Parallel.ForAsync(1, Writes, new ParallelOptions { MaxDegreeOfParallelism = Writers, CancellationToken = Cancel }, async (number, _) =>
         {
             await WriteAsync(leader, number);
-            Inspect(leaders);
             Inspect(followers);
+            if (Inspect(leaders)["peers"] == 0)
+                return;
+            hasQueuedForSocket = true;
+            if (!hasFilledSocket && BytesInSockets() > 0)
+                hasFilledSocket = true;
         });
 
         Assert.Equal((Role.Leader, term), (leader.Status.Role, leader.Status.Term));
-        Assert.True(BytesInSockets() > 0, "nothing waits in a socket for the process that stands still");
-        Assert.True(Inspect(leaders)["peers"] > 0, "nothing waits for its socket");
+        Assert.True(hasQueuedForSocket, "nothing has waited for the socket of the process that stands still");
+        Assert.True(hasFilledSocket, "nothing has waited in that socket");
         await UntilAsync(() => Task.FromResult(follower.Status.Revision >= leader.Status.Revision), "the healthy follower has everything");
         Assert.Equal(leader.Hash(), follower.Hash());
 
