@@ -2,8 +2,8 @@ namespace RaftKv.Storage;
 
 /// <summary>Locks and waits that <see cref="Thread.Interrupt"/> does not end. The interrupt stays pending for the thread's next own wait.</summary>
 /// <remarks>
-/// Storage runs on its callers' threads, often on behalf of other callers. An interrupt is thrown from any wait, even from a contended <c>lock</c> in
-/// a <c>finally</c> block, and would leave shared state half changed. Only the library's own threads may wait without this class.
+/// Storage and the start of a member's requests run on the callers' threads, often on behalf of other callers. An interrupt is thrown from any wait,
+/// even from a contended <c>lock</c> in a <c>finally</c> block, and would leave shared state half changed.
 /// </remarks>
 internal static class Uninterruptible
 {

@@ -62,6 +62,21 @@ public sealed partial class SourceTests
                 && line.File != "src/RaftKv.Storage/Uninterruptible.cs" && InterruptibleWait().IsMatch(line.Text))
             .Select(line => $"{line.File}:{line.Number}: {line.Text.Trim()}"));
 
+    /// <summary>Callers' threads take these locks, and a member depends on what they protect.</summary>
+    [Theory]
+    [InlineData("src/RaftKv.Node/Driver/Inputs/")]
+    [InlineData("src/RaftKv.Node/Threads/")]
+    [InlineData("src/RaftKv.Node/Workers/Loop/")]
+    [InlineData("src/RaftKv/Calls/")]
+    [InlineData("src/RaftKv/Commands/")]
+    [InlineData("src/RaftKv/InMemory/")]
+    [InlineData("src/RaftKv/Machine/ReaderGate.cs")]
+    public void The_path_of_a_request_locks_only_through_Uninterruptible(string path) =>
+        Offenders.None(Lines(".cs")
+            .Where(line => line.File.StartsWith(path, StringComparison.Ordinal)
+                && line.Text.TrimStart().StartsWith("lock (", StringComparison.Ordinal))
+            .Select(line => $"{line.File}:{line.Number}: {line.Text.Trim()}"));
+
     /// <summary>In src the analyzer bans them (eng/BannedSymbols.Common.txt); samples are built without it, and people copy from them.</summary>
     [Fact]
     public void Samples_use_no_flush_that_hides_its_failure() =>

@@ -1,3 +1,5 @@
+using RaftKv.Storage;
+
 namespace RaftKv.Node.Threads;
 
 /// <summary>An auto-reset event for one waiting thread. A signal before the wait is not lost, and several signals count as one.</summary>
@@ -22,7 +24,7 @@ internal sealed class AutoResetSignal
             Futex.Wake(ref _state[0]);
             return;
         }
-        lock (_state)
+        using (Uninterruptible.Enter(_state))
             Monitor.Pulse(_state);
     }
 
@@ -41,10 +43,7 @@ internal sealed class AutoResetSignal
             Futex.Wait(ref _state[0], WaitingState);
             return;
         }
-        lock (_state)
-        {
-            if (Volatile.Read(ref _state[0]) == WaitingState)
-                Monitor.Wait(_state);
-        }
+        using (Uninterruptible.Enter(_state))
+            Uninterruptible.WaitWhile(_state, _state, static state => Volatile.Read(ref state[0]) == WaitingState);
     }
 }

@@ -1,3 +1,5 @@
+using RaftKv.Storage;
+
 namespace RaftKv.Node.Threads;
 
 /// <summary>
@@ -6,14 +8,23 @@ namespace RaftKv.Node.Threads;
 /// </summary>
 internal sealed class DedicatedThreadContext : LibrarySynchronizationContext
 {
+    private static readonly DedicatedThreadContext LibraryThreadContext = new(defersInterrupts: false);
+    private static readonly DedicatedThreadContext BorrowedThreadContext = new(defersInterrupts: true);
+
     [ThreadStatic]
     private static Scheduler? _owner;
 
-    private DedicatedThreadContext()
+    [ThreadStatic]
+    private static bool _isLibraryThread;
+
+    private DedicatedThreadContext(bool defersInterrupts)
     {
+        if (defersInterrupts)
+            SetWaitNotificationRequired();
     }
 
-    public static DedicatedThreadContext MarkerContext { get; } = new();
+    /// <summary>The context that marks the current thread.</summary>
+    public static DedicatedThreadContext MarkerContext => _isLibraryThread ? LibraryThreadContext : BorrowedThreadContext;
 
     /// <summary>The scheduler for which the current thread is working, or null if the thread is the application's to block.</summary>
     public static Scheduler? Owner => _owner;
@@ -24,6 +35,7 @@ internal sealed class DedicatedThreadContext : LibrarySynchronizationContext
     /// <summary>Starts a thread that is permanently marked.</summary>
     public static void StartMarkedThread(string threadName, Action threadBody) => new Thread(() =>
     {
+        _isLibraryThread = true;
         using SynchronizationContextScope scope = ThreadScheduler.Instance.MarkCurrentThread();
         threadBody();
     })
@@ -45,6 +57,18 @@ internal sealed class DedicatedThreadContext : LibrarySynchronizationContext
             }
         });
         return completion.Task;
+    }
+
+    /// <summary>Waits on a borrowed thread, and leaves a <see cref="Thread.Interrupt"/> pending for the thread's owner.</summary>
+    /// <remarks>
+    /// The runtime calls this for every contended lock, including those inside sockets and the application's transport. An interrupt there would
+    /// stop the member whose loop the thread is running. It restarts the timeout instead.
+    /// </remarks>
+    public override int Wait(IntPtr[] waitHandles, bool waitAll, int millisecondsTimeout)
+    {
+        int result = 0;
+        Uninterruptible.Run(waitHandles, handles => result = base.Wait(handles, waitAll, millisecondsTimeout));
+        return result;
     }
 
     /// <summary>Restores the previous context and owner when disposed of.</summary>

@@ -1,3 +1,5 @@
+using RaftKv.Storage;
+
 namespace RaftKv.Node.Threads;
 
 /// <summary>
@@ -38,7 +40,7 @@ internal sealed class SerialBatchQueue<T>(Executor executor, Func<List<T>, Value
     {
         get
         {
-            lock (_lock)
+            using (Uninterruptible.Enter(_lock))
                 return _queuedItems.Count;
         }
     }
@@ -52,7 +54,7 @@ internal sealed class SerialBatchQueue<T>(Executor executor, Func<List<T>, Value
     /// <summary>Queues an item without scheduling a thread. If it returns true, the caller must call <see cref="Schedule"/>.</summary>
     public bool EnqueueWithoutScheduling(T item)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (_isStopping)
                 return false;
@@ -72,7 +74,7 @@ internal sealed class SerialBatchQueue<T>(Executor executor, Func<List<T>, Value
     /// <summary>Rejects new items, and completes when the queued ones have been processed.</summary>
     public Task StopAsync()
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             _isStopping = true;
             if (_isScheduled)
@@ -86,7 +88,7 @@ internal sealed class SerialBatchQueue<T>(Executor executor, Func<List<T>, Value
 
     private async Task ProcessNextBatchAsync(int itemsMax)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (_queuedItems.Count <= itemsMax)
                 (_batch, _queuedItems) = (_queuedItems, _batch);
@@ -101,7 +103,7 @@ internal sealed class SerialBatchQueue<T>(Executor executor, Func<List<T>, Value
         }
         catch (Exception e)
         {
-            lock (_lock)
+            using (Uninterruptible.Enter(_lock))
             {
                 _isStopping = true;
                 _queuedItems.Clear();
@@ -113,7 +115,7 @@ internal sealed class SerialBatchQueue<T>(Executor executor, Func<List<T>, Value
 
     private bool EndBatchAndCheckForMore()
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (_queuedItems.Count > 0)
                 return true;

@@ -1,3 +1,5 @@
+using RaftKv.Storage;
+
 namespace RaftKv;
 
 /// <summary>A process-wide pool for objects of one type. Thread-safe. An object that is never returned only costs an allocation.</summary>
@@ -21,7 +23,7 @@ internal static class SharedObjectPool<T>
             _threadLocalItem = null;
             return threadLocalItem;
         }
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (_sharedItems.TryPop(out T? sharedItem))
                 return sharedItem;
@@ -37,7 +39,7 @@ internal static class SharedObjectPool<T>
             _threadLocalItem = item;
             return;
         }
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (_sharedItems.Count < Capacity)
                 _sharedItems.Push(item);

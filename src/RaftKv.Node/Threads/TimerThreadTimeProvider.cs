@@ -1,3 +1,5 @@
+using RaftKv.Storage;
+
 namespace RaftKv.Node.Threads;
 
 /// <summary>
@@ -37,7 +39,7 @@ internal sealed class TimerThreadTimeProvider : TimeProvider
 
     private void ScheduleTimer(ThreadTimer timer, TimeSpan dueTime, TimeSpan period)
     {
-        lock (_gate)
+        using (Uninterruptible.Enter(_gate))
         {
             timer.PeriodTimestampUnits = period > TimeSpan.Zero ? ToTimestampUnits(period) : 0;
             if (dueTime < TimeSpan.Zero)
@@ -59,7 +61,7 @@ internal sealed class TimerThreadTimeProvider : TimeProvider
     {
         while (true)
         {
-            lock (_gate)
+            using (Uninterruptible.Enter(_gate))
             {
                 while (!CollectDueTimers())
                     WaitForNextTimer();

@@ -1,3 +1,5 @@
+using RaftKv.Storage;
+
 namespace RaftKv.Node.Threads;
 
 /// <summary>
@@ -59,7 +61,7 @@ internal sealed class WorkerPool : Executor
     protected override void Enqueue(Job job)
     {
         AutoResetSignal? idleThreadSignal;
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             _queuedJobs.Enqueue(job);
             if (_idleThreadSignals.TryPop(out idleThreadSignal))
@@ -76,7 +78,7 @@ internal sealed class WorkerPool : Executor
     /// <summary>Called periodically. Starts an extra thread if jobs are waiting and none was taken since the last call.</summary>
     public override void AddThreadIfBlocked()
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (!_hasTakenJobSinceStallCheck && _wakingThreadCount == 0 && QueueLength > 0)
             {
@@ -93,7 +95,7 @@ internal sealed class WorkerPool : Executor
 
     public override Task StopAsync()
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             _isStopping = true;
             _wakingThreadCount += _idleThreadSignals.Count;
@@ -127,7 +129,7 @@ internal sealed class WorkerPool : Executor
     private void RunNewestJob()
     {
         Job job;
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             _isOverflowQueued = false;
             while (_queuedJobs.TryDequeue(out job))
@@ -156,7 +158,7 @@ internal sealed class WorkerPool : Executor
     {
         for (; ; isWaking = true)
         {
-            lock (_lock)
+            using (Uninterruptible.Enter(_lock))
             {
                 _wakingThreadCount -= isWaking ? 1 : 0;
                 if (_queuedJobs.TryDequeue(out Job job) || _overflowJobs.TryPop(out job))

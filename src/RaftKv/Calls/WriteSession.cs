@@ -1,4 +1,5 @@
 using RaftKv.Commands;
+using RaftKv.Storage;
 
 namespace RaftKv.Calls;
 
@@ -28,7 +29,7 @@ internal sealed class WriteSession(Func<long> generateRandomId)
     /// <summary>Assigns a slot and a sequence number to a write. Returns null if all slots are in use.</summary>
     public WriteDeduplicationStamp? AcquireSlot()
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (!_freeSlots.TryPop(out int slot))
             {
@@ -49,7 +50,7 @@ internal sealed class WriteSession(Func<long> generateRandomId)
     /// <param name="hasResult">Whether the state machine returned a result for the write.</param>
     public void ReleaseSlot(in WriteDeduplicationStamp stamp, bool hasResult)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             _freeSlots.Push(stamp.Slot);
             if (stamp.CreatesSession && stamp.SessionId == _id)
@@ -66,7 +67,7 @@ internal sealed class WriteSession(Func<long> generateRandomId)
     /// </remarks>
     public void ReplaceUnknownSession(long unknownSessionId, bool isRetry)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (_id == unknownSessionId && (isRetry || _creationState != SessionCreationState.Creating))
                 (_id, _creationState) = (generateRandomId() | 1, SessionCreationState.Unused);

@@ -1,3 +1,5 @@
+using RaftKv.Storage;
+
 namespace RaftKv.Commands;
 
 /// <summary>A pool of command writers and their buffers. Thread-safe.</summary>
@@ -15,7 +17,7 @@ internal sealed class FieldWriterPool
     /// <summary>Rents a writer. Failing to return it only costs an allocation.</summary>
     public FieldWriter Rent()
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
             return _writers.TryPop(out FieldWriter? writer) ? writer : new FieldWriter();
     }
 
@@ -25,7 +27,7 @@ internal sealed class FieldWriterPool
         if (writer.Length > PooledBufferBytesMax)
             return;
         writer.Reset();
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (_writers.Count < WritersMax)
                 _writers.Push(writer);

@@ -21,14 +21,14 @@ public sealed class MemoryDirectory : IStorageDirectory
     /// <inheritdoc/>
     public IReadOnlyList<string> List()
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
             return [.. _files.Keys];
     }
 
     /// <inheritdoc/>
     public bool Exists(string name)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
             return _files.ContainsKey(name);
     }
 
@@ -36,21 +36,21 @@ public sealed class MemoryDirectory : IStorageDirectory
     public IStorageFile Create(string name)
     {
         MemoryFile file = new(name);
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
             return _files.TryAdd(name, file) ? file : throw new StorageIoException($"The file {name} already exists in {Path}.");
     }
 
     /// <inheritdoc/>
     public IStorageFile Open(string name)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
             return GetFileOrThrow(name);
     }
 
     /// <inheritdoc/>
     public void Rename(string from, string to)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             MemoryFile file = GetFileOrThrow(from);
             _files.Remove(from);
@@ -61,14 +61,14 @@ public sealed class MemoryDirectory : IStorageDirectory
     /// <inheritdoc/>
     public void Delete(string name)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
             _files.Remove(GetFileOrThrow(name).Name);
     }
 
     /// <inheritdoc/>
     public IStorageDirectory OpenDirectory(string name)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (!_subdirectories.TryGetValue(name, out MemoryDirectory? directory))
                 _subdirectories.Add(name, directory = new MemoryDirectory { Path = $"{Path}/{name}" });

@@ -19,7 +19,7 @@ internal sealed class MemoryFile(string name) : IStorageFile
 
     public void ReadExactly(long offset, Span<byte> destination)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (offset + destination.Length > _length)
                 throw new StorageCorruptException(Name, offset, $"the file ends at {_length}, before {destination.Length} bytes were read");
@@ -29,7 +29,7 @@ internal sealed class MemoryFile(string name) : IStorageFile
 
     public void Write(long offset, ReadOnlySpan<byte> source)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             _length = Math.Max(_length, offset + source.Length);
             // Log segments are preallocated with zeros. Skip those writes, so that they use no memory.
@@ -42,7 +42,7 @@ internal sealed class MemoryFile(string name) : IStorageFile
 
     public void SetLength(long length)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             _bytes.Truncate(length);
             (_length, _writtenEndOffset) = (length, Math.Min(_writtenEndOffset, length));

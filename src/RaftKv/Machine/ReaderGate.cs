@@ -1,3 +1,5 @@
+using RaftKv.Storage;
+
 namespace RaftKv.Machine;
 
 /// <summary>Counts the readers of the store's files. Replacing or closing the store waits for current readers, and keeps new ones out.</summary>
@@ -15,10 +17,10 @@ internal sealed class ReaderGate
     /// <exception cref="ObjectDisposedException">The store was closed.</exception>
     public void Enter()
     {
-        lock (_monitor)
+        using (Uninterruptible.Enter(_monitor))
         {
             while (_isPaused && !_isClosed)
-                Monitor.Wait(_monitor);
+                Uninterruptible.WaitForPulseOrInterrupt(_monitor);
             ObjectDisposedException.ThrowIf(_isClosed, typeof(KeyValueStateMachine));
             _readerCount++;
             _hasReaderEntered = true;
@@ -32,7 +34,7 @@ internal sealed class ReaderGate
     public void Leave()
     {
         TaskCompletionSource? noReadersSignal;
-        lock (_monitor)
+        using (Uninterruptible.Enter(_monitor))
         {
             if (--_readerCount > 0)
                 return;
@@ -48,14 +50,14 @@ internal sealed class ReaderGate
     /// <summary>Completes when the gate is next empty, on the thread of the last reader. It blocks no reader.</summary>
     public Task WaitUntilEmptyAsync(CancellationToken cancellationToken)
     {
-        lock (_monitor)
+        using (Uninterruptible.Enter(_monitor))
             return _readerCount == 0 ? Task.CompletedTask : (_noReadersSignal ??= new TaskCompletionSource()).Task.WaitAsync(cancellationToken);
     }
 
     /// <summary>Blocks new readers until <see cref="Resume"/>, and returns when all current readers have left.</summary>
     public void PauseAndDrain()
     {
-        lock (_monitor)
+        using (Uninterruptible.Enter(_monitor))
         {
             _isPaused = true;
             while (_readerCount > 0)
@@ -66,7 +68,7 @@ internal sealed class ReaderGate
     /// <summary>Admits readers again.</summary>
     public void Resume()
     {
-        lock (_monitor)
+        using (Uninterruptible.Enter(_monitor))
         {
             _isPaused = false;
             Monitor.PulseAll(_monitor);
@@ -76,7 +78,7 @@ internal sealed class ReaderGate
     /// <summary>Rejects new readers permanently, and completes when all current readers have left.</summary>
     public Task CloseAsync()
     {
-        lock (_monitor)
+        using (Uninterruptible.Enter(_monitor))
         {
             _isClosed = true;
             Monitor.PulseAll(_monitor);

@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using RaftKv.Storage;
 
 namespace RaftKv.Node.Driver;
 
@@ -40,7 +41,7 @@ public sealed class EnvelopePool
         if (lengthMin > BufferBytesMax)
             return null;
         int sizeClass = (lengthMin - 1) / SizeClassStepBytes;
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (_freeBySizeClass[sizeClass] is { Count: > 0 } freeBuffers)
             {
@@ -56,7 +57,7 @@ public sealed class EnvelopePool
     {
         if (_overwritesOnReturn)
             buffer.AsSpan().Fill(0xDB);
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (_pooledBytes + buffer.Length > _pooledBytesMax)
                 return;

@@ -6,6 +6,7 @@ using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
+using RaftKv.Storage;
 
 namespace RaftKv.Node.Workers;
 
@@ -73,7 +74,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     {
         get
         {
-            lock (_lock)
+            using (Uninterruptible.Enter(_lock))
                 return _queuedInputs.Count;
         }
     }
@@ -120,7 +121,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     /// <summary>Posts a tick unless one is already queued, so that a stalled loop does not get a burst of ticks.</summary>
     public void PostTick()
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (_isTickQueued)
                 return;
@@ -155,7 +156,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     private bool TryPost(IReadOnlyList<Message> messages, long bytes, [NotNullWhen(false)] out Task? whenMemoryFreed)
     {
         bool mustRunLoop;
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             long usedBytes = _queuedMessageBytes + _processingMessageBytes;
             if (usedBytes > 0 && usedBytes + bytes > _receiveQuota.BytesMax)
@@ -187,7 +188,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     // Returns true if the loop is idle. The caller must then run it.
     private bool EnqueueAndTryClaimLoop(LoopInput input)
     {
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             _queuedInputs.Add(input);
             bool mustRunLoop = !_isRunning;
@@ -244,7 +245,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     private void AbandonRound(Exception error, IInlinableWorkItem? inlineWork) => UnhandledErrorReporter.RunEach(
         () =>
         {
-            lock (_lock)
+            using (Uninterruptible.Enter(_lock))
                 _queuedInputs.InsertRange(0, _spareInputList.Skip(_startedInputCount));
             _spareInputList.Clear();
         },
@@ -258,7 +259,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
         if (_groups.All(static group => group.Value.WhenStopped.IsCompleted))
             return;
         FaultInput fault = new(NodeErrorFactory.FromWorkerException(error));
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
             _queuedInputs.Insert(0, new LoopInput(null, fault));
     }
 
@@ -267,7 +268,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     {
         TaskCompletionSource? memoryFreedSignal = null;
         List<LoopInput>? takenInputs = null;
-        lock (_lock)
+        using (Uninterruptible.Enter(_lock))
         {
             if (_processingMessageBytes > 0)
             {
