@@ -237,10 +237,14 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
         Require(history.Current.Format.IsAtLeast(before.Format), "the format never goes down");
         if (history.CurrentEntryIndex <= leader.Commit || history.Current.Format == before.Format)
             return;
-        bool isSpoken = members.All(member =>
-            !history.Current.IsMember(member.Id) || member.Core.Protocol.Options.Formats.Covers(history.Current.Format));
+        bool isSpoken = members.All(member => !history.Current.IsMember(member.Id) || HasNeverResponded(member.Id)
+            || member.Core.Protocol.Options.Formats.Covers(history.Current.Format));
         Require(isSpoken, "a format is raised once every member speaks it");
         _formats.Add((history.Current.Format.Library, history.Current.Format.Machine));
+
+        // The leader does not wait for such an initial voter (docs/internals/members.md). Any response would have recorded its disk's identity.
+        bool HasNeverResponded(NodeId member) =>
+            history.Current.IsVoter(member) && history.Current.IncarnationOf(member) == 0 && history.Current.IncarnationOf(leader.Protocol.Self) != 0;
     }
 
     private void RequireAcknowledged(RaftCore leader)
