@@ -80,6 +80,21 @@ public sealed class BrowserRecipeTests : IDisposable
         await ExpectAsync(events, (await store.PutAsync("notes/7", "live")).Revision, "live");
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(1_000_000_000)]
+    public async Task A_stream_whose_last_id_is_in_the_future_continues_with_the_current_note(int revisionsAhead)
+    {
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
+        await using WebApplication replica = await StartAsync(store);
+        long current = (await store.PutAsync("notes/7", "current")).Revision;
+
+        await using IAsyncEnumerator<SseItem<string>> events = ListenAsync(replica, $"{current + revisionsAhead}").GetAsyncEnumerator();
+
+        await ExpectAsync(events, current, "current");
+        await ExpectAsync(events, (await store.PutAsync("notes/7", "live")).Revision, "live");
+    }
+
     public void Dispose() => _client.Dispose();
 
     private static string NoteUrl(WebApplication replica) => $"{replica.Urls.Single()}/notes/7";
