@@ -5,6 +5,7 @@ using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Tests.Support;
+using RaftKv.Transactions;
 
 namespace RaftKv.Released.Tests;
 
@@ -79,6 +80,10 @@ public sealed class MixedAttestationTests
 
     private static async Task FillAsync(KeyValueStore store)
     {
+        // In this order, the release pads the session's blocks identically under any batching. Today's build must do the same beside it.
+        long session = await store.OpenWriteSessionAsync();
+        foreach (int slot in (int[])[200, 100, 0])
+            await store.WriteOnceAsync(Operation.Put("once", ""), new WriteId(session, slot, 1));
         foreach (int[] numbers in Enumerable.Range(0, 6000).Chunk(200))
         {
             await Task.WhenAll(numbers.Select(Task (number) => number % 23 == 0

@@ -17,7 +17,7 @@ public sealed class StoreSliceHasherTests
     [Fact]
     public void Slice_digests_detect_differences_in_leases_as_well_as_in_keys()
     {
-        List<byte[]> state = Digests(timeToLive: 5000, "1");
+        List<string> state = Digests(timeToLive: 5000, "1");
         Assert.Equal(state, Digests(timeToLive: 5000, "1"));
 
         Assert.Equal([false, true], state.Zip(Digests(timeToLive: 5000, "2"), Enumerable.SequenceEqual));
@@ -42,7 +42,7 @@ public sealed class StoreSliceHasherTests
         Assert.Equal(Digests(log.Chunk(1)), Digests(log.Chunk(size)));
     }
 
-    private static List<byte[]> Digests(long timeToLive, string value)
+    private static List<string> Digests(long timeToLive, string value)
     {
         List<StoreCommand> commands = [new OperationCommand(Operation.Put("k", value))];
         for (int lease = 1; lease <= Leases; lease++)
@@ -51,21 +51,11 @@ public sealed class StoreSliceHasherTests
             new Command(new LogPosition(new Term(1), new LogIndex(at + 1)), CommandCodec.Encode(command), MachineFormat.Second))]]);
     }
 
-    private static List<byte[]> Digests(IEnumerable<Command[]> batches)
+    private static List<string> Digests(IEnumerable<Command[]> batches)
     {
         using KeyValueStateMachine machine = new(new SimulatedDisk(new SplittableRandom(1)).Root, new MvccOptions());
         foreach (Command[] batch in batches)
             machine.Apply(batch, new CollectedResults(batch.Length));
-        List<byte[]> digests = [];
-        ReadOnlyMemory<byte> next = default;
-        do
-        {
-            using IMachineSlice slice = machine.OpenSlice(next, MachineFormat.Second);
-            SliceDigest digest = slice.Compute();
-            digests.Add(digest.Digest.ToArray());
-            next = digest.Next;
-        }
-        while (!next.IsEmpty);
-        return digests;
+        return StoreDigests.OfSlices(machine, MachineFormat.Second);
     }
 }

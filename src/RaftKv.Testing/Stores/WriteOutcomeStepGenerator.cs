@@ -9,6 +9,8 @@ namespace RaftKv.Testing.Stores;
 internal static class WriteOutcomeStepGenerator
 {
     private const int ClientCount = 4;
+    private const double SparseSlotShare = 0.12;
+    private const int SparseSlotSteps = 8;
 
     private static readonly string[] WriteKinds =
         ["compact", "put", "swap", "update", "count", "enqueue", "take", "guarded", "sessions", "overload"];
@@ -26,9 +28,21 @@ internal static class WriteOutcomeStepGenerator
             steps.Add(new ScenarioStep(atMicros, FormattableString.Invariant($"do o{client} {member} outcome {kind} {stepNumber}")));
             atMicros += 1 + random.Next(pauseMicrosMax);
         }
+        steps.AddRange(DrawSparseSlotSteps(scenario));
         Scenario extendedScenario = scenario.With([.. steps.OrderBy(step => step.AtMicros)]);
         foreach (StoreFeatures feature in Enum.GetValues<StoreFeatures>())
             extendedScenario.StoreFeatures |= random.Chance(0.3) ? feature : StoreFeatures.None;
         return extendedScenario;
+    }
+
+    private static IEnumerable<ScenarioStep> DrawSparseSlotSteps(Scenario scenario)
+    {
+        SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("sparse slots");
+        for (int stepNumber = random.Chance(SparseSlotShare) ? SparseSlotSteps : 0; stepNumber > 0; stepNumber--)
+        {
+            yield return new ScenarioStep(
+                random.Next(scenario.RunMicros),
+                FormattableString.Invariant($"do o0 {1 + random.Next(scenario.Members)} outcome sparse {stepNumber}"));
+        }
     }
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftKv.Commands;
 using RaftKv.Coordination;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
@@ -42,6 +43,9 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
             // Only the short timeout can expire during the overload. Overload the next member too, because remote clients retry there.
             (workload.NextMember(node).OverloadedUntilMicros, writeKind) = (node.OverloadedUntilMicros, "put");
         }
+        // Under the earlier formats, sparse slots make members differ, as they do in the releases that had those formats.
+        if (writeKind == "sparse" && MachineFormat.PadsSessionBlocks(node.Requests!.Status.ActiveFormat.Machine))
+            return Task.CompletedTask;
         if (writeKind == "compact")
             return WriteThenCompactAsync(client, node, stepNumber);
         return Task.WhenAll(Enumerable.Range(0, writeKind is "take" or "guarded" ? 1 : CallerCount).Select(callerIndex => WriteAndTrackOutcomeAsync(
@@ -99,6 +103,8 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
                 return await EnqueueAndTakeAsync(store, keyPrefix + "queue", markerKey).ConfigureAwait(false);
             case "guarded":
                 return await WriteUnderLockAsync(store, keyPrefix + "lock", markerKey).ConfigureAwait(false);
+            case "sparse":
+                return await WriteToSparseSlotsAsync((KeyValueStore)store, markerKey, callerIndex).ConfigureAwait(false);
             default:
                 throw new FormatException($"'{writeKind}' is not a valid kind of write.");
         }
@@ -131,6 +137,19 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
         await using (handle.ConfigureAwait(false))
             await handle.TransactAsync(Transaction.Always(Operation.Put(markerKey, ""), Operation.Get(SharedKey))).ConfigureAwait(false);
         return true;
+    }
+
+    // Other callers have few writes in flight, so their sessions never outgrow the first block of slots.
+    private static async Task<bool> WriteToSparseSlotsAsync(KeyValueStore store, string markerKey, int callerIndex)
+    {
+        long session = await TryAcquireAsync(store.OpenWriteSessionAsync()).ConfigureAwait(false);
+        if (session == 0)
+            return false;
+        WriteId id = new(session, Slot: 100 * (callerIndex + 1), Sequence: 1);
+        // An attempt may have been applied before the session was evicted.
+        return await store.WriteOnceAsync(Operation.Put(markerKey, ""), id).ConfigureAwait(false) is not null
+            ? true
+            : throw new RaftKvException("The session was evicted.", WriteOutcome.Unknown);
     }
 
     // Returns the default if the call fails. The caller then holds nothing, so an exception that reports the call as applied fails the run.
@@ -179,7 +198,7 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
             await KeyValueWorkload.WaitForTaskOrProcessExitAsync(workload.StoreOf(node).OpenWriteSessionAsync().AsTask(), node).ConfigureAwait(false);
             return;
         }
-        bool isRemote = writeKind is not ("take" or "guarded") && random.Chance(0.5);
+        bool isRemote = writeKind is not ("take" or "guarded" or "sparse") && random.Chance(0.5);
         SimulatedRemoteClient? remoteClient = isRemote ? _remoteClients[callerIndex] ??= new SimulatedRemoteClient(workload, random) : null;
         ResponseTrustTracker trustTracker = workload.CreateTrustTracker(node);
         long untrustedCountBefore = remoteClient?.UntrustedResponseCount ?? 0;

@@ -35,8 +35,11 @@ internal static class MachineFormat
     /// <summary>The format of release 0.5. docs/reference/old-releases.md lists what it enables.</summary>
     public const int Ninth = 9;
 
+    /// <summary>Adds no command. The blocks of sessions are written and hashed without unused slots at their end.</summary>
+    public const int Tenth = 10;
+
     /// <summary>The newest format that this build supports.</summary>
-    public const int Newest = Ninth;
+    public const int Newest = Tenth;
 
     public const int FirstWithSessions = Second;
 
@@ -75,6 +78,12 @@ internal static class MachineFormat
 
     /// <summary>Whether the size of a range in key order counts only the pairs up to its limit.</summary>
     public static bool MeasuresRangesUpToLimit(int format) => format >= Ninth;
+
+    /// <summary>
+    /// Whether the blocks of a session are padded up to its highest slot, and hashed with that padding. The padding depends on how a member batches
+    /// the log, but builds without format 10 write and hash it.
+    /// </summary>
+    public static bool PadsSessionBlocks(int format) => format < Tenth;
 
     /// <summary>Whether backups and state transfers are compressed while a format is active. Builds without format 7 cannot read them.</summary>
     public static bool CompressesSnapshots(int format) => format >= Seventh;

@@ -234,6 +234,9 @@ public sealed class KeyValueStateMachine
         for (int i = startIndex; i < commands.Length; i++)
         {
             ThrowIfAborted();
+            // The changes that precede the activation are stored in their own format, as if the batch had ended there.
+            if (i > startIndex && MachineFormat.PadsSessionBlocks(commands[i - 1].Format) && !MachineFormat.PadsSessionBlocks(commands[i].Format))
+                sessions.Save(transaction, commands[i - 1].Format);
             results.Begin(i);
             commandBytes += commands[i].Payload.Length;
             bool isAwaited = results.IsAwaited(i);
@@ -242,7 +245,7 @@ public sealed class KeyValueStateMachine
                 results.Set(i, ResultCodec.Encode(result, _responseAllocator));
         }
         results.Begin(commands.Length);
-        sessions.Save(transaction);
+        sessions.Save(transaction, commands[^1].Format);
         IReadOnlyCollection<long>? leasesWithDetachedKeys = transaction.LeasesWithDetachedKeys;
         bool opensRestoreGate = (runner.HasRestorePiece || RestoreGate.IsClosed)
             && !RestoreGate.CloseIfPartial(transaction.GetBlob(BlobNames.RestoreProgress.Span), transaction.Revision);

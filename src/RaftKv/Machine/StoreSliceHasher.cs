@@ -30,11 +30,10 @@ internal sealed class StoreSliceHasher : IMachineSlice
     private readonly KeyValueStateMachine _machine;
     private readonly MvccReadTransaction _view;
     private readonly ReadOnlyMemory<byte> _startCursor;
+    private readonly int _format;
 
-    private readonly bool _includesBlobs;
-
-    private StoreSliceHasher(KeyValueStateMachine machine, MvccReadTransaction view, ReadOnlyMemory<byte> startCursor, bool includesBlobs) =>
-        (_machine, _view, _startCursor, _includesBlobs) = (machine, view, startCursor, includesBlobs);
+    private StoreSliceHasher(KeyValueStateMachine machine, MvccReadTransaction view, ReadOnlyMemory<byte> startCursor, int format) =>
+        (_machine, _view, _startCursor, _format) = (machine, view, startCursor, format);
 
     /// <param name="machine">The store.</param>
     /// <param name="startCursor">Where the slice begins.</param>
@@ -44,7 +43,7 @@ internal sealed class StoreSliceHasher : IMachineSlice
         machine.StoreFile.ReaderGate.Enter();
         try
         {
-            return new StoreSliceHasher(machine, machine.Store.BeginRead(), startCursor, MachineFormat.HashesBlobs(format));
+            return new StoreSliceHasher(machine, machine.Store.BeginRead(), startCursor, format);
         }
         catch
         {
@@ -68,7 +67,8 @@ internal sealed class StoreSliceHasher : IMachineSlice
             if (_startCursor.Span is [BlobCursorMarker, .. var afterBlobName])
                 return HashBlobs(afterBlobName.ToArray());
             byte[] digest = _view.HashSlice(_startCursor.Span, SliceBytes, out byte[] nextCursor, out HistoryScanCost cost);
-            return new SliceDigest(digest, nextCursor.Length == 0 && _includesBlobs ? [BlobCursorMarker] : nextCursor) { Pause = PauseFor(cost) };
+            bool blobsFollow = nextCursor.Length == 0 && MachineFormat.HashesBlobs(_format);
+            return new SliceDigest(digest, blobsFollow ? [BlobCursorMarker] : nextCursor) { Pause = PauseFor(cost) };
         }
         catch (InvariantViolationException violation)
         {
@@ -96,9 +96,10 @@ internal sealed class StoreSliceHasher : IMachineSlice
             IReadOnlyList<NamedBlob> blobs = _view.ListBlobs([], afterBlobName.Span, BlobsPerPage);
             foreach (NamedBlob blob in blobs)
             {
+                ReadOnlyMemory<byte> value = ComparedBytesOf(blob);
                 AppendLengthPrefixed(hash, blob.Name.Span);
-                AppendLengthPrefixed(hash, blob.Value.Span);
-                bytesLeft -= blob.Name.Length + blob.Value.Length;
+                AppendLengthPrefixed(hash, value.Span);
+                bytesLeft -= blob.Name.Length + value.Length;
             }
             if (blobs.Count < BlobsPerPage)
                 return new SliceDigest(hash.GetHashAndReset(), default);
@@ -108,6 +109,12 @@ internal sealed class StoreSliceHasher : IMachineSlice
         AppendLengthPrefixed(hash, nextCursor);
         return new SliceDigest(hash.GetHashAndReset(), nextCursor);
     }
+
+    // A block keeps the padding of an earlier format until it is written again, and that padding differs between members.
+    private ReadOnlyMemory<byte> ComparedBytesOf(NamedBlob blob) =>
+        !MachineFormat.PadsSessionBlocks(_format) && blob.Name.Span.StartsWith(BlobNames.SessionPrefix.Span)
+            ? DeduplicationSession.TrimPadding(blob.Value)
+            : blob.Value;
 
     private static void AppendLengthPrefixed(IncrementalHash hash, ReadOnlySpan<byte> bytes)
     {

@@ -32,6 +32,20 @@ internal sealed class DeduplicationSession(long id)
 
     public SessionSlot this[int slotIndex] => slotIndex < _slots.Count ? _slots[slotIndex] : default;
 
+    /// <summary>Returns a stored block without the unused slots at its end. An invalid block is returned whole.</summary>
+    public static ReadOnlyMemory<byte> TrimPadding(ReadOnlyMemory<byte> block)
+    {
+        // An unused slot is a zero byte. A response can end with one too, so only reading the slots tells them apart.
+        if (block.Span is not [.., 0])
+            return block;
+        FieldReader reader = new(block);
+        reader.ReadVarint(long.MaxValue);
+        int paddingBytes = 0;
+        while (reader.RemainingBytes > 0)
+            paddingBytes = SessionSlot.Read(ref reader).Sequence == 0 ? paddingBytes + 1 : 0;
+        return reader.IsFullyRead ? block[..^paddingBytes] : block;
+    }
+
     /// <summary>Records the last write of a slot. Returns true for the first change since <see cref="Save"/>.</summary>
     public bool SetSlot(int slotIndex, in SessionSlot lastWrite, long logIndex)
     {
@@ -62,14 +76,19 @@ internal sealed class DeduplicationSession(long id)
     /// <summary>Writes each changed block to the store as a blob.</summary>
     /// <param name="transaction">The batch that changed them.</param>
     /// <param name="writer">The writer, whose buffer is reused for each block.</param>
-    public void Save(MvccWriteTransaction transaction, FieldWriter writer)
+    /// <param name="format">The machine format of the entries that changed them.</param>
+    public void Save(MvccWriteTransaction transaction, FieldWriter writer, int format)
     {
         foreach (int blockIndex in _changedBlockIndexes)
         {
+            int endSlotIndex = Math.Min(_slots.Count, (blockIndex + 1) * SlotsPerBlock);
+            // A changed block has a used slot, at which this loop ends.
+            while (!MachineFormat.PadsSessionBlocks(format) && _slots[endSlotIndex - 1].Sequence == 0)
+                endSlotIndex--;
             writer.Reset();
-            WriteBlock(writer, blockIndex);
+            WriteBlock(writer, blockIndex, endSlotIndex);
             writer.BeginWritePass();
-            WriteBlock(writer, blockIndex);
+            WriteBlock(writer, blockIndex, endSlotIndex);
             transaction.PutBlob(BlobNames.ForSessionBlock(id, blockIndex), writer.GetWrittenBytes().Span);
         }
         _changedBlockIndexes.Clear();
@@ -108,10 +127,10 @@ internal sealed class DeduplicationSession(long id)
         _lastUsedLogIndexByBlock[blockIndex] = logIndex;
     }
 
-    private void WriteBlock(FieldWriter writer, int blockIndex)
+    private void WriteBlock(FieldWriter writer, int blockIndex, int endSlotIndex)
     {
         writer.WriteVarint(_lastUsedLogIndexByBlock[blockIndex]);
-        for (int slotIndex = blockIndex * SlotsPerBlock; slotIndex < Math.Min(_slots.Count, (blockIndex + 1) * SlotsPerBlock); slotIndex++)
+        for (int slotIndex = blockIndex * SlotsPerBlock; slotIndex < endSlotIndex; slotIndex++)
             _slots[slotIndex].Write(writer);
     }
 }

@@ -90,11 +90,11 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
         }
     }
 
-    /// <summary>Writes the sessions that the batch has changed to the store.</summary>
-    public void Save(MvccWriteTransaction transaction)
+    /// <summary>Writes the sessions that the batch has changed to the store, in a machine format.</summary>
+    public void Save(MvccWriteTransaction transaction, int format)
     {
         foreach (DeduplicationSession session in _changedSessions)
-            session.Save(transaction, _writer);
+            session.Save(transaction, _writer, format);
         _changedSessions.Clear();
     }
 
