@@ -5,7 +5,7 @@
 # Arguments go to dotnet pack, such as -p:NuGetAudit=true, or -p:RepositoryUrl=... where the checkout has no remote.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-last_release=3115b14b
+last_release=8a8ac4fc
 output=$PWD/artifacts/release
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
