@@ -44,7 +44,7 @@ done
 .ci/run
 eng/verify-release "$output"
 
-dotnet run --project tests/RaftKv.Mutants
+RAFTKV_MUTANT_SEEDS=20000 dotnet run --project tests/RaftKv.Mutants
 if [ "$(id -u) $(uname -m)" = "0 x86_64" ] && grep -qs '^12' /etc/debian_version; then
   eng/smoke
 else

@@ -1,3 +1,4 @@
+using System.Globalization;
 using RaftKv.Etcd.Tests.Simulation;
 using RaftKv.Raft.Tests.Schedules;
 using RaftKv.Simulator;
@@ -13,8 +14,8 @@ namespace RaftKv.Mutants.Tests;
 /// <summary>Known bugs, one at a time: the random schedules find those of the protocol, and the simulator all others.</summary>
 public sealed class MutantTests
 {
-    // The rarest are found by one seed in a thousand, and any change of what members do deals the seeds anew.
-    private const int SeedsMax = 20_000;
+    private static readonly int SeedsMax =
+        int.Parse(Environment.GetEnvironmentVariable("RAFTKV_MUTANT_SEEDS") ?? "300", CultureInfo.InvariantCulture);
 
     private static readonly Dictionary<string, Mutant> All = Catalog.Read().ToDictionary(mutant => mutant.Name);
     private static readonly Simulation Upgrades = new(() => new UpgradeWorkload());
@@ -39,40 +40,29 @@ public sealed class MutantTests
     public void A_mutant_is_caught(string name)
     {
         Mutant mutant = All[name];
-        Find? find = Try(mutant, mutant.Seed);
-        if (find is null && Environment.GetEnvironmentVariable("RAFTKV_REWRITE") == "1")
-        {
-            find = Search(mutant);
-            Assert.True(find is not null, $"{name} survived {SeedsMax} seeds.");
-            Catalog.Record(mutant, find.Seed);
-        }
+
+        (ulong Seed, string Failure)? found = new SeedSearch(mutant, seed => Draw(mutant, seed), SearchWarnings.Add).Find(SeedsMax);
 
         Assert.True(
-            find is not null,
-            $"The recorded seed {mutant.Seed} does not catch {name}, or also fails without it. To search for a new seed and record it, run: "
-            + $"RAFTKV_REWRITE=1 RAFTKV_MUTANTS={name} dotnet run --project tests/RaftKv.Mutants");
-        TestContext.Current.TestOutputHelper?.WriteLine($"seed {find.Seed}: {find.Failure}");
+            found is not null,
+            $"{name} survived its hint and {SeedsMax} other seeds. If it is rare, give it a scenario (tests/RaftKv.Mutants/README.md). To search "
+            + $"further, run: RAFTKV_MUTANT_SEEDS=20000 RAFTKV_REWRITE=1 RAFTKV_MUTANTS={name} dotnet run --project tests/RaftKv.Mutants");
+        if (found.Value.Seed != mutant.Seed && Environment.GetEnvironmentVariable("RAFTKV_REWRITE") == "1")
+            Catalog.Record(mutant, found.Value.Seed);
+        TestContext.Current.TestOutputHelper?.WriteLine($"seed {found.Value.Seed}: {found.Value.Failure}");
     }
 
-    private static Find? Search(Mutant mutant) => Enumerable.Range(1, SeedsMax).Chunk(4 * Environment.ProcessorCount)
-        .SelectMany(seeds => seeds.AsParallel().AsOrdered().Select(seed => Try(mutant, (ulong)seed)).ToArray())
-        .FirstOrDefault(find => find is not null);
-
-    // A seed that fails without the mutant proves nothing about it.
-    private static Find? Try(Mutant mutant, ulong seed) =>
-        ActiveMutant.With(mutant.Name, () => Run(mutant, seed)) is { } failure && Run(mutant, seed) is null ? new Find(seed, failure) : null;
-
-    private static string? Run(Mutant mutant, ulong seed) =>
-        mutant.Project == "RaftKv.Raft" && !mutant.Name.StartsWith("Progress", StringComparison.Ordinal) ? RunSchedule(seed)
-        : mutant.Project == "RaftKv.Etcd" ? RunDeadlines(seed)
-        : mutant.Name.StartsWith("OnlyCopy", StringComparison.Ordinal) ? DamagedHistoryStory.Run(seed, Node.MemberKind.Learner)
-        : mutant.Name.StartsWith("Attestation", StringComparison.Ordinal) ? ExpensiveHistoryStory.Run(seed)
-        : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
-        : mutant.Name.StartsWith("PartialRestore", StringComparison.Ordinal) ? PartialRestoreStory.Run(seed)
-        : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? OutcomeStory.Run(seed)
-        : mutant.Name.StartsWith("LocalCrash", StringComparison.Ordinal) ? LocalStoreStory.Run(seed, exploresCrashStates: true)
-        : mutant.Name.StartsWith("LocalStore", StringComparison.Ordinal) ? LocalStoreStory.Run(seed)
-        : ScenarioOf(mutant, seed) is { } scenario ? StoreSimulation.Runner.Run(scenario).Failure
+    private static Func<string?>? Draw(Mutant mutant, ulong seed) =>
+        mutant.Project == "RaftKv.Raft" && !mutant.Name.StartsWith("Progress", StringComparison.Ordinal) ? () => RunSchedule(mutant, seed)
+        : mutant.Project == "RaftKv.Etcd" ? () => RunDeadlines(seed)
+        : mutant.Name.StartsWith("OnlyCopy", StringComparison.Ordinal) ? () => DamagedHistoryStory.Run(seed, Node.MemberKind.Learner)
+        : mutant.Name.StartsWith("Attestation", StringComparison.Ordinal) ? () => ExpensiveHistoryStory.Run(seed)
+        : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? () => Upgrades.Run(seed).Failure
+        : mutant.Name.StartsWith("PartialRestore", StringComparison.Ordinal) ? () => PartialRestoreStory.Run(seed)
+        : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? () => OutcomeStory.Run(seed)
+        : mutant.Name.StartsWith("LocalCrash", StringComparison.Ordinal) ? () => LocalStoreStory.Run(seed, exploresCrashStates: true)
+        : mutant.Name.StartsWith("LocalStore", StringComparison.Ordinal) ? () => LocalStoreStory.Run(seed)
+        : ScenarioOf(mutant, seed) is { } scenario ? () => StoreSimulation.Runner.Run(scenario).Failure
         : null;
 
     // To save time, the mutant of a workload skips the seeds without that workload, and the others run only the key-value workload.
@@ -106,8 +96,12 @@ public sealed class MutantTests
         }
     }
 
-    private static string? RunSchedule(ulong seed)
+    private static string? RunSchedule(Mutant mutant, ulong seed)
     {
+        // A protocol mutant's scenario is a list of commands, which no seed varies. If it stops failing, the random schedules take over.
+        string[] lines = Catalog.ScenarioOf(mutant, seed)?.Split(['\r', '\n'], StringSplitOptions.RemoveEmptyEntries) ?? [];
+        if (Failure.Of([.. lines.Where(line => !line.StartsWith('#'))]) is { } failure)
+            return failure.Claim;
         try
         {
             new Schedule(seed).Run();
@@ -118,6 +112,4 @@ public sealed class MutantTests
             return Failure.ClaimOf(broken);
         }
     }
-
-    private sealed record Find(ulong Seed, string Failure);
 }

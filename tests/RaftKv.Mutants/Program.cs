@@ -20,7 +20,9 @@ if (Environment.GetEnvironmentVariable("RAFTKV_MUTANTS_SINCE") is { } commit)
 
 string tests = Path.Combine(SourceCopy.Folder, "tests", "RaftKv.Mutants.Tests");
 int built = Dotnet(["build", tests, "-v:q", "-p:GenerateDocumentationFile=false", "-p:TreatWarningsAsErrors=false"]);
-return built != 0 ? built : Dotnet(["test", "--project", tests, "--no-build", .. args]);
+int exitCode = built != 0 ? built : Dotnet(["test", "--project", tests, "--no-build", .. args]);
+SearchWarnings.Print();
+return exitCode;
 
 static int Dotnet(string[] arguments)
 {
