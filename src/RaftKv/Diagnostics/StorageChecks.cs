@@ -66,8 +66,9 @@ internal static class StorageChecks
             (string reason, string nextStep) = alarms.Key switch
             {
                 "NoSpace" => ("the store has reached its quota", $"To free space, {FreeSpaceAdvice}; or {RaiseQuotaAdvice}."),
-                "Corrupt" => ("the members hold different states, and no majority agrees", "Use the leader's log to decide which state is "
-                    + $"correct. {KeepOneStateAdvice}"),
+                "Corrupt" => ("the members hold different states, and no majority agrees", "Release 0.7 and earlier can raise this alarm "
+                    + "falsely. In that case, upgrade all members and activate the new format. If the states still differ, use the leader's log to "
+                    + $"decide which state is correct. {KeepOneStateAdvice}"),
                 _ => ("a newer release has raised it", "Read the leader's log."),
             };
             yield return new Finding(
