@@ -278,7 +278,11 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         ValueTask readBarrierTask = PrepareReadAsync(readOptions, range, cancellationToken);
         bool canReadInline = range.IsSingle && readOptions.Revision == 0 && _machine.StoreFile is { IsOpen: true, FitsInCache: true };
         await (canReadInline ? readBarrierTask : ReadThreadAwaitable.SwitchAfterBarrierAsync(readBarrierTask, _node, cancellationToken)).InPlace();
-        return _reader.Range(range, readOptions);
+        if (range.IsSingle || readOptions.Serializable)
+            return _reader.TryRange(range, readOptions, long.MaxValue)!;
+        return (await _reader.LargeReads.RunAsync(
+            (Reader: _reader, Range: range, Options: readOptions), static (read, limit) => read.Reader.TryRange(read.Range, read.Options, limit),
+            long.MaxValue, cancellationToken).InPlace())!;
     }
 
     /// <summary>Opens a snapshot of a range, to read in parts of a given size. Later writes and compactions do not affect it.</summary>
@@ -438,8 +442,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         else
             await ReadThreadAwaitable.SwitchAfterBarrierAsync(
                 PrepareReadAsync(ReadOptions.Default, transaction, ListObservedKeys, cancellationToken), _node, cancellationToken).InPlace();
-        StoreResult result = _reader.Read(snapshot => OperationRunner.RunReadOnly(snapshot, transaction, answerBytesMax, _reader.CreationOrderIndex));
-        return result.Status == StoreCommandStatus.AnswerTooLarge ? null : (TransactionResult)StoreProposer.EnsureApplied(result).Operation!;
+        return serializable ? _reader.TryRead(transaction, answerBytesMax) : await _reader.LargeReads.RunAsync(
+            (Reader: _reader, Transaction: transaction), static (read, limit) => read.Reader.TryRead(read.Transaction, limit), answerBytesMax,
+            cancellationToken).InPlace();
     }
 
     /// <inheritdoc cref="StoreProposer.ProposeIgnoringResultAsync"/>

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using RaftKv.Commands;
 using RaftKv.Images;
 using RaftKv.Machine;
 using RaftKv.Node;
@@ -26,6 +27,9 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 
     /// <summary>The index of the current store. Use it only inside <see cref="Read"/>.</summary>
     public KeyCreationOrderIndex CreationOrderIndex => _creationOrderIndexes.GetOrCreateValue(machine.Store);
+
+    /// <summary>Limits linearizable reads. A serializable read runs on its caller's thread, so the caller's threads limit those.</summary>
+    public LargeReadLimiter LargeReads { get; } = new(node);
 
     public long RecordChangeGeneration => machine.Metadata.RecordChangeGeneration;
 
@@ -126,15 +130,24 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
     }
 
-    public RangeResult Range(KeyRange keyRange, RangeOptions options) => Range(MvccQueryAdapter.CreateRangeQuery(keyRange, options));
+    /// <summary>Reads a range. Returns null if the result would exceed a size.</summary>
+    public RangeResult? TryRange(KeyRange keyRange, RangeOptions options, long bytesMax) =>
+        ReadRange(MvccQueryAdapter.CreateRangeQuery(keyRange, options, bytesMax)) is (var result, IsCut: false) ? result : null;
+
+    /// <summary>Runs a read-only transaction. Returns null if the result would exceed a size.</summary>
+    public TransactionResult? TryRead(Transaction transaction, long bytesMax)
+    {
+        StoreResult result = Read(snapshot => OperationRunner.RunReadOnly(snapshot, transaction, bytesMax, CreationOrderIndex));
+        return result.Status == StoreCommandStatus.AnswerTooLarge ? null : (TransactionResult)StoreProposer.EnsureApplied(result).Operation!;
+    }
 
     /// <summary>
     /// Reads the first page of a range. The remaining keys are not counted, because each page would then scan the whole rest of the range.
     /// </summary>
     public RangeResult ReadPage(KeyRange keyRange, long revision, int limit, bool keysOnly) =>
-        Range(MvccQueryAdapter.CreatePageQuery(keyRange, revision, limit, keysOnly, RangePageBytesMax));
+        ReadRange(MvccQueryAdapter.CreatePageQuery(keyRange, revision, limit, keysOnly, RangePageBytesMax)).Result;
 
-    public long Count(KeyRange keyRange, long revision) => Range(MvccQueryAdapter.CreateCountQuery(keyRange, revision)).Count;
+    public long Count(KeyRange keyRange, long revision) => ReadRange(MvccQueryAdapter.CreateCountQuery(keyRange, revision)).Result.Count;
 
     /// <summary>Waits for a write, and checks that its response contains no dropped value.</summary>
     /// <remarks>The state machine cannot reject such a write, because members of earlier releases would apply it.</remarks>
@@ -168,12 +181,12 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         return hash;
     });
 
-    private RangeResult Range(RangeQuery query) => Read(snapshot =>
+    private (RangeResult Result, bool IsCut) ReadRange(RangeQuery query) => Read(snapshot =>
     {
         Storage.Mvcc.RangeResult rangeResult = new SnapshotView(
             snapshot, query.Target == RangeTarget.CreateRevision ? CreationOrderIndex : null).Range(query);
         EnsureReadable(rangeResult.Status, query.Revision, snapshot);
-        return MvccQueryAdapter.ToResult(rangeResult, snapshot.Revision);
+        return (MvccQueryAdapter.ToResult(rangeResult, snapshot.Revision), rangeResult.IsCut);
     });
 
     private void EnterRead()
