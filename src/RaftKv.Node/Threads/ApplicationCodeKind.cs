@@ -9,6 +9,6 @@ internal enum ApplicationCodeKind
     /// <summary>Calls a decorator of the store.</summary>
     Decorator,
 
-    /// <summary>Calls a decorator to renew a lease.</summary>
+    /// <summary>Renews a lease, perhaps through a decorator, or ends a hold whose lease was not renewed.</summary>
     Renewal,
 }

@@ -9,6 +9,8 @@ internal sealed class ExceptionCatchingTimeProvider(TimeProvider clock, Action<E
 
     public override TimeZoneInfo LocalTimeZone => clock.LocalTimeZone;
 
+    public TimeProvider WithInnerClock(TimeProvider innerClock) => new ExceptionCatchingTimeProvider(innerClock, onError);
+
     public override long GetTimestamp() => clock.GetTimestamp();
 
     public override DateTimeOffset GetUtcNow() => clock.GetUtcNow();

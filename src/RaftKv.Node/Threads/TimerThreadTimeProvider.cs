@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftKv.Storage;
 
 namespace RaftKv.Node.Threads;
@@ -10,23 +11,40 @@ namespace RaftKv.Node.Threads;
 internal sealed class TimerThreadTimeProvider : TimeProvider
 {
     private readonly object _gate = new();
-    private readonly HashSet<ThreadTimer> _timers = [];
-    private readonly List<ThreadTimer> _dueTimers = [];
+    private readonly TimerHeap _timers = new();
+    private readonly string _threadName;
 
     // When the thread next checks the timers.
     private long _wakeTimestamp = long.MaxValue;
     private bool _isTimerThreadRunning;
+    private int _threadId;
 
-    private TimerThreadTimeProvider()
-    {
-    }
+    private TimerThreadTimeProvider(string threadName) => _threadName = threadName;
 
-    public static TimerThreadTimeProvider Instance { get; } = new();
+    /// <summary>The clock for most timers. Calls retry and fail on its thread, so a flood of calls can make these timers late.</summary>
+    public static TimerThreadTimeProvider Instance { get; } = new("RaftKv time");
+
+    /// <summary>The clock for Raft's ticks. Late ticks would cost a leader its leadership.</summary>
+    public static TimerThreadTimeProvider ForTicks { get; } = new("RaftKv ticks");
+
+    /// <summary>The clock that notifies holders before their leases can expire. No step of a call may run on its thread.</summary>
+    public static TimerThreadTimeProvider ForHolds { get; } = new("RaftKv holds");
+
+    /// <summary>Whether the caller runs in a callback of this clock.</summary>
+    public bool IsCurrentThread => _threadId == Environment.CurrentManagedThreadId;
 
     public override long TimestampFrequency => ContinuousClock.Instance.TimestampFrequency;
 
     /// <summary>Returns the given clock, or this one instead of the system clock.</summary>
     public static TimeProvider ReplaceIfSystemClock(TimeProvider clock) => clock == System ? Instance : clock;
+
+    /// <summary>Returns this clock instead of one that has the same time. The clock of an application or a simulation keeps its own timers.</summary>
+    public TimeProvider ReplaceIfRealTime(TimeProvider clock) => clock switch
+    {
+        ExceptionCatchingTimeProvider wrapper => wrapper.WithInnerClock(ReplaceIfRealTime(wrapper.InnerClock)),
+        TimerThreadTimeProvider or ThreadScheduler or ContinuousClock => this,
+        _ => clock,
+    };
 
     public override long GetTimestamp() => ContinuousClock.Instance.GetTimestamp();
 
@@ -47,10 +65,9 @@ internal sealed class TimerThreadTimeProvider : TimeProvider
                 _timers.Remove(timer);
                 return;
             }
-            timer.DueTimestamp = GetTimestamp() + ToTimestampUnits(dueTime);
-            _timers.Add(timer);
+            _timers.Schedule(timer, GetTimestamp() + ToTimestampUnits(dueTime));
             if (!_isTimerThreadRunning)
-                DedicatedThreadContext.StartMarkedThread("RaftKv time", RunTimerLoop);
+                DedicatedThreadContext.StartMarkedThread(_threadName, RunTimerLoop);
             else if (timer.DueTimestamp < _wakeTimestamp)
                 Monitor.Pulse(_gate);
             _isTimerThreadRunning = true;
@@ -59,17 +76,22 @@ internal sealed class TimerThreadTimeProvider : TimeProvider
 
     private void RunTimerLoop()
     {
+        _threadId = Environment.CurrentManagedThreadId;
         while (true)
+            FireNextTimer();
+    }
+
+    // Not inlined, so that no variable keeps the last timer and its owner alive while the thread waits.
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private void FireNextTimer()
+    {
+        ThreadTimer? timer;
+        using (Uninterruptible.Enter(_gate))
         {
-            using (Uninterruptible.Enter(_gate))
-            {
-                while (!CollectDueTimers())
-                    WaitForNextTimer();
-            }
-            foreach (ThreadTimer timer in _dueTimers)
-                timer.Fire();
-            _dueTimers.Clear();
+            while ((timer = TakeDueTimer()) is null)
+                WaitForNextTimer();
         }
+        timer.Fire();
     }
 
     private void WaitForNextTimer()
@@ -80,35 +102,26 @@ internal sealed class TimerThreadTimeProvider : TimeProvider
         Monitor.Wait(_gate, (int)Math.Min(remainingMs, int.MaxValue));
     }
 
-    // There are only a few timers per connection, and they change often, so scanning them is cheaper than keeping them sorted.
-    private bool CollectDueTimers()
+    private ThreadTimer? TakeDueTimer()
     {
         long now = GetTimestamp();
-        _wakeTimestamp = long.MaxValue;
-        foreach (ThreadTimer timer in _timers)
-        {
-            if (timer.DueTimestamp <= now)
-                _dueTimers.Add(timer);
-            else
-                _wakeTimestamp = Math.Min(_wakeTimestamp, timer.DueTimestamp);
-        }
-        foreach (ThreadTimer timer in _dueTimers)
-        {
-            // Missed periods are skipped.
-            long nextDueTimestamp = timer.DueTimestamp + timer.PeriodTimestampUnits;
-            timer.DueTimestamp = nextDueTimestamp > now ? nextDueTimestamp : now + timer.PeriodTimestampUnits;
-            if (timer.PeriodTimestampUnits == 0)
-                _timers.Remove(timer);
-        }
-        return _dueTimers.Count > 0;
+        _wakeTimestamp = _timers.Earliest?.DueTimestamp ?? long.MaxValue;
+        if (_wakeTimestamp > now)
+            return null;
+        ThreadTimer timer = (ThreadTimer)_timers.Earliest!;
+        // Missed periods are skipped.
+        long nextDueTimestamp = timer.DueTimestamp + timer.PeriodTimestampUnits;
+        if (timer.PeriodTimestampUnits == 0)
+            _timers.Remove(timer);
+        else
+            _timers.Schedule(timer, nextDueTimestamp > now ? nextDueTimestamp : now + timer.PeriodTimestampUnits);
+        return timer;
     }
 
     private long ToTimestampUnits(TimeSpan duration) => (long)(duration.TotalSeconds * TimestampFrequency);
 
-    private sealed class ThreadTimer(TimerThreadTimeProvider timeProvider, TimerCallback callback, object? state) : ITimer
+    private sealed class ThreadTimer(TimerThreadTimeProvider timeProvider, TimerCallback callback, object? state) : TimerHeap.Entry, ITimer
     {
-        public long DueTimestamp { get; set; }
-
         /// <summary>0 for a timer that fires once.</summary>
         public long PeriodTimestampUnits { get; set; }
 

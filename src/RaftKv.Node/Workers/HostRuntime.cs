@@ -203,7 +203,8 @@ internal sealed class HostRuntime : IHostMetricsSource
             Peers.AttachTransport(Transport);
         Transport.Start();
         Loop.Start(Transport, LogWriteWorker);
-        _tickTimer = _clock.CreateTimer(static host => ((HostRuntime)host!).Tick(), this, _tickInterval, _tickInterval);
+        _tickTimer = TimerThreadTimeProvider.ForTicks.ReplaceIfRealTime(_clock)
+            .CreateTimer(static host => ((HostRuntime)host!).Tick(), this, _tickInterval, _tickInterval);
     }
 
     /// <summary>Describes which members are unreachable and why. Empty if all are reachable.</summary>

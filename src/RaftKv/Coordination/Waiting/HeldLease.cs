@@ -65,12 +65,18 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
             ReportEnd();
     }
 
-    /// <summary>Notifies the holder that the hold has ended.</summary>
-    public void CancelLostTokens(HoldEndReason reason)
+    /// <summary>Cancels only the holder's token, which runs no callback on this thread. <see cref="CancelLostTokens"/> must follow.</summary>
+    public void NotifyHolder(HoldEndReason reason)
     {
         // After a process pause, a release or a deleted key can be noticed before the timer has found the real cause.
         Interlocked.CompareExchange(ref _endReason, IsSurelyUnexpired ? reason : HoldEndReason.NotRenewed, null);
         _ = _holderLostSource.CancelAsync();
+    }
+
+    /// <summary>Notifies the holder and the library that the hold has ended.</summary>
+    public void CancelLostTokens(HoldEndReason reason)
+    {
+        NotifyHolder(reason);
         InlineCompletionRunner.RunAsLibraryThread(store, this, static lease =>
         {
             lease._internalLostSource.Cancel();

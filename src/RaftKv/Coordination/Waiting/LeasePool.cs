@@ -1,5 +1,6 @@
 using RaftKv.Leases;
 using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
 
 namespace RaftKv.Coordination;
 
@@ -146,8 +147,8 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         foreach (ITimer timer in _timers)
             timer.Change(interval, Timeout.InfiniteTimeSpan);
 
-        ITimer CreateTimer(TimeProvider clock) =>
-            clock.CreateTimer(static pool => ((LeasePool)pool!).OnTimer(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        ITimer CreateTimer(TimeProvider clock) => TimerThreadTimeProvider.ForHolds.ReplaceIfRealTime(clock)
+            .CreateTimer(static pool => ((LeasePool)pool!).OnTimer(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     // A timer of the thread pool also serves all leases, so no decorator may block it.
@@ -176,6 +177,19 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
             if (_heldLeases.Count > 0)
                 SetTimers(_heldLeases.Min(CheckIntervalFor));
         }
+        if (lostLeases.Count + leasesToRenew.Count + leasesToMonitor.Count == 0)
+            return;
+        foreach (HeldLease lease in lostLeases)
+            lease.NotifyHolder(HoldEndReason.NotRenewed);
+        if (TimerThreadTimeProvider.ForHolds.IsCurrentThread)
+            ThreadScheduler.Instance.RunApplicationCode(ApplicationCodeKind.Renewal, () => StartDueWork(lostLeases, leasesToRenew, leasesToMonitor));
+        else
+            StartDueWork(lostLeases, leasesToRenew, leasesToMonitor);
+    }
+
+    // This sends requests, fails waiting calls and writes to the log, so it must not delay the next check of any store's leases.
+    private void StartDueWork(List<HeldLease> lostLeases, List<HeldLease> leasesToRenew, List<HeldLease> leasesToMonitor)
+    {
         foreach (HeldLease lease in lostLeases)
             lease.CancelLostTokens(HoldEndReason.NotRenewed);
         foreach (HeldLease lease in leasesToRenew)
