@@ -182,6 +182,19 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
         _runtime.StatusPublisher.WaitForLeaderAsync(
             _options.RequestTimeout, _runtime.Host.Clock, _runtime.Host.DescribeUnreachablePeers, cancellationToken).ToApplication();
 
+    /// <summary>
+    /// Waits until this member is the leader and has applied all commands of earlier terms. There is no timeout. Use it to run a job on the leader.
+    /// </summary>
+    /// <param name="cancellationToken">Cancels the wait. It does not affect <see cref="LeaderTerm.Lost"/>.</param>
+    /// <returns>The term, and a token that is cancelled when this leadership ends. Calls during one leadership return the same object.</returns>
+    /// <remarks>
+    /// This is not a lock. A deposed leader learns late that another member leads, and its proposals are forwarded to that member. To fence them,
+    /// record the term in each command, and let the state machine reject a command whose <see cref="Command.Position"/> has another term.
+    /// </remarks>
+    /// <exception cref="RaftKvException">The node has stopped.</exception>
+    public Task<LeaderTerm> WaitForLeadershipAsync(CancellationToken cancellationToken = default) =>
+        _runtime.StatusPublisher.WaitForLeadershipAsync(_runtime.Host.Scheduler, cancellationToken).ToApplication();
+
     /// <inheritdoc cref="IRaftNode.WaitForLeaderChangeAsync"/>
     public Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
         _runtime.StatusPublisher.LeaderTracker.WaitForChangeAsync(known, cancellationToken).ToApplication();
@@ -353,7 +366,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     {
         // Report the stop instead. A stopped node never frees its memory or its disk, so a caller would retry Busy or NoSpace in vain.
         if (error != RaftKvError.TooLarge && Status.StopReason is { } reason)
-            return new RaftKvException(reason.Message, WriteOutcome.NotApplied, null, reason) { Error = reason.Error };
+            return NodeErrorFactory.RejectedAfterStop(reason);
         _runtime.Host.Metrics.RecordRefusedRequest(error);
         return new RaftKvException(message, WriteOutcome.NotApplied, Leader, inner) { Error = error };
     }

@@ -25,6 +25,9 @@ internal static class NodeErrorFactory
     public static RaftKvException Stopped() =>
         new("The node was stopped.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped };
 
+    public static RaftKvException RejectedAfterStop(RaftKvException stopReason) =>
+        new(stopReason.Message, WriteOutcome.NotApplied, null, stopReason) { Error = stopReason.Error };
+
     public static RaftKvException Stopping() =>
         new("The node is stopping.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped };
 

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
@@ -12,6 +13,7 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
 {
     private readonly TaskCompletionSource<RaftKvException?> _stopCompletion = new();
     private readonly Lock _lock = new();
+    private readonly LeaderTermTracker _termTracker = new();
     private TaskCompletionSource<NodeId> _leaderKnownSignal = new();
     private RaftNodeStatus? _status;
     private TaskCompletionSource? _nextPublishSignal;
@@ -30,6 +32,7 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
     {
         IsStatusOutdated = false;
         Volatile.Write(ref _status, status);
+        _termTracker.OnStatus(status);
         NodeId leader = status.Raft.Leader;
         lock (_lock)
         {
@@ -70,6 +73,15 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
             string message = $"No leader was known before the deadline. {ExplainNoLeader(describeUnreachablePeers())}".TrimEnd();
             throw new RaftKvException(message, WriteOutcome.NotApplied) { Error = RaftKvError.NoLeader };
         }
+    }
+
+    public async Task<LeaderTerm> WaitForLeadershipAsync(Scheduler scheduler, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        LeaderTerm? term = null;
+        await WaitUntilAsync(
+            status => status.StopReason is not null || (term = _termTracker.FindCurrent(scheduler)) is not null, cancellationToken).InPlace();
+        return term ?? throw NodeErrorFactory.RejectedAfterStop(Status.StopReason!);
     }
 
     /// <summary>Describes what is known about why there is no leader.</summary>
