@@ -137,6 +137,8 @@ public static class ClusterRecovery
             throw InvalidOptionsError("At least one group is required to bootstrap a cluster from existing state.");
         if (groups.CountBy(group => group.Group).FirstOrDefault(count => count.Value > 1) is { Value: > 1 } duplicate)
             throw InvalidOptionsError($"Group {duplicate.Key} is listed {duplicate.Value} times.");
+        foreach (FoundedGroup group in groups)
+            group.RequireSupportedFormat(options.SupportedLogFormats);
 
         // Ignore Peers: with discovery, the state is restored on one replica only, and the other replicas join it.
         options = options.WithoutDiscovery();
@@ -153,6 +155,25 @@ public static class ClusterRecovery
             return directory;
         });
     }
+
+    /// <summary>
+    /// Prepares one member's empty directory to bootstrap a cluster from a backup that <see cref="RaftNode.BackupAsync"/> wrote. Restore the same
+    /// backup on each of the <see cref="RaftNodeOptions.Members"/>. With <see cref="RaftNodeOptions.Peers"/>, restore only one replica and start it
+    /// first. For the groups of a <see cref="NodeHost"/>, use <see cref="FoundedGroup.FromBackup"/>.
+    /// </summary>
+    /// <param name="options">The options that the member will start with. Use a new cluster name if members of the old cluster may still run.</param>
+    /// <param name="backup">The backup, from the stream's position to its end. The stream must seek, and is not closed.</param>
+    /// <param name="openMachine">Opens a new state machine in the given directory. It receives the backup, and is then disposed of.</param>
+    /// <remarks>
+    /// The backup is verified before the directory is touched. If the call fails later, the member cannot start until a repeated call has returned.
+    /// </remarks>
+    /// <exception cref="RaftKvException">
+    /// <see cref="RaftKvError.Storage"/>: the stream is damaged, incomplete or not a backup of this state machine, or the disk failed.
+    /// <see cref="RaftKvError.FormatNotSpoken"/>: this build does not support the backup's format. <see cref="RaftKvError.WrongDirectory"/>: the
+    /// directory is not empty. <see cref="RaftKvError.DirectoryLocked"/>: a member is running in it.
+    /// </exception>
+    public static void Restore(RaftNodeOptions options, Stream backup, Func<IStorageDirectory, ISnapshotMachine> openMachine) =>
+        Found(options, [FoundedGroup.FromBackup(default, [], backup, openMachine)]);
 
     /// <summary>Forces a new cluster.</summary>
     /// <param name="options">The member's options.</param>

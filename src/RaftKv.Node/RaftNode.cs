@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Net;
 using System.Runtime.CompilerServices;
+using RaftKv.Node.Backups;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Node.Telemetry;
@@ -145,6 +146,30 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
         return NodeRequestTracer.IsEnabled ? TraceReadBarrier(cancellationToken) : StartReadBarrier(cancellationToken);
+    }
+
+    /// <summary>
+    /// Writes a backup of the state machine, which includes every write that was acknowledged before the call. Works on every member that stores
+    /// data, and needs a quorum. <see cref="ClusterRecovery.Restore"/> starts a new cluster from it.
+    /// </summary>
+    /// <param name="destination">Receives the backup. It need not seek. It is flushed, but neither synced to disk nor closed.</param>
+    /// <param name="cancellationToken">Cancels the backup. A partly written backup cannot be restored.</param>
+    /// <returns>The last command that the backup includes.</returns>
+    /// <remarks>If the state machine's snapshot is too old, the node writes a checkpoint first. Commands do not wait for the destination.</remarks>
+    /// <exception cref="NotSupportedException">The state machine is not an <see cref="ISnapshotMachine"/>, or is the key-value store's.</exception>
+    /// <exception cref="RaftKvException">
+    /// As for <see cref="ReadBarrierAsync"/>, or <see cref="RaftKvError.Storage"/>: no current, intact snapshot could be read.
+    /// </exception>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
+    public async Task<LogPosition> BackupAsync(Stream destination, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(destination);
+        if (_runtime.Machine is not ISnapshotMachine)
+            throw new NotSupportedException($"A backup needs snapshots. Implement ISnapshotMachine in {_runtime.Machine.GetType().Name}.");
+        if (_runtime.Machine is IStoreStateMachine)
+            throw new NotSupportedException("A key-value store has its own backups, which keep revisions unique. Use KeyValueStore.BackupAsync.");
+        await ReadBarrierAsync(cancellationToken).InPlace();
+        return await new MachineBackupWriter(_runtime, destination, cancellationToken).WriteAsync().InPlace();
     }
 
     /// <summary>

@@ -32,9 +32,16 @@ public sealed class CommandApplier(
     private long _sessionId = session;
     private LogIndex _appliedIndex = applied;
     private LogFormat _format = LogFormat.First;
+    private long _lastCommandIndex;
 
     // The batch index of the command that the state machine is applying, as it last reported, or -1.
     private int _currentCommandIndex = -1;
+
+    /// <summary>The last command that this applier has applied, or zero. Any thread may read it.</summary>
+    internal LogIndex LastCommandIndex => new(Volatile.Read(ref _lastCommandIndex));
+
+    /// <summary>The state machine format of the newest entry that this applier has seen. Any thread may read it.</summary>
+    internal int MachineFormat => _format.Machine;
 
     /// <summary>Applies entries in order and returns the results of this node's own proposals among them.</summary>
     /// <param name="pages">One or more consecutive, non-empty pages of entries.</param>
@@ -148,6 +155,7 @@ public sealed class CommandApplier(
                 Error = RaftKvError.Faulted,
             };
         }
+        Volatile.Write(ref _lastCommandIndex, _batchCommands[^1].Position.Index.Value);
         CollectResults();
         DiscardBatch();
     }

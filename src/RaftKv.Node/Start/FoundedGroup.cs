@@ -1,3 +1,4 @@
+using RaftKv.Node.Backups;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
 
@@ -23,4 +24,33 @@ public sealed record FoundedGroup(
     /// elected, and the others catch up from it. Equal positions must mean equal states and commands.
     /// </value>
     public Func<FormerLog>? Follows { get; init; }
+
+    /// <summary>The state machine format of the backup, or null. The group starts with it, because a state's format must never decrease.</summary>
+    internal int? MachineFormat { get; private init; }
+
+    /// <summary>Verifies a backup from <see cref="RaftNode.BackupAsync"/>, and returns a group that starts from it.</summary>
+    /// <param name="group">The group's ID, which may differ from that of the group that wrote the backup.</param>
+    /// <param name="members">The members, including this host, or empty for all hosts.</param>
+    /// <param name="backup">The backup, from the stream's position to its end. It must seek, and stay open until the directory is prepared.</param>
+    /// <param name="openMachine">Opens a new state machine in the given directory. It receives the backup, and is then disposed of.</param>
+    /// <exception cref="RaftKvException">
+    /// <see cref="RaftKvError.Storage"/>: the stream is damaged, incomplete or not such a backup. <see cref="RaftKvError.FormatNotSpoken"/>: the
+    /// backup needs a later release.
+    /// </exception>
+    public static FoundedGroup FromBackup(
+        GroupId group, IReadOnlyCollection<NodeId> members, Stream backup, Func<IStorageDirectory, ISnapshotMachine> openMachine)
+    {
+        ArgumentNullException.ThrowIfNull(backup);
+        ArgumentNullException.ThrowIfNull(openMachine);
+        if (!backup.CanSeek)
+            throw new ArgumentException("The stream must seek, because the backup is verified first. Copy it to a file.", nameof(backup));
+        MachineBackupReader reader = new(backup);
+        return new FoundedGroup(group, members, directory => reader.Install(directory, openMachine)) { MachineFormat = reader.Header.MachineFormat };
+    }
+
+    internal void RequireSupportedFormat(LogFormatRange supported)
+    {
+        if (MachineFormat is { } format && (format < supported.Min.Machine || format > supported.Max.Machine))
+            throw MachineBackupErrors.UnsupportedFormat(format, supported);
+    }
 }

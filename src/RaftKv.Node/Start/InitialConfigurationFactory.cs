@@ -44,13 +44,14 @@ internal static class InitialConfigurationFactory
     {
         NodeId[] members = ResolveMembers(group.Group, group.Members, options);
         Configuration allVotersConfiguration = Create(members, options);
-        return group.Follows is null && group.Learners.Count == 0
+        LogFormat firstFormat = options.SupportedLogFormats.Min with { Machine = group.MachineFormat ?? options.SupportedLogFormats.Min.Machine };
+        return group.Follows is null && group.Learners.Count == 0 && group.MachineFormat is null
             ? allVotersConfiguration
             : new Configuration(
                 [.. members.Except(group.Learners)],
                 learners: [.. group.Learners],
                 addresses: allVotersConfiguration.Addresses,
-                format: group.Follows is null ? options.SupportedLogFormats.Min : options.SupportedLogFormats.Max);
+                format: group.Follows is null ? firstFormat : options.SupportedLogFormats.Max);
     }
 
     /// <summary>Returns a configuration of the given members with their configured addresses.</summary>

@@ -21,7 +21,10 @@ internal static class StorageExceptionTranslator
         }
         catch (StorageException e)
         {
-            throw new RaftKvException(DirectoryErrors.Describe(e), WriteOutcome.NotApplied, null, e) { Error = RaftKvError.Storage };
+            throw Translate(e);
         }
     }
+
+    public static RaftKvException Translate(StorageException error) =>
+        new(DirectoryErrors.Describe(error), WriteOutcome.NotApplied, null, error) { Error = RaftKvError.Storage };
 }

@@ -95,6 +95,9 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     public long? Revision => _revisionedMachine?.Revision;
 
+    /// <summary>The active state machine format. The published status alone may be older than an applied command.</summary>
+    public int ActiveMachineFormat => Math.Max(Status.ActiveFormat.Machine, _machineRunner.Applier.MachineFormat);
+
     public int ApplyQueueLength => _machineRunner.ApplyQueueLength;
 
     public bool HasLogEntriesToErase => _logEraser.HasLogEntriesToErase;
@@ -162,6 +165,8 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         AwaitableMembershipChange.RunAsync(change, Status.Raft, request => Post(request, isOnlyRequest: true));
 
     public Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition minimumPosition) => _machineRunner.OpenSnapshotAsync(minimumPosition);
+
+    public Task<OutgoingSnapshotReader?> OpenBackupSnapshotAsync() => _machineRunner.OpenBackupSnapshotAsync();
 
     /// <inheritdoc cref="RaftNode.PrepareStopAsync"/>
     public Task DrainAsync(long graceTicks)

@@ -1,3 +1,4 @@
+using RaftKv.Node.Backups;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
@@ -27,6 +28,15 @@ internal sealed class OutgoingSnapshotProvider(
     public async Task<ISnapshotReader?> OpenAsync(LogPosition minimumPosition) =>
         await (await Task.WhenAny(OpenAndAdmitAsync(minimumPosition), _stopSignal.Task).ConfigureAwait(true)).ConfigureAwait(true);
 
+    /// <summary>Opens a snapshot that includes a command, or returns null if the group stops. The caller cancels the snapshot to close it.</summary>
+    /// <remarks>The driver is not notified, because a backup needs no log. So a slow backup neither retains entries nor is cancelled.</remarks>
+    public async Task<OutgoingSnapshotReader?> OpenForBackupAsync(LogIndex lastCommand)
+    {
+        Task<OutgoingSnapshotReader?> opening = OpenIncludingAsync(new LogPosition(default, lastCommand));
+        await Task.WhenAny(opening, _stopSignal.Task).InPlace();
+        return publisher.Status.StopReason is null ? await opening.InPlace() ?? throw MachineBackupErrors.SnapshotTooOld(lastCommand) : null;
+    }
+
     /// <summary>Cancels all transfers, and waits until their snapshots are disposed of. The apply queue must have stopped.</summary>
     public async Task StopAsync()
     {
@@ -54,6 +64,14 @@ internal sealed class OutgoingSnapshotProvider(
             return null;
         postInput(snapshot);
         return await snapshot.WhenAdmitted.ConfigureAwait(true);
+    }
+
+    private async Task<OutgoingSnapshotReader?> OpenIncludingAsync(LogPosition appliedPosition)
+    {
+        if (await TryOpenAsync(appliedPosition).InPlace() is { } snapshot)
+            return snapshot;
+        await applyQueue.CheckpointAsync().InPlace();
+        return await TryOpenAsync(appliedPosition).InPlace();
     }
 
     private Task<OutgoingSnapshotReader?> TryOpenAsync(LogPosition minimumPosition)

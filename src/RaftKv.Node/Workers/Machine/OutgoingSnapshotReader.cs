@@ -14,7 +14,6 @@ internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServ
 {
     private readonly TaskCompletionSource<ISnapshotReader?> _admissionCompletion = new();
     private readonly TaskCompletionSource _disposeCompletion = new();
-    private readonly long? _length = snapshot.Length;
     private SnapshotDescription? _description;
     private volatile string? _cancelReason;
     private long _furthestReadOffset;
@@ -28,6 +27,9 @@ internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServ
 
     /// <summary>Completes when the state machine's snapshot has been disposed of.</summary>
     public Task WhenDisposed => _disposeCompletion.Task;
+
+    /// <inheritdoc cref="IMachineSnapshot.Length"/>
+    public long? Length { get; } = snapshot.Length;
 
     public SnapshotDescription Description => _description!;
 
@@ -84,7 +86,7 @@ internal sealed class OutgoingSnapshotReader(IMachineSnapshot snapshot, HostServ
             Id = host.Scheduler.NextRandom(),
             Position = Position,
             Configuration = configuration,
-            Length = _length,
+            Length = Length,
         };
         _admissionCompletion.SetResult(this);
     }

@@ -110,6 +110,10 @@ internal sealed class StateMachineRunner
     public Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition minimumPosition) =>
         _snapshotProvider?.OpenAsync(minimumPosition) ?? Task.FromResult<ISnapshotReader?>(null);
 
+    /// <summary>Opens a snapshot that includes every applied command; see <see cref="OutgoingSnapshotProvider.OpenForBackupAsync"/>.</summary>
+    public Task<OutgoingSnapshotReader?> OpenBackupSnapshotAsync() =>
+        _snapshotProvider!.OpenForBackupAsync(LogIndex.Max(Applier.LastCommandIndex, InitialPosition.Index));
+
     /// <summary>Stops all workers. They run the state machine's code, so one may throw; the rest are still stopped.</summary>
     public async Task StopAsync()
     {
