@@ -1,7 +1,6 @@
 using System.ComponentModel;
 using System.Net;
 using System.Runtime.CompilerServices;
-using RaftKv.Node.Backups;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Node.Telemetry;

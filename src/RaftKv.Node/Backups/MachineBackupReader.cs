@@ -8,6 +8,8 @@ namespace RaftKv.Node.Backups;
 /// <summary>Reads a state machine's backup twice: to verify it before any directory is touched, and to install it.</summary>
 internal sealed class MachineBackupReader
 {
+    private const int ChunkBytes = 256 * 1024;
+
     private readonly Stream _source;
     private readonly long _snapshotOffset;
     private readonly long _snapshotBytes;
@@ -70,7 +72,7 @@ internal sealed class MachineBackupReader
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         hash.AppendData(Header.Encode());
         _source.Position = _snapshotOffset;
-        byte[] buffer = new byte[Math.Min(MachineBackupWriter.ChunkBytes, _snapshotBytes)];
+        byte[] buffer = new byte[Math.Min(ChunkBytes, _snapshotBytes)];
         for (long offset = 0; offset < _snapshotBytes; offset += buffer.Length)
         {
             Span<byte> chunk = buffer.AsSpan(0, (int)Math.Min(buffer.Length, _snapshotBytes - offset));

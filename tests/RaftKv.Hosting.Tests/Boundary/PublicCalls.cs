@@ -160,6 +160,8 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         Call("propose", () => node.ProposeAsync(Bytes));
         Call("commit", () => node.CommitAsync(Bytes));
         Call("node's barrier", () => node.ReadBarrierAsync());
+        run("node's leadership", () => node.WaitForLeadershipAsync());
+        run("node's backup", () => node.BackupAsync(Stream.Null));
         run("stop node", () => Task.WhenAll(node.Stopped, node.DisposeAsync().AsTask()));
     }
 

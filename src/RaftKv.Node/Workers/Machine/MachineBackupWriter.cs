@@ -1,16 +1,16 @@
 using System.Security.Cryptography;
+using RaftKv.Node.Backups;
 using RaftKv.Node.Start;
 using RaftKv.Node.Threads;
-using RaftKv.Node.Workers;
 using RaftKv.Raft;
 using RaftKv.Storage;
 
-namespace RaftKv.Node.Backups;
+namespace RaftKv.Node.Workers;
 
 /// <summary>Writes one backup of a running group. It uses a thread of its own, because both the snapshot and the destination may block.</summary>
 internal sealed class MachineBackupWriter(GroupRuntime group, Stream destination, CancellationToken cancellationToken)
 {
-    public const int ChunkBytes = 256 * 1024;
+    private const int ChunkBytes = 256 * 1024;
 
     private readonly BlockingJobRunner _threads = new(group.Host.Scheduler);
 
