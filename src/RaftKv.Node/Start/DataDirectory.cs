@@ -156,14 +156,15 @@ internal sealed class DataDirectory : IDisposable
     public bool HasStateMachineFiles(GroupId group)
     {
         using IStorageDirectory stateMachineDirectory = OpenStateMachineDirectory(group);
-        return stateMachineDirectory.List().Count > 0;
+        return StateFolderTree.FilePaths(stateMachineDirectory).Any();
     }
 
     /// <summary>Deletes the files of a group's state machine, which must not be open.</summary>
     public void DeleteStateMachineFiles(GroupId group)
     {
         using IStorageDirectory stateMachineDirectory = OpenStateMachineDirectory(group);
-        DeleteAllFiles(stateMachineDirectory);
+        foreach (IStorageDirectory folder in StateFolderTree.Walk(stateMachineDirectory))
+            DeleteAllFiles(folder);
     }
 
     /// <summary>Deletes every file of a directory, durably.</summary>

@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using RaftKv.Node.Start;
 using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
@@ -7,8 +8,8 @@ namespace RaftKv.Node.Persistence;
 
 /// <summary>Opens a group's state machine, and recovers if its files are too damaged to open.</summary>
 /// <remarks>
-/// Such files are renamed, and the state is rebuilt from another member, or from the log if that is complete. The log first marks the state as
-/// untrusted, so whatever is opened after a crash is replaced too.
+/// All files in its directory and subdirectories are renamed, and the state is rebuilt from another member, or from the log if that is complete.
+/// The log first marks the state as untrusted, so whatever is opened after a crash is replaced too.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class MachineFiles
@@ -42,7 +43,10 @@ public static class MachineFiles
         {
             store.Replacement.Distrust();
             using (IStorageDirectory stateFolder = directory())
-                Quarantine(stateFolder);
+            {
+                foreach (IStorageDirectory folder in StateFolderTree.Walk(stateFolder))
+                    Quarantine(folder);
+            }
             setAside(damage);
             return Open(directory(), open);
         }

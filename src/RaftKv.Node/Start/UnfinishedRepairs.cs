@@ -20,8 +20,7 @@ internal static class UnfinishedRepairs
     {
         string[] paths =
         [
-            .. stateFolder.List().Where(static name => name.EndsWith(MachineFiles.AsideSuffix, StringComparison.Ordinal))
-                .Select(name => Path.Combine(stateFolder.Path, name)),
+            .. StateFolderTree.FilePaths(stateFolder).Where(static path => path.EndsWith(MachineFiles.AsideSuffix, StringComparison.Ordinal)),
         ];
         // A start clears the mark if the log begins at its first entry, even if that log is damaged.
         bool awaitsOtherMember = log.Base == LogPosition.Zero ? !log.Repair.Damage.IsNone : log.Replacement.IsDistrusted;

@@ -14,6 +14,10 @@ public interface IStorageDirectory : IDisposable
     /// <summary>Names of the files, in ordinal order; subdirectories are not listed.</summary>
     IReadOnlyList<string> List();
 
+    /// <summary>Names of the subdirectories, in ordinal order and without symbolic links. The default lists none.</summary>
+    /// <remarks>A node uses this to set aside or delete the files that a state machine keeps in subdirectories.</remarks>
+    IReadOnlyList<string> ListDirectories() => [];
+
     /// <summary>Whether a file exists. If that cannot be determined, the method must throw instead of returning false.</summary>
     /// <exception cref="StorageIoException">It cannot be determined whether the file exists.</exception>
     bool Exists(string name);

@@ -67,12 +67,17 @@ public sealed class OsDirectory : IStorageDirectory
     public long? MeasureFreeBytes() => FreeSpaceMeter.Measure(Path);
 
     /// <inheritdoc/>
-    public IReadOnlyList<string> List()
+    public IReadOnlyList<string> List() => ListNames(Directory.EnumerateFiles);
+
+    IReadOnlyList<string> IStorageDirectory.ListDirectories() =>
+        ListNames(static path => Directory.EnumerateDirectories(path).Where(static folder => new DirectoryInfo(folder).LinkTarget is null));
+
+    private List<string> ListNames(Func<string, IEnumerable<string>> enumeratePaths)
     {
         try
         {
             List<string> names = [];
-            foreach (string file in Directory.EnumerateFiles(Path))
+            foreach (string file in enumeratePaths(Path))
                 names.Add(System.IO.Path.GetFileName(file));
             names.Sort(StringComparer.Ordinal);
             return names;

@@ -22,6 +22,15 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedDirectoryE
         }
     }
 
+    public IReadOnlyList<string> ListDirectories()
+    {
+        lock (disk.Gate)
+        {
+            ThrowIfUnusable();
+            return [.. entries.Subdirectories.Keys];
+        }
+    }
+
     public bool Exists(string name)
     {
         lock (disk.Gate)

@@ -25,6 +25,12 @@ public sealed class MemoryDirectory : IStorageDirectory
             return [.. _files.Keys];
     }
 
+    IReadOnlyList<string> IStorageDirectory.ListDirectories()
+    {
+        using (Uninterruptible.Enter(_lock))
+            return [.. _subdirectories.Keys.Order(StringComparer.Ordinal)];
+    }
+
     /// <inheritdoc/>
     public bool Exists(string name)
     {

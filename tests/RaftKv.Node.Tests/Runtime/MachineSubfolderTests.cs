@@ -1,0 +1,99 @@
+using RaftKv.Node.Persistence;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Raft;
+using RaftKv.Storage.Disk;
+using RaftKv.Testing.Disk;
+
+namespace RaftKv.Node.Tests.Runtime;
+
+/// <summary>Source: <see cref="MachineFiles"/>: the files in a state machine's subfolders are a part of its state.</summary>
+public sealed class MachineSubfolderTests
+{
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData("real")]
+    [InlineData("simulated")]
+    [InlineData("memory")]
+    public async Task A_damaged_database_in_a_subfolder_is_set_aside_and_rebuilt_each_time(string disk)
+    {
+        using TestDirectory directory = new();
+        using IStorageDirectory root = disk switch
+        {
+            "real" => OsDirectory.Open(directory.Path),
+            "simulated" => new SimulatedDisk(new SplittableRandom(1)).Root,
+            _ => new MemoryDirectory(),
+        };
+        using IStorageDirectory store = root.OpenDirectory("store");
+        using IStorageDirectory database = OpenDatabase(store);
+        for (int start = 1; start <= 3; start++)
+        {
+            await using (RaftNode node = await RaftNode.StartAsync(Options(root), _ => new ListMachine(database), Token))
+                Assert.Equal(start, (await node.ProposeAsync(new byte[] { 1 }, Token)).Payload.Span[0]);
+            Assert.Equal(start == 1 ? "" : "list" + MachineFiles.AsideSuffix, string.Join(' ', database.List()));
+            database.Create("list").Dispose();
+        }
+    }
+
+    [Fact]
+    public void A_repeated_restore_does_not_find_what_the_failed_one_left_in_a_subfolder()
+    {
+        RaftNodeOptions options = Options(new MemoryDirectory());
+        Assert.Throws<TimeoutException>(() => ClusterRecovery.Found(options, files =>
+        {
+            OpenDatabase(files).Create("list").Dispose();
+            throw new TimeoutException();
+        }));
+
+        ClusterRecovery.Found(options, files =>
+        {
+            Assert.Empty(OpenDatabase(files).List());
+            return LogPosition.Zero;
+        });
+    }
+
+    [Fact]
+    public async Task A_forgotten_group_leaves_no_state_in_a_subfolder()
+    {
+        await using NodeHost host = await NodeHost.OpenAsync(Options(new MemoryDirectory()), Token);
+        IStorageDirectory database = null!;
+        await using (await host.StartGroupAsync(new GroupId(1), [], files => new ListMachine(database = OpenDatabase(files)), Token))
+            database.Create("list").Dispose();
+
+        await host.ForgetGroupAsync(new GroupId(1), Token);
+
+        Assert.Empty(database.List());
+    }
+
+    [Fact]
+    public void A_restore_refuses_a_directory_with_state_in_a_subfolder()
+    {
+        MemoryDirectory root = new();
+        OpenDatabase(root.OpenDirectory("store")).Create("list").Dispose();
+
+        RaftKvException error = Assert.Throws<RaftKvException>(() => ClusterRecovery.Found(Options(root), _ => LogPosition.Zero));
+
+        Assert.Equal(RaftKvError.WrongDirectory, error.Error);
+    }
+
+    [Fact]
+    public void A_symbolic_link_is_not_a_subfolder()
+    {
+        Requires.SymbolicLinks();
+        using TestDirectory directory = new();
+        using IStorageDirectory root = OsDirectory.Open(directory.Path);
+        using IStorageDirectory database = OpenDatabase(root);
+        Directory.CreateSymbolicLink(Path.Combine(root.Path, "link"), database.Path);
+
+        Assert.Equal(["databases"], root.ListDirectories());
+    }
+
+    private static RaftNodeOptions Options(IStorageDirectory root) =>
+        new() { Storage = root, LogSegmentBytes = 64 * 1024, RequestTimeout = Until.WaitLimit };
+
+    private static IStorageDirectory OpenDatabase(IStorageDirectory files)
+    {
+        using IStorageDirectory databases = files.OpenDirectory("databases");
+        return databases.OpenDirectory("orders");
+    }
+}
