@@ -42,6 +42,23 @@ public sealed class JoinTests
 
     [Long]
     [Fact]
+    public async Task A_healthy_join_logs_no_connection_warning()
+    {
+        // With long ticks, the pause of a busy machine is not an outage.
+        await using TestCluster cluster = new(1) { StopTimeout = StopTimeout, TickInterval = TestCluster.PatientTick };
+        await cluster.StartAllAsync();
+        await Until.Bootstrapped(cluster[1]);
+
+        await cluster.StartJoiningAsync(2, through: 1);
+        await Until.True(() => IsVoter(cluster, 2, at: 2), "the node that has asked to join votes");
+        await cluster[1].Members.AddAsync(new NodeId(3), await cluster.StartJoiningAsync(3), Token);
+        await Until.True(() => IsVoter(cluster, 3, at: 3), "the node that was added votes");
+
+        Assert.Equal("", string.Join('\n', cluster.Log.Lines(21).Concat(cluster.Log.Lines(23))));
+    }
+
+    [Long]
+    [Fact]
     public async Task Any_member_can_look_up_a_node_ID_by_its_address()
     {
         await using TestCluster cluster = new(3) { StopTimeout = StopTimeout };

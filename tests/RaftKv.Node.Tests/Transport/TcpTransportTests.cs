@@ -176,6 +176,23 @@ public sealed class TcpTransportTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Both_sides_warn_if_a_node_is_still_not_a_peer_after_its_first_attempt()
+    {
+        ManualTime time = new();
+        using Socket absent = Loopback.Bind();
+        Open(Two, _socketTwo, new NodeId(3), absent, _atTwo, time: new ManualTime());
+        Open(One, _socketOne, Two, _socketTwo, _atOne, time: time);
+        await Until.True(() => _log.Lines(23).Length > 0, "member 2 warns");
+        await Until.True(() => _atOne.Unreachable > 0 && time.Waiting > 0, "member 1 pauses before it tries again");
+        Assert.Empty(_log.Lines(21));
+
+        time.Advance(TimeSpan.FromSeconds(10));
+
+        await Until.True(() => _log.Lines(21).Length > 0, "member 1 warns");
+        Assert.Contains("no other member here", _log.Lines(21)[0], StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_frame_announced_over_the_limit_ends_the_connection_at_once()
     {
         Open(Two, _socketTwo, One, _socketOne, _atTwo);

@@ -185,13 +185,16 @@ internal sealed class ConnectionAcceptor(
             : TlsHandshake.ValidateCertificateUris(connection, options, hello.Purpose == ConnectionPurpose.Operator ? NodeId.None : hello.From);
         refusal ??= HandshakeRefusal.Of(certificateUriError) ?? HandshakeRequestReader.Validate(hello!, options, isPeer);
         refusal ??= duplicateDetector.RefuseIfDuplicate(hello!, remoteAddress, stopping);
-        if (connection.CanSend)
-            RespondToHello(connection, hello, refusal);
+        // Before the response, so that the dialer is a peer by the time it retries.
         if (hello is not null && certificateUriError is null && HandshakeRequestReader.AddressOfUnknownPeer(hello, options, isPeer) is { } address)
             receiver.Knocked(hello.From, address);
-        // With Peers, a joining replica is normally rejected at first, so that is not logged. If it stays rejected, it logs that itself.
+        if (connection.CanSend)
+            RespondToHello(connection, hello, refusal);
+        // In every join, a node is rejected until the other side has learned of it. With Peers that takes a while, and the dialer logs if it lasts.
+        if (refusal?.Code == HandshakeRefusalCode.NotAPeer && (options.DiscoveryHandler is not null || isPeer(hello!.From)))
+            return "";
         if (refusal is not null)
-            return options.DiscoveryHandler is not null && refusal.Code == HandshakeRefusalCode.NotAPeer ? "" : refusal.TextWithAdvice;
+            return refusal.TextWithAdvice;
         NodeId peer = hello!.From;
         if (hello.Purpose == ConnectionPurpose.Presence)
         {

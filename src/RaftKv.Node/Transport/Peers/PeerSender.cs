@@ -226,13 +226,14 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
         Flush();
     }
 
-    // A peer is away in every start and rollout, and with Peers a joining replica rejects the others until it has learned of them. So an outage is a
-    // warning only if it persists, or if the peer gives another reason for a rejection.
+    // A peer is away in every start and rollout, and a joining node rejects the others until it has learned of them. Without Peers, it learns of
+    // them from their first attempt. So an outage is a warning only if it persists, or if the peer gives another reason for a rejection.
     private void RecordOutage(string reason)
     {
         if (_unreachableReason is null)
             _unreachableSince = _options.Clock.GetTimestamp();
-        bool isJoining = _options.DiscoveryHandler is not null && _lastHandshakeRefusal?.Code == HandshakeRefusalCode.NotAPeer;
+        bool isJoining = _lastHandshakeRefusal?.Code == HandshakeRefusalCode.NotAPeer
+            && (_options.DiscoveryHandler is not null || reason != _unreachableReason);
         bool isRejected = _lastHandshakeRefusal is { WasSentByPeer: true } or { IsProtectionMismatch: true } && !isJoining;
         bool isWarning = isRejected || _options.Clock.GetElapsedTime(_unreachableSince) >= _options.OutageWarningDelay;
         if (reason == _unreachableReason && isWarning == _isOutageWarning)
