@@ -8,6 +8,8 @@ namespace RaftKv.CustomStateMachine.Tests;
 /// <summary>The ledger in the simulated world: what to open, what a client does, what must hold.</summary>
 internal sealed class LedgerWorkload(bool hasBug = false) : MachineWorkload<LedgerMachine>
 {
+    protected override int BatchFingerprintsMax => 10_000;
+
     protected override LedgerMachine Open(IStorageDirectory directory) =>
         hasBug ? new LoadOnceLedger { CheckpointBytes = 2000 } : new LedgerMachine { CheckpointBytes = 2000 };
 

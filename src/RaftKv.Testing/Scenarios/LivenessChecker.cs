@@ -154,9 +154,10 @@ internal sealed class LivenessChecker(
             if (runner.Cluster.NowMicros > deadlineMicros)
             {
                 string nodeDescriptions = string.Join(", ", runner.Cluster.Nodes.Select(node => $"{node.Id}: {DescribeNode(node)}"));
+                string finding = DescribeDifferentStates()
+                    ?? $"{nodeSetDescription} makes no progress within {ProgressTimeoutMicros / 1_000_000} s of virtual time.";
                 throw new SimulationException(
-                    $"Seed {scenario.Seed}: {nodeSetDescription} makes no progress within {ProgressTimeoutMicros / 1_000_000} s of "
-                    + $"virtual time. Members that served a request: [{string.Join(' ', respondingMembers)}]. "
+                    $"Seed {scenario.Seed}: {finding} Members that served a request: [{string.Join(' ', respondingMembers)}]. "
                     + $"{(faultTracker.IsMembershipChanging ? "A membership change is in progress. " : "")}"
                     + $"{(workload.AwaitedCondition is { } awaitedCondition ? $"The workload is waiting for {awaitedCondition}. " : "")}Leader's "
                     + $"configuration: {runner.Cluster.Leader?.Driver?.Status.Configuration}. Injected damage: {faultTracker.DamageDescription}. "
@@ -180,6 +181,15 @@ internal sealed class LivenessChecker(
             }
         }
     }
+
+    // Returns null unless intact members have different states at the same index. A member that only lags has made no progress instead.
+    private string? DescribeDifferentStates() => (
+        from node in runner.Cluster.Nodes
+        where node is { IsWorking: true, IsPaused: false, IsWitness: false } && !runner.IsDamaged(node) && node.Driver!.Applied == node.Driver.Commit
+        group node by node.Driver!.Applied into members
+        where members.Select(workload.Fingerprint).Distinct().Count() > 1
+        select $"The states differ among members {string.Join(", ", members.Select(member => member.Id))}, which have all applied the log up to "
+            + $"index {members.Key}. {BatchFingerprintComparer.Advice}").FirstOrDefault();
 
     // A corrupted command may have had no lasting effect, so that no comparison can detect it. Marks a member as correct again if its state matches
     // that of an undamaged member.

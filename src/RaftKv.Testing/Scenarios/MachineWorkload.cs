@@ -10,9 +10,18 @@ namespace RaftKv.Testing.Scenarios;
 public abstract class MachineWorkload<TMachine> : Workload
     where TMachine : class, IStateMachine
 {
+    private BatchFingerprintComparer? _comparer;
+
     /// <summary>The maximum number of concurrent clients.</summary>
     /// <value>Default 4.</value>
     protected virtual int Clients => 4;
+
+    /// <summary>
+    /// How many fingerprints a run may take after batches. Intact members whose batches end at the same index must have the same fingerprint. A
+    /// failure reports that index and the last one at which they were equal. The fingerprint must then depend only on the applied commands.
+    /// </summary>
+    /// <value>Default 0: states are compared only at the end of a run, when a snapshot may have replaced a wrong one. 10,000 suits most runs.</value>
+    protected virtual int BatchFingerprintsMax => 0;
 
     /// <inheritdoc/>
     /// <value>
@@ -78,4 +87,7 @@ public abstract class MachineWorkload<TMachine> : Workload
         ArgumentNullException.ThrowIfNull(node);
         return Fingerprint((TMachine)node.Machine!);
     }
+
+    internal sealed override void OnIntactBatchApplied(SimulatedNode node) =>
+        (_comparer ??= new BatchFingerprintComparer(BatchFingerprintsMax, Fingerprint)).Compare(node);
 }

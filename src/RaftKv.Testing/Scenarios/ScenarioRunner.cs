@@ -264,6 +264,8 @@ internal sealed class ScenarioRunner : IDisposable
     {
         if (!_faultTracker.IsDiverged(node.Id))
             _workload.Check(node);
+        if (!node.IsWitness && !IsDamaged(node) && _faultTracker.DivergenceChangeCount(node.Id) == 0)
+            _workload.OnIntactBatchApplied(node);
     }
 
     private IStateMachine OpenStateMachine(NodeId member, IStorageDirectory directory)

@@ -118,6 +118,11 @@ public abstract class Workload
     /// <summary>Adds steps to a generated scenario.</summary>
     internal virtual Scenario ExtendScenario(Scenario scenario) => scenario;
 
+    /// <summary>Called after each batch of a member that stores data, unless the simulation has damaged or ever distorted its state.</summary>
+    internal virtual void OnIntactBatchApplied(SimulatedNode node)
+    {
+    }
+
     /// <summary>Lets the workload observe the cluster, at a fixed interval and after every fault.</summary>
     /// <param name="fault">The step that has just run, or null.</param>
     internal virtual void ObserveCluster(string? fault)

@@ -138,6 +138,9 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
     /// <summary>The last exception that the state machine threw while applying commands.</summary>
     internal Exception? LastApplyException { get; set; }
 
+    /// <summary>The last entry of the batch that the member has applied last.</summary>
+    internal LogIndex LastBatchEnd { get; set; }
+
     /// <summary>Whether the member was ever asked to stop gracefully. It is never reset, because a leader may learn of the stop late.</summary>
     internal bool WasStopRequested { get; private set; }
 

@@ -58,6 +58,7 @@ internal sealed class SimulationNodeTestHooks(SimulatedCluster cluster, Simulate
                 break;
             case AppliedInput appliedInput:
                 TraceEvent("applied", appliedInput.Through.Index.Value);
+                node.LastBatchEnd = appliedInput.Through.Index;
                 RunCheck(() => cluster.OnBatchApplied?.Invoke(node));
                 break;
             case StateFetchedInput:

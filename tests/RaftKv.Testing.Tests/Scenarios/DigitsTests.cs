@@ -22,6 +22,8 @@ public sealed class DigitsTests
 
     private sealed class Workload(int largest = 9) : MachineWorkload<DigitsMachine>
     {
+        protected override int BatchFingerprintsMax => 10_000;
+
         protected override DigitsMachine Open(IStorageDirectory directory) => new(directory);
 
         protected override Task ActAsync(SimulatedClient<DigitsMachine> client)
