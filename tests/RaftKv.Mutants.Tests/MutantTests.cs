@@ -59,6 +59,7 @@ public sealed class MutantTests
         : mutant.Name.StartsWith("Attestation", StringComparison.Ordinal) ? () => ExpensiveHistoryStory.Run(seed)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? () => Upgrades.Run(seed).Failure
         : mutant.Name.StartsWith("PartialRestore", StringComparison.Ordinal) ? () => PartialRestoreStory.Run(seed)
+        : mutant.Name.StartsWith("MachineBackup", StringComparison.Ordinal) ? () => MachineBackupWorkload.Simulation.Run(seed).Failure
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? () => OutcomeStory.Run(seed)
         : mutant.Name.StartsWith("LocalCrash", StringComparison.Ordinal) ? () => LocalStoreStory.Run(seed, exploresCrashStates: true)
         : mutant.Name.StartsWith("LocalStore", StringComparison.Ordinal) ? () => LocalStoreStory.Run(seed)

@@ -44,7 +44,7 @@ internal static class DataDirectorySeeder
         // The log is created here and moved afterwards, so that an interrupted call leaves nothing elsewhere.
         using IStorageDirectory logFolder = root.OpenDirectory(LogDirectory.DefaultFolderName);
         PrepareDirectory(directory, logFolder, groups);
-        using (WriteAheadLog log = WriteAheadLog.Open(logFolder, new WalOptions()))
+        using (WriteAheadLog log = WriteAheadLog.Open(logFolder, options.TestHooks?.Intercept(new WalOptions()) ?? new WalOptions()))
         {
             foreach ((FoundedGroup group, Configuration configuration) in groups.Zip(configurations))
             {

@@ -9,13 +9,13 @@ internal sealed class HashChainStateMachine(Action<long, uint> onState) : InMemo
     // Makes a checkpoint span several sectors, and several pieces of a transfer.
     private const int CheckpointPaddingBytes = 5000;
 
-    private uint _hash;
+    public uint Hash { get; private set; }
 
     public long AppliedCommandCount { get; private set; }
 
     protected override ReadOnlyMemory<byte> Apply(ReadOnlySpan<byte> command)
     {
-        onState(++AppliedCommandCount, _hash = Crc32C.Compute(_hash, command));
+        onState(++AppliedCommandCount, Hash = Crc32C.Compute(Hash, command));
         return default;
     }
 
@@ -24,13 +24,13 @@ internal sealed class HashChainStateMachine(Action<long, uint> onState) : InMemo
         using BinaryWriter writer = new(destination);
         writer.Write(AppliedCommandCount);
         writer.Write(new byte[CheckpointPaddingBytes]);
-        writer.Write(_hash);
+        writer.Write(Hash);
     }
 
     protected override void Load(Stream source)
     {
         using BinaryReader reader = new(source);
-        (AppliedCommandCount, _, _hash) = (reader.ReadInt64(), reader.ReadBytes(CheckpointPaddingBytes), reader.ReadUInt32());
-        onState(AppliedCommandCount, _hash);
+        (AppliedCommandCount, _, Hash) = (reader.ReadInt64(), reader.ReadBytes(CheckpointPaddingBytes), reader.ReadUInt32());
+        onState(AppliedCommandCount, Hash);
     }
 }

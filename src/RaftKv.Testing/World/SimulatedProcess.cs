@@ -96,6 +96,8 @@ internal sealed class SimulatedProcess
 
     public WriteAheadLog Log => _host.Log;
 
+    public RaftNodeOptions Options => _host.Options;
+
     public SimulatedRaftNode RaftNode { get; }
 
     public SimulatedProcessScheduler Scheduler { get; }

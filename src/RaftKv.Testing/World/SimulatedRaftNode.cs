@@ -46,6 +46,9 @@ internal sealed class SimulatedRaftNode(
     public ValueTask ReadBarrierAsync(CancellationToken cancellationToken = default) =>
         new(CallAsync(() => AwaitCompletion(innerNode.ReadBarrierAsync(cancellationToken))));
 
+    public Task<LogPosition> BackupAsync(Stream destination) =>
+        CallAsync(() => new ValueTask<LogPosition>(innerNode.BackupAsync(destination).Origin()));
+
     public Task<NodeId> TransferLeadershipAsync(NodeId? target = null, CancellationToken cancellationToken = default) =>
         CallAsync(() => new ValueTask<NodeId>(innerNode.TransferLeadershipAsync(target, cancellationToken).Origin()));
 
