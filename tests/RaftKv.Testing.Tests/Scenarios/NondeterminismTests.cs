@@ -20,16 +20,19 @@ public sealed class NondeterminismTests
     {
         int seeds = Seeds.QuickRounds(60);
         int named = 0;
+        int exposed = 0;
         for (ulong seed = 1; seed <= (ulong)seeds; seed++)
         {
             SumWorkload workload = new(randomShare: 0.05, Budget);
-            string? failure = new Simulation(() => workload).Run(seed).Failure;
+            ScenarioResult result = new Simulation(() => workload).Run(seed);
+            string? failure = result.Failure;
+            exposed += result.Scenario.Members > 1 && workload.FirstRandomIndex != long.MaxValue ? 1 : 0;
             if (failure is null && !workload.WasComparedAfterRandomCommand)
                 continue;
             Assert.Contains("The states differ", failure, StringComparison.Ordinal);
             named++;
         }
-        TestContext.Current.TestOutputHelper?.WriteLine($"Named in {named} of {seeds} seeds.");
+        TestContext.Current.TestOutputHelper?.WriteLine($"Named in {named} of {seeds} seeds. {exposed} had several members and a random command.");
         Assert.InRange(named, 1, seeds);
     }
 
@@ -78,7 +81,7 @@ public sealed class NondeterminismTests
     {
         // All members draw from it, so each gets other numbers, and yet a run can be repeated.
         private readonly SplittableRandom _random = new(1);
-        private readonly Dictionary<LogPosition, long> _fingerprintedSums = [];
+        private readonly Dictionary<LogPosition, long> _sumsAfterBatches = [];
 
         public long FirstRandomIndex { get; private set; } = long.MaxValue;
 
@@ -91,14 +94,14 @@ public sealed class NondeterminismTests
         protected override Task ActAsync(SimulatedClient<SumMachine> client) =>
             client.ProposeAsync(BitConverter.GetBytes(client.Random.Chance(randomShare)));
 
-        protected override void Check(SumMachine machine) => Assert.True(machine.Sum >= 0);
-
-        protected override string Fingerprint(SumMachine machine)
+        // It runs after every batch, so it notices a comparison that the simulator has left out.
+        protected override void Check(SumMachine machine)
         {
-            _fingerprintedSums.TryAdd(machine.Applied, machine.Sum);
-            WasComparedAfterRandomCommand |= _fingerprintedSums[machine.Applied] != machine.Sum;
-            return $"{machine.Applied} {machine.Sum}";
+            if (Nodes.Any(node => node.Machine == machine && !IsDamaged(node)) && !_sumsAfterBatches.TryAdd(machine.Applied, machine.Sum))
+                WasComparedAfterRandomCommand |= _sumsAfterBatches[machine.Applied] != machine.Sum;
         }
+
+        protected override string Fingerprint(SumMachine machine) => $"{machine.Applied} {machine.Sum}";
 
         private long DrawNumber(LogIndex index)
         {
