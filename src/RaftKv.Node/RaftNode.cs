@@ -148,6 +148,30 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     }
 
     /// <summary>
+    /// Writes a backup of the state machine, which includes every write that was acknowledged before the call. Works on every member that stores
+    /// data, and needs a quorum. <see cref="ClusterRecovery.Restore"/> starts a new cluster from it.
+    /// </summary>
+    /// <param name="destination">Receives the backup. It need not seek. It is flushed, but neither synced to disk nor closed.</param>
+    /// <param name="cancellationToken">Cancels the backup. A partly written backup cannot be restored.</param>
+    /// <returns>The last command that the backup includes.</returns>
+    /// <remarks>If the state machine's snapshot is too old, the node writes a checkpoint first. Commands do not wait for the destination.</remarks>
+    /// <exception cref="NotSupportedException">The state machine is not an <see cref="ISnapshotMachine"/>, or is the key-value store's.</exception>
+    /// <exception cref="RaftKvException">
+    /// As for <see cref="ReadBarrierAsync"/>, or <see cref="RaftKvError.Storage"/>: no current, intact snapshot could be read.
+    /// </exception>
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
+    public async Task<LogPosition> BackupAsync(Stream destination, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(destination);
+        if (_runtime.Machine is not ISnapshotMachine)
+            throw new NotSupportedException($"A backup needs snapshots. Implement ISnapshotMachine in {_runtime.Machine.GetType().Name}.");
+        if (_runtime.Machine is IStoreStateMachine)
+            throw new NotSupportedException("A key-value store has its own backups, which keep revisions unique. Use KeyValueStore.BackupAsync.");
+        await ReadBarrierAsync(cancellationToken).InPlace();
+        return await new MachineBackupWriter(_runtime, destination, cancellationToken).WriteAsync().InPlace();
+    }
+
+    /// <summary>
     /// Transfers leadership to another member (Raft thesis 3.10). Call this on the leader. Writes wait during the transfer, and then continue with
     /// the new leader.
     /// </summary>
@@ -181,6 +205,19 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
         _runtime.StatusPublisher.WaitForLeaderAsync(
             _options.RequestTimeout, _runtime.Host.Clock, _runtime.Host.DescribeUnreachablePeers, cancellationToken).ToApplication();
+
+    /// <summary>
+    /// Waits until this member is the leader and has applied all commands of earlier terms. There is no timeout. Use it to run a job on the leader.
+    /// </summary>
+    /// <param name="cancellationToken">Cancels the wait. It does not affect <see cref="LeaderTerm.Lost"/>.</param>
+    /// <returns>The term, and a token that is cancelled when this leadership ends. Calls during one leadership return the same object.</returns>
+    /// <remarks>
+    /// This is not a lock. A deposed leader learns late that another member leads, and its proposals are forwarded to that member. To fence them,
+    /// record the term in each command, and let the state machine reject a command whose <see cref="Command.Position"/> has another term.
+    /// </remarks>
+    /// <exception cref="RaftKvException">The node has stopped.</exception>
+    public Task<LeaderTerm> WaitForLeadershipAsync(CancellationToken cancellationToken = default) =>
+        _runtime.StatusPublisher.WaitForLeadershipAsync(_runtime.Host.Scheduler, cancellationToken).ToApplication();
 
     /// <inheritdoc cref="IRaftNode.WaitForLeaderChangeAsync"/>
     public Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
@@ -353,7 +390,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     {
         // Report the stop instead. A stopped node never frees its memory or its disk, so a caller would retry Busy or NoSpace in vain.
         if (error != RaftKvError.TooLarge && Status.StopReason is { } reason)
-            return new RaftKvException(reason.Message, WriteOutcome.NotApplied, null, reason) { Error = reason.Error };
+            return NodeErrorFactory.RejectedAfterStop(reason);
         _runtime.Host.Metrics.RecordRefusedRequest(error);
         return new RaftKvException(message, WriteOutcome.NotApplied, Leader, inner) { Error = error };
     }

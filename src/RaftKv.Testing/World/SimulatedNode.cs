@@ -108,6 +108,8 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
 
     internal RaftCore? Core => _process?.Core;
 
+    internal RaftNodeOptions? ProcessOptions => _process?.Options;
+
     internal IReadOnlyList<ExtraRaftGroupWorkload> ExtraGroups => _process?.ExtraGroups ?? [];
 
     /// <summary>Whether the member's log is in a <see cref="SimulatedLogStore"/>.</summary>
@@ -137,6 +139,9 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
 
     /// <summary>The last exception that the state machine threw while applying commands.</summary>
     internal Exception? LastApplyException { get; set; }
+
+    /// <summary>The last entry of the batch that the member has applied last.</summary>
+    internal LogIndex LastBatchEnd { get; set; }
 
     /// <summary>Whether the member was ever asked to stop gracefully. It is never reset, because a leader may learn of the stop late.</summary>
     internal bool WasStopRequested { get; private set; }
