@@ -60,6 +60,8 @@ internal sealed class ValidatingSettingsPublisher(
         Dictionary<UInt128, (SettingValues Values, Exception Error)> failures = [];
         if (valid.Fingerprint == previous.Fingerprint || TryPublish(valid))
             return;
+        // The failure may be transient, so the same values get a second try after the rollback.
+        failures.Clear();
         // The rollback keeps required settings. Without them, the options' listeners would not be called, and would seem to accept anything.
         SettingValues rolledBack = new SectionSearch(valid, previous, trials, trials.IsNoWorse).Run();
         SettingValues accepted = valid;

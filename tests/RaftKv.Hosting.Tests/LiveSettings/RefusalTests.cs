@@ -30,6 +30,26 @@ public sealed class RefusalTests
         Assert.Equal(HealthStatus.Healthy, await replica.CheckHealthAsync());
     }
 
+    [Theory]
+    [InlineData(1, "Min=2", HealthStatus.Healthy)]
+    [InlineData(2, "Min=1", HealthStatus.Degraded)]
+    public async Task A_value_that_makes_a_listener_throw_is_tried_once_more(int failures, string expected, HealthStatus health)
+    {
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
+        await WriteAsync(store, "Pool/Min=1");
+        await using SettingsReplica replica =
+            await StartAsync(store, static builder => builder.Services.AddOptions<PoolOptions>().BindConfiguration("Pool"));
+        int calls = 0;
+        replica.Monitor<PoolOptions>().OnChange((pool, _) => Assert.False(pool.Min == 2 && ++calls <= failures));
+
+        // The value must arrive alone, because the search among several changes tries it again anyway.
+        await WriteAsync(store, "Pool/Min=2");
+        await Node.Tests.Support.Until.True(() => calls > 0, "the listener is called");
+        await replica.EditAsync("");
+
+        Assert.Equal((expected, health), (replica.Describe("Pool"), await replica.CheckHealthAsync()));
+    }
+
     [Fact]
     public async Task A_tenant_that_a_listener_refuses_costs_no_other_tenant()
     {
