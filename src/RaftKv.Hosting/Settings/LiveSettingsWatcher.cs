@@ -26,6 +26,9 @@ internal sealed class LiveSettingsWatcher(
     // The revision up to which the publisher has seen all changes that it needs.
     private long _processedRevision;
 
+    // The cluster's revision when this replica started, if the first load may be older. It is long.MaxValue until it is known.
+    private long _startRevision;
+
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         TraceSuppressor.Suppress();
@@ -37,6 +40,7 @@ internal sealed class LiveSettingsWatcher(
                 reloads.Writer.TryWrite(true);
         });
         Task retryTask = RetryAfterReloadsAsync(reloads.Reader, stoppingToken);
+        Task startTask = FindStartRevisionAsync(stoppingToken);
         try
         {
             if (!DocumentGenerationDetector.IsGenerating)
@@ -46,7 +50,33 @@ internal sealed class LiveSettingsWatcher(
         {
             catchUpTracker.MarkStopped();
             reloads.Writer.Complete();
-            await retryTask.ConfigureAwait(false);
+            await Task.WhenAll(retryTask, startTask).ConfigureAwait(false);
+        }
+    }
+
+    // A member that is still catching up receives old changes through its watch, as if they were new.
+    private async Task FindStartRevisionAsync(CancellationToken stoppingToken)
+    {
+        if (StoreEnvironment.EmbeddedStoreOf(store) is not { Status.IsReady: false })
+            return;
+        Volatile.Write(ref _startRevision, long.MaxValue);
+        while (true)
+        {
+            try
+            {
+                RangeResult range = await store.RangeAsync(_watchedRange, new RangeOptions { CountOnly = true }, stoppingToken).ConfigureAwait(false);
+                Volatile.Write(ref _startRevision, range.Revision);
+                return;
+            }
+            catch (Exception error) when (stoppingToken.IsCancellationRequested || TransientFailureClassifier.IsStoreClosed(error))
+            {
+                return;
+            }
+            catch (Exception failure) when (TransientFailureClassifier.IsRequestFailure(failure))
+            {
+                // The member itself reports that it has no quorum.
+                await Task.Delay(RetryDelay, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
         }
     }
 
@@ -132,7 +162,11 @@ internal sealed class LiveSettingsWatcher(
         Dictionary<string, KeyValue> pairs, long revision, IReadOnlyList<WatchEvent>? events, CancellationToken stoppingToken)
     {
         StoredSettings stored = new(prefix, pairs.Values, events is [.., var last] ? last.Revision : revision);
-        SettingsHistory history = new(store, stored, events is [var first, ..] ? first.Revision : _processedRevision + 1, events, stoppingToken);
+        long firstRevision = events is [var first, ..] ? first.Revision : _processedRevision + 1;
+        SettingsHistory history = new(store, stored, firstRevision, events, stoppingToken)
+        {
+            PrecedesStart = (events is null && _processedRevision == 0) || firstRevision <= Volatile.Read(ref _startRevision),
+        };
         await _publisherLock.WaitAsync(stoppingToken).ConfigureAwait(false);
         try
         {

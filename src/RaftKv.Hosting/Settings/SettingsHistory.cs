@@ -23,8 +23,20 @@ internal sealed class SettingsHistory(
 
     public bool IsEmpty => firstRevision >= current.Revision;
 
+    /// <summary>Whether the changes precede this replica's start. A section that they deleted whole, perhaps to revoke it, stays deleted.</summary>
+    public bool PrecedesStart { get; init; }
+
     /// <summary>Why a read failed. The history then appears shorter, so that the valid settings still apply. The caller must try again.</summary>
     public RaftKvException? Failure { get; private set; }
+
+    /// <summary>Removes the values that must stay deleted. A member may have published them from its outdated copy of the store.</summary>
+    public SettingValues WithoutDeletedSections(SettingValues values)
+    {
+        if (!PrecedesStart)
+            return values;
+        HashSet<string> sections = current.ListSections();
+        return values.With(values.Items.Keys.Where(name => !sections.Contains(SettingNames.SectionOf(name))), SettingValues.Empty);
+    }
 
     /// <summary>Returns the states just after and just before each put of the names and each of the deletions, newest first.</summary>
     public async IAsyncEnumerable<StoredSettings> WalkBackAsync(IEnumerable<string> names, long[] deletionRevisions)
@@ -35,7 +47,7 @@ internal sealed class SettingsHistory(
                 .DefaultIfEmpty().Max();
             if (await ReadAsync(Math.Min(lastChange, state.Revision - 1)).ConfigureAwait(false) is not { } earlier)
                 yield break;
-            state = earlier;
+            state = PrecedesStart ? earlier.LimitTo(state.ListSections()) : earlier;
             yield return state;
         }
     }

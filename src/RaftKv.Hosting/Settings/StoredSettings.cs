@@ -20,6 +20,16 @@ internal sealed class StoredSettings
 
     public IEnumerable<string> Names => _pairsByName.Keys;
 
+    /// <summary>The sections that contain a key, at any depth.</summary>
+    public HashSet<string> ListSections() => new(Names.SelectMany(SettingNames.SectionsAround), SettingNames.Comparer);
+
+    /// <summary>Keeps only the keys whose direct parent is one of the sections.</summary>
+    public StoredSettings LimitTo(HashSet<string> sections)
+    {
+        KeyValue[] kept = [.. _pairsByName.Where(named => sections.Contains(SettingNames.SectionOf(named.Key))).Select(static named => named.Value)];
+        return kept.Length == _pairsByName.Count ? this : new StoredSettings(Prefix, kept, Revision);
+    }
+
     public string NameOf(string key) => key[Prefix.Length..].Replace('/', ':');
 
     public string KeyOf(string name) => _pairsByName.GetValueOrDefault(name)?.KeyText ?? Prefix + name.Replace(':', '/');

@@ -31,9 +31,9 @@ internal sealed class ValidatingSettingsPublisher(
         // Only a listener knows what it accepts. While it refuses a value, it is offered the previous one, so it never sees an outdated good value.
         for (int fallbacks = 0; fallbacks <= (history.IsEmpty ? 0 : ListenerFallbacksMax); fallbacks++)
         {
-            LastGoodSettingsFinder finder = new(trials, history, _published, _desired);
+            LastGoodSettingsFinder finder = new(trials, history, history.WithoutDeletedSections(_published), _desired);
             SettingValues valid = await finder.FindAsync(suspects).ConfigureAwait(false);
-            PublishWhatListenersAccept(valid, trials);
+            PublishWhatListenersAccept(valid, history, trials);
             if (_published.Fingerprint == valid.Fingerprint)
                 break;
         }
@@ -54,11 +54,11 @@ internal sealed class ValidatingSettingsPublisher(
     }
 
     // Listener failures can be detected only by publishing the values.
-    private void PublishWhatListenersAccept(SettingValues valid, SettingsTrials trials)
+    private void PublishWhatListenersAccept(SettingValues valid, SettingsHistory history, SettingsTrials trials)
     {
-        SettingValues previous = _published;
+        SettingValues previous = history.WithoutDeletedSections(_published);
         Dictionary<UInt128, (SettingValues Values, Exception Error)> failures = [];
-        if (valid.Fingerprint == previous.Fingerprint || TryPublish(valid))
+        if (valid.Fingerprint == _published.Fingerprint || TryPublish(valid))
             return;
         // The failure may be transient, so the same values get a second try after the rollback.
         failures.Clear();

@@ -29,8 +29,8 @@ public sealed class RandomEditTests
         await SettingsReplica.WriteAsync(store, "App/Name=shop");
         await using SettingsReplica running = await SettingsReplica.StartAsync(store, Add);
         Dictionary<string, Section> model = Sections.ToDictionary(static name => name, static _ => new Section(StringComparer.Ordinal));
-        // The sections whose last valid state was compacted.
-        HashSet<string> compacted = [];
+        // The sections whose last valid state was compacted, or that were deleted whole since then.
+        HashSet<string> unrecoverable = [];
         string story = $"RAFTKV_FROM={seed}:";
         for (int step = 0; step < 30; step++)
         {
@@ -38,7 +38,8 @@ public sealed class RandomEditTests
             for (int left = random.Range(1, 5); left > 0; left--)
             {
                 edits += $" {Edit(random, model)}";
-                compacted.RemoveWhere(name => IsValid(name, model[name]));
+                unrecoverable.UnionWith(Sections.Where(name => model[name].Count == 0));
+                unrecoverable.RemoveWhere(name => IsValid(name, model[name]));
             }
             story += $"{edits} |";
             await running.EditAsync(edits);
@@ -46,7 +47,7 @@ public sealed class RandomEditTests
             {
                 story += " !";
                 await SettingsReplica.WriteAsync(store, "!");
-                compacted.UnionWith(Sections.Where(name => !IsValid(name, model[name])));
+                unrecoverable.UnionWith(Sections.Where(name => !IsValid(name, model[name])));
             }
             await using SettingsReplica started = await SettingsReplica.StartAsync(store, Add);
             foreach ((string name, Section stored) in model)
@@ -55,9 +56,10 @@ public sealed class RandomEditTests
                 Section fresh = Read(started, name);
                 string what = $"{name} is {string.Concat(old)} on the running replica and {string.Concat(fresh)} on a new one. {story}";
                 Assert.True(name == "Smtp" || (IsValid(name, old) && IsValid(name, fresh)), what);
+                Assert.True(stored.Count > 0 || fresh.Count == 0, what);
                 if (IsValid(name, stored))
                     Assert.True(stored.SequenceEqual(old) && stored.SequenceEqual(fresh), what);
-                else if (!compacted.Contains(name) && old.Count > 0 && IsValid(name, old))
+                else if (!unrecoverable.Contains(name) && old.Count > 0 && IsValid(name, old))
                     Assert.True(IsValid(name, fresh) && (fresh.Count > 0 || name == "Pool"), what);
             }
         }

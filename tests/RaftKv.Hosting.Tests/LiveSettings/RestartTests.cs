@@ -67,7 +67,7 @@ public sealed class RestartTests
     [InlineData("Port=587 Port=58x Host=a", "Host=a,Port=587")]
     [InlineData("Port=587 Port=0 Host=a Host=b", "Host=b,Port=587")]
     [InlineData("Port=587 Host=a Host", "Host=a,Port=587")]
-    [InlineData("Host=a ! Host", "Host=a")]
+    [InlineData("Host=a User=b ! Host", "Host=a,User=b")]
     public async Task Options_that_need_the_store_get_their_last_good_values_in_one_notification(string edits, string expected)
     {
         await using KeyValueStore store = await TestHost.OpenStoreAsync();
@@ -201,7 +201,7 @@ public sealed class RestartTests
     public async Task A_required_key_that_has_moved_to_another_prefix_does_not_come_back()
     {
         await using KeyValueStore store = await TestHost.OpenStoreAsync();
-        await WriteAsync(store, "own/Smtp/Host=old own/Smtp/Host");
+        await WriteAsync(store, "own/Smtp/Port=587 own/Smtp/Host=old own/Smtp/Host");
         await using SettingsReplica replica = await StartAsync(
             store,
             static builder =>
