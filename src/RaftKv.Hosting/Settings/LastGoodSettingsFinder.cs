@@ -4,19 +4,14 @@ namespace RaftKv.Hosting.Settings;
 /// Finds the values that a replica would have if it had seen every revision. For each invalid section, it goes back to a valid state, and applies
 /// the later states as a running replica did. All of that happens in trials, so listeners see only the result.
 /// </summary>
-internal sealed class LastGoodSettingsFinder(SettingsTrials trials, SettingsHistory history, SettingValues published, SettingValues desired)
+internal sealed class LastGoodSettingsFinder(
+    SettingsTrials trials, SettingsHistory history, HistorySearchBudget budget, SettingValues published, SettingValues desired)
 {
     // Each version has two states: one before it, and one after it.
     private const int StatesPerKeyMax = 2 * 100;
     private const int StatesMax = 10 * StatesPerKeyMax;
 
-    // A trial binds all keys of a section, so a large section gets fewer trials.
-    private const int BoundKeysPerSectionMax = 200_000;
-    private const int TrialsPerSectionMin = 300;
-    private const int TrialsPerSectionMax = 5000;
-
     private readonly ValidSettingsSelector _selector = new(trials);
-    private int _trialLimit;
 
     /// <param name="suspects">The names that the last update refused.</param>
     public async Task<SettingValues> FindAsync(string[] suspects)
@@ -24,16 +19,21 @@ internal sealed class LastGoodSettingsFinder(SettingsTrials trials, SettingsHist
         SettingValues values = _selector.Select(published, desired, suspects);
         if (history.IsEmpty || trials.FailuresOf(desired).Length == 0)
             return values;
+        budget.KeepsReserve = true;
         // Failing options come first, because their failure can hide whether a section within them is valid.
-        foreach (BoundOptions options in trials.FailingOptions(values))
+        foreach (BoundOptions options in trials.FailingOptions(values).OrderBy(CountKeys).TakeWhile(_ => !budget.IsExhausted))
             values = await RecoverOptionsAsync(options, values).ConfigureAwait(false);
-        foreach (string section in ListInvalidSections(values))
+        budget.KeepsReserve = false;
+        foreach (string section in ListInvalidSections(values).TakeWhile(_ => !budget.IsExhausted))
             values = await RecoverSectionAsync(name => SettingNames.IsIn(name, section), values).ConfigureAwait(false);
         // A refused value may depend on a recovered one of another section.
         return _selector.Select(values, desired, []);
+
+        int CountKeys(BoundOptions options) => desired.Items.Keys.Count(trials.Reads[options].DependsOn);
     }
 
-    // A record that was refused as a whole counts as one section, with its subsections.
+    // A record that was refused as a whole counts as one section, with its subsections. The top-level section with the fewest invalid
+    // sections comes first, so that a single typo is handled before many refused records exhaust the budget.
     private string[] ListInvalidSections(SettingValues values)
     {
         HashSet<string> sectionsWithValues = new(values.Items.Keys.SelectMany(SettingNames.SectionsAround).Append(""), SettingNames.Comparer);
@@ -41,14 +41,15 @@ internal sealed class LastGoodSettingsFinder(SettingsTrials trials, SettingsHist
         [
             .. values.Differences(desired)
                 .Select(name => SettingNames.SectionsAround(name).TakeWhile((section, up) => up == 0 || !sectionsWithValues.Contains(section)).Last())
-                .Distinct(SettingNames.Comparer).OrderBy(static section => section.Length),
+                .Distinct(SettingNames.Comparer).OrderBy(static section => section.Length)
+                .GroupBy(static section => section.Split(':')[0], SettingNames.Comparer).OrderBy(static group => group.Count())
+                .SelectMany(static group => group),
         ];
     }
 
     private async Task<SettingValues> RecoverOptionsAsync(BoundOptions options, SettingValues values)
     {
         Func<string, bool> isInScope = trials.Reads[options].DependsOn;
-        ResetTrialLimit(isInScope);
         long[] deletions = await history.FindDeletionsAsync(isInScope, 0).ConfigureAwait(false);
         // A refused or deleted key is the likely cause, and has a much shorter history than all keys.
         foreach (IEnumerable<string> names in (IEnumerable<string>[])[values.Differences(desired), desired.Items.Keys])
@@ -66,10 +67,9 @@ internal sealed class LastGoodSettingsFinder(SettingsTrials trials, SettingsHist
     // Follows only the refused keys, because a section can have many others. If that shows another key to be the cause, it follows that key too.
     private async Task<SettingValues> RecoverSectionAsync(Func<string, bool> isInScope, SettingValues values)
     {
-        ResetTrialLimit(isInScope);
         HashSet<string> followedNames = new(values.Differences(desired).Where(isInScope), SettingNames.Comparer);
         long[] deletions = [];
-        for (int followedCount = 0; followedCount < followedNames.Count + deletions.Length && trials.Count < _trialLimit;)
+        for (int followedCount = 0; followedCount < followedNames.Count + deletions.Length && budget.TrySpendRead();)
         {
             followedCount = followedNames.Count + deletions.Length;
             (SettingValues replayed, long validRevision) =
@@ -92,7 +92,7 @@ internal sealed class LastGoodSettingsFinder(SettingsTrials trials, SettingsHist
         SettingValues replayed = values.With(values.Differences(published).Where(isInScope), published);
         long validRevision = 0;
         Stack<SettingValues> states = new([history.Current.CopyInto(values, isInScope)]);
-        await foreach (StoredSettings stored in earlierStates.TakeWhile(_ => trials.Count < _trialLimit).ConfigureAwait(false))
+        await foreach (StoredSettings stored in earlierStates.TakeWhile(_ => budget.TrySpendRead()).ConfigureAwait(false))
         {
             SettingValues state = stored.CopyInto(states.Peek(), isInScope);
             if (isValid(state))
@@ -104,14 +104,14 @@ internal sealed class LastGoodSettingsFinder(SettingsTrials trials, SettingsHist
             if (state != states.Peek())
                 states.Push(state);
         }
-        if (validRevision == 0 && states.Count == 1)
+        if (validRevision == 0 && (states.Count == 1 || budget.IsExhausted))
             return (values, 0);
 
         string[] refusedNames = [];
         while (states.TryPop(out SettingValues? state))
         {
             // The current state applies even if no trials are left.
-            if (states.Count > 0 && trials.Count >= _trialLimit)
+            if (states.Count > 0 && budget.IsExhausted)
                 continue;
             replayed = _selector.Select(replayed, state, refusedNames);
             refusedNames = replayed.Differences(state);
@@ -121,7 +121,4 @@ internal sealed class LastGoodSettingsFinder(SettingsTrials trials, SettingsHist
 
     private IAsyncEnumerable<StoredSettings> WalkBackAsync(HashSet<string> names, long[] deletions) =>
         history.WalkBackAsync(names, deletions).Take((int)Math.Min(StatesMax, (names.Count + deletions.LongLength) * StatesPerKeyMax));
-
-    private void ResetTrialLimit(Func<string, bool> isInScope) => _trialLimit =
-        trials.Count + Math.Clamp(BoundKeysPerSectionMax / (desired.Items.Keys.Count(isInScope) + 1), TrialsPerSectionMin, TrialsPerSectionMax);
 }

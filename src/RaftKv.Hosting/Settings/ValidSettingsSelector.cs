@@ -25,6 +25,27 @@ internal sealed class ValidSettingsSelector(SettingsTrials trials)
         return accepted;
     }
 
+    /// <summary>If the target has invalid options, applies only the changes that do not concern them. Otherwise applies nothing.</summary>
+    public SettingValues SelectUnaffected(SettingValues current, SettingValues target)
+    {
+        ConfigurationReads[] failing = [.. trials.FailingOptions(target).Select(options => trials.Reads[options])];
+        if (failing.Length == 0)
+            return current;
+        string[] changedNames = current.Differences(target);
+        HashSet<string> waiting = new(changedNames.Where(name => failing.Any(reads => reads.DependsOn(name))), SettingNames.Comparer);
+        waiting.UnionWith(trials.FailuresOf(target).Select(static failure => failure.Source).OfType<ListenerRefusal>()
+            .SelectMany(static refusal => refusal.Names));
+        // Valid options that share a waiting setting wait as a whole, so that they never see half of a transaction.
+        for (int count = 0; count < waiting.Count;)
+        {
+            count = waiting.Count;
+            foreach (ConfigurationReads reads in trials.Reads.Values.Where(reads => waiting.Any(reads.HasRead)))
+                waiting.UnionWith(changedNames.Where(reads.DependsOn));
+        }
+        SettingValues candidate = current.With(changedNames.Except(waiting, SettingNames.Comparer), target);
+        return trials.AddsNoViolation(current, candidate) ? candidate : current;
+    }
+
     private SettingValues? FindValidSubset(BoundOptions options, SettingValues values)
     {
         string[] names = [.. values.Items.Keys.Where(trials.Reads[options].DependsOn).Order(SettingNames.Comparer)];

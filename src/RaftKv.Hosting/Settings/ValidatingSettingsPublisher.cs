@@ -28,16 +28,28 @@ internal sealed class ValidatingSettingsPublisher(
         _ = trials.FailuresOf(_desired);
         ForgetOutdatedRefusals(history.Current, trials);
         Stored = history.Current;
+        PublishUnaffectedOptions(history, trials);
+        HistorySearchBudget budget = new(trials, _desired.Items.Count);
         // Only a listener knows what it accepts. While it refuses a value, it is offered the previous one, so it never sees an outdated good value.
         for (int fallbacks = 0; fallbacks <= (history.IsEmpty ? 0 : ListenerFallbacksMax); fallbacks++)
         {
-            LastGoodSettingsFinder finder = new(trials, history, history.WithoutDeletedSections(_published), _desired);
+            LastGoodSettingsFinder finder = new(trials, history, budget, history.WithoutDeletedSections(_published), _desired);
             SettingValues valid = await finder.FindAsync(suspects).ConfigureAwait(false);
             PublishWhatListenersAccept(valid, history, trials);
             if (_published.Fingerprint == valid.Fingerprint)
                 break;
         }
         reporter.Report(Stored, _desired, _published, trials);
+    }
+
+    // The search among invalid settings can take seconds, and the other settings must not wait for it.
+    private void PublishUnaffectedOptions(SettingsHistory history, SettingsTrials trials)
+    {
+        SettingValues unaffected = new ValidSettingsSelector(trials).SelectUnaffected(_published, _desired);
+        int refusalCount = _listenerRefusals.Count;
+        PublishWhatListenersAccept(unaffected, history, trials);
+        // A listener may accept these values together with the remaining ones.
+        _listenerRefusals.RemoveRange(refusalCount, _listenerRefusals.Count - refusalCount);
     }
 
     private void ForgetOutdatedRefusals(StoredSettings current, SettingsTrials trials)

@@ -49,6 +49,46 @@ public sealed class RestartTests
     }
 
     [Fact]
+    public async Task Unaffected_options_apply_before_the_history_is_read()
+    {
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
+        await WriteAsync(store, "Smtp/Host=a Smtp/Port=587 Smtp/Port=58x Pool/Min=3");
+        string? minDuringSearch = null;
+
+        await using SettingsReplica replica = await StartAsync(store, builder =>
+        {
+            AddSmtp(builder);
+            string? min = null;
+            _ = ChangeToken.OnChange(((IConfiguration)builder.Configuration).GetReloadToken, () => min = builder.Configuration["Pool:Min"]);
+            builder.Services.PostConfigure<SmtpOptions>(smtp => minDuringSearch ??= smtp.Port == 587 ? min ?? "none" : null);
+        });
+
+        Assert.Equal(("3", "Host=a,Port=587"), (minDuringSearch, replica.Describe("Smtp")));
+    }
+
+    [Long]
+    [Fact]
+    public async Task Many_refused_tenants_share_one_budget_and_cost_no_other_section_its_values()
+    {
+        await using KeyValueStore store = await OpenWithTenantsAsync(300);
+        await WriteAsync(store, "App/Tenants/t7/Limit=1 App/Tenants/t299/Limit=1 Pool/Max=50 Pool/Max=5x Smtp/Host=a Smtp/Port=587 Smtp/Host");
+        Interposed observed = new(store);
+        int historyReads = 0;
+
+        await using SettingsReplica replica = await StartAsync(observed, builder =>
+        {
+            AddSmtp(builder);
+            builder.Services.AddOptions<PoolOptions>().BindConfiguration("Pool");
+            builder.Services.AddOptions<AppOptions>().BindConfiguration("App").Validate(app => app.Tenants.Values.All(tenant => tenant.Limit > 0));
+            observed.Before = _ => Task.FromResult(Interlocked.Increment(ref historyReads));
+        });
+
+        Assert.Equal(["t299", "t7"], replica.Create<AppOptions>().Tenants.Keys);
+        Assert.Equal(("Max=50", "Host=a,Port=587"), (replica.Describe("Pool"), replica.Describe("Smtp")));
+        Assert.InRange(historyReads, 1, 450);
+    }
+
+    [Fact]
     public async Task Valid_settings_take_one_trial_and_no_read_of_the_history()
     {
         await using KeyValueStore store = await OpenWithTenantsAsync(10);
