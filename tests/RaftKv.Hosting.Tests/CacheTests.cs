@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Time.Testing;
 using RaftKv.Hosting.Caching;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Coordination;
@@ -90,6 +91,37 @@ public sealed class CacheTests
 
         await Until.True(async () => await host.Store.CountAsync(KeyRange.All) == 0, "the entry is removed");
         Assert.Null(await cache.GetAsync("k"));
+    }
+
+    [Theory]
+    [InlineData(14 * 24 * 60, false)]
+    [InlineData(14 * 24 * 60, true)]
+    [InlineData(60, false)]
+    [InlineData(60, true)]
+    public async Task A_sliding_entry_in_use_is_removed_soon_after_its_absolute_expiration(int slidingMinutes, bool isSetAgain)
+    {
+        FakeTimeProvider time = new();
+        await using KeyValueStore store = await TestHost.OpenStoreAsync(time);
+        StoreDistributedCache cache = new(store, "cache/", time);
+        DistributedCacheEntryOptions sliding = new() { SlidingExpiration = TimeSpan.FromMinutes(slidingMinutes) };
+        DistributedCacheEntryOptions both =
+            new() { SlidingExpiration = sliding.SlidingExpiration, AbsoluteExpiration = time.GetUtcNow().AddMinutes(100) };
+        await cache.SetAsync("k", Value, both);
+        await cache.SetAsync("extended", Value, both);
+
+        foreach (int minutes in (int[])[30, 30, 39])
+        {
+            time.Advance(TimeSpan.FromMinutes(minutes));
+            if (isSetAgain)
+                await cache.SetAsync("k", Value, both);
+            Assert.Equal(Value, await cache.GetAsync("k"));
+            Assert.Equal(Value, await cache.GetAsync("extended"));
+        }
+        await cache.SetAsync("extended", Value, sliding);
+        time.Advance(TimeSpan.FromMinutes(15));
+
+        await Until.True(async () => await store.GetAsync("cache/k") is null, "the entry is removed");
+        Assert.Equal(Value, await cache.GetAsync("extended"));
     }
 
     [Fact]

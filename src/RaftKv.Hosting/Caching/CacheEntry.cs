@@ -74,6 +74,15 @@ internal readonly record struct CacheEntry(
     public bool HasExpired(DateTimeOffset now) => (ExpiresAtUnixMillis != 0 && ExpiresAtUnixMillis <= now.ToUnixTimeMilliseconds())
         || (LastUseUpperBoundUnixSeconds != 0 && LastUseUpperBoundUnixSeconds + SlidingSeconds <= now.ToUnixTimeSeconds());
 
+    /// <summary>The time until the absolute expiration, if the entry has one.</summary>
+    public TimeSpan TimeLeft(DateTimeOffset now) => DateTimeOffset.FromUnixTimeMilliseconds(ExpiresAtUnixMillis) - now;
+
+    /// <summary>Whether a use at this time extends the sliding expiration beyond the absolute one, which then applies alone.</summary>
+    public bool SlidesPastExpiration(DateTimeOffset now) =>
+        SlidingExpiration > TimeSpan.Zero && ExpiresAtUnixMillis != 0 && TimeLeft(now) <= SlidingExpiration;
+
+    public CacheEntry WithoutSliding() => new(ExpiresAtUnixMillis, TimeSpan.Zero, 0, Value);
+
     /// <summary>Whether <see cref="LastUseUpperBoundUnixSeconds"/> must be moved forward for a use at this time.</summary>
     public bool NeedsTouch(DateTimeOffset now) => TracksLastUse && LastUseUpperBoundUnixSeconds <= now.ToUnixTimeSeconds();
 

@@ -10,7 +10,7 @@ namespace RaftKv.Hosting.Caching;
 /// <summary>
 /// An <see cref="IDistributedCache"/> on the store. An entry expires by the clock of the replica that reads it, and a lease deletes it a little
 /// later. An entry with a sliding expiration has its own lease, which each use renews. Leases do not count down while the cluster is stopped, so the
-/// entry also records its last use.
+/// entry also records its last use. Once a renewal would outlast the absolute expiration, the entry stops sliding and moves to a shared lease.
 /// </summary>
 internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix, TimeProvider time) : IDistributedCache
 {
@@ -30,7 +30,7 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
         }
         if (entry.SlidingExpiration > TimeSpan.Zero && await RenewLeaseAsync(pair.Lease, token).InPlace() is null)
             return null;
-        if (entry.NeedsTouch(time.GetUtcNow()))
+        if (entry.NeedsTouch(time.GetUtcNow()) || entry.SlidesPastExpiration(time.GetUtcNow()))
             await RecordUseAsync(storeKey, pair, entry, token).InPlace();
         return entry.Value.ToArray();
     }
@@ -54,10 +54,13 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
         ArgumentNullException.ThrowIfNull(options);
         string storeKey = ToStoreKey(key);
         CacheEntry entry = CacheEntry.Create(value, options, time.GetUtcNow());
-        byte[] encodedEntry = entry.Encode();
+        bool stopsSliding = entry.SlidesPastExpiration(time.GetUtcNow());
+        byte[] encodedEntry = (stopsSliding ? entry.WithoutSliding() : entry).Encode();
         for (bool needsNewLease = false; ; needsNewLease = true)
         {
-            long leaseId = await GetOrGrantLeaseAsync(storeKey, entry, needsNewLease, token).InPlace();
+            long leaseId = stopsSliding
+                ? await AssignFinalLeaseAsync(storeKey, entry, needsNewLease, token).InPlace()
+                : await GetOrGrantLeaseAsync(storeKey, entry, needsNewLease, token).InPlace();
             try
             {
                 await store.PutAsync(storeKey, encodedEntry, new PutOptions { Lease = leaseId, CachePrefix = _prefixBytes }, token).InPlace();
@@ -73,16 +76,36 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
     // The condition keeps a concurrent Set or Remove from being undone.
     private async Task RecordUseAsync(string storeKey, KeyValue pair, CacheEntry entry, CancellationToken token)
     {
-        Transaction touchTransaction = Transaction.When(Compare.ModRevision(storeKey).Equal(pair.ModRevision))
-            .Then(Operation.Put(storeKey, entry.Touch(time.GetUtcNow()).Encode(), new PutOptions { KeepsLease = true }));
-        try
+        for (bool needsNewLease = false; ; needsNewLease = true)
         {
-            await store.TransactAsync(touchTransaction, token).InPlace();
+            try
+            {
+                Operation put = entry.SlidesPastExpiration(time.GetUtcNow())
+                    ? Operation.Put(
+                        storeKey, entry.WithoutSliding().Encode(),
+                        new PutOptions { Lease = await AssignFinalLeaseAsync(storeKey, entry, needsNewLease, token).InPlace() })
+                    : Operation.Put(storeKey, entry.Touch(time.GetUtcNow()).Encode(), new PutOptions { KeepsLease = true });
+                await store.TransactAsync(Transaction.When(Compare.ModRevision(storeKey).Equal(pair.ModRevision)).Then(put), token).InPlace();
+                return;
+            }
+            catch (RaftKvException error) when (error.Error == RaftKvError.LeaseNotFound && !needsNewLease)
+            {
+                // The lease expired or was revoked after it was chosen. Retry with a new lease.
+            }
+            catch (Exception e) when (e is InvalidRequestException
+                or RaftKvException { Error: RaftKvError.NoSpace or RaftKvError.AccessDenied or RaftKvError.LeaseNotFound })
+            {
+                // Reads still work in a full store and for a read-only user. The entry then expires as if this read had not happened.
+                return;
+            }
         }
-        catch (Exception e) when (e is InvalidRequestException or RaftKvException { Error: RaftKvError.NoSpace or RaftKvError.AccessDenied })
-        {
-            // Reads still work in a full store and for a read-only user. The entry then expires as if this read had not happened.
-        }
+    }
+
+    // Not rounded to a power of two, which could keep the entry for longer than its sliding lease would.
+    private ValueTask<long> AssignFinalLeaseAsync(string storeKey, CacheEntry entry, bool needsNewLease, CancellationToken token)
+    {
+        TimeSpan timeToLive = TimeSpan.FromSeconds(Math.Max(1, entry.TimeLeft(time.GetUtcNow()).TotalSeconds));
+        return _leasePool.AssignLeaseAsync(ExpiringPut.Of(Encoding.UTF8.GetBytes(storeKey), timeToLive), needsNewLease, token);
     }
 
     private string ToStoreKey(string key)
@@ -96,7 +119,7 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
         if (entry.SlidingExpiration == TimeSpan.Zero)
         {
             // Reads enforce the exact expiration, so round the lease up to a power of two. Entries with different lifetimes can then share a lease.
-            TimeSpan remainingTime = DateTimeOffset.FromUnixTimeMilliseconds(entry.ExpiresAtUnixMillis) - time.GetUtcNow();
+            TimeSpan remainingTime = entry.TimeLeft(time.GetUtcNow());
             TimeSpan roundedTtl = TimeSpan.FromSeconds(
                 (long)BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, Math.Ceiling(remainingTime.TotalSeconds))));
             return entry.ExpiresAtUnixMillis == 0 || roundedTtl > ILeases.TimeToLiveMax
