@@ -135,6 +135,7 @@ public sealed class StartTests
         await start;
         await Until.True(() => stopping.IsCancellationRequested, "the application stops");
         Assert.Equal(1, Environment.ExitCode);
+        Assert.Matches("in use.*RaftKv:KeepsTrying", Assert.Single(host.Log.Warnings, static line => line.EventId == 81).Text);
         Assert.DoesNotContain(host.Log.Lines, static line => line.Contains("BackgroundService", StringComparison.Ordinal));
     }
 

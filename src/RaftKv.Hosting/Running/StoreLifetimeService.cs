@@ -123,7 +123,10 @@ internal sealed class StoreLifetimeService(
             }
             catch (RaftKvException failure)
             {
-                HostingLog.NotOpened(logger, failure.Message);
+                string advice = failure.Error is RaftKvError.DirectoryLocked or RaftKvError.AddressUnavailable
+                    ? $" If the previous process is still stopping, as under IIS, set {options.SectionPath}:KeepsTrying to true to wait for it."
+                    : "";
+                HostingLog.NotOpened(logger, failure.Message + advice);
                 throw;
             }
         }
