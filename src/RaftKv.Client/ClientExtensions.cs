@@ -12,6 +12,9 @@ public static class ClientExtensions
     private const string SectionName = "RaftKv:Client";
     private const string ConnectionStringName = "RaftKv";
 
+    // HostDefaults.ContentRootKey. The client does not depend on the hosting packages.
+    private const string ContentRootKey = "contentRoot";
+
     /// <summary>
     /// Registers a client as <see cref="RaftKvClient"/> and <see cref="IKeyValueStore"/>. It is configured by the section <c>RaftKv:Client</c> or the
     /// connection string <c>RaftKv</c>.
@@ -32,9 +35,24 @@ public static class ClientExtensions
             configure?.Invoke(options);
             if (options is { User: null, Password: "" })
                 options.Password = null;
-            return new StoreServiceProviderBinding(provider, ServiceKey: null).BindTo(new RaftKvClient(options));
+            return new StoreServiceProviderBinding(provider, ServiceKey: null).BindTo(new RaftKvClient(WithHostPaths(options, provider)));
         });
         return services.AddSingleton<IKeyValueStore>(provider => provider.GetRequiredService<RaftKvClient>());
+    }
+
+    // A file in the working directory takes precedence, because existing applications rely on that.
+    private static RaftKvClientOptions WithHostPaths(RaftKvClientOptions options, IServiceProvider provider)
+    {
+        // As in the host, a missing or relative content root starts at the application's folder.
+        string contentRoot = Path.Combine(AppContext.BaseDirectory, provider.GetService<IConfiguration>()?[ContentRootKey] ?? "");
+        RaftKvClientOptions resolved = ConnectionStringParser.ExpandConnectionString(options);
+        resolved.TrustedCaFile = Resolve(resolved.TrustedCaFile);
+        resolved.CertificateFile = Resolve(resolved.CertificateFile);
+        resolved.KeyFile = Resolve(resolved.KeyFile);
+        return resolved;
+
+        string? Resolve(string? file) =>
+            file is not null && !File.Exists(file) && Path.Combine(contentRoot, file) is var rooted && File.Exists(rooted) ? rooted : file;
     }
 
     private static void BindOptions(IConfiguration root, RaftKvClientOptions options)
