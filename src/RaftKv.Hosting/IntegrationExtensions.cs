@@ -11,6 +11,7 @@ using Microsoft.Extensions.Options;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Caching;
 using RaftKv.Hosting.Health;
+using RaftKv.Hosting.HttpPort;
 using RaftKv.Hosting.Locks;
 using RaftKv.Hosting.Protection;
 using RaftKv.Hosting.Settings;
@@ -55,7 +56,10 @@ public static class IntegrationExtensions
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         builder.Services.AddOptions().AddSingleton(new ConfidentialPrefix(prefix, builder.Key));
         builder.Services.AddSingleton<IDistributedCache>(
-            provider => new StoreDistributedCache(builder.GetStoreOrClient(provider), prefix, GetLeaseClock(builder, provider)));
+            provider => new StoreDistributedCache(builder.GetStoreOrClient(provider), prefix, GetLeaseClock(builder, provider))
+            {
+                BlockingCallLogger = NeedsThreadPool(builder, provider) ? new GuardedLogger<KeyValueStore>(provider) : null,
+            });
         return builder;
     }
 
@@ -136,6 +140,12 @@ public static class IntegrationExtensions
             [.. provider.GetServices<SettingsProblemReporter>().Where(reporter => reporter.StoreKey == builder.Key)],
             [.. provider.GetServices<ConfidentialPrefix>().Where(marked => marked.StoreKey == builder.Key).Select(static marked => marked.Prefix)]);
     });
+
+    // On its own port, a member responds on dedicated threads.
+    private static bool NeedsThreadPool(RaftKvBuilder builder, IServiceProvider provider) =>
+        StoreEnvironment.UnwrapDecorators(builder.GetStoreOrClient(provider)) is IRemoteStore
+        || provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(builder.Key ?? Options.DefaultName).Connections
+            is HttpConnectionProvider;
 
     private static TimeProvider GetLeaseClock(RaftKvBuilder builder, IServiceProvider provider) =>
         TestOptionOverrides.LeaseClockOf(

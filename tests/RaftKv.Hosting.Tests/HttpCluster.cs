@@ -129,7 +129,7 @@ internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1A
         });
     }
 
-    private sealed class NoSignals : IHostLifetime
+    internal sealed class NoSignals : IHostLifetime
     {
         public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 

@@ -2,6 +2,8 @@ using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Text;
 using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.Logging;
+using RaftKv.Hosting.Running;
 using RaftKv.Leases;
 using RaftKv.Transactions;
 
@@ -16,8 +18,12 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
 {
     private readonly SharedLeasePool _leasePool = new(store.Leases, time) { TtlRoundingStepDivisor = 16 };
     private readonly byte[] _prefixBytes = Encoding.UTF8.GetBytes(prefix);
+    private bool _hasWarnedOfBlocking;
 
-    public byte[]? Get(string key) => GetAsync(key).Origin().GetAwaiter().GetResult();
+    /// <summary>Receives a warning at the first synchronous call. Null if the store responds without the thread pool.</summary>
+    public ILogger? BlockingCallLogger { get; init; }
+
+    public byte[]? Get(string key) => WarnOfBlocking(GetAsync(key)).Origin().GetAwaiter().GetResult();
 
     [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
@@ -35,17 +41,17 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
         return entry.Value.ToArray();
     }
 
-    public void Refresh(string key) => RefreshAsync(key).Origin().GetAwaiter().GetResult();
+    public void Refresh(string key) => WarnOfBlocking(RefreshAsync(key)).Origin().GetAwaiter().GetResult();
 
     public Task RefreshAsync(string key, CancellationToken token = default) => GetAsync(key, token);
 
-    public void Remove(string key) => RemoveAsync(key).Origin().GetAwaiter().GetResult();
+    public void Remove(string key) => WarnOfBlocking(RemoveAsync(key)).Origin().GetAwaiter().GetResult();
 
     public Task RemoveAsync(string key, CancellationToken token = default) =>
         store.DeleteAsync(ToStoreKey(key), cancellationToken: token).AsTaskInPlace().ToApplication();
 
     public void Set(string key, byte[] value, DistributedCacheEntryOptions options) =>
-        SetAsync(key, value, options).Origin().GetAwaiter().GetResult();
+        WarnOfBlocking(SetAsync(key, value, options)).Origin().GetAwaiter().GetResult();
 
     [AsyncMethodBuilder(typeof(ApplicationTaskBuilder))]
     public async Task SetAsync(string key, byte[] value, DistributedCacheEntryOptions options, CancellationToken token = default)
@@ -71,6 +77,13 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
                 // The lease expired or was revoked after it was chosen. Retry with a new lease.
             }
         }
+    }
+
+    private TTask WarnOfBlocking<TTask>(TTask call, [CallerMemberName] string method = "")
+    {
+        if (BlockingCallLogger is { } logger && !Interlocked.Exchange(ref _hasWarnedOfBlocking, true))
+            HostingLog.SynchronousCacheCall(logger, method);
+        return call;
     }
 
     // The condition keeps a concurrent Set or Remove from being undone.

@@ -58,4 +58,9 @@ internal static partial class HostingLog
     [LoggerMessage(382, LogLevel.Warning,
         "A service that the options {Options} depend on threw {ExceptionType} when it was disposed. The live settings are not affected")]
     public static partial void OptionsDependencyNotDisposed(ILogger logger, string options, string exceptionType);
+
+    [LoggerMessage(395, LogLevel.Warning,
+        "IDistributedCache.{Method} was called synchronously. With a client or UseHttpPort, many such calls starve the thread pool and time out, and "
+        + "sessions then appear empty. Use the asynchronous methods, and await Session.LoadAsync before you use a session")]
+    public static partial void SynchronousCacheCall(ILogger logger, string method);
 }

@@ -1,11 +1,8 @@
 using System.Net;
 using System.Net.ServerSentEvents;
-using System.Reflection;
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
-using Microsoft.CodeAnalysis;
-using Microsoft.CodeAnalysis.CSharp;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
@@ -122,19 +119,8 @@ public sealed class BrowserRecipeTests : IDisposable
     // SnippetTests compiles the whole program. Here, the test supplies the host.
     private static Action<WebApplication> CompileEndpoints()
     {
-        string page = File.ReadAllText(Path.Combine(PackageFeed.Root, "docs/using/recipes.md"));
-        string program = page.Split("## Edit with an ETag")[1].Split("```csharp")[1];
-        string usings = program.Split("WebApplicationBuilder")[0];
-        string endpoints = program.Split("builder.Build();")[1].Split("app.Run();")[0];
-        string code = $"using System; using System.Linq; using System.Threading; using System.Threading.Tasks; {usings}"
-            + $"public static class Recipe {{ public static void Map(WebApplication app) {{ {endpoints} }} }}";
-        string[] references = ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator);
-        CSharpCompilation compilation = CSharpCompilation.Create(
-            "Recipe", [CSharpSyntaxTree.ParseText(code)], references.Select(path => MetadataReference.CreateFromFile(path)),
-            new CSharpCompilationOptions(OutputKind.DynamicallyLinkedLibrary, nullableContextOptions: NullableContextOptions.Enable));
-        using MemoryStream image = new();
-        Assert.Empty(compilation.Emit(image).Diagnostics.Where(found => found.Severity == DiagnosticSeverity.Error));
-        return Assembly.Load(image.ToArray()).GetType("Recipe")!.GetMethod("Map")!.CreateDelegate<Action<WebApplication>>();
+        ManualProgram program = new("docs/using/recipes.md", "## Edit with an ETag");
+        return program.CompileEndpoints();
     }
 
     // Returns the new ETag.

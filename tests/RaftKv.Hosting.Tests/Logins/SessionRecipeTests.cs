@@ -1,0 +1,28 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace RaftKv.Hosting.Tests.Logins;
+
+/// <summary>Sessions as the manual describes them.</summary>
+[Long]
+public sealed class SessionRecipeTests
+{
+    [Theory]
+    [InlineData(Link.OwnPort, 0)]
+    [InlineData(Link.HttpPort, 1)]
+    [InlineData(Link.Client, 1)]
+    public async Task Only_synchronous_calls_over_a_link_that_needs_the_thread_pool_warn_once(Link link, int warnings)
+    {
+        await using Shop shop = new(link, 1);
+        WebApplication app = await shop.StartAsync(0);
+        Assert.Equal("apple;", await shop.AddToCartAsync(await shop.LogInAsync(0), 0, "apple"));
+        Assert.DoesNotContain(shop.Log.Warnings, static line => line.EventId == 395);
+        IDistributedCache cache = app.Services.GetRequiredService<IDistributedCache>();
+
+        cache.SetString("k", "v");
+        Assert.Equal("v", cache.GetString("k"));
+
+        Assert.Equal(warnings, shop.Log.Warnings.Count(static line => line.EventId == 395));
+    }
+}
