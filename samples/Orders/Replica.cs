@@ -36,8 +36,8 @@ internal static class Replica
         open?.Guard(app);
         app.MapShop();
         app.MapEtcdApi();
-        app.MapHealthChecks("/ready", new HealthCheckOptions { Predicate = static check => check.Tags.Contains("ready") });
-        app.MapHealthChecks("/live", new HealthCheckOptions { Predicate = static check => check.Tags.Contains("live") });
+        app.MapHealthChecks("/ready", new HealthCheckOptions { Predicate = static check => check.Tags.Contains("ready") }).ShortCircuit();
+        app.MapHealthChecks("/live", new HealthCheckOptions { Predicate = static check => check.Tags.Contains("live") }).ShortCircuit();
         app.MapRaftKvConsole("/raftkv", static console => console.AllowsWrites = true);
         return app;
     }

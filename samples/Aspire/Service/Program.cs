@@ -15,13 +15,13 @@ builder.Services.AddOpenTelemetry()
     .UseOtlpExporter();
 WebApplication app = builder.Build();
 
-app.MapHealthChecks("/health/ready", new() { Predicate = check => check.Tags.Contains("ready") });
+app.MapHealthChecks("/health/ready", new() { Predicate = check => check.Tags.Contains("ready") }).ShortCircuit();
 app.MapHealthChecks("/health/quorum", new()
 {
     Predicate = check => check.Tags.Contains("quorum"),
     // Aspire reads only the status code, which is 200 for a degraded check by default.
     ResultStatusCodes = { [HealthStatus.Degraded] = StatusCodes.Status503ServiceUnavailable },
-});
+}).ShortCircuit();
 app.MapPut("/{key}/{value}", async (string key, string value, IKeyValueStore store) => (await store.PutAsync(key, value)).Revision);
 app.MapGet("/{key}", async (string key, IKeyValueStore store) =>
     await store.GetAsync(key) is { } found ? Results.Text(found.ValueText) : Results.NotFound());

@@ -25,4 +25,23 @@ public sealed class SessionRecipeTests
 
         Assert.Equal(warnings, shop.Log.Warnings.Count(static line => line.EventId == 395));
     }
+
+    [Fact]
+    public async Task The_documented_liveness_probe_passes_beside_sessions_without_a_quorum()
+    {
+        Action<WebApplication> mapProbes = new ManualProgram("docs/using/hosting.md", "# Host the store").CompileEndpoints();
+        await using Shop shop = new(Link.OwnPort, 3)
+        {
+            RequestTimeout = TimeSpan.FromSeconds(1),
+            Map = app =>
+            {
+                app.UseSession();
+                mapProbes(app);
+            },
+        };
+
+        await shop.StartAsync(0);
+
+        Assert.Equal("Healthy", await shop.OpenBrowser().GetStringAsync(shop.Url(0, "/live")));
+    }
 }
