@@ -1,9 +1,11 @@
 using Medallion.Threading;
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -114,7 +116,8 @@ public static class IntegrationExtensions
     /// <param name="prefix">The key prefix under which the data protection keys are stored.</param>
     /// <remarks>
     /// The keys are marked with a <see cref="ConfidentialPrefix"/>. Anyone with access to the store's files or backups can read them, unless you
-    /// encrypt them, for example with <c>ProtectKeysWithCertificate</c>.
+    /// encrypt them, for example with <c>ProtectKeysWithCertificate</c>. A web application loads the keys in the background when it starts.
+    /// Until then, requests other than health probes wait for a limited time.
     /// </remarks>
     public static IDataProtectionBuilder PersistKeysToRaftKv(
         this IDataProtectionBuilder protection, string? key = null, string prefix = "data-protection/")
@@ -124,7 +127,9 @@ public static class IntegrationExtensions
         RaftKvBuilder storeBuilder = new(protection.Services, key);
         protection.Services.AddSingleton(new ConfidentialPrefix(prefix, key));
         protection.Services.AddOptions<KeyManagementOptions>().Configure<IServiceProvider>((options, provider) =>
-            options.XmlRepository = new DataProtectionKeyRepository(storeBuilder.GetStoreOrClient(provider), prefix, TimeProvider.System));
+            options.XmlRepository = new DataProtectionKeyRepository(
+                storeBuilder.GetStoreOrClient(provider), prefix, TimeProvider.System, NeedsThreadPool(storeBuilder, provider)));
+        protection.Services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, KeyRingLoader>());
         KeyRingPreloadSuppressor.DisablePreload(protection.Services);
         return protection;
     }

@@ -7,7 +7,7 @@ namespace RaftKv.Hosting.Protection;
 
 /// <summary>
 /// Stops data protection from loading its keys during startup. The load would wait for a quorum, which may depend on this application having started,
-/// and would then log a failure. The keys are loaded on first use instead.
+/// and would then log a failure. A web application has <see cref="KeyRingLoader"/> instead, and other applications load the keys on first use.
 /// </summary>
 internal sealed class KeyRingPreloadSuppressor : IKeyRingProvider
 {
@@ -31,5 +31,5 @@ internal sealed class KeyRingPreloadSuppressor : IKeyRingProvider
 
     /// <summary>Always throws. The preloading service tolerates any failure.</summary>
     public IKeyRing GetCurrentKeyRing() => throw new InvalidOperationException("The Data Protection keys cannot be preloaded at startup, because the "
-        + "RaftKv store may not be available yet. No action is needed: they are loaded on first use.");
+        + "RaftKv store may not be available yet. No action is needed: they are loaded later.");
 }

@@ -63,4 +63,7 @@ internal static partial class HostingLog
         "IDistributedCache.{Method} was called synchronously. With a client or UseHttpPort, many such calls starve the thread pool and time out, and "
         + "sessions then appear empty. Use the asynchronous methods, and await Session.LoadAsync before you use a session")]
     public static partial void SynchronousCacheCall(ILogger logger, string method);
+
+    [LoggerMessage(396, LogLevel.Warning, "The data protection keys cannot be loaded at startup, so they are loaded on first use: {Reason}")]
+    public static partial void KeyRingNotLoaded(ILogger logger, string reason);
 }

@@ -1,0 +1,106 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.AspNetCore.DataProtection.KeyManagement.Internal;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Session;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using RaftKv.Hosting.Running;
+using RaftKv.Node.Telemetry;
+
+namespace RaftKv.Hosting.Protection;
+
+/// <summary>
+/// Loads a web application's key ring in the background, and lets requests wait for it asynchronously. Data protection has only synchronous methods,
+/// so each early request would otherwise block a pool thread. Requests of peers are handled by an outer filter, and never get here.
+/// </summary>
+internal sealed class KeyRingLoader(IServiceProvider services) : IStartupFilter
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan OutageWaitMax = TimeSpan.FromSeconds(5);
+
+    // The store's RequestTimeout normally ends the first attempt much earlier.
+    private static readonly TimeSpan FirstAttemptWaitMax = TimeSpan.FromMinutes(1);
+
+    private readonly TaskCompletionSource _firstAttempt = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _completion = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly ProbeDetector _probes = new(services);
+    private readonly bool _hasSessions = services.GetService<IServiceProviderIsService>()?.IsService(typeof(ISessionStore)) == true;
+
+    // Null once requests need no special treatment, or if the application has replaced the repository.
+    private volatile KeyRingReader? _reader;
+
+    public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => application =>
+    {
+        application.Use((context, rest) => _reader is { } reader ? ServeAsync(context, rest, reader) : rest(context));
+        next(application);
+        if (!DocumentGenerationDetector.IsGenerating)
+            _ = LoadAsync(services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? CancellationToken.None);
+    };
+
+    private async Task ServeAsync(HttpContext context, RequestDelegate next, KeyRingReader reader)
+    {
+        if (!_completion.Task.IsCompleted && !_probes.IsProbe(context.Request))
+        {
+            await WaitAsync(_firstAttempt.Task, FirstAttemptWaitMax).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            // During an outage, requests that are unlikely to need a key stay fast.
+            if (_hasSessions || context.Request.Headers is { Cookie.Count: > 0 } or { Authorization.Count: > 0 })
+                await WaitAsync(_completion.Task, OutageWaitMax).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (context.RequestAborted.IsCancellationRequested)
+                return;
+        }
+        if (reader.IsStartupOver)
+            _reader = null;
+        reader.EnterWebRequest();
+        await next(context).ConfigureAwait(false);
+
+        Task WaitAsync(Task task, TimeSpan timeout) => task.WaitAsync(timeout, TimeProvider.System, context.RequestAborted);
+    }
+
+    private async Task LoadAsync(CancellationToken stopping)
+    {
+        TraceSuppressor.Suppress();
+        GuardedLogger<KeyValueStore> logger = new(services);
+        try
+        {
+            if (services.GetRequiredService<IOptions<KeyManagementOptions>>().Value.XmlRepository is not DataProtectionKeyRepository repository)
+                return;
+            _reader = repository.Reader;
+            while (!await TryLoadAsync(repository.Reader, stopping).ConfigureAwait(false))
+            {
+                _firstAttempt.TrySetResult();
+                await Task.Delay(RetryDelay, TimeProvider.System, stopping).ConfigureAwait(false);
+            }
+        }
+        catch (Exception failure)
+        {
+            if (!stopping.IsCancellationRequested && !TransientFailureClassifier.IsStoreClosed(failure))
+                HostingLog.KeyRingNotLoaded(logger, failure.Message);
+        }
+        finally
+        {
+            _reader?.EndPreloading();
+            _completion.TrySetResult();
+            _firstAttempt.TrySetResult();
+        }
+    }
+
+    private async Task<bool> TryLoadAsync(KeyRingReader reader, CancellationToken stopping)
+    {
+        try
+        {
+            // Data protection logs each failure as an error, so it is called only once the store has responded.
+            await reader.PreloadAsync(stopping).ConfigureAwait(false);
+            await Task.Factory.StartNew(
+                () => services.GetRequiredService<IKeyRingProvider>().GetCurrentKeyRing(), stopping, TaskCreationOptions.LongRunning,
+                TaskScheduler.Default).ConfigureAwait(false);
+            return true;
+        }
+        catch (RaftKvException failure) when (TransientFailureClassifier.IsOutage(failure) && failure.Error != RaftKvError.NoSpace)
+        {
+            return false;
+        }
+    }
+}
