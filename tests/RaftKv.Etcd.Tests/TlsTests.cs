@@ -99,6 +99,28 @@ public sealed class TlsTests
         await check.ReportsAsync(output);
     }
 
+    [Theory]
+    [InlineData("mesh", "mesh", "", "cn=peer,mesh", "ready to serve")]
+    [InlineData("mesh", "mesh", "", "hostname=localhost", "ready to serve")]
+    [InlineData("peer", "mesh", "", "", "--peer-cert-allowed-cn or --peer-cert-allowed-hostname must allow it, but neither is set")]
+    [InlineData("peer", "mesh", "", "cn=peer hostname=localhost", "must allow it, but its certificate has the common name 'mesh'")]
+    [InlineData("mesh", "peer", "", "cn=peer hostname=localhost", "must allow it, but its certificate has the common name 'mesh'")]
+    [InlineData("peer", "mesh", "raftkv://other/1", "cn=peer,mesh", "and raftkv://other/1, not ")]
+    public async Task A_peer_with_a_SPIFFE_certificate_must_match_every_list_of_allowed_names(
+        string listens, string dials, string uri, string lists, string output)
+    {
+        using CertificateFolder files = new();
+        files.Issue("mesh", uris: $"spiffe://shop.example/store {uri}".Trim().Split(' '));
+        TestServer[] two = TestServer.BeginTwo(
+            [.. files.ServerFlags, .. lists.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(list => $"--peer-cert-allowed-{list}")],
+            [
+                .. files.ServerFlags, $"--peer-cert-file={files[$"{listens}.crt"]}", $"--peer-key-file={files[$"{listens}.key"]}",
+                $"--peer-client-cert-file={files[$"{dials}.crt"]}", $"--peer-client-key-file={files[$"{dials}.key"]}",
+            ]);
+        await using TestServer check = two[0], other = two[1];
+        await check.ReportsAsync(output);
+    }
+
     [Fact]
     public async Task A_dialed_peer_must_present_a_certificate_for_the_dialed_address()
     {

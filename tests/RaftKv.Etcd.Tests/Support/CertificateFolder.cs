@@ -83,7 +83,7 @@ internal sealed class CertificateFolder : IDisposable
     /// <remarks>The default subject has the name as its common name. All certificates with another subject share one key.</remarks>
     public void Issue(
         string name, string? host = null, bool isExpired = false, bool onlyServes = false, DateTimeOffset? end = null,
-        X500DistinguishedName? subject = null)
+        X500DistinguishedName? subject = null, string[]? uris = null)
     {
         using RSA key = RSA.Create();
         key.ImportFromPem(Keys.GetOrAdd(subject is null ? _issued++ : 0, static _ => NewKey()));
@@ -99,6 +99,8 @@ internal sealed class CertificateFolder : IDisposable
             else
                 names.AddDnsName(named);
         }
+        foreach (string uri in uris ?? [])
+            names.AddUri(new Uri(uri));
         request.CertificateExtensions.Add(names.Build());
         using X509Certificate2 certificate =
             request.Create(_root, Start.AddHours(1), isExpired ? Start.AddHours(2) : end ?? End.AddDays(-1), RandomNumberGenerator.GetBytes(8));

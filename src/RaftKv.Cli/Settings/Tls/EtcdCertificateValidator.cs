@@ -46,6 +46,23 @@ internal sealed class EtcdCertificateValidator
         }
     }
 
+    /// <inheritdoc cref="TlsPolicy.RefusesForeignIdentity"/>
+    /// <remarks>The issuer of such a certificate also signs for other workloads, so the allowed names apply in both directions.</remarks>
+    public string? FindForeignIdentityError(X509Certificate2 certificate)
+    {
+        const string Rule = "so --peer-cert-allowed-cn or --peer-cert-allowed-hostname must allow it";
+        if (AllowedCommonNames.Length + AllowedHosts.Length == 0)
+            return $"{Rule}, but neither is set";
+        try
+        {
+            return FindDisallowedNameError(certificate) is { } error ? $"{Rule}, but {error}" : null;
+        }
+        catch (Exception e) when (e is CryptographicException or ArgumentException)
+        {
+            return $"{Rule}, but it cannot be checked: {e.Message}";
+        }
+    }
+
     /// <inheritdoc cref="TlsPolicy.FindRevokedSerials"/>
     /// <exception cref="IOException">The revocation list cannot be read.</exception>
     public string[] FindRevokedSerials(IEnumerable<string> serials) =>

@@ -37,6 +37,7 @@ internal sealed record TlsVersionsAndCiphers(SslProtocols Protocols, CipherSuite
             CipherSuites = Suites,
             Refuses = validator.GetRejectionReason,
             FindRevokedSerials = validator.FindRevokedSerials,
+            RefusesForeignIdentity = validator.FindForeignIdentityError,
         };
 
     private static SslProtocols? ParseVersion(string text) => text switch

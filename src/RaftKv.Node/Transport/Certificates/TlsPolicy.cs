@@ -1,5 +1,6 @@
 using System.Net.Security;
 using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
 
 namespace RaftKv.Node.Transport;
 
@@ -27,4 +28,10 @@ public sealed class TlsPolicy
     /// Takes distinct serial numbers in hexadecimal, and returns those that are revoked. It is called periodically for open connections.
     /// </summary>
     internal Func<IEnumerable<string>, IEnumerable<string>>? FindRevokedSerials { get; init; }
+
+    /// <summary>
+    /// Returns why a certificate that has only URIs of other systems, such as SPIFFE, may not act as a member, or null if it may. Without this
+    /// function, such a certificate identifies no member.
+    /// </summary>
+    internal Func<X509Certificate2, string?>? RefusesForeignIdentity { get; init; }
 }

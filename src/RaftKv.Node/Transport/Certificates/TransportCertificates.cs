@@ -31,5 +31,7 @@ public sealed class TransportCertificates
     /// <returns><c>raftkv://cluster/id</c>, with the cluster's name URI-escaped.</returns>
     public static string UriOf(string clusterId, NodeId member) => $"{UriOfCluster(clusterId)}{member}";
 
+    internal static bool HasMemberScheme(string uri) => uri.StartsWith("raftkv:", StringComparison.OrdinalIgnoreCase);
+
     internal static string UriOfCluster(string clusterId) => $"raftkv://{Uri.EscapeDataString(clusterId)}/";
 }

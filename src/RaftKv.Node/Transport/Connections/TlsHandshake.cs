@@ -120,7 +120,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
             bool hasOnlySecret = stream.RemoteCertificate is null or { Issuer: SelfSignedTlsHandshake.CertificateName };
             return new HandshakeRefusal(reason, hasOnlySecret ? HandshakeRefusalCode.CertificateMissing : HandshakeRefusalCode.Other);
         }
-        List<string> certificateUris = ReadSubjectAltUris(stream.RemoteCertificate);
+        List<string> certificateUris = validator.BindingUris;
         connection.PeerCertificateUris = certificateUris.Count == 0 && acceptsMissingMemberUri ? null : certificateUris;
         connection.PeerCertificateSubject = stream.RemoteCertificate?.Subject;
         ConnectionTrustMonitor.VerifiedCertificateChain verifiedChain = validator.VerifiedChain!;
@@ -203,15 +203,32 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
 
         public ConnectionTrustMonitor.VerifiedCertificateChain? VerifiedChain { get; private set; }
 
+        /// <summary>The URIs that limit which members the peer may act as.</summary>
+        public List<string> BindingUris { get; private set; } = [];
+
         public bool Validate(object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
         {
+            BindingUris = ReadSubjectAltUris(certificate);
             RejectionReason = CertificateUtilities.FindTrustError(certificate, chain, certificateSource.TrustsAnybody ? SslPolicyErrors.None : errors)
+                ?? CheckForeignIdentity((X509Certificate2)certificate!)
                 ?? certificateSource.Policy.Refuses?.Invoke(new TlsPeer(chain!, address, wasDialed));
             if (RejectionReason is null)
                 VerifiedChain = new ConnectionTrustMonitor.VerifiedCertificateChain(
                     chain!, wasDialed, requiresTrustAnchor: !certificateSource.TrustsAnybody);
             // On Linux, rejecting here would close the connection without a reason. So let the handshake finish, and then send only the reason.
             return true;
+        }
+
+        // If the policy allows a certificate with only the URIs of other systems, it counts as one without URIs.
+        private string? CheckForeignIdentity(X509Certificate2 certificate)
+        {
+            if (BindingUris.Count == 0 || BindingUris.Exists(TransportCertificates.HasMemberScheme)
+                || certificateSource.Policy.RefusesForeignIdentity is not { } refuses)
+                return null;
+            if (refuses(certificate) is { } reason)
+                return $"its certificate names {string.Join(" and ", BindingUris)}, {reason}";
+            BindingUris = [];
+            return null;
         }
     }
 }
