@@ -39,13 +39,20 @@ internal sealed class TestAuthority : IDisposable
         AcceptsUnnamed = true,
     };
 
+    /// <summary>A member's certificate with a single extended key usage.</summary>
+    public TransportCertificates IssueForUsage(long member, string usageOid) => new()
+    {
+        Certificate = Sign(TransportCertificates.UriOf("orders", new NodeId(member)), -1, 1, usageOid),
+        TrustedRoots = [Root],
+    };
+
     public void Dispose()
     {
         Root.Dispose();
         _key.Dispose();
     }
 
-    private X509Certificate2 Sign(string? uri, int validFromDays, int validToDays)
+    private X509Certificate2 Sign(string? uri, int validFromDays, int validToDays, string? usageOid = null)
     {
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         CertificateRequest request = new("CN=member", key, HashAlgorithmName.SHA256);
@@ -54,6 +61,8 @@ internal sealed class TestAuthority : IDisposable
         if (uri is not null)
             names.AddUri(new Uri(uri));
         request.CertificateExtensions.Add(names.Build());
+        if (usageOid is not null)
+            request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid(usageOid)], false));
         byte[] serial = RandomNumberGenerator.GetBytes(8);
         DateTimeOffset now = DateTimeOffset.UtcNow;
         using X509Certificate2 signed = request.Create(Root, now + validFromDays * Day, now + validToDays * Day, serial);

@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -74,6 +76,51 @@ public sealed class TlsTests : IAsyncDisposable
         Assert.Contains($": {reason}", Assert.Single(two.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
         int before = two.Received.Messages.Count;
         await Until.True(() => Arrives(three, 3, two) && two.Received.Messages.Count > before, "the others still talk");
+    }
+
+    [Theory]
+    [InlineData("1.3.6.1.5.5.7.3.1", "clientAuth")]
+    [InlineData("1.3.6.1.5.5.7.3.2", "serverAuth")]
+    public async Task The_refusal_of_a_certificate_names_its_missing_usage(string usage, string missing)
+    {
+        TcpMember two = Member(new TcpMember(2) { Certificates = new SettableCertificates(_authority.IssueForUsage(2, usage)) });
+        two.Start((1, _nobody.Address));
+
+        (PeerConnection? connection, string reported) = await ConnectAsync(_authority.IssueForUsage(1, usage), two);
+
+        Assert.Null(connection);
+        Assert.EndsWith($"extended key usage {missing}", reported, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(true, "db1.example", "db1.example")]
+    [InlineData(false, "db1.example", "db1.example")]
+    [InlineData(true, "db1.example.", "db1.example")]
+    [InlineData(true, "shop_db_1", "shop_db_1")]
+    [InlineData(true, "db--1.example", "db--1.example")]
+    public async Task The_dialed_host_is_sent_as_the_server_name_and_need_not_match_the_certificate(bool hasCertificate, string host, string sent)
+    {
+        using TcpListener listener = new(IPAddress.Loopback, 0);
+        listener.Start();
+        using Socket socket = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        await socket.ConnectAsync(listener.LocalEndpoint);
+        using PeerConnection connection = PeerConnection.FromSocket(socket, 0);
+        await using SslStream server = new(new NetworkStream(await listener.AcceptSocketAsync(), ownsSocket: true));
+        TlsHandshake handshake = new(Options(hasCertificate ? new SettableCertificates(_authority.Issue(1)) : null));
+        string? received = null;
+        Task accepted = server.AuthenticateAsServerAsync(new SslServerAuthenticationOptions
+        {
+            ServerCertificateSelectionCallback = (_, name) =>
+            {
+                received = name;
+                return TlsKeyImporter.EnsureUsable(_authority.Issue(2).Certificate);
+            },
+        });
+
+        Assert.Null(await Task.Run(() => handshake.SecureOutbound(connection, new NodeId(2), new DnsEndPoint(host, 1))).WaitAsync(Until.WaitLimit));
+
+        await accepted.WaitAsync(Until.WaitLimit);
+        Assert.Equal(sent, received);
     }
 
     [Fact]

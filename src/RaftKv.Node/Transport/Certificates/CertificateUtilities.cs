@@ -106,7 +106,7 @@ internal static class CertificateUtilities
         if (!errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors))
             return null;
         X509ChainStatusFlags flags = chain is null ? X509ChainStatusFlags.PartialChain : GetChainErrors(chain);
-        return flags == X509ChainStatusFlags.NoError ? null : DescribeChainErrors(peerCertificate, flags);
+        return flags == X509ChainStatusFlags.NoError ? null : DescribeChainErrors(peerCertificate, chain, flags);
     }
 
     // .NET trusts a chain only if it ends in a root, but users also configure an intermediate CA as trusted. Errors above the trusted certificate are
@@ -133,7 +133,7 @@ internal static class CertificateUtilities
         statuses.Aggregate(X509ChainStatusFlags.NoError, static (all, status) => all | status.Status);
 
     // An invalid signature means that another root with the same name has issued the certificate.
-    private static string DescribeChainErrors(X509Certificate2 peerCertificate, X509ChainStatusFlags flags)
+    private static string DescribeChainErrors(X509Certificate2 peerCertificate, X509Chain? chain, X509ChainStatusFlags flags)
     {
         const X509ChainStatusFlags UntrustedFlags = X509ChainStatusFlags.UntrustedRoot | X509ChainStatusFlags.PartialChain
             | X509ChainStatusFlags.NotSignatureValid;
@@ -143,6 +143,12 @@ internal static class CertificateUtilities
         {
             return "its certificate, or one in its chain, is not valid now; "
                 + $"its own is valid from {peerCertificate.NotBefore.ToUniversalTime():u} to {peerCertificate.NotAfter.ToUniversalTime():u}";
+        }
+        if (flags.HasFlag(X509ChainStatusFlags.NotValidForUsage) && chain?.ChainPolicy.ApplicationPolicy is [var requiredUsage])
+        {
+            const string ClientAuthOid = "1.3.6.1.5.5.7.3.2";
+            string usage = requiredUsage.Value == ClientAuthOid ? "clientAuth" : "serverAuth";
+            return $"its certificate is invalid: {flags}; it and its issuers must allow the extended key usage {usage}";
         }
         return $"its certificate is invalid: {flags}";
     }

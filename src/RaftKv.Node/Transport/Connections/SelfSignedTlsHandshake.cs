@@ -37,11 +37,12 @@ internal static class SelfSignedTlsHandshake
     }
 
     /// <exception cref="AuthenticationException">The handshake failed.</exception>
-    public static void AuthenticateAsClient(PeerConnection connection, SslProtocols protocols)
+    public static void AuthenticateAsClient(PeerConnection connection, string serverName, SslProtocols protocols)
     {
         SslStream tls = connection.BeginTls();
         tls.AuthenticateAsClient(new SslClientAuthenticationOptions
         {
+            TargetHost = serverName,
             EnabledSslProtocols = protocols,
             AllowRenegotiation = false,
             AllowTlsResume = false,

@@ -65,14 +65,17 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     /// <summary>Secures an outgoing connection to a given member, or to any member. Returns why that failed, or null.</summary>
     public HandshakeRefusal? SecureOutbound(PeerConnection connection, NodeId peer, EndPoint address)
     {
+        // A proxy may route by the server name (SNI). The validation callbacks ignore a mismatch with it.
+        string serverName = (address as DnsEndPoint)?.Host.TrimEnd('.') ?? "";
         if (options.Certificates is not { } certificateSource)
-            return TryHandshake(connection, () => SelfSignedTlsHandshake.AuthenticateAsClient(connection, _defaultProtocols));
+            return TryHandshake(connection, () => SelfSignedTlsHandshake.AuthenticateAsClient(connection, serverName, _defaultProtocols));
         if (TryLoadCertificates(
             certificateSource.CurrentForDialing, out string? certificateError) is not var (certificateContext, chainPolicy, acceptsMissingMemberUri))
             return HandshakeRefusal.Of(certificateError);
         CertificateValidator validator = new(certificateSource, address, wasDialed: true);
         SslClientAuthenticationOptions tlsOptions = new()
         {
+            TargetHost = serverName,
             ClientCertificateContext = certificateContext,
             EnabledSslProtocols = ProtocolsOrDefault(certificateSource.Policy),
             CipherSuitesPolicy = certificateSource.Policy.CipherSuites,
