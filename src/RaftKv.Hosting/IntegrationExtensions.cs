@@ -1,9 +1,11 @@
 using Medallion.Threading;
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -11,6 +13,7 @@ using Microsoft.Extensions.Options;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Caching;
 using RaftKv.Hosting.Health;
+using RaftKv.Hosting.HttpPort;
 using RaftKv.Hosting.Locks;
 using RaftKv.Hosting.Protection;
 using RaftKv.Hosting.Settings;
@@ -55,7 +58,10 @@ public static class IntegrationExtensions
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         builder.Services.AddOptions().AddSingleton(new ConfidentialPrefix(prefix, builder.Key));
         builder.Services.AddSingleton<IDistributedCache>(
-            provider => new StoreDistributedCache(builder.GetStoreOrClient(provider), prefix, GetLeaseClock(builder, provider)));
+            provider => new StoreDistributedCache(builder.GetStoreOrClient(provider), prefix, GetLeaseClock(builder, provider))
+            {
+                BlockingCallLogger = NeedsThreadPool(builder, provider) ? new GuardedLogger<KeyValueStore>(provider) : null,
+            });
         return builder;
     }
 
@@ -110,7 +116,8 @@ public static class IntegrationExtensions
     /// <param name="prefix">The key prefix under which the data protection keys are stored.</param>
     /// <remarks>
     /// The keys are marked with a <see cref="ConfidentialPrefix"/>. Anyone with access to the store's files or backups can read them, unless you
-    /// encrypt them, for example with <c>ProtectKeysWithCertificate</c>.
+    /// encrypt them, for example with <c>ProtectKeysWithCertificate</c>. A web application loads the keys in the background when it starts.
+    /// Until then, requests other than health probes wait for a limited time.
     /// </remarks>
     public static IDataProtectionBuilder PersistKeysToRaftKv(
         this IDataProtectionBuilder protection, string? key = null, string prefix = "data-protection/")
@@ -120,7 +127,9 @@ public static class IntegrationExtensions
         RaftKvBuilder storeBuilder = new(protection.Services, key);
         protection.Services.AddSingleton(new ConfidentialPrefix(prefix, key));
         protection.Services.AddOptions<KeyManagementOptions>().Configure<IServiceProvider>((options, provider) =>
-            options.XmlRepository = new DataProtectionKeyRepository(storeBuilder.GetStoreOrClient(provider), prefix, TimeProvider.System));
+            options.XmlRepository = new DataProtectionKeyRepository(
+                storeBuilder.GetStoreOrClient(provider), prefix, TimeProvider.System, NeedsThreadPool(storeBuilder, provider)));
+        protection.Services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, KeyRingLoader>());
         KeyRingPreloadSuppressor.DisablePreload(protection.Services);
         return protection;
     }
@@ -136,6 +145,12 @@ public static class IntegrationExtensions
             [.. provider.GetServices<SettingsProblemReporter>().Where(reporter => reporter.StoreKey == builder.Key)],
             [.. provider.GetServices<ConfidentialPrefix>().Where(marked => marked.StoreKey == builder.Key).Select(static marked => marked.Prefix)]);
     });
+
+    // On its own port, a member responds on dedicated threads.
+    private static bool NeedsThreadPool(RaftKvBuilder builder, IServiceProvider provider) =>
+        StoreEnvironment.UnwrapDecorators(builder.GetStoreOrClient(provider)) is IRemoteStore
+        || provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(builder.Key ?? Options.DefaultName).Connections
+            is HttpConnectionProvider;
 
     private static TimeProvider GetLeaseClock(RaftKvBuilder builder, IServiceProvider provider) =>
         TestOptionOverrides.LeaseClockOf(

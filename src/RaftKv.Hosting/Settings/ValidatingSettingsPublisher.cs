@@ -28,16 +28,28 @@ internal sealed class ValidatingSettingsPublisher(
         _ = trials.FailuresOf(_desired);
         ForgetOutdatedRefusals(history.Current, trials);
         Stored = history.Current;
+        PublishUnaffectedOptions(history, trials);
+        HistorySearchBudget budget = new(trials, _desired.Items.Count);
         // Only a listener knows what it accepts. While it refuses a value, it is offered the previous one, so it never sees an outdated good value.
         for (int fallbacks = 0; fallbacks <= (history.IsEmpty ? 0 : ListenerFallbacksMax); fallbacks++)
         {
-            LastGoodSettingsFinder finder = new(trials, history, _published, _desired);
+            LastGoodSettingsFinder finder = new(trials, history, budget, history.WithoutDeletedSections(_published), _desired);
             SettingValues valid = await finder.FindAsync(suspects).ConfigureAwait(false);
-            PublishWhatListenersAccept(valid, trials);
+            PublishWhatListenersAccept(valid, history, trials);
             if (_published.Fingerprint == valid.Fingerprint)
                 break;
         }
         reporter.Report(Stored, _desired, _published, trials);
+    }
+
+    // The search among invalid settings can take seconds, and the other settings must not wait for it.
+    private void PublishUnaffectedOptions(SettingsHistory history, SettingsTrials trials)
+    {
+        SettingValues unaffected = new ValidSettingsSelector(trials).SelectUnaffected(_published, _desired);
+        int refusalCount = _listenerRefusals.Count;
+        PublishWhatListenersAccept(unaffected, history, trials);
+        // A listener may accept these values together with the remaining ones.
+        _listenerRefusals.RemoveRange(refusalCount, _listenerRefusals.Count - refusalCount);
     }
 
     private void ForgetOutdatedRefusals(StoredSettings current, SettingsTrials trials)
@@ -54,12 +66,14 @@ internal sealed class ValidatingSettingsPublisher(
     }
 
     // Listener failures can be detected only by publishing the values.
-    private void PublishWhatListenersAccept(SettingValues valid, SettingsTrials trials)
+    private void PublishWhatListenersAccept(SettingValues valid, SettingsHistory history, SettingsTrials trials)
     {
-        SettingValues previous = _published;
+        SettingValues previous = history.WithoutDeletedSections(_published);
         Dictionary<UInt128, (SettingValues Values, Exception Error)> failures = [];
-        if (valid.Fingerprint == previous.Fingerprint || TryPublish(valid))
+        if (valid.Fingerprint == _published.Fingerprint || TryPublish(valid))
             return;
+        // The failure may be transient, so the same values get a second try after the rollback.
+        failures.Clear();
         // The rollback keeps required settings. Without them, the options' listeners would not be called, and would seem to accept anything.
         SettingValues rolledBack = new SectionSearch(valid, previous, trials, trials.IsNoWorse).Run();
         SettingValues accepted = valid;

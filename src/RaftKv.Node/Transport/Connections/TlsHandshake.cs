@@ -65,14 +65,17 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     /// <summary>Secures an outgoing connection to a given member, or to any member. Returns why that failed, or null.</summary>
     public HandshakeRefusal? SecureOutbound(PeerConnection connection, NodeId peer, EndPoint address)
     {
+        // A proxy may route by the server name (SNI). The validation callbacks ignore a mismatch with it.
+        string serverName = (address as DnsEndPoint)?.Host.TrimEnd('.') ?? "";
         if (options.Certificates is not { } certificateSource)
-            return TryHandshake(connection, () => SelfSignedTlsHandshake.AuthenticateAsClient(connection, _defaultProtocols));
+            return TryHandshake(connection, () => SelfSignedTlsHandshake.AuthenticateAsClient(connection, serverName, _defaultProtocols));
         if (TryLoadCertificates(
             certificateSource.CurrentForDialing, out string? certificateError) is not var (certificateContext, chainPolicy, acceptsMissingMemberUri))
             return HandshakeRefusal.Of(certificateError);
         CertificateValidator validator = new(certificateSource, address, wasDialed: true);
         SslClientAuthenticationOptions tlsOptions = new()
         {
+            TargetHost = serverName,
             ClientCertificateContext = certificateContext,
             EnabledSslProtocols = ProtocolsOrDefault(certificateSource.Policy),
             CipherSuitesPolicy = certificateSource.Policy.CipherSuites,
@@ -120,7 +123,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
             bool hasOnlySecret = stream.RemoteCertificate is null or { Issuer: SelfSignedTlsHandshake.CertificateName };
             return new HandshakeRefusal(reason, hasOnlySecret ? HandshakeRefusalCode.CertificateMissing : HandshakeRefusalCode.Other);
         }
-        List<string> certificateUris = ReadSubjectAltUris(stream.RemoteCertificate);
+        List<string> certificateUris = validator.BindingUris;
         connection.PeerCertificateUris = certificateUris.Count == 0 && acceptsMissingMemberUri ? null : certificateUris;
         connection.PeerCertificateSubject = stream.RemoteCertificate?.Subject;
         ConnectionTrustMonitor.VerifiedCertificateChain verifiedChain = validator.VerifiedChain!;
@@ -203,15 +206,32 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
 
         public ConnectionTrustMonitor.VerifiedCertificateChain? VerifiedChain { get; private set; }
 
+        /// <summary>The URIs that limit which members the peer may act as.</summary>
+        public List<string> BindingUris { get; private set; } = [];
+
         public bool Validate(object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
         {
+            BindingUris = ReadSubjectAltUris(certificate);
             RejectionReason = CertificateUtilities.FindTrustError(certificate, chain, certificateSource.TrustsAnybody ? SslPolicyErrors.None : errors)
+                ?? CheckForeignIdentity((X509Certificate2)certificate!)
                 ?? certificateSource.Policy.Refuses?.Invoke(new TlsPeer(chain!, address, wasDialed));
             if (RejectionReason is null)
                 VerifiedChain = new ConnectionTrustMonitor.VerifiedCertificateChain(
                     chain!, wasDialed, requiresTrustAnchor: !certificateSource.TrustsAnybody);
             // On Linux, rejecting here would close the connection without a reason. So let the handshake finish, and then send only the reason.
             return true;
+        }
+
+        // If the policy allows a certificate with only the URIs of other systems, it counts as one without URIs.
+        private string? CheckForeignIdentity(X509Certificate2 certificate)
+        {
+            if (BindingUris.Count == 0 || BindingUris.Exists(TransportCertificates.HasMemberScheme)
+                || certificateSource.Policy.RefusesForeignIdentity is not { } refuses)
+                return null;
+            if (refuses(certificate) is { } reason)
+                return $"its certificate names {string.Join(" and ", BindingUris)}, {reason}";
+            BindingUris = [];
+            return null;
         }
     }
 }
