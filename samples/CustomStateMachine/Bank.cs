@@ -1,67 +1,68 @@
 using System.Net;
+using Microsoft.Extensions.Hosting;
+using RaftKv.Hosting;
 using RaftKv.Node;
-using RaftKv.Raft;
 using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Samples.CustomStateMachine;
 
-/// <summary>Runs three members of the ledger in this process. Each has its own directory and socket, as it would on a separate host.</summary>
+/// <summary>Runs three replicas in this process. Each has its own host, directory and socket, as it would on a separate machine.</summary>
 internal sealed class Bank : IAsyncDisposable
 {
-    private const int Members = 3;
+    public const int Members = 3;
 
-    private readonly List<(RaftNode Node, LedgerMachine Ledger)> _members = [];
+    private readonly IHost[] _replicas;
 
-    private Bank()
-    {
-    }
+    private Bank(IHost[] replicas) => _replicas = replicas;
 
     /// <summary>
     /// Picks free addresses for the members. They must stay the same across restarts, because the stored configuration contains them.
     /// </summary>
     public static IPEndPoint[] DrawAddresses() => [.. FreePorts.Pick(Members)];
 
-    /// <summary>Starts or restarts the members.</summary>
-    public static async Task<Bank> OpenAsync(string directory, IPEndPoint[] addresses)
+    /// <summary>Starts or restarts the replicas of a cluster. With a backup, the cluster must be new.</summary>
+    public static async Task<Bank> OpenAsync(string directory, string clusterId, IPEndPoint[] addresses, string? backup = null)
     {
-        Bank bank = new();
-        for (int i = 0; i < Members; i++)
-        {
-            RaftNodeOptions options = new()
-            {
-                ClusterId = "bank",
-                NodeId = new NodeId(i + 1),
-                DataDirectory = Path.Combine(directory, $"member-{i + 1}"),
-                Listen = addresses[i],
-                // Long enough to outlast elections and a busy disk, so that no transfer ends with an unknown outcome.
-                RequestTimeout = TimeSpan.FromSeconds(60),
-                Members = addresses.Select((address, place) => (Id: new NodeId(place + 1), address))
-                    .ToDictionary(member => member.Id, member => (EndPoint)member.address),
-            };
-            // Far below the default, so that this short run writes checkpoints.
-            LedgerMachine ledger = new() { CheckpointBytes = 10_000 };
-            bank._members.Add((await RaftNode.StartAsync(options, ledger), ledger));
-        }
-        return bank;
+        IHost[] replicas = [.. Enumerable.Range(1, Members).Select(id => Replica.Build(
+        [
+            $"--RaftNode:ClusterId={clusterId}",
+            $"--RaftNode:NodeId={id}",
+            $"--RaftNode:Members={string.Join(',', addresses.Select((address, index) => $"{index + 1}={address}"))}",
+            $"--RaftNode:DataDirectory={Path.Combine(directory, $"{clusterId}-{id}")}",
+            // Long enough to outlast elections and a busy disk, so that no transfer ends with an unknown outcome.
+            "--RaftNode:RequestTimeout=00:01:00",
+            "--Logging:LogLevel:Default=Error",
+            $"--restore={backup}",
+        ]))];
+        await Task.WhenAll(replicas.Select(replica => replica.StartAsync()));
+        return new Bank(replicas);
     }
-
-    public Task<NodeId> WaitForLeaderAsync() => _members[0].Node.WaitForLeaderAsync();
 
     /// <summary>Proposes a transfer at a member. A member that is not the leader forwards it.</summary>
     /// <returns>Whether the transfer was made. It is refused if the funds are insufficient.</returns>
     public async Task<bool> MoveAsync(int member, Transfer transfer) =>
-        (await _members[member % Members].Node.ProposeAsync(transfer.Encode())).Payload.Span[0] == 1;
+        (await GetLedger(member).ProposeAsync(transfer.Encode())).Payload.Span[0] == 1;
 
-    /// <summary>Reads a member's balances with a linearizable read, which includes every acknowledged transfer.</summary>
-    public async Task<long[]> AuditAsync(int member)
+    /// <summary>Reads a member's ledger with a linearizable read, which includes every acknowledged command.</summary>
+    public ValueTask<(long[] Balances, long Day)> AuditAsync(int member) => GetLedger(member).ReadAsync(ledger => (ledger.Audit(), ledger.Day));
+
+    public async Task BackupAsync(string path)
     {
-        await _members[member].Node.ReadBarrierAsync();
-        return _members[member].Ledger.Audit();
+        RaftNode node = await GetLedger(0).GetNodeAsync();
+        await using FileStream file = new(path, new FileStreamOptions
+        {
+            Mode = FileMode.CreateNew, Access = FileAccess.Write, Options = FileOptions.WriteThrough,
+        });
+        await node.BackupAsync(file);
     }
 
     public async ValueTask DisposeAsync()
     {
-        foreach ((RaftNode node, LedgerMachine _) in _members)
-            await node.DisposeAsync();
+        // A host's stop blocks until its member has closed, so each gets its own thread.
+        await Task.WhenAll(_replicas.Select(replica => Task.Run(() => replica.StopAsync())));
+        foreach (IHost replica in _replicas)
+            replica.Dispose();
     }
+
+    private HostedNode<LedgerMachine> GetLedger(int member) => Replica.GetLedger(_replicas[member % Members].Services);
 }

@@ -18,6 +18,10 @@ internal class LedgerMachine : InMemoryStateMachine, IAttestedMachine
     private static readonly byte[] Refused = [0];
 
     private readonly long[] _balances = [.. Enumerable.Repeat(OpeningBalance, Accounts)];
+    private long _day;
+
+    /// <summary>The number of business days that have ended.</summary>
+    public long Day => Read(() => _day);
 
     /// <summary>Returns a consistent copy of all balances.</summary>
     public long[] Audit() => Read(_balances.ToArray);
@@ -30,14 +34,19 @@ internal class LedgerMachine : InMemoryStateMachine, IAttestedMachine
         return new WholeSlice(state.ToArray());
     }
 
-    protected override ReadOnlyMemory<byte> Apply(ReadOnlySpan<byte> command) =>
-        Transfer.Decode(command) is { } transfer && Move(transfer) ? Done : Refused;
+    protected override ReadOnlyMemory<byte> Apply(ReadOnlySpan<byte> command)
+    {
+        if (DayEnd.Decode(command) is { } dayEnd)
+            return EndDay(dayEnd) ? Done : Refused;
+        return Transfer.Decode(command) is { } transfer && Move(transfer) ? Done : Refused;
+    }
 
     protected override void Save(Stream destination)
     {
         using BinaryWriter writer = new(destination);
         foreach (long balance in _balances)
             writer.Write(balance);
+        writer.Write(_day);
     }
 
     protected override void Load(Stream source)
@@ -45,6 +54,16 @@ internal class LedgerMachine : InMemoryStateMachine, IAttestedMachine
         using BinaryReader reader = new(source);
         for (int i = 0; i < Accounts; i++)
             _balances[i] = reader.ReadInt64();
+        _day = reader.ReadInt64();
+    }
+
+    private bool EndDay(DayEnd dayEnd)
+    {
+        // The fence. The command of a deposed leader's job is forwarded to the new leader, so its position has a later term.
+        if (dayEnd.Term != Applied.Term)
+            return false;
+        _day++;
+        return true;
     }
 
     private bool Move(Transfer transfer)

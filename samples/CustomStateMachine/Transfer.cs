@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace RaftKv.Samples.CustomStateMachine;
 
-/// <summary>The ledger's only command: moves an amount from one account to another, if the funds are sufficient.</summary>
+/// <summary>The command that moves an amount from one account to another, if the funds are sufficient.</summary>
 /// <param name="From">The account that pays.</param>
 /// <param name="To">The account that is paid.</param>
 /// <param name="Amount">The amount, which must be at least 1.</param>

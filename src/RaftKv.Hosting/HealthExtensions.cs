@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
 using RaftKv.Hosting.Health;
+using RaftKv.Hosting.Running;
 using RaftKv.Hosting.Settings;
 
 namespace RaftKv.Hosting;
@@ -36,11 +37,7 @@ public static class HealthExtensions
                     $"{prefix}-backup", provider => new BackupHealthCheck(builder.GetStore(provider)), HealthStatus.Degraded, ["backup"]));
             }
         });
-        return checks
-            .Add(new HealthCheckRegistration($"{prefix}-live", provider => new LivenessHealthCheck(builder.GetStore(provider)), null, ["live"]))
-            .Add(new HealthCheckRegistration($"{prefix}-ready", CreateReadinessCheck, null, ["ready"]))
-            .Add(new HealthCheckRegistration(
-                $"{prefix}-quorum", provider => new QuorumHealthCheck(builder.GetStore(provider)), HealthStatus.Degraded, ["quorum"]));
+        return MemberHealthChecks.Add(checks, prefix, provider => new StoreMember(builder.GetStore(provider)), CreateReadinessCheck);
 
         ReadinessHealthCheck CreateReadinessCheck(IServiceProvider provider) =>
             new(builder.GetStore(provider), provider.GetServices<SettingsCatchUpTracker>().Where(tracker => tracker.StoreKey == key),

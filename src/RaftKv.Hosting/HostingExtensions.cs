@@ -2,16 +2,18 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using RaftKv.Coordination;
+using RaftKv.Hosting.Nodes;
 using RaftKv.Hosting.Running;
 using RaftKv.Hosting.Setup;
 using RaftKv.Hosting.Work;
+using RaftKv.Node;
+using RaftKv.Storage.Disk;
 
 namespace RaftKv.Hosting;
 
-/// <summary>Adds stores to .NET applications.</summary>
+/// <summary>Adds stores and custom state machines to .NET applications.</summary>
 /// <remarks>
 /// You can inject <see cref="IKeyValueStore"/> and <see cref="KeyValueStore"/> anywhere, even before the store is open. The store opens in the
 /// background, so startup does not wait for other members. An earlier call opens it on demand. At shutdown, the member drains its requests and closes
@@ -67,6 +69,50 @@ public static class HostingExtensions
         return AddStore(services, key, configure);
     }
 
+    /// <summary>
+    /// Adds a node that replicates your own state machine, and is configured by the section <c>RaftNode</c>. Inject
+    /// <see cref="HostedNode{TMachine}"/> to use it.
+    /// </summary>
+    /// <typeparam name="TMachine">The state machine.</typeparam>
+    /// <param name="builder">The application.</param>
+    /// <param name="createMachine">
+    /// Creates the state machine from the application's services and the directory for its files. It is called for each attempt to open the node,
+    /// and must return a new instance. The host disposes of every instance that is disposable.
+    /// </param>
+    /// <param name="configure">Sets options in code. These override the configuration.</param>
+    /// <remarks>
+    /// The node starts and stops like a store, and can run beside stores. This also adds the health checks <c>raftnode-live</c>,
+    /// <c>raftnode-ready</c> and <c>raftnode-quorum</c>, with the tags <c>live</c>, <c>ready</c> and <c>quorum</c>.
+    /// </remarks>
+    /// <exception cref="InvalidOperationException">The application already has a node.</exception>
+    public static RaftNodeBuilder AddRaftNode<TMachine>(
+        this IHostApplicationBuilder builder, Func<IServiceProvider, IStorageDirectory, TMachine> createMachine,
+        Action<HostedNodeOptions>? configure = null)
+        where TMachine : class, IStateMachine
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        return builder.Services.AddRaftNode(createMachine, configure);
+    }
+
+    /// <inheritdoc
+    ///     cref="AddRaftNode{TMachine}(IHostApplicationBuilder, Func{IServiceProvider, IStorageDirectory, TMachine}, Action{HostedNodeOptions})"/>
+    /// <param name="services">The application's services.</param>
+    /// <param name="createMachine">Creates a new state machine for each attempt to open the node.</param>
+    /// <param name="configure">Sets options in code. These override the configuration.</param>
+    public static RaftNodeBuilder AddRaftNode<TMachine>(
+        this IServiceCollection services, Func<IServiceProvider, IStorageDirectory, TMachine> createMachine,
+        Action<HostedNodeOptions>? configure = null)
+        where TMachine : class, IStateMachine
+    {
+        ArgumentNullException.ThrowIfNull(services);
+        ArgumentNullException.ThrowIfNull(createMachine);
+        NodeRegistration.Add(services, createMachine);
+        services.AddSingleton(static provider => new HostedNode<TMachine>(NodeRegistration.GetMember(provider)));
+        if (configure is not null)
+            services.Configure(configure);
+        return new RaftNodeBuilder(services);
+    }
+
     private static RaftKvBuilder AddStore(IServiceCollection services, string? key, Action<RaftKvOptions>? configure)
     {
         string optionsName = key ?? Options.DefaultName;
@@ -82,10 +128,9 @@ public static class HostingExtensions
             services.AddKeyedSingleton(
                 key, (provider, _) => new StoreServiceProviderBinding(provider, key).BindTo(CreateStore(provider, optionsName)));
             services.AddKeyedSingleton<IKeyValueStore>(key, (provider, _) => builder.GetStore(provider));
-            services.AddSingleton<IHostedService>(provider => new StoreLifetimeService(
-                builder.GetStore(provider), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(optionsName),
-                provider.GetService<IHostApplicationLifetime>(), provider.GetRequiredService<IOptions<HostOptions>>(),
-                provider.GetRequiredService<UnusedStoreDetector>(), new GuardedLogger<KeyValueStore>(provider)));
+            services.AddSingleton<IHostedService>(provider => MemberLifetimeService.Create(
+                provider, new StoreMember(builder.GetStore(provider)), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(optionsName),
+                new GuardedLogger<KeyValueStore>(provider)));
         }
         if (configure is not null)
             optionsBuilder.Configure(configure);
@@ -108,24 +153,12 @@ public static class HostingExtensions
     private static KeyValueStore CreateStore(IServiceProvider provider, string optionsName)
     {
         RaftKvOptions options = provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(optionsName);
-        ILoggerFactory? loggerFactory = provider.GetService<ILoggerFactory>();
-        StoreOptionsConverter converter = RaftKvOptionsValidator.CreateConverter(options, provider.GetService<IHostEnvironment>());
-        DataDirectoryReservation? reservation = DataDirectoryReservation.CountDefaultDirectories(options) is > 1 and var defaultDirectoryCount
-            ? DataDirectoryReservation.ReserveFirstFree(converter.CreateOptions(null).DataDirectory!, defaultDirectoryCount)
-            : null;
-        bool isDefaultDirectory = options.DataDirectory is null;
-        options.DataDirectory ??= reservation?.Path;
         options.SuspendBackgroundWork |= BackgroundWorkGate.IsSuspendedInConfiguration(provider);
-        KeyValueStoreOptions storeOptions = converter.CreateOptions(loggerFactory);
-        if (storeOptions.DataDirectory is { } directory)
-            provider.GetRequiredService<UnusedStoreDetector>().Add(options, directory, isDefaultDirectory);
-        KeyValueStore store = KeyValueStore.Prepare(storeOptions, opensOnDemand: true);
+        KeyValueStore store = MemberDirectorySelector.CreateMember(
+            provider, options, static storeOptions => KeyValueStore.Prepare(storeOptions, opensOnDemand: true), static store => store.Completion);
         store.Operations.JobAndQueueHandler = new JobAndQueueAdminHandler(
             store, provider.GetService<TimeProvider>() ?? TimeProvider.System,
             WorkPrefix.Of(provider, optionsName == Options.DefaultName ? null : optionsName)).RunAndSerializeAsync;
-        if (reservation is not null)
-            _ = store.Completion.ContinueWith(
-                _ => reservation.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         return store;
     }
 }

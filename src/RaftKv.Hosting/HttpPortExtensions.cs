@@ -1,8 +1,7 @@
-using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using RaftKv.Hosting.HttpPort;
+using RaftKv.Hosting.Running;
 
 namespace RaftKv.Hosting;
 
@@ -22,26 +21,9 @@ public static class HttpPortExtensions
     public static RaftKvBuilder UseHttpPort(this RaftKvBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        IServiceCollection services = builder.Services;
-        if (!services.Any(static service => service.ServiceType == typeof(PeerHttpUpgradeMiddleware)))
-        {
-            services.AddSingleton<PeerHttpUpgradeMiddleware>();
-            // The first filter is the outermost, so peer requests also bypass host filtering.
-            services.Insert(
-                0, ServiceDescriptor.Singleton<IStartupFilter>(static provider => provider.GetRequiredService<PeerHttpUpgradeMiddleware>()));
-            DeferredStopKestrelWrapper.WrapKestrel(services);
-        }
-        string optionsName = builder.Key ?? Options.DefaultName;
-        services.AddOptions<RaftKvOptions>(optionsName)
-            .Configure<PeerHttpUpgradeMiddleware>(
-                static (options, peerMiddleware) => options.Connections = new HttpConnectionProvider(options, peerMiddleware.GetBoundAddressesAsync))
-            .Validate(
-                static options => options.InMemory || options.SharedSecret is not null || options.Certificates is not null
-                    || !string.IsNullOrEmpty(options.CertificateFile),
-                "UseHttpPort requires SharedSecret or certificates. Without them, any client that reaches the application could join as a member "
-                + "and read all data.");
-        services.AddSingleton<IHostedService>(provider => new HttpPortLifetimeService(
-            builder.GetStore(provider), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(optionsName), provider));
+        HttpPortRegistration.Add(
+            builder.Services.AddOptions<RaftKvOptions>(builder.Key ?? Options.DefaultName), static options => options,
+            static (options, connections) => options.Connections = connections, provider => new StoreMember(builder.GetStore(provider)));
         return builder;
     }
 }

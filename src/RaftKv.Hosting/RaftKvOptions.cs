@@ -247,6 +247,9 @@ public sealed class RaftKvOptions
     /// <summary>The section that the options were read from.</summary>
     internal string SectionPath { get; set; } = "RaftKv";
 
+    /// <summary>The folder that contains the default data directories.</summary>
+    internal string DefaultDirectoryParent { get; init; } = "data";
+
     /// <summary>One error message for each configuration value that could not be read.</summary>
     internal List<string> ParseErrors { get; } = [];
 }

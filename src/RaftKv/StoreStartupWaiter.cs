@@ -10,20 +10,20 @@ internal static class StoreStartupWaiter
     public static async Task WaitForReplayAndRestoreAsync(
         RaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options, CancellationToken cancellationToken)
     {
-        await WaitForReplayAsync(node, options, cancellationToken).InPlace();
+        await WaitForReplayAsync(node, options.RequestTimeout, options.NodeTimeProvider, cancellationToken).InPlace();
         await new BootstrapRestoreRunner(node, machine, options, cancellationToken).EnsureRestoredAsync().InPlace();
     }
 
     // Waits without a timeout for committed entries to be applied. The exception is a single voter whose disk accepts no writes: it cannot commit the
     // rest of its log, so it opens with the entries that it has applied.
-    private static async Task WaitForReplayAsync(RaftNode node, KeyValueStoreOptions options, CancellationToken cancellationToken)
+    public static async Task WaitForReplayAsync(RaftNode node, TimeSpan stallTimeout, TimeProvider clock, CancellationToken cancellationToken)
     {
         while (true)
         {
             LogIndex commitIndex = node.Status.Raft.Commit;
             try
             {
-                await node.Recovered.WaitAsync(options.RequestTimeout, options.NodeTimeProvider, cancellationToken).InPlace();
+                await node.Recovered.WaitAsync(stallTimeout, clock, cancellationToken).InPlace();
                 return;
             }
             catch (TimeoutException) when (node.Status.Raft is { Configuration.Voters: [_] } status

@@ -44,6 +44,7 @@ public sealed class OptionsTests
     [Theory]
     [InlineData(typeof(KeyValueStoreOptions), typeof(RaftNodeOptions))]
     [InlineData(typeof(RaftKvOptions), typeof(KeyValueStoreOptions))]
+    [InlineData(typeof(HostedNodeOptions), typeof(RaftNodeOptions))]
     public void An_option_has_the_same_default_as_in_the_layer_below(Type upper, Type lower)
     {
         (object above, object below) = (Activator.CreateInstance(upper)!, Activator.CreateInstance(lower)!);

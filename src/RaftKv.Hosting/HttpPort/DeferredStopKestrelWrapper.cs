@@ -8,10 +8,10 @@ using Microsoft.Extensions.Options;
 namespace RaftKv.Hosting.HttpPort;
 
 /// <summary>
-/// Wraps Kestrel. At shutdown, it drains the application's requests at the usual time, but keeps listening until the stores have closed.
+/// Wraps Kestrel. At shutdown, it drains the application's requests at the usual time, but keeps listening until the members have closed.
 /// </summary>
 /// <remarks>
-/// Kestrel is the first service to stop. The store is the last, and the requests and services that still use it need a leader. Any member may
+/// Kestrel is the first service to stop. The member is the last, and the requests and services that still use it need a leader. Any member may
 /// become the leader meanwhile, and must then be able to connect.
 /// </remarks>
 internal sealed class DeferredStopKestrelWrapper : IServer
@@ -30,7 +30,7 @@ internal sealed class DeferredStopKestrelWrapper : IServer
     {
         (_kestrel, _peerMiddleware) = (kestrel, services.GetRequiredService<PeerHttpUpgradeMiddleware>());
         _shutdownTimeout = services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout;
-        // Callbacks run newest first. The stores register theirs later, so they close before this one runs.
+        // Callbacks run newest first. The members register theirs later, so they close before this one runs.
         services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopped.Register(() => _ = StopKestrelAsync());
     }
 
@@ -58,7 +58,7 @@ internal sealed class DeferredStopKestrelWrapper : IServer
 
     public async Task StopAsync(CancellationToken cancellationToken)
     {
-        if (!_peerMiddleware.HasRegisteredStores)
+        if (!_peerMiddleware.HasRegisteredMembers)
         {
             await _kestrel.StopAsync(cancellationToken).ConfigureAwait(false);
             return;

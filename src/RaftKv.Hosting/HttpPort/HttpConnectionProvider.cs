@@ -9,25 +9,27 @@ namespace RaftKv.Hosting.HttpPort;
 /// <summary>
 /// Provides a member's connections over HTTP. It dials the other members' ports, and accepts the connections that arrive at the application's port.
 /// </summary>
-/// <param name="options">The store's options. They are still being configured when this object is created, so read them lazily.</param>
+/// <param name="getOptions">Returns the options. They are still being configured when this object is created, so read them lazily.</param>
 /// <param name="getBoundAddresses">Waits until the application is listening, and returns its addresses.</param>
 [SuppressMessage("Usage", "CA2213", Justification = "The source has no timer, and requests that come late ask for its token.")]
-internal sealed class HttpConnectionProvider(RaftKvOptions options, Func<CancellationToken, Task<IPEndPoint[]>> getBoundAddresses)
+internal sealed class HttpConnectionProvider(Func<RaftKvOptions> getOptions, Func<CancellationToken, Task<IPEndPoint[]>> getBoundAddresses)
     : IConnectionProvider, IDisposable
 {
     private const int BacklogMax = 128;
 
     private readonly CancellationTokenSource _closedSource = new();
 
-    // Connections queue here while the store is not open. When the queue is full, the oldest is closed, because its sender has long timed out.
+    // Connections queue here while the member is not open. When the queue is full, the oldest is closed, because its sender has long timed out.
     private readonly Channel<MemberConnection> _acceptBacklog = Channel.CreateBounded<MemberConnection>(
         new BoundedChannelOptions(BacklogMax) { FullMode = BoundedChannelFullMode.DropOldest }, static dropped => dropped.Stream.Dispose());
 
     private HttpTunnelDialer? _dialer;
 
-    public string ClusterId => options.ClusterId ?? new KeyValueStoreOptions().ClusterId;
+    public string ClusterId => Options.ClusterId ?? new KeyValueStoreOptions().ClusterId;
 
     public bool IsClosed => _closedSource.IsCancellationRequested;
+
+    private RaftKvOptions Options => field ??= getOptions();
 
     public static IPEndPoint ToEndPoint(IPAddress address, int port) => new(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, port);
 
@@ -58,7 +60,7 @@ internal sealed class HttpConnectionProvider(RaftKvOptions options, Func<Cancell
         await connectionReleased.Task.ConfigureAwait(false);
     }
 
-    /// <summary>Called when the store has stopped. Ends the requests whose streams are still open.</summary>
+    /// <summary>Called when the member has stopped. Ends the requests whose streams are still open.</summary>
     public void Dispose() => _closedSource.Cancel();
 
     // Chooses the address to advertise. The OS picks a connection's local address, and the server may not be listening on that one.
@@ -76,7 +78,7 @@ internal sealed class HttpConnectionProvider(RaftKvOptions options, Func<Cancell
     }
 
     // If the application has several ports, prefers the one that is listed in Peers, and then the one that was dialed.
-    private int ChooseAdvertisedPort(int[] ports, EndPoint dialedAddress) => (options.Peers ?? "").Split([',', ';'], StringSplitOptions.TrimEntries)
+    private int ChooseAdvertisedPort(int[] ports, EndPoint dialedAddress) => (Options.Peers ?? "").Split([',', ';'], StringSplitOptions.TrimEntries)
         .Select(static entry => MemberEndPoint.TryParse(entry, out EndPoint? listedAddress) ? listedAddress : null).Append(dialedAddress)
         .Select(static address => (address as IPEndPoint)?.Port ?? (address as DnsEndPoint)?.Port ?? 0)
         .FirstOrDefault(ports.Contains, ports[0]);

@@ -7,6 +7,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.Extensions.DependencyInjection;
+using RaftKv.Hosting.Running;
 
 namespace RaftKv.Hosting.HttpPort;
 
@@ -22,10 +23,10 @@ internal sealed class PeerHttpUpgradeMiddleware(IServiceProvider services) : ISt
     private readonly HttpRequestDrainer _drainer = new();
     private readonly Lock _lock = new();
     private volatile HttpConnectionProvider[] _connectionProviders = [];
-    private volatile KeyValueStore[] _stores = [];
+    private volatile IHostedMember[] _members = [];
     private volatile IPEndPoint[] _boundAddresses = [];
 
-    public bool HasRegisteredStores => _connectionProviders.Length > 0;
+    public bool HasRegisteredMembers => _connectionProviders.Length > 0;
 
     public void MarkListening()
     {
@@ -44,14 +45,14 @@ internal sealed class PeerHttpUpgradeMiddleware(IServiceProvider services) : ISt
         return _boundAddresses;
     }
 
-    public void RegisterStore(HttpConnectionProvider provider, KeyValueStore store)
+    public void RegisterMember(HttpConnectionProvider provider, IHostedMember member)
     {
         lock (_lock)
-            (_connectionProviders, _stores) = ([.. _connectionProviders, provider], [.. _stores, store]);
+            (_connectionProviders, _members) = ([.. _connectionProviders, provider], [.. _members, member]);
     }
 
-    /// <summary>Completes when the stores have handed over their votes and leadership.</summary>
-    public Task PrepareStopAsync(TimeSpan gracePeriod) => Task.WhenAll(_stores.Select(store => store.PrepareStopAsync(gracePeriod)));
+    /// <summary>Completes when the members have handed over their votes and leadership.</summary>
+    public Task PrepareStopAsync(TimeSpan gracePeriod) => Task.WhenAll(_members.Select(member => member.PrepareStopAsync(gracePeriod)));
 
     /// <inheritdoc cref="HttpRequestDrainer.DrainAsync"/>
     public Task DrainAsync() => _drainer.DrainAsync();
@@ -66,7 +67,7 @@ internal sealed class PeerHttpUpgradeMiddleware(IServiceProvider services) : ISt
         next(application);
     };
 
-    private bool IsPeerRequest(HttpContext context) => context.Request.Path.Value == HttpTunnel.UrlPath && HasRegisteredStores
+    private bool IsPeerRequest(HttpContext context) => context.Request.Path.Value == HttpTunnel.UrlPath && HasRegisteredMembers
         && (context.Features.Get<IHttpExtendedConnectFeature>() is { IsExtendedConnect: true, Protocol: HttpTunnel.UpgradeProtocolName }
             || (context.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true }
                 && context.Request.Headers.Upgrade == HttpTunnel.UpgradeProtocolName));

@@ -66,4 +66,16 @@ internal static partial class HostingLog
 
     [LoggerMessage(396, LogLevel.Warning, "The data protection keys cannot be loaded at startup, so they are loaded on first use: {Reason}")]
     public static partial void KeyRingNotLoaded(ILogger logger, string reason);
+
+    [LoggerMessage(420, LogLevel.Information, "The node is open: member {Node} of cluster {Cluster}")]
+    public static partial void NodeOpened(ILogger logger, NodeId node, string cluster);
+
+    [LoggerMessage(421, LogLevel.Critical, "The node cannot be opened, so the application stops unless it is configured to continue: {Reason}")]
+    public static partial void NodeNotOpened(ILogger logger, string reason, Exception? cause);
+
+    [LoggerMessage(422, LogLevel.Error, "The node cannot be opened. Opening is retried every second, and requests fail until it succeeds: {Reason}")]
+    public static partial void NodeTriesAgain(ILogger logger, string reason, Exception? cause);
+
+    [LoggerMessage(423, LogLevel.Warning, "A leader job of term {Term} was interrupted, and starts again when this member leads")]
+    public static partial void LeaderJobInterrupted(ILogger logger, Term term, Exception failure);
 }

@@ -4,7 +4,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace RaftKv.Hosting.Setup;
 
-/// <summary>Reads <see cref="RaftKvOptions"/> from a configuration section, and records an error message for each invalid value.</summary>
+/// <summary>Reads a store's or a node's options from a configuration section, and records an error message for each invalid value.</summary>
 internal static class OptionsReader
 {
     private const string WholeNumberDescription = "a whole number";
@@ -28,11 +28,18 @@ internal static class OptionsReader
     private static readonly Dictionary<string, SettingDescriptor> OptionsByName = IndexSettableOptions(
         OptionsPropertyTable<RaftKvOptions>.Descriptors);
 
-    /// <summary>The options that a configuration can set.</summary>
+    /// <summary>The options that a configuration can set for a node.</summary>
+    public static IEnumerable<string> NodeOptionNames => NodeOptionsByName.Keys;
+
+    /// <summary>The options that a configuration can set for a store.</summary>
     public static IEnumerable<string> OptionNames => OptionsByName.Keys;
 
     /// <summary>All valid keys: <see cref="OptionNames"/> and the options that are subsections.</summary>
     public static IEnumerable<string> ValidKeys => OptionNames.Concat([nameof(RaftKvOptions.Backup), nameof(RaftKvOptions.Restore)]);
+
+    // Created on first use, so that an application without a node does not pay for it at startup.
+    private static Dictionary<string, SettingDescriptor> NodeOptionsByName =>
+        field ??= IndexSettableOptions(OptionsPropertyTable<HostedNodeOptions>.Descriptors);
 
     /// <summary>Sets the options from the section. An empty value counts as unset, as is usual for environment variables.</summary>
     /// <param name="section">The section.</param>
@@ -45,13 +52,28 @@ internal static class OptionsReader
         foreach (IConfigurationSection setting in section.GetChildren())
         {
             if (OptionsByName.TryGetValue(setting.Key, out SettingDescriptor? option))
-                SetOption(options, options, option, setting, root);
+                SetOption(options.ParseErrors, options, option, setting, root);
             else if (setting.Key.Equals(nameof(RaftKvOptions.Backup), StringComparison.OrdinalIgnoreCase))
                 options.Backup = ReadSubsection(options, options.Backup, setting);
             else if (setting.Key.Equals(nameof(RaftKvOptions.Restore), StringComparison.OrdinalIgnoreCase))
                 options.Restore = ReadSubsection(options, options.Restore, setting);
             else if (!belongsToOtherComponent(setting.Key))
                 options.ParseErrors.Add(DescribeUnknownSetting(setting, FindMostSimilarName(setting.Key, ValidKeys)));
+        }
+    }
+
+    /// <summary>Sets a node's options from its section.</summary>
+    public static void Read(IConfiguration root, HostedNodeOptions options)
+    {
+        foreach (IConfigurationSection setting in root.GetSection(HostedNodeOptions.SectionName).GetChildren())
+        {
+            if (NodeOptionsByName.TryGetValue(setting.Key, out SettingDescriptor? option))
+                SetOption(options.ParseErrors, options, option, setting, root);
+            else if (ValidKeys.Contains(setting.Key, StringComparer.OrdinalIgnoreCase))
+                options.ParseErrors.Add(
+                    $"{setting.Path} is an option of the key-value store, and AddRaftNode does not support it. Remove it from this section.");
+            else
+                options.ParseErrors.Add(DescribeUnknownSetting(setting, FindMostSimilarName(setting.Key, NodeOptionNames)));
         }
     }
 
@@ -78,7 +100,7 @@ internal static class OptionsReader
                     DescribeUnknownSetting(
                         setting, FindTopLevelOption(options, section, setting) ?? FindMostSimilarName(setting.Key, knownOptions.Keys)));
             else if (!string.IsNullOrEmpty(setting.Value) || setting.GetChildren().Any())
-                SetOption(options, subsectionOptions ??= new T(), option, setting, root: null);
+                SetOption(options.ParseErrors, subsectionOptions ??= new T(), option, setting, root: null);
         }
         return subsectionOptions;
     }
@@ -100,7 +122,7 @@ internal static class OptionsReader
     }
 
     private static void SetOption(
-        RaftKvOptions options, object targetOptions, SettingDescriptor option, IConfigurationSection setting, IConfiguration? root)
+        List<string> errors, object targetOptions, SettingDescriptor option, IConfigurationSection setting, IConfiguration? root)
     {
         bool isList = ListOptionNames.Contains(option.Name);
         bool isSize = option.Name.Contains("Bytes", StringComparison.Ordinal);
@@ -110,15 +132,15 @@ internal static class OptionsReader
             ? ListSettingReader.ReadCommaSeparated(setting, root, option.Name == nameof(RaftKvOptions.Members), out error)
             : setting.Value;
         if (error is not null)
-            options.ParseErrors.Add(error);
+            errors.Add(error);
         else if (!string.IsNullOrEmpty(text) && parse(isSize ? SettingValueParser.ExpandSizeSuffixToBytes(text) : text) is { } value)
             option.Property.SetValue(targetOptions, value);
         else if (!string.IsNullOrEmpty(text))
-            options.ParseErrors.Add(
+            errors.Add(
                 $"{setting.Path} is '{SecretRedactor.Redact(text)}', but must be "
                     + $"{(isSize ? SettingValueParser.ExpectedSizeFormat : expectedFormat)}.");
         else if (!isList && setting.GetChildren().Any())
-            options.ParseErrors.Add($"{setting.Path} is a section or an array, but must be {expectedFormat}.");
+            errors.Add($"{setting.Path} is a section or an array, but must be {expectedFormat}.");
     }
 
     private static string FindMostSimilarName(string name, IEnumerable<string> names) => names.MaxBy(known => Similarity(name, known))!;

@@ -17,14 +17,19 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
     private readonly List<string> _errors = [.. options.ParseErrors];
 
     /// <summary>Returns one message for each invalid setting. Each message includes the configuration key.</summary>
-    public IReadOnlyList<string> FindErrors()
+    public IReadOnlyList<string> FindErrors() => FindErrors(static storeOptions => storeOptions.FindMistakes(), OptionsReader.ValidKeys);
+
+    /// <inheritdoc cref="FindErrors()"/>
+    /// <param name="validate">Checks the converted options.</param>
+    /// <param name="validKeys">The keys of the configuration section.</param>
+    public IReadOnlyList<string> FindErrors(Func<KeyValueStoreOptions, IEnumerable<string>> validate, IEnumerable<string> validKeys)
     {
         _errors.AddRange(FindPathErrors());
         if (_errors.Count > 0)
             return _errors;
         KeyValueStoreOptions storeOptions = CreateOptions(null);
         // Skip the store's validation after a conversion error, because it would report the same problem again in other words.
-        return _errors.Count > 0 ? _errors : [.. storeOptions.FindMistakes().Select(ReplaceNamesWithConfigKeys)];
+        return _errors.Count > 0 ? _errors : [.. validate(storeOptions).Select(message => ReplaceNamesWithConfigKeys(message, validKeys))];
     }
 
     /// <summary>Creates the store's options.</summary>
@@ -57,9 +62,8 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
     private bool IsJoining => options.JoinsExisting || options.JoinThrough is not null;
 
     // The store's messages use property names. Replace them with configuration keys, which is what the user wrote.
-    private string ReplaceNamesWithConfigKeys(string message) => Regex.Replace(
-        message, @"(?<![\w:])[A-Z]\w+", word =>
-            OptionsReader.ValidKeys.Contains(word.Value, StringComparer.Ordinal) ? ConfigKey(word.Value) : word.Value);
+    private string ReplaceNamesWithConfigKeys(string message, IEnumerable<string> validKeys) => Regex.Replace(
+        message, @"(?<![\w:])[A-Z]\w+", word => validKeys.Contains(word.Value, StringComparer.Ordinal) ? ConfigKey(word.Value) : word.Value);
 
     private string ConfigKey(string name) => $"{options.SectionPath}:{name}";
 
@@ -82,8 +86,8 @@ internal sealed class StoreOptionsConverter(RaftKvOptions options, string conten
     private string? ResolvePathOrUrl(string? folder) => BucketUrlResolver.IsBucketUrl(folder) ? folder : ResolvePathOrNull(folder);
 
     // The cluster name may contain path separators or other characters that are invalid in a file name.
-    private static string DefaultDirectory(string clusterId, NodeId self) =>
-        Path.Combine("data", $"{string.Concat(clusterId.Select(c => char.IsAsciiLetterOrDigit(c) ? c : '-'))}-{self}");
+    private string DefaultDirectory(string clusterId, NodeId self) =>
+        Path.Combine(options.DefaultDirectoryParent, $"{string.Concat(clusterId.Select(c => char.IsAsciiLetterOrDigit(c) ? c : '-'))}-{self}");
 
     private IReadOnlyDictionary<NodeId, EndPoint> ReadMembers()
     {

@@ -6,6 +6,11 @@ internal static class TestOptionOverrides
     public static void Apply(RaftKvOptions options, IServiceProvider services)
     {
         options.LeaseTimeProvider ??= LeaseClockOf(options, services) is var time && time != TimeProvider.System ? time : null;
+        ApplyInMemoryMode(options);
+    }
+
+    public static void ApplyInMemoryMode(RaftKvOptions options)
+    {
         options.InMemory |= DocumentGenerationDetector.IsGenerating;
         if (!options.InMemory)
             return;

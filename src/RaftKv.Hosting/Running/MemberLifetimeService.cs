@@ -1,12 +1,13 @@
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 
 namespace RaftKv.Hosting.Running;
 
-/// <summary>Starts opening a store before the application's other services start, and closes it after all of them have stopped.</summary>
-internal sealed class StoreLifetimeService(
-    KeyValueStore store, RaftKvOptions options, IHostApplicationLifetime? lifetime, IOptions<HostOptions> hostOptions,
+/// <summary>Starts opening a member before the application's other services start, and closes it after all of them have stopped.</summary>
+internal sealed class MemberLifetimeService(
+    IHostedMember member, RaftKvOptions options, IHostApplicationLifetime? lifetime, IOptions<HostOptions> hostOptions,
     UnusedStoreDetector unusedStores, ILogger logger)
     : BackgroundService, IHostedLifecycleService
 {
@@ -15,17 +16,21 @@ internal sealed class StoreLifetimeService(
 
     private Task? _openTask;
 
+    public static MemberLifetimeService Create(IServiceProvider provider, IHostedMember member, RaftKvOptions options, ILogger logger) => new(
+        member, options, provider.GetService<IHostApplicationLifetime>(), provider.GetRequiredService<IOptions<HostOptions>>(),
+        provider.GetRequiredService<UnusedStoreDetector>(), logger);
+
     public Task StartingAsync(CancellationToken cancellationToken)
     {
-        StartOpeningStore();
+        StartOpening();
         return Task.CompletedTask;
     }
 
     /// <inheritdoc/>
-    /// <remarks>Also starts opening the store, because not every host calls the methods of <see cref="IHostedLifecycleService"/>.</remarks>
+    /// <remarks>Also starts opening the member, because not every host calls the methods of <see cref="IHostedLifecycleService"/>.</remarks>
     public override Task StartAsync(CancellationToken cancellationToken)
     {
-        StartOpeningStore();
+        StartOpening();
         return base.StartAsync(cancellationToken);
     }
 
@@ -40,7 +45,7 @@ internal sealed class StoreLifetimeService(
     {
         StartLeadershipHandover();
         // The caller of StopAsync may allow less time than ShutdownTimeout.
-        cancellationToken.Register(store.EndShutdownGracePeriod);
+        cancellationToken.Register(member.EndShutdownGracePeriod);
         return Task.CompletedTask;
     }
 
@@ -48,7 +53,7 @@ internal sealed class StoreLifetimeService(
     {
         await base.StopAsync(cancellationToken).ConfigureAwait(false);
         if (lifetime is null)
-            await store.DisposeAsync().ConfigureAwait(false);
+            await member.CloseAsync().ToApplication().ConfigureAwait(false);
     }
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -59,7 +64,7 @@ internal sealed class StoreLifetimeService(
         try
         {
             await _openTask!.WaitAsync(stoppingToken).ConfigureAwait(false);
-            await store.Completion.WaitAsync(stoppingToken).ConfigureAwait(false);
+            await member.Completion.WaitAsync(stoppingToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
         {
@@ -73,7 +78,7 @@ internal sealed class StoreLifetimeService(
             if (lifetime is null)
                 throw;
             // Let startup finish first, because a canceled startup throws from Main. The wait is bounded, because startup may itself be waiting for
-            // the store.
+            // the member.
             using (CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(lifetime.ApplicationStarted, stoppingToken))
                 await Task.Delay(StartupWaitMax, TimeProvider.System, linkedSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (failure is not RaftKvException || !_openTask!.IsFaulted)
@@ -84,9 +89,9 @@ internal sealed class StoreLifetimeService(
     }
 
     // Starts the leadership handover early, because the web server drains its requests first, which may last until the process is killed.
-    private void StartLeadershipHandover() => _ = store.PrepareStopAsync(hostOptions.Value.ShutdownTimeout);
+    private void StartLeadershipHandover() => _ = member.PrepareStopAsync(hostOptions.Value.ShutdownTimeout);
 
-    private void StartOpeningStore()
+    private void StartOpening()
     {
         if (_openTask is not null)
             return;
@@ -94,19 +99,19 @@ internal sealed class StoreLifetimeService(
             HostingLog.InMemory(logger, options.SectionPath);
         unusedStores.Report(logger);
         _openTask = OpenAsync();
-        // Close the store at ApplicationStopped, the only event after all services have stopped. Services may stop concurrently, even in
-        // StoppedAsync. The store's stop timeout bounds the wait.
-        lifetime?.ApplicationStopped.Register(() => store.DisposeAsync().AsTaskInPlace().GetAwaiter().GetResult());
+        // Close the member at ApplicationStopped, the only event after all services have stopped. Services may stop concurrently, even in
+        // StoppedAsync. The member's stop timeout bounds the wait.
+        lifetime?.ApplicationStopped.Register(() => member.CloseAsync().GetAwaiter().GetResult());
     }
 
     private async Task OpenAsync()
     {
-        for (string? loggedMessage = null; !store.Completion.IsCompleted;)
+        for (string? loggedMessage = null; !member.Completion.IsCompleted;)
         {
             try
             {
-                await store.StartAsync().ConfigureAwait(false);
-                HostingLog.Opened(logger, store.Status.NodeId, store.Status.Revision);
+                await member.OpenAsync().ConfigureAwait(false);
+                member.LogOpened(logger);
                 return;
             }
             catch (RaftKvException stoppedError) when (stoppedError.Error == RaftKvError.Stopped)
@@ -117,16 +122,16 @@ internal sealed class StoreLifetimeService(
             catch (RaftKvException failure) when (options.KeepsTrying)
             {
                 if (failure.Message != loggedMessage)
-                    HostingLog.TriesAgain(logger, failure.Message);
+                    member.LogRetry(logger, failure);
                 loggedMessage = failure.Message;
-                await Task.WhenAny(Task.Delay(RetryDelay, options.TimeProvider), store.Completion).ConfigureAwait(false);
+                await Task.WhenAny(Task.Delay(RetryDelay, options.TimeProvider), member.Completion).ConfigureAwait(false);
             }
             catch (RaftKvException failure)
             {
                 string advice = failure.Error is RaftKvError.DirectoryLocked or RaftKvError.AddressUnavailable
                     ? $" If the previous process is still stopping, as under IIS, set {options.SectionPath}:KeepsTrying to true to wait for it."
                     : "";
-                HostingLog.NotOpened(logger, failure.Message + advice);
+                member.LogNotOpened(logger, failure, advice);
                 throw;
             }
         }
