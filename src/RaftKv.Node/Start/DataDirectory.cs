@@ -156,14 +156,14 @@ internal sealed class DataDirectory : IDisposable
     public bool HasStateMachineFiles(GroupId group)
     {
         using IStorageDirectory stateMachineDirectory = OpenStateMachineDirectory(group);
-        return StateFolderTree.FilePaths(stateMachineDirectory).Any();
+        return stateMachineDirectory.List().Count > 0;
     }
 
     /// <summary>Deletes the files of a group's state machine, which must not be open.</summary>
-    public void DeleteStateMachineFiles(GroupId group)
+    public void DeleteStateMachineFiles(GroupId group, bool includesSubfolders)
     {
         using IStorageDirectory stateMachineDirectory = OpenStateMachineDirectory(group);
-        foreach (IStorageDirectory folder in StateFolderTree.Walk(stateMachineDirectory))
+        foreach (IStorageDirectory folder in includesSubfolders ? StateFolderTree.Walk(stateMachineDirectory) : [stateMachineDirectory])
             DeleteAllFiles(folder);
     }
 

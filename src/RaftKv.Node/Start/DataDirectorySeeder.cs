@@ -104,8 +104,9 @@ internal static class DataDirectorySeeder
         if (root.Exists(IncompleteMarkerFileName))
         {
             DataDirectory.DeleteAllFiles(logFolder);
+            // A subfolder may hold the only copy of a database that the caller is adopting.
             foreach (GroupId group in ReadGroupsFromMarker(root))
-                directory.DeleteStateMachineFiles(group);
+                directory.DeleteStateMachineFiles(group, includesSubfolders: false);
             root.DeleteMatchingDurably(static name => name == SeededMarkerFileName);
         }
         if (logFolder.List().Count > 0 || groups.Any(group => directory.HasStateMachineFiles(group.Group)))

@@ -187,7 +187,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     public void DeleteGroup(GroupId group)
     {
         WalGroupIdMapper.ForgetGroup(Log, group, Scheduler.NextRandom() | 1);
-        _directory.DeleteStateMachineFiles(group);
+        _directory.DeleteStateMachineFiles(group, includesSubfolders: true);
     }
 
     /// <summary>Prepares the log for several groups. Call it before <see cref="Start"/>.</summary>

@@ -36,20 +36,16 @@ public sealed class MachineSubfolderTests
     }
 
     [Fact]
-    public void A_repeated_restore_does_not_find_what_the_failed_one_left_in_a_subfolder()
+    public void Found_adopts_a_database_in_a_subfolder_and_keeps_it_after_a_failed_attempt()
     {
-        RaftNodeOptions options = Options(new MemoryDirectory());
-        Assert.Throws<TimeoutException>(() => ClusterRecovery.Found(options, files =>
-        {
-            OpenDatabase(files).Create("list").Dispose();
-            throw new TimeoutException();
-        }));
+        MemoryDirectory root = new();
+        IStorageDirectory database = OpenDatabase(root.OpenDirectory("store"));
+        database.Create("list").Dispose();
+        Assert.Throws<TimeoutException>(() => ClusterRecovery.Found(Options(root), _ => throw new TimeoutException()));
 
-        ClusterRecovery.Found(options, files =>
-        {
-            Assert.Empty(OpenDatabase(files).List());
-            return LogPosition.Zero;
-        });
+        ClusterRecovery.Found(Options(root), _ => LogPosition.Zero);
+
+        Assert.Equal(["list"], database.List());
     }
 
     [Fact]
@@ -63,17 +59,6 @@ public sealed class MachineSubfolderTests
         await host.ForgetGroupAsync(new GroupId(1), Token);
 
         Assert.Empty(database.List());
-    }
-
-    [Fact]
-    public void A_restore_refuses_a_directory_with_state_in_a_subfolder()
-    {
-        MemoryDirectory root = new();
-        OpenDatabase(root.OpenDirectory("store")).Create("list").Dispose();
-
-        RaftKvException error = Assert.Throws<RaftKvException>(() => ClusterRecovery.Found(Options(root), _ => LogPosition.Zero));
-
-        Assert.Equal(RaftKvError.WrongDirectory, error.Error);
     }
 
     [Fact]
