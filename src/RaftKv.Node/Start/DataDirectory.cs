@@ -153,10 +153,10 @@ internal sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Whether a group's state machine has any files.</summary>
-    public bool HasStateMachineFiles(GroupId group)
+    public bool HasStateMachineFiles(GroupId group, bool includesSubfolders)
     {
         using IStorageDirectory stateMachineDirectory = OpenStateMachineDirectory(group);
-        return stateMachineDirectory.List().Count > 0;
+        return includesSubfolders ? StateFolderTree.FilePaths(stateMachineDirectory).Any() : stateMachineDirectory.List().Count > 0;
     }
 
     /// <summary>Deletes the files of a group's state machine, which must not be open.</summary>

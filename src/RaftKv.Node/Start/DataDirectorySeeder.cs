@@ -101,15 +101,16 @@ internal static class DataDirectorySeeder
     private static void PrepareDirectory(DataDirectory directory, IStorageDirectory logFolder, IReadOnlyCollection<FoundedGroup> groups)
     {
         IStorageDirectory root = directory.Root;
+        // Unless the state comes from a backup, a subfolder may hold the only copy of a database that the caller is adopting.
+        bool includesSubfolders = groups.All(static group => group.IsFromBackup);
         if (root.Exists(IncompleteMarkerFileName))
         {
             DataDirectory.DeleteAllFiles(logFolder);
-            // A subfolder may hold the only copy of a database that the caller is adopting.
             foreach (GroupId group in ReadGroupsFromMarker(root))
-                directory.DeleteStateMachineFiles(group, includesSubfolders: false);
+                directory.DeleteStateMachineFiles(group, includesSubfolders);
             root.DeleteMatchingDurably(static name => name == SeededMarkerFileName);
         }
-        if (logFolder.List().Count > 0 || groups.Any(group => directory.HasStateMachineFiles(group.Group)))
+        if (logFolder.List().Count > 0 || groups.Any(group => directory.HasStateMachineFiles(group.Group, includesSubfolders)))
             throw NotEmptyError(root);
         WriteMarker(root, groups.Select(static group => group.Group));
     }

@@ -28,6 +28,8 @@ public sealed record FoundedGroup(
     /// <summary>The state machine format of the backup, or null. The group starts with it, because a state's format must never decrease.</summary>
     internal int? MachineFormat { get; private init; }
 
+    internal bool IsFromBackup => MachineFormat is not null;
+
     /// <summary>Verifies a backup from <see cref="RaftNode.BackupAsync"/>, and returns a group that starts from it.</summary>
     /// <param name="group">The group's ID, which may differ from that of the group that wrote the backup.</param>
     /// <param name="members">The members, including this host, or empty for all hosts.</param>

@@ -49,6 +49,31 @@ public sealed class MachineSubfolderTests
     }
 
     [Fact]
+    public async Task A_restore_refuses_state_in_a_subfolder_unless_a_failed_restore_left_it()
+    {
+        using MemoryStream backup = new();
+        await using (RaftNode node = await RaftNode.StartAsync(Options(new MemoryDirectory()), static files => new TravellingList(files), Token))
+        {
+            await node.ProposeAsync(new byte[] { 1 }, Token);
+            await node.BackupAsync(backup, Token);
+        }
+        MemoryDirectory root = new();
+        IStorageDirectory database = OpenDatabase(root.OpenDirectory("store"));
+        database.Create("other").Dispose();
+        Assert.Equal(RaftKvError.WrongDirectory, Assert.Throws<RaftKvException>(() => Restore(_ => new TravellingList(database))).Error);
+
+        database.Delete("other");
+        Assert.NotNull(Record.Exception(() => Restore(static _ => throw new TimeoutException())));
+        database.Create("other").Dispose();
+        Restore(_ => new TravellingList(database));
+
+        Assert.Equal(["list"], database.List());
+
+        void Restore(Func<IStorageDirectory, ISnapshotMachine> open) =>
+            ClusterRecovery.Restore(Options(root), new MemoryStream(backup.ToArray()), open);
+    }
+
+    [Fact]
     public async Task A_forgotten_group_leaves_no_state_in_a_subfolder()
     {
         await using NodeHost host = await NodeHost.OpenAsync(Options(new MemoryDirectory()), Token);
