@@ -17,6 +17,9 @@ internal interface IPeerFinderHost
     /// <summary>Whether a configuration with an identity is known to be committed.</summary>
     bool IsClusterIdentityCommitted { get; }
 
+    /// <summary>If a configuration dates from before the cluster was forced, returns the cluster's identity, or 0 if that is unknown.</summary>
+    long? FindIdentityOverride(Configuration configuration) => null;
+
     /// <summary>The node's incarnation.</summary>
     long Incarnation { get; }
 

@@ -198,10 +198,14 @@ internal sealed class PeerFinder
             || status.Leader != NodeId.None
         || _host.IsRepairingStorage || _bootstrapper.HasBootstrapped;
 
-    private long ClusterIdentityOf(RaftStatus status) => status.Configuration.Identity is not 0 and var identity && !IsIdentityUncommitted(status)
+    private long ClusterIdentityOf(RaftStatus status) => StoredIdentityOf(status) is not 0 and var identity
         ? identity
         : _bootstrapper.HasBootstrapped ? _bootstrapper.BoundProposal!.Identity
         : _firstClusterReport?.ClusterIdentity ?? 0;
+
+    private long StoredIdentityOf(RaftStatus status) =>
+        (status.Last.Index == LogIndex.Zero ? null : _host.FindIdentityOverride(status.Configuration))
+        ?? (IsIdentityUncommitted(status) ? 0 : status.Configuration.Identity);
 
     // Whether the cluster's identity is still uncommitted, so that the next leader may overwrite it. Such an identity is not reported, because a node
     // that saw both identities would report two clusters.

@@ -23,7 +23,7 @@ public sealed class NodeDriverOptions
 
     /// <summary>
     /// The entry of the last committed configuration found at startup that includes this member, or null if it has not been admitted yet. See
-    /// <see cref="Persistence.EntryStore.AdmittedAt"/>.
+    /// <see cref="Persistence.EntryStore.AdmittedAt(NodeId)"/>.
     /// </summary>
     public LogIndex? AdmittedAt { get; init; }
 

@@ -15,6 +15,7 @@ internal sealed class RaftReadyDispatcher(
     {
         if (StopIfFormatUnsupported(ready))
             return;
+        ReportReceivedConfigurations(ready);
         // The leader sends appends in parallel with its own write (thesis 10.2.1). Votes and acknowledgements wait for the write.
         foreach (Message message in ready.SendNow.Span)
             context.Transport.Send(message);
@@ -41,6 +42,15 @@ internal sealed class RaftReadyDispatcher(
         foreach (SnapshotOrder snapshotRequest in ready.Snapshots.Span)
             components.SnapshotCoordinator.HandleFetchRequest(snapshotRequest);
         inFlightReadies?.Add(ready, isSentToLog);
+    }
+
+    private void ReportReceivedConfigurations(Ready ready)
+    {
+        foreach (RaftEvent raftEvent in ready.Events.Span)
+        {
+            if (raftEvent is ConfigurationChanged change && context.Core.Role != Role.Leader)
+                context.Options.Connections.BeforeStoringConfiguration?.Invoke(context.Core.Leader, change.Configuration);
+        }
     }
 
     // Checked before anything is written, so that this build never acknowledges an entry in a format that it does not support.

@@ -142,6 +142,10 @@ public sealed class EntryStore
     /// <param name="self">The member.</param>
     public LogIndex? AdmittedAt(NodeId self) => _groupLog.LastCommittedConfigIndexWith(self);
 
+    /// <summary>As <see cref="AdmittedAt(NodeId)"/>, but null if that configuration is a former cluster's, where the ID was another's.</summary>
+    internal LogIndex? AdmittedAt(NodeId self, Func<Configuration, bool> isInherited) =>
+        AdmittedAt(self) is { } index && !isInherited(_groupLog.LatestReadableConfiguration(index)) ? index : null;
+
     /// <summary>Makes the batches of some Readys durable, with one write and one flush.</summary>
     /// <param name="readys">In the order of their numbers.</param>
     /// <exception cref="Storage.StorageException">

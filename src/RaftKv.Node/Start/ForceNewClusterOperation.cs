@@ -191,6 +191,7 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
         log.Dispose();
         DeleteRaiseMarkers();
         SecondClusterMarker.Delete(directory.Root);
+        JoinedClusterMarkers.DeleteAll(directory.Root);
         directory.CommitPendingIdentity();
     }
 

@@ -138,7 +138,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
             _joinTask = _host.WorkThreads.RunAsync(() => _joinWorker.RunAsync(_stopCancellation.Token));
         _host.Discovery?.Start(new DiscoveryDependencies(
             this, _host.Transport, () => _driverFactory.LastDriverIncarnation, () => _host.IdentityTracker.HasCommittedIdentity(Id), Post,
-            _stopCancellation.Token));
+            _driverFactory.FindIdentityOverride, _stopCancellation.Token));
 
         // Tick at once, so that the core's initial work, such as a sole voter's election, does not wait for the timer.
         Post(TickInput.Instance);

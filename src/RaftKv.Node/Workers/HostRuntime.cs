@@ -62,6 +62,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         LogReadLimiter = new LogReadLimiter(MemoryBudget.LogReadQuota, options.PayloadBytesMax, WorkThreads, Scheduler.ProcessorCount);
         ListenEndPoint = listener?.LocalEndPoint as IPEndPoint;
         Peers = new PeerRegistry(options.NodeId, options.Members);
+        JoinedClusters = new JoinedClusterMarkers(directory.Root);
         long createdAt = IdentityFile.LastWriteUnixSeconds(directory.Root);
         _conflictReporter = new ClusterConflictReporter(options.NodeId, options.ClusterId, logger, _clock, () => GetDataAgeAndRevision(createdAt));
         IdentityTracker = new ClusterIdentityTracker(options.NodeId, options.ClusterId, Scheduler.NextRandom() | 1, _conflictReporter)
@@ -118,6 +119,8 @@ internal sealed class HostRuntime : IHostMetricsSource
     public PeerRegistry Peers { get; }
 
     public ClusterIdentityTracker IdentityTracker { get; }
+
+    public JoinedClusterMarkers JoinedClusters { get; }
 
     public MemoryBudget MemoryBudget { get; }
 

@@ -44,6 +44,7 @@ internal sealed class NodeDriverFactory(
         long incarnation = entryStore.Incarnation(host.Incarnation);
         LastDriverIncarnation = incarnation;
         RaftCore core = new(CreateCoreOptions(sessionId, incarnation), restoredState, _random);
+        LogIndex? admittedAt = entryStore.AdmittedAt(options.NodeId, IsInherited);
         NodeDriverOptions driverOptions = new()
         {
             Self = options.NodeId,
@@ -57,8 +58,9 @@ internal sealed class NodeDriverFactory(
             HeartbeatTicks = options.HeartbeatTicks,
             ReplaceVoterTicks = ToUnreachableTimeoutTicks(options.ReplaceVoterAfter),
             RemoveMemberTicks = ToUnreachableTimeoutTicks(options.RemoveMemberAfter),
-            AdmittedAt = entryStore.AdmittedAt(options.NodeId),
-            IsRemoved = options.AutomaticVoterCount == 0 && entryStore.Repair.IsRemoved(options.NodeId, machineRunner.InitialPosition),
+            AdmittedAt = admittedAt,
+            IsRemoved = options.AutomaticVoterCount == 0 && admittedAt is not null
+                && entryStore.Repair.IsRemoved(options.NodeId, machineRunner.InitialPosition),
             Voters = options.AutomaticVoterCount,
             Zone = options.Zone,
             MembersChanged = configuration => host.OnConfigurationChanged(id, configuration),
@@ -83,6 +85,10 @@ internal sealed class NodeDriverFactory(
         return new NodeDriver(driverOptions, core, logSink, machineRunner.ApplySink, host.Transport, observer);
     }
 
+    /// <inheritdoc cref="Discovery.IPeerFinderHost.FindIdentityOverride"/>
+    public long? FindIdentityOverride(Configuration configuration) =>
+        host.JoinedClusters.FindOverride(id, configuration, new MemberIncarnation(options.NodeId, LastDriverIncarnation));
+
     private StartPlan PrepareRecovery()
     {
         StartPlan plan = entryStore.PrepareStart(
@@ -104,9 +110,12 @@ internal sealed class NodeDriverFactory(
         // stated those with its new incarnation, the others would reject it as having an unknown history, and could never readmit it.
         long recordedIncarnation = configuration.IncarnationOf(options.NodeId);
         bool hasReplacedLog = recordedIncarnation == 0 ? incarnation != host.Incarnation : incarnation != recordedIncarnation;
-        if (configuration.Identity != 0 || !hasReplacedLog)
-            host.IdentityTracker.OnConfigurationCommitted(id, configuration, incarnation);
+        long identity = FindIdentityOverride(configuration) ?? configuration.Identity;
+        if (identity != 0 || !hasReplacedLog)
+            host.IdentityTracker.OnConfigurationCommitted(id, configuration, incarnation, identity);
     }
+
+    private bool IsInherited(Configuration configuration) => FindIdentityOverride(configuration) is not null;
 
     // At least two election timeouts, because a shorter outage may be only a process pause.
     private long ToUnreachableTimeoutTicks(TimeSpan timeout) =>
@@ -118,6 +127,9 @@ internal sealed class NodeDriverFactory(
         TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
         IsAwaitingHasDataReport = host.IdentityTracker.IsHandshakePending,
         MayLackLeaseReads = options.LeaseReads ? host.Transport.MayLackLeaseReads : null,
+        BeforeStoringConfiguration = (sender, configuration) => host.JoinedClusters.RecordIfDifferent(
+            id, configuration, new MemberIncarnation(options.NodeId, LastDriverIncarnation), host.IdentityTracker.IdentityAccordingTo(sender, id)),
+        IsInherited = IsInherited,
     };
 
     private DriverAutopilotOptions CreateAutopilotOptions() => new()

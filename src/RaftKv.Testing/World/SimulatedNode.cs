@@ -108,6 +108,8 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
 
     internal RaftCore? Core => _process?.Core;
 
+    internal ClusterIdentityTracker? IdentityTracker => _process?.IdentityTracker;
+
     internal IReadOnlyList<ExtraRaftGroupWorkload> ExtraGroups => _process?.ExtraGroups ?? [];
 
     /// <summary>Whether the member's log is in a <see cref="SimulatedLogStore"/>.</summary>

@@ -11,6 +11,7 @@ namespace RaftKv.Testing.World;
 /// <summary>A simulated process's end of the network.</summary>
 internal class SimulatedTransport(SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process) : IHostTransport
 {
+    private readonly SimulatedHandshake _handshake = new(cluster, node, process);
     private NodeId[] _peers = [];
 
     /// <summary>The nodes that this process dials.</summary>
@@ -23,7 +24,11 @@ internal class SimulatedTransport(SimulatedCluster cluster, SimulatedNode node, 
 
     private SimulatedNetwork? Network => process.HasEnded ? null : cluster.Network;
 
-    public void Start() => process.IdentityTracker.RecordHello(node.FindDialingMember()?.GetOwnIdentityToSend(node.Id));
+    public void Start()
+    {
+        process.IdentityTracker.OnIdentityChanged = _handshake.OnIdentityChanged;
+        process.IdentityTracker.RecordHello(node.FindDialingMember()?.GetOwnIdentityToSend(node.Id));
+    }
 
     public void Send(Message message)
     {
@@ -72,7 +77,7 @@ internal class SimulatedTransport(SimulatedCluster cluster, SimulatedNode node, 
     /// <summary>Whether this process has a connection to a peer. With configured members, it always has.</summary>
     protected virtual bool TryConnect(NodeId peer) => true;
 
-    private SimulatedNetwork? NetworkTo(NodeId peer) => Network is { } network && TryConnect(peer) ? network : null;
+    private SimulatedNetwork? NetworkTo(NodeId peer) => Network is { } network && TryConnect(peer) && _handshake.IsAcceptedBy(peer) ? network : null;
 
     // As in production, a snapshot that the state machine rejects only ends the fetch.
     private void RunSinkCall(GroupId group, NodeId from, ISnapshotSink sink, Action work)

@@ -31,6 +31,9 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
 
     // The last entry known to be committed at which this member belonged to the group; null when there is none.
     private LogIndex? _admittedAtIndex = context.Options.AdmittedAt;
+
+    // The configuration at that entry, unless the entry dates from before the start. It may turn out later to be a former cluster's.
+    private Configuration? _admittingConfiguration;
     private (LogIndex Commit, LogIndex Index, Role Role) _lastCheckedRaftState;
     private bool _hasReportedNotAdmitted;
 
@@ -95,7 +98,10 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
             return false;
         _lastCheckedRaftState = state;
         if (core.Commit > LogIndex.Zero && core.ConfigurationAt(core.Commit).IsMember(_options.Self))
+        {
             _admittedAtIndex = core.Commit;
+            _admittingConfiguration = core.ConfigurationAt(core.Commit);
+        }
         foreach (MembershipInput request in _pendingChanges)
             AdvanceRequest(request, core);
         _pendingChanges.RemoveAll(static request => request.IsCompleted);
@@ -108,7 +114,8 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
 
     /// <summary>Whether the configuration committed at an index removes this member, which was admitted earlier.</summary>
     public bool IsSelfRemovedBy(LogIndex index, Configuration committedConfiguration) =>
-        _options.Voters == 0 && _admittedAtIndex is { } admittedAtIndex && index > admittedAtIndex && !committedConfiguration.IsMember(_options.Self);
+        _options.Voters == 0 && _admittedAtIndex is { } admittedAtIndex && index > admittedAtIndex && !committedConfiguration.IsMember(_options.Self)
+        && (_admittingConfiguration is null || !_options.Connections.IsInherited(_admittingConfiguration));
 
     /// <summary>
     /// Handles another node's membership notice. Returns true if it proves that this member was removed, and completes the requests that this

@@ -1,4 +1,5 @@
 using RaftKv.Raft;
+using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
@@ -18,4 +19,10 @@ internal sealed class DriverConnectionOptions
 
     /// <summary>Whether a node's messages may come from a process without <c>LeaseReads</c>. They must then not renew the leader's lease.</summary>
     public Func<NodeId, bool>? MayLackLeaseReads { get; init; }
+
+    /// <summary>Called with the sender and the configuration of a received entry or snapshot, before that is written.</summary>
+    public Action<NodeId, Configuration>? BeforeStoringConfiguration { get; init; }
+
+    /// <summary>Whether a configuration dates from before the cluster was forced. A member with this ID in it is not this member.</summary>
+    public Func<Configuration, bool> IsInherited { get; init; } = static _ => false;
 }

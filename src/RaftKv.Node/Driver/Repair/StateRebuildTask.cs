@@ -146,6 +146,7 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
                 _isFetchingSnapshot = false;
                 _isInstallingSnapshot = true;
                 (_snapshotPosition, _snapshotConfiguration) = (fetchedSnapshot.Description.Position, fetchedSnapshot.Description.Configuration);
+                _options.Connections.BeforeStoringConfiguration?.Invoke(RecentLeader.Node, _snapshotConfiguration);
                 _context.LogSink.BeginInstall(_snapshotPosition, _snapshotConfiguration);
                 break;
             case StateFetchedInput:

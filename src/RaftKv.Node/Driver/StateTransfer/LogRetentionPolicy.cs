@@ -32,6 +32,7 @@ internal sealed class LogRetentionPolicy
     private readonly long _releaseEntriesMin;
     private readonly bool _supportsSnapshots;
     private readonly bool _hasAutomaticMembership;
+    private readonly Func<Configuration, bool> _isInherited;
     private bool _isWitness;
     private bool _isOutsideConfiguration;
     private LogIndex _checkpointIndex;
@@ -46,6 +47,7 @@ internal sealed class LogRetentionPolicy
         _releaseEntriesMin = options.ReleaseEntriesMin;
         _supportsSnapshots = options.GivesState;
         _hasAutomaticMembership = options.Voters > 0;
+        _isInherited = options.Connections.IsInherited;
         _isLogOrStateOutOfRoom = options.DiskSpace.IsLogOrStateOutOfRoom;
         _spaceShortageTicksMax = 2 * options.ElectionTicks;
         _checkpointIndex = options.MachineDurable.Index;
@@ -111,7 +113,7 @@ internal sealed class LogRetentionPolicy
             if (member != _self)
                 _appliedIndexByPeer.TryAdd(member, LogIndex.Zero);
         }
-        _isWitness = configuration.IsWitness(_self);
+        _isWitness = configuration.IsWitness(_self) && !_isInherited(configuration);
         _isOutsideConfiguration = !_hasAutomaticMembership && !configuration.IsMember(_self);
     }
 

@@ -39,6 +39,9 @@ internal sealed class SnapshotInstaller(DriverContext context)
     {
         if (IsInstalling)
             return;
+        // A new member may have the ID of a former cluster's witness, and must not go without state for that reason.
+        if (context.Options.Connections.IsInherited(_core.ConfigurationAt(_core.Commit)))
+            request = request with { WithoutState = false };
         if (request.WithoutState)
         {
             // A witness stores only log positions, so there is nothing to fetch.
@@ -126,6 +129,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
         if (!_core.ShouldInstallSnapshot(position))
             return;
         (_snapshotPosition, _snapshotConfiguration, _snapshotHasState, IsInstalling) = (position, configuration, hasState, true);
+        context.Options.Connections.BeforeStoringConfiguration?.Invoke(hasState ? _currentFetch.Leader : _core.Leader, configuration);
         context.LogSink.BeginInstall(position, configuration);
     }
 

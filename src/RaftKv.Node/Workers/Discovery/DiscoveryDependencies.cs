@@ -1,5 +1,6 @@
 using RaftKv.Node.Driver;
 using RaftKv.Node.Transport;
+using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Workers;
 
@@ -9,7 +10,8 @@ namespace RaftKv.Node.Workers;
 /// <param name="GetIncarnation">Returns the node's incarnation.</param>
 /// <param name="HasCommittedIdentity">Returns whether the group's identity is known to be committed.</param>
 /// <param name="PostInput">Posts an input to the driver.</param>
+/// <param name="FindIdentityOverride">See <see cref="Discovery.IPeerFinderHost.FindIdentityOverride"/>.</param>
 /// <param name="StoppingToken">Cancelled when the node begins to stop.</param>
 internal sealed record DiscoveryDependencies(
     IHostedGroup Group, IHostTransport Transport, Func<long> GetIncarnation, Func<bool> HasCommittedIdentity, Action<NodeInput> PostInput,
-    CancellationToken StoppingToken);
+    Func<Configuration, long?> FindIdentityOverride, CancellationToken StoppingToken);

@@ -54,6 +54,8 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
 
     bool IPeerFinderHost.IsClusterIdentityCommitted => _dependencies!.HasCommittedIdentity();
 
+    long? IPeerFinderHost.FindIdentityOverride(Configuration configuration) => _dependencies!.FindIdentityOverride(configuration);
+
     long IPeerFinderHost.Incarnation => _dependencies!.GetIncarnation();
 
     private IHostedGroup Group => _dependencies!.Group;

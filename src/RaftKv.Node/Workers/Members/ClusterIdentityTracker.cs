@@ -17,6 +17,9 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     private const string HasClusterDataRefusalText = "holds the data of the cluster";
     private const string EmptyNonMemberRefusalText = "has an empty data directory and does not belong to the cluster";
 
+    // Bounds the memory that a sender with many node IDs can use. The oldest statement is dropped first.
+    private const int StatementsMax = 1024;
+
     private readonly Lock _lock = new();
     private readonly SortedList<GroupId, GroupConfigurationAndIdentity> _groups = [];
 
@@ -29,6 +32,7 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     // Initial members that accept connections but have not yet reported whether they have a group's data.
     private readonly HashSet<NodeId> _membersWithPendingHandshake = [];
 
+    private readonly OrderedDictionary<NodeId, MemberIdentityInfo> _acceptedStatements = [];
     private readonly TaskCompletionSource _dialedByMemberWithData = new();
     private Action? _onClaimedByOtherCluster;
 
@@ -79,15 +83,17 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     /// <param name="group">The group.</param>
     /// <param name="committedConfiguration">The configuration.</param>
     /// <param name="incarnation">This member's incarnation in the group.</param>
-    public void OnConfigurationCommitted(GroupId group, Configuration committedConfiguration, long incarnation)
+    /// <param name="identityOverride">The identity that applies instead of the configuration's (<see cref="Start.JoinedClusterMarkers"/>).</param>
+    public void OnConfigurationCommitted(GroupId group, Configuration committedConfiguration, long incarnation, long? identityOverride = null)
     {
+        long identity = identityOverride ?? committedConfiguration.Identity;
         GroupConfigurationAndIdentity previousInfo;
         lock (_lock)
         {
             previousInfo = _groups.GetValueOrDefault(group);
-            _groups[group] = previousInfo with { Identity = committedConfiguration.Identity, Incarnation = incarnation };
+            _groups[group] = previousInfo with { Identity = identity, Incarnation = incarnation };
         }
-        if (previousInfo.Incarnation == 0 || previousInfo.Identity != committedConfiguration.Identity)
+        if (previousInfo.Incarnation == 0 || previousInfo.Identity != identity)
             OnIdentityChanged();
     }
 
@@ -96,6 +102,30 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     {
         lock (_lock)
             return _groups.GetValueOrDefault(group).Identity != 0;
+    }
+
+    /// <summary>Returns the identity that an accepted member has stated for a group, or else this member's own. 0 if neither is known.</summary>
+    public long IdentityAccordingTo(NodeId member, GroupId group)
+    {
+        lock (_lock)
+        {
+            long statedIdentity = _acceptedStatements.GetValueOrDefault(member)?.Groups.FirstOrDefault(row => row.Group == group).Identity ?? 0;
+            return statedIdentity != 0 ? statedIdentity : _groups.GetValueOrDefault(group).Identity;
+        }
+    }
+
+    /// <summary>Keeps a member's accepted statement for <see cref="IdentityAccordingTo"/>.</summary>
+    public void RecordStatement(NodeId member, MemberIdentityInfo identityInfo)
+    {
+        // An open connection's statement is checked repeatedly, and may date from when the member was empty.
+        if (identityInfo.Groups.Count == 0)
+            return;
+        lock (_lock)
+        {
+            if (!_acceptedStatements.Remove(member) && _acceptedStatements.Count == StatementsMax)
+                _acceptedStatements.RemoveAt(0);
+            _acceptedStatements.Add(member, identityInfo);
+        }
     }
 
     /// <summary>Called when a group no longer runs on this host.</summary>
@@ -182,6 +212,14 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     {
         if (identityInfo is null)
             return null;
+        string? mismatch = CompareStatement(member, identityInfo, allowsEmptyNonMember);
+        if (mismatch is null)
+            RecordStatement(member, identityInfo);
+        return mismatch;
+    }
+
+    private string? CompareStatement(NodeId member, MemberIdentityInfo identityInfo, bool allowsEmptyNonMember)
+    {
         string? mismatch = null;
         bool isSoleMember;
         lock (_lock)
