@@ -82,6 +82,8 @@ public sealed class MutantTests
             return Scenario.Parse(text);
         if (mutant.Name.StartsWith("Peers", StringComparison.Ordinal))
             return StoreSimulation.IsOrderly(seed) ? StoreSimulation.Draw(seed) : null;
+        if (mutant.Name.StartsWith("Regrown", StringComparison.Ordinal))
+            return StoreSimulation.ForcesCluster(seed) ? StoreSimulation.Draw(seed) : null;
         if (mutant.Name.StartsWith("Observer", StringComparison.Ordinal))
             return StoreSimulation.Draw(seed) is var observed && StoreSimulation.HasThrowingObservers(observed) ? observed : null;
         (_, string? workload, bool needsLong) = Array.Find(Workloads, one => mutant.Name.StartsWith(one.Prefix, StringComparison.Ordinal));

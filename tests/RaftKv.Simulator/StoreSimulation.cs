@@ -67,7 +67,7 @@ public static class StoreSimulation
         scenario = isPlain && random.Chance(CombinationShare)
             ? RareCombinations.Draw(seed, RareCombinations.Names[random.Next(RareCombinations.Names.Length)])
             : DrawSettings(scenario);
-        return new SplittableRandom(seed).Fork("forced").Chance(ForcedShare) ? AddForcedCluster(scenario) : scenario;
+        return ForcesCluster(seed) ? AddForcedCluster(scenario) : scenario;
     }
 
     /// <summary>
@@ -84,6 +84,9 @@ public static class StoreSimulation
     /// <summary>Whether a scenario has loggers and listeners that throw.</summary>
     public static bool HasThrowingObservers(Scenario scenario) =>
         scenario.Steps.Any(static step => step.Words.StartsWith("throw logger", StringComparison.Ordinal));
+
+    /// <summary>Whether a seed's scenario has a step that forces a new cluster.</summary>
+    public static bool ForcesCluster(ulong seed) => new SplittableRandom(seed).Fork("forced").Chance(ForcedShare);
 
     /// <summary>Whether a seed's scenario is an orderly deployment with <c>Peers</c>.</summary>
     public static bool IsOrderly(ulong seed) => !IsLong(seed) && new SplittableRandom(seed).Fork("order").Chance(OrderlyShare);

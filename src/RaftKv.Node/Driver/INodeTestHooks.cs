@@ -15,6 +15,9 @@ internal interface INodeTestHooks
     /// <summary>The pool for proposals.</summary>
     EnvelopePool EnvelopePool { get; }
 
+    /// <summary>Replaces the default <see cref="RaftOptions.MessageBytesMax"/>, unless it is null.</summary>
+    int? MessageBytesMax { get; }
+
     /// <summary>Returns the options that the log is opened with.</summary>
     WalOptions Intercept(WalOptions options);
 

@@ -58,7 +58,7 @@ internal sealed class JoinedClusterMarkers
     {
         long? recordedIdentity = Find(group);
         bool isDifferent = recordedIdentity is null
-            ? configuration.Identity != clusterIdentity && configuration.Format.Library >= ConfigurationCodec.IdentityFormat
+            ? configuration.Identity != clusterIdentity
             : recordedIdentity != clusterIdentity && clusterIdentity != 0;
         if (!isDifferent || IsRecordedIn(configuration, self))
             return;

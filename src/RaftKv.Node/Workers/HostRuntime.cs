@@ -222,10 +222,10 @@ internal sealed class HostRuntime : IHostMetricsSource
     public IHostedGroup? FindGroup(GroupId group) => _groups.GetValueOrDefault(group);
 
     /// <summary>Called when a new configuration takes effect in a group.</summary>
-    public void OnConfigurationChanged(GroupId group, Configuration configuration)
+    public void OnConfigurationChanged(GroupId group, Configuration configuration, NodeId memberAtKnownAddress = default)
     {
         IdentityTracker.OnConfigurationChanged(group, configuration);
-        Peers.UpdateGroupMembers(group, configuration);
+        Peers.UpdateGroupMembers(group, configuration, memberAtKnownAddress);
         // Voters stay connected to each other, so that an election can start at once. A learner connects only to the leader, so its thread count does
         // not grow with the cluster.
         if (Discovery is not null)

@@ -12,8 +12,10 @@ internal sealed class NodeDriverFactory(
     NodeStatusPublisher publisher, GroupDiskSpace diskSpace)
 {
     private static readonly long DefaultInflightBytesMax = new RaftOptions { Self = default }.InflightBytesMax;
+    private static readonly int DefaultMessageBytesMax = new RaftOptions { Self = default }.MessageBytesMax;
 
     private readonly SplittableRandom _random = new((ulong)host.Scheduler.NextRandom());
+    private Configuration _lastStoredConfiguration = Configuration.Empty;
 
     /// <summary>Whether this member belonged to the group, according to its own log, when the last driver was created.</summary>
     public bool WasMemberAtDriverCreation { get; private set; }
@@ -44,6 +46,7 @@ internal sealed class NodeDriverFactory(
         long incarnation = entryStore.Incarnation(host.Incarnation);
         LastDriverIncarnation = incarnation;
         RaftCore core = new(CreateCoreOptions(sessionId, incarnation), restoredState, _random);
+        _lastStoredConfiguration = core.Status.Configuration;
         LogIndex? admittedAt = entryStore.AdmittedAt(options.NodeId, IsInherited);
         NodeDriverOptions driverOptions = new()
         {
@@ -63,7 +66,7 @@ internal sealed class NodeDriverFactory(
                 && entryStore.Repair.IsRemoved(options.NodeId, machineRunner.InitialPosition),
             Voters = options.AutomaticVoterCount,
             Zone = options.Zone,
-            MembersChanged = configuration => host.OnConfigurationChanged(id, configuration),
+            MembersChanged = configuration => ReportConfiguration(configuration, core.Leader, isIntact && admittedAt is null),
             MembersCommitted = configuration => ReportCommittedConfiguration(configuration, incarnation),
             Outages = () => publisher.ExplainNoLeader(host.DescribeUnreachablePeers()),
             Session = sessionId,
@@ -104,6 +107,17 @@ internal sealed class NodeDriverFactory(
         return plan;
     }
 
+    // A configuration from before this member's admission may list the leader at an address that it has left, as a survivor often has. The
+    // member's responses would go there, and it would never receive the entry with the new address.
+    private void ReportConfiguration(Configuration configuration, NodeId leader, bool startedAsJoiner)
+    {
+        // After a restart, the member lets the leader introduce itself again, as it did when it was empty.
+        if (leader == NodeId.None && startedAsJoiner && IsInherited(configuration))
+            configuration = Configuration.Empty;
+        bool isAdmitted = leader == options.NodeId || configuration.IncarnationOf(options.NodeId) == LastDriverIncarnation;
+        host.OnConfigurationChanged(id, configuration, memberAtKnownAddress: isAdmitted ? NodeId.None : leader);
+    }
+
     private void ReportCommittedConfiguration(Configuration configuration, long incarnation)
     {
         // A member that has replaced its log may know only the members in its settings, or a snapshot from before the cluster had an identity. If it
@@ -113,6 +127,18 @@ internal sealed class NodeDriverFactory(
         long identity = FindIdentityOverride(configuration) ?? configuration.Identity;
         if (identity != 0 || !hasReplacedLog)
             host.IdentityTracker.OnConfigurationCommitted(id, configuration, incarnation, identity);
+    }
+
+    private void RecordJoinedCluster(NodeId sender, Configuration configuration)
+    {
+        MemberIncarnation self = new(options.NodeId, LastDriverIncarnation);
+        long clusterIdentity = host.IdentityTracker.IdentityAccordingTo(sender, id);
+        // Most logs begin in a format without identities. Such a configuration matters only if the next one seems to remove this member.
+        if (configuration.Format.Library >= ConfigurationCodec.IdentityFormat)
+            host.JoinedClusters.RecordIfDifferent(id, configuration, self, clusterIdentity);
+        if (_lastStoredConfiguration.IsMember(self.Node) && !configuration.IsMember(self.Node))
+            host.JoinedClusters.RecordIfDifferent(id, _lastStoredConfiguration, self, clusterIdentity);
+        _lastStoredConfiguration = configuration;
     }
 
     private bool IsInherited(Configuration configuration) => FindIdentityOverride(configuration) is not null;
@@ -127,8 +153,7 @@ internal sealed class NodeDriverFactory(
         TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
         IsAwaitingHasDataReport = host.IdentityTracker.IsHandshakePending,
         MayLackLeaseReads = options.LeaseReads ? host.Transport.MayLackLeaseReads : null,
-        BeforeStoringConfiguration = (sender, configuration) => host.JoinedClusters.RecordIfDifferent(
-            id, configuration, new MemberIncarnation(options.NodeId, LastDriverIncarnation), host.IdentityTracker.IdentityAccordingTo(sender, id)),
+        BeforeStoringConfiguration = RecordJoinedCluster,
         IsInherited = IsInherited,
     };
 
@@ -175,6 +200,7 @@ internal sealed class NodeDriverFactory(
         Formats = options.SupportedLogFormats,
         RaisesFormat = options.ActivatesFormats,
         QuiesceTicks = options.QuiesceTicks,
+        MessageBytesMax = options.TestHooks?.MessageBytesMax ?? DefaultMessageBytesMax,
         EntryBytesMax = Command.ConfigurablePayloadBytesMax + CommandEnvelopeCodec.HeaderBytes,
         PendingReadsMax = options.PendingReadsMax,
         ForwardedProposalsMax = options.PendingProposalsMax,

@@ -36,7 +36,22 @@ internal static class ForcedClusterChecker
                 joined.Revision == actual.Revision && joined.HasSameDataAs(actual),
                 $"the state of a new member, at revision {joined.Revision}, differs from the survivor's at revision {actual.Revision}");
         }
+        VerifyGrowth(survivor, expected, random.Fork("growth"));
         survivor.Cluster.ActiveCheckers.Add(typeof(ForcedClusterChecker));
+    }
+
+    // No store is opened, so no lease expires and the data must stay as it is.
+    private static void VerifyGrowth(SurvivorDisk survivor, ComparableStoreContents expected, SplittableRandom random)
+    {
+        using ForcedSimulatedCluster forced = new(survivor, random, grows: true);
+        forced.ForceAndStart();
+        SimulatedNode[] joiners = new ForcedClusterGrowth(forced.Cluster, forced.Survivor, random).GrowAndLoseSurvivor();
+        (ComparableStoreContents first, ComparableStoreContents second) = (forced.ReadContents(joiners[0]), forced.ReadContents(joiners[1]));
+        Require(first.Revision == second.Revision && first.HasSameDataAs(second), "the states of the new members differ");
+        // The leader notes each automatic removal in the library's records.
+        if (joiners.Any(static node => node.AutomaticRemovalCount > 0))
+            expected = expected with { Settings = first.Settings };
+        Require(first.HasSameDataAs(expected), $"the new members do not have the state after entry {expected.Index}");
     }
 
     private static void VerifyFencingTokens(ForcedSimulatedCluster forced, long lastOldRevision)

@@ -1,3 +1,4 @@
+using RaftKv.Backups;
 using RaftKv.Node;
 using RaftKv.Node.Start;
 using RaftKv.Raft;
@@ -17,24 +18,39 @@ internal sealed class ForcedSimulatedCluster : IDisposable
 
     private readonly SplittableRandom _random;
     private readonly SortedDictionary<NodeId, KeyValueStateMachine> _machines = [];
+    private readonly bool _keepsRevision;
     private KeyValueStore? _store;
 
-    public ForcedSimulatedCluster(SurvivorDisk survivor, SplittableRandom random)
+    /// <param name="survivor">The survivor's disk.</param>
+    /// <param name="random">Decides the interruptions and the timing.</param>
+    /// <param name="grows">
+    /// Whether the cluster is for <see cref="ForcedClusterGrowth"/>. It then has small messages, and usually keeps its revision and its log, as with
+    /// <c>raftkv serve --force-new-cluster</c> or a custom state machine.
+    /// </param>
+    public ForcedSimulatedCluster(SurvivorDisk survivor, SplittableRandom random, bool grows = false)
     {
         _random = random;
+        _keepsRevision = grows && random.Chance(0.8);
+        SimulatedClusterOptions old = survivor.Cluster.Options;
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
         {
             Seed = random.NextUInt64(),
             Members = survivor.Cluster.Nodes.Count,
-            Peers = survivor.Cluster.Options.Peers,
-            Voters = survivor.Cluster.Options.Voters,
+            Peers = grows && old.Peers is not null ? old.Peers with { Voters = ForcedClusterGrowth.Voters } : old.Peers,
+            Voters = grows && old.Voters > 0 ? ForcedClusterGrowth.Voters : old.Voters,
+            MessageBytesMax = grows ? 64 << random.Next(8) : null,
             Formats = Formats,
             ForcedClusterId = ClusterId,
             OpenMachine = OpenMachine,
         });
         Survivor = Cluster.Node(survivor.Member);
         foreach (SimulatedNode node in Cluster.Nodes.Where(node => node != Survivor))
-            node.Retire();
+        {
+            if (grows && old.Peers is null)
+                node.Wipe(waits: true);
+            else
+                node.Retire();
+        }
         Survivor.RestoreDisk(survivor.Files);
         Cluster.TraceLine = survivor.Cluster.TraceLine is { } trace ? line => trace($"{ClusterId}: {line.TrimStart()}") : null;
     }
@@ -68,6 +84,7 @@ internal sealed class ForcedSimulatedCluster : IDisposable
             Disk.Crash();
         }
         Start();
+        Cluster.InvariantChecker.OnForced(Survivor);
     }
 
     public void CutPowerAndRestart()
@@ -113,7 +130,14 @@ internal sealed class ForcedSimulatedCluster : IDisposable
     }
 
     // The options state that the survivor is a store, which its files do not show if it has received no command yet.
-    private static void Force(SimulatedDisk disk) => StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { Storage = disk.Root }, ClusterId);
+    private void Force(SimulatedDisk disk)
+    {
+        KeyValueStoreOptions options = new() { Storage = disk.Root };
+        if (_keepsRevision)
+            ClusterRecovery.ForceNewCluster(ForcedClusterStore.CreateNodeOptions(options, raisesRevision: false), ClusterId, machineApplied: null);
+        else
+            StoreRecovery.ForceNewCluster(options, ClusterId);
+    }
 
     private void Start()
     {

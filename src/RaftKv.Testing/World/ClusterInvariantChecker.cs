@@ -102,6 +102,9 @@ internal sealed class ClusterInvariantChecker
             _lastTermAndCommit[(int)member.Value - 1] = default;
     }
 
+    /// <summary>Called when the survivor of a forced cluster has started for the first time.</summary>
+    public void OnForced(SimulatedNode survivor) => _doubleBootstrapChecker.ForcedAt = survivor.Core!.Commit;
+
     /// <summary>Records that a member's disk is gone. If it was the last one, a new cluster may reuse the terms.</summary>
     public void OnDiskWiped(NodeId member)
     {

@@ -13,6 +13,9 @@ internal sealed class DoubleBootstrapChecker
     private Term _lastCheckedTerm;
     private long _clusterIdentity;
 
+    /// <summary>In a forced cluster, the entry that forced it. The entries before it have the identities of former clusters.</summary>
+    public LogIndex ForcedAt { get; set; }
+
     public void Check(NodeId member, RaftCore core)
     {
         if (core.Commit == LogIndex.Zero)
@@ -24,7 +27,7 @@ internal sealed class DoubleBootstrapChecker
         }
         if (_membersWithData.Add(member) && _membersWithData.Count == 1)
             _bootstrapTerm = core.Term;
-        long clusterIdentity = core.ConfigurationAt(core.Commit).Identity;
+        long clusterIdentity = core.Commit < ForcedAt ? 0 : core.ConfigurationAt(core.Commit).Identity;
         if (clusterIdentity != 0 && _clusterIdentity != 0 && clusterIdentity != _clusterIdentity)
             throw new SimulationException(
                 $"Member {member} belongs to cluster {clusterIdentity:x16}, but cluster {_clusterIdentity:x16} already exists.");

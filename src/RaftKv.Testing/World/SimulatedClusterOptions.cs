@@ -98,6 +98,9 @@ public sealed class SimulatedClusterOptions
     /// </summary>
     internal string? ForcedClusterId { get; init; }
 
+    /// <summary>If set, the entry bytes in one message, so that a short log takes several messages too.</summary>
+    internal int? MessageBytesMax { get; init; }
+
     /// <summary>Receives the members' log messages.</summary>
     internal ILoggerFactory? LoggerFactory { get; init; }
 

@@ -108,6 +108,8 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
 
     internal RaftCore? Core => _process?.Core;
 
+    internal IReadOnlyList<NodeId> DialedPeers => _process?.Transport.Peers ?? [];
+
     internal ClusterIdentityTracker? IdentityTracker => _process?.IdentityTracker;
 
     internal IReadOnlyList<ExtraRaftGroupWorkload> ExtraGroups => _process?.ExtraGroups ?? [];

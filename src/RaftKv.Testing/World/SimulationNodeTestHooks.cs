@@ -15,12 +15,15 @@ internal sealed class SimulationNodeTestHooks(SimulatedCluster cluster, Simulate
     /// <summary>The core of the current driver.</summary>
     public RaftCore Core { get; private set; } = null!;
 
-    // It uses other bits than the log's identity, with which it is combined.
-    public (NodeId Member, ulong Incarnation) NewIdentity => (node.Id, (ulong)((1L << 62) | (node.BootNumber << 46) | (node.Id.Value << 16)));
+    // It uses other bits than the log's identity, with which it is combined. A forced cluster's new disks differ from all of the former's.
+    public (NodeId Member, ulong Incarnation) NewIdentity =>
+        (node.Id, (ulong)((1L << (cluster.Options.ForcedClusterId is null ? 62 : 61)) | (node.BootNumber << 46) | (node.Id.Value << 16)));
 
     public long LogOpenId => node.BootNumber;
 
     public EnvelopePool EnvelopePool { get; } = new(poisons: true);
+
+    public int? MessageBytesMax => cluster.Options.MessageBytesMax;
 
     public WalOptions Intercept(WalOptions options) => cluster.Options.WalOptionsFor(node.Id, node.BootNumber);
 

@@ -16,7 +16,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     private const int NonMembersMax = 16;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<GroupId, Configuration> _configurationByGroup = [];
+    private readonly Dictionary<GroupId, List<(NodeId, EndPoint)>> _membersByGroup = [];
     private readonly PeerAddressTable _memberAddresses = new();
     private readonly LinkedList<KeyValuePair<NodeId, EndPoint>> _nonMembers = [];
     private ITransport? _transport;
@@ -32,22 +32,30 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     }
 
     /// <summary>Called when a new configuration takes effect in a group.</summary>
-    public void UpdateGroupMembers(GroupId group, Configuration configuration)
+    /// <param name="group">The group.</param>
+    /// <param name="configuration">The configuration.</param>
+    /// <param name="memberAtKnownAddress">A member whose address in the configuration may be older than the one in use, if any.</param>
+    public void UpdateGroupMembers(GroupId group, Configuration configuration, NodeId memberAtKnownAddress = default)
     {
         lock (_lock)
         {
             // On a host with many groups, most have the same members, so adding a group usually leaves the peers unchanged.
-            bool hasChanged = _configurationByGroup.Count == 0;
+            bool hasChanged = _membersByGroup.Count == 0;
+            List<(NodeId, EndPoint)> members = [];
             foreach (NodeId member in configuration.Members())
             {
-                if (AddressOf(configuration, member) is not { } address || !_memberAddresses.Add(member, address))
+                EndPoint? knownAddress = member == memberAtKnownAddress ? CurrentPeers().GetValueOrDefault(member) : null;
+                if ((knownAddress ?? AddressOf(configuration, member)) is not { } address)
+                    continue;
+                members.Add((member, address));
+                if (!_memberAddresses.Add(member, address))
                     continue;
                 hasChanged = true;
                 RemoveNonMember(member);
             }
-            if (_configurationByGroup.TryGetValue(group, out Configuration? previousConfiguration))
-                hasChanged |= RemoveMembers(previousConfiguration);
-            _configurationByGroup[group] = configuration;
+            if (_membersByGroup.TryGetValue(group, out List<(NodeId, EndPoint)>? previousMembers))
+                hasChanged |= RemoveMembers(previousMembers);
+            _membersByGroup[group] = members;
             if (hasChanged)
                 UpdateTransport();
         }
@@ -58,10 +66,10 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     {
         lock (_lock)
         {
-            if (!_configurationByGroup.Remove(group, out Configuration? previousConfiguration))
+            if (!_membersByGroup.Remove(group, out List<(NodeId, EndPoint)>? previousMembers))
                 return;
-            bool hasChanged = RemoveMembers(previousConfiguration);
-            if (hasChanged || _configurationByGroup.Count == 0)
+            bool hasChanged = RemoveMembers(previousMembers);
+            if (hasChanged || _membersByGroup.Count == 0)
                 UpdateTransport();
         }
     }
@@ -79,13 +87,11 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     }
 
     // Returns true if the peers or their addresses have changed.
-    private bool RemoveMembers(Configuration configuration)
+    private bool RemoveMembers(List<(NodeId, EndPoint)> members)
     {
         bool hasChanged = false;
-        foreach (NodeId member in configuration.Members())
+        foreach ((NodeId member, EndPoint address) in members)
         {
-            if (AddressOf(configuration, member) is not { } address)
-                continue;
             hasChanged |= _memberAddresses.Remove(member, address, out EndPoint? departedNodeAddress);
             if (departedNodeAddress is not null)
                 AddNonMember(member, departedNodeAddress);
@@ -118,13 +124,13 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
         }
     }
 
-    private void UpdateTransport()
+    private void UpdateTransport() => _transport?.UpdatePeers(CurrentPeers());
+
+    private Dictionary<NodeId, EndPoint> CurrentPeers()
     {
-        if (_transport is null)
-            return;
-        Dictionary<NodeId, EndPoint> peers = _configurationByGroup.Count == 0 ? configuredPeers.ToDictionary() : _memberAddresses.ToDictionary();
+        Dictionary<NodeId, EndPoint> peers = _membersByGroup.Count == 0 ? configuredPeers.ToDictionary() : _memberAddresses.ToDictionary();
         foreach ((NodeId node, EndPoint address) in _nonMembers)
             peers[node] = address;
-        _transport.UpdatePeers(peers);
+        return peers;
     }
 }
