@@ -110,6 +110,10 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
 
     internal RaftNodeOptions? ProcessOptions => _process?.Options;
 
+    internal IReadOnlyList<NodeId> DialedPeers => _process?.Transport.Peers ?? [];
+
+    internal ClusterIdentityTracker? IdentityTracker => _process?.IdentityTracker;
+
     internal IReadOnlyList<ExtraRaftGroupWorkload> ExtraGroups => _process?.ExtraGroups ?? [];
 
     /// <summary>Whether the member's log is in a <see cref="SimulatedLogStore"/>.</summary>
