@@ -94,9 +94,10 @@ public static class ClusterRecovery
     }
 
     /// <summary>
-    /// Prepares one member's directory to bootstrap a cluster from existing state, such as a backup. Prepare every member from the same state and
-    /// with the same <see cref="RaftNodeOptions.Members"/>, then start them with those options. This overload is for a <see cref="RaftNode"/>, which
-    /// runs group 0.
+    /// Prepares one member's directory to bootstrap a cluster from existing state, such as a backup. With
+    /// <see cref="RaftNodeOptions.Members"/>, prepare every member from the same state and with the same list. With
+    /// <see cref="RaftNodeOptions.Peers"/>, prepare only one replica and start it first, because each prepared replica is a cluster of its own. This
+    /// overload is for a <see cref="RaftNode"/>, which runs group 0.
     /// </summary>
     /// <param name="options">
     /// The member's ID, cluster name, members and directory. Use a new cluster name if members of the old cluster may still run.
@@ -105,7 +106,13 @@ public static class ClusterRecovery
     /// Writes the state machine's files durably into the given directory, and returns the position of the last command that they include. The
     /// position must be the same on all members.
     /// </param>
-    /// <remarks>An interrupted call can be repeated. The member can start only after a call has returned.</remarks>
+    /// <remarks>
+    /// An interrupted call can be repeated. The member can start only after a call has returned.
+    /// <para>
+    /// Members that join later get the state as a snapshot, which requires <see cref="ISnapshotMachine"/>. If the state has no position yet, store
+    /// term 1 and index 1 in it, and return that. With files at <see cref="LogPosition.Zero"/>, new members are refused until the first command.
+    /// </para>
+    /// </remarks>
     /// <exception cref="RaftKvException">
     /// <see cref="RaftKvError.WrongDirectory"/>: the directory is not empty, and was not changed. <see cref="RaftKvError.DirectoryLocked"/>: a member
     /// is running in it. <see cref="RaftKvError.InvalidOptions"/> or <see cref="RaftKvError.Storage"/>: see the message.

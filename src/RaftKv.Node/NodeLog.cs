@@ -98,6 +98,9 @@ internal static partial class NodeLog
         + "bootstrapping a new cluster. For a new cluster, stop the old one's members, and empty the directory again")]
     public static partial void RejoinsExistingCluster(ILogger logger, NodeId node);
 
+    [LoggerMessage(171, LogLevel.Warning, "Node {Node}, group {Group} cannot bring a member up to date. {Reason}")]
+    public static partial void InitialStateNotSent(ILogger logger, NodeId node, GroupId group, string reason);
+
     [LoggerMessage(16, LogLevel.Information, "Node {Node}, group {Group} starts with the plan: {Plan}")]
     public static partial void StartPlanned(ILogger logger, NodeId node, GroupId group, StartPlan plan);
 

@@ -139,6 +139,13 @@ public sealed class RaftOptions
     /// <value>Default null, which admits every proposal.</value>
     public Func<ReadOnlyMemory<byte>, bool>? AdmitsForwardedProposal { get; init; }
 
+    /// <summary>
+    /// Decides whether a leader offers a snapshot to a member that needs entry 1, although the log still has that entry. Use it if the state machine
+    /// was not empty before entry 1. It is not called for a witness, and must not block or call the core.
+    /// </summary>
+    /// <value>Default null, which sends the log.</value>
+    public Func<NodeId, bool>? NeedsInitialSnapshot { get; init; }
+
     /// <summary>The bound on one proposal's payload.</summary>
     /// <value>Bytes; default 16 MiB; at least 1; larger ones are <see cref="ProposeStatus.TooLarge"/>.</value>
     public int EntryBytesMax { get; init; } = 16 << 20;

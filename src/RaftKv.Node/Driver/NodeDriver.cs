@@ -267,6 +267,19 @@ public sealed class NodeDriver
             case AppliedInput appliedInput:
                 HandleApplied(appliedInput);
                 break;
+            default:
+                HandleSnapshotOrRetentionInput(input);
+                break;
+        }
+    }
+
+    private void HandleSnapshotOrRetentionInput(NodeInput input)
+    {
+        switch (input)
+        {
+            case MachineInstalledInput installed when _components.SnapshotCoordinator.DistrustIfMisplaced(installed) is { } mismatch:
+                Stop(mismatch);
+                break;
             case InstallEndedInput:
                 HandleSnapshotInstalled();
                 break;

@@ -26,7 +26,7 @@ public interface ISnapshotMachine : IStateMachine
 /// <summary>A snapshot that does not change while it is open. Used by one thread at a time, in parallel with the state machine.</summary>
 public interface IMachineSnapshot : IDisposable
 {
-    /// <summary>The last command that the snapshot includes.</summary>
+    /// <summary>The last command that the snapshot includes. Read it together with the data, for example in the same transaction.</summary>
     Raft.LogPosition Position { get; }
 
     /// <summary>The snapshot's size.</summary>
@@ -61,5 +61,9 @@ public interface IMachineReceiver : IDisposable
     /// <see cref="IStateMachine.Applied"/> and <see cref="IStateMachine.Durable"/> must report its position. A crash must leave either the old state
     /// or the new one.
     /// </summary>
+    /// <remarks>
+    /// Close all connections to the old files first, including pooled ones. If either property then reports another index than the sender's
+    /// <see cref="IMachineSnapshot.Position"/>, the group stops on this member with <see cref="RaftKvError.Faulted"/>.
+    /// </remarks>
     void Install();
 }

@@ -15,14 +15,14 @@ namespace RaftKv.Node;
 public interface IStateMachine
 {
     /// <summary>
-    /// The last command that the state includes when the node starts. Commands up to it are not applied again. Read once, before the first
-    /// <see cref="Apply"/>.
+    /// The last command that the state includes when the node starts. Commands up to it are not applied again. Read before the first
+    /// <see cref="Apply"/>, and after each <see cref="IMachineReceiver.Install"/>.
     /// </summary>
     LogPosition Applied { get; }
 
     /// <summary>
     /// The last command that a durable checkpoint includes. The log is kept from here on, so <see cref="LogPosition.Zero"/> keeps the whole log. Read
-    /// at the start and after <see cref="Checkpoint"/>.
+    /// at the start, and after <see cref="Checkpoint"/> and <see cref="IMachineReceiver.Install"/>.
     /// </summary>
     LogPosition Durable { get; }
 

@@ -98,6 +98,11 @@ internal sealed class StoppedMemberChecker
     private StartPlan CheckGroup(StoredGroup group)
     {
         EntryStore log = group.Log;
+        if (InitialStateMarker.LoadAndFindLoss(_root, group.Id, log))
+        {
+            StateDefects.Add(InitialStateMarker.DescribeLoss(_root, group.Id));
+            return new StartPlan(StartAction.Refuse, StartReason.LostState);
+        }
         LogPosition? knownPosition = LogPosition.Zero;
         int earlierDefectCount = StateDefects.Count;
         try

@@ -30,12 +30,17 @@ public sealed class StateReplacement
     /// <summary>Whether a snapshot installation is recorded as pending, as after a crash during one.</summary>
     internal bool IsInstalling => _groupLog.State.PendingInstall is not null;
 
+    /// <summary>Whether the group began with a state that no entry contains (<see cref="InitialStateMarker"/>).</summary>
+    internal bool HasInitialState { get; set; }
+
+    private bool HasWholeHistory => _groupLog.State.LogBasePosition == LogPosition.Zero && !HasInitialState;
+
     /// <summary>Whether the state can be rebuilt, either from a complete log or from another member that stores data.</summary>
     /// <param name="self">This member's ID.</param>
     public bool IsPossible(NodeId self)
     {
         Configuration configuration = _groupLog.LatestReadableConfiguration(_groupLog.LastConfigurationIndex);
-        return (_groupLog.Damage.IsNone && _groupLog.State.LogBasePosition == LogPosition.Zero)
+        return (_groupLog.Damage.IsNone && HasWholeHistory)
             || configuration.Members().Any(member => member != self && !configuration.IsWitness(member));
     }
 
@@ -131,7 +136,7 @@ public sealed class StateReplacement
     internal void ResolveUntrustedState(LogPosition machineApplied)
     {
         ResolvePendingInstall(machineApplied);
-        if (_groupLog.State.NeedsStateRebuild && machineApplied == LogPosition.Zero && _groupLog.State.LogBasePosition == LogPosition.Zero)
+        if (_groupLog.State.NeedsStateRebuild && machineApplied == LogPosition.Zero && HasWholeHistory)
             _groupLog.WriteState(_groupLog.State with { NeedsStateRebuild = false });
     }
 
@@ -143,7 +148,9 @@ public sealed class StateReplacement
         // An untrusted state may be as new as the snapshot, so its position proves the installation only if the log ends before the snapshot.
         bool mayBeOldState = _groupLog.State.NeedsStateRebuild
             && pendingInstall.Position.Index.Value <= _groupLog.Log.LastIndex(_groupLog.WalGroupId);
-        bool hasReachedSnapshot = machineApplied.Index >= pendingInstall.Position.Index;
+        // A state beyond both the snapshot and an intact log came with an outdated position. The process may have ended before it found that.
+        bool isBeyondSnapshot = _groupLog.Damage.IsNone && machineApplied.Index > LogIndex.Max(pendingInstall.Position.Index, _groupLog.EndIndex);
+        bool hasReachedSnapshot = machineApplied.Index >= pendingInstall.Position.Index && !isBeyondSnapshot;
         if (hasReachedSnapshot && !mayBeOldState)
             End();
         else
@@ -151,7 +158,7 @@ public sealed class StateReplacement
         // A position between the old state and the new one means that the disk has lost part of the installed snapshot.
         bool isPartlyInstalled = machineApplied.Index < pendingInstall.Position.Index && machineApplied.Index > _groupLog.State.LogBasePosition.Index
             && machineApplied.Index.Value > _groupLog.Log.LastIndex(_groupLog.WalGroupId);
-        if (isPartlyInstalled)
+        if (isPartlyInstalled || isBeyondSnapshot)
             Distrust();
     }
 

@@ -165,6 +165,7 @@ internal sealed class DataDirectory : IDisposable
         using IStorageDirectory stateMachineDirectory = OpenStateMachineDirectory(group);
         foreach (IStorageDirectory folder in includesSubfolders ? StateFolderTree.Walk(stateMachineDirectory) : [stateMachineDirectory])
             DeleteAllFiles(folder);
+        InitialStateMarker.Delete(Root, group);
     }
 
     /// <summary>Deletes every file of a directory, durably.</summary>

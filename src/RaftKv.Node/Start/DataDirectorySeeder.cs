@@ -50,7 +50,9 @@ internal static class DataDirectorySeeder
             {
                 using IStorageDirectory stateFolder = directory.OpenStateMachineDirectory(group.Group);
                 NewClusterLogWriter logWriter = new EntryStore(log, group.Group, configuration).NewClusterWriter;
-                logWriter.StartLogAfter(group.PlaceState(stateFolder));
+                LogPosition position = group.PlaceState(stateFolder);
+                InitialStateMarker.CreateIfNeeded(root, group.Group, position);
+                logWriter.StartLogAfter(position);
                 if (group.Follows?.Invoke() is { } importedLog)
                     logWriter.AppendImportedLog(importedLog);
             }
@@ -72,7 +74,7 @@ internal static class DataDirectorySeeder
             throw DirectoryErrors.WrongDirectory(
                 $"The directory {root.Path} already belongs to node {storedIdentity.NodeId} of cluster {storedIdentity.ClusterId}.");
         }
-        if (root.List().Except(IgnoredFiles).Any(name => name != SeededMarkerFileName || !root.Exists(IncompleteMarkerFileName)))
+        if (root.List().Except(IgnoredFiles).Any(name => !IsCreatedBySeeding(name) || !root.Exists(IncompleteMarkerFileName)))
             throw NotEmptyError(root);
     }
 
@@ -96,6 +98,9 @@ internal static class DataDirectorySeeder
 
     /// <summary>Whether a directory's creation has failed or was interrupted. A member would start there without its state.</summary>
     public static bool IsUnfinished(IStorageDirectory root) => root.Exists(IncompleteMarkerFileName) && !root.Exists(IdentityFile.FileName);
+
+    private static bool IsCreatedBySeeding(string fileName) =>
+        fileName == SeededMarkerFileName || fileName.StartsWith(InitialStateMarker.Prefix, StringComparison.Ordinal);
 
     // Deletes only what an interrupted call has left, and writes the marker for this call.
     private static void PrepareDirectory(DataDirectory directory, IStorageDirectory logFolder, IReadOnlyCollection<FoundedGroup> groups)

@@ -9,7 +9,7 @@ namespace RaftKv.Node;
 /// <param name="Members">The members, including this host, or empty for all hosts.</param>
 /// <param name="PlaceState">
 /// Writes the state machine's files durably into the given directory, and returns the position of the last command that they include. The position
-/// must be the same on all members of the group.
+/// must be the same on all members of the group. With files at <see cref="LogPosition.Zero"/>, new members are refused until the first command.
 /// </param>
 public sealed record FoundedGroup(
     GroupId Group, IReadOnlyCollection<NodeId> Members, Func<IStorageDirectory, LogPosition> PlaceState)

@@ -69,6 +69,9 @@ internal static class MemberStarter
         foreach (Configuration configuration in recorded?.Configurations ?? [])
             host.IdentityTracker.OnConfigurationChanged(id, configuration);
 
+        if (InitialStateMarker.LoadAndFindLoss(host.RootDirectory, id, log))
+            throw RaftGroupLog.DamagedLogError(InitialStateMarker.DescribeLoss(host.RootDirectory, id));
+        log.WasSeeded = DataDirectorySeeder.WasSeeded(host.RootDirectory);
         IStateMachine machine = openMachine(log);
         if (facts.IsSecondCluster)
             ResumeSecondCluster(host);

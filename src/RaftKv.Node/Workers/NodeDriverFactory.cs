@@ -43,7 +43,8 @@ internal sealed class NodeDriverFactory(
         machineRunner.Applier.Begin(sessionId, restoredState);
         long incarnation = entryStore.Incarnation(host.Incarnation);
         LastDriverIncarnation = incarnation;
-        RaftCore core = new(CreateCoreOptions(sessionId, incarnation), restoredState, _random);
+        InitialStateGuard? initialStateGuard = CreateInitialStateGuard(restoredState);
+        RaftCore core = new(CreateCoreOptions(sessionId, incarnation, initialStateGuard), restoredState, _random);
         NodeDriverOptions driverOptions = new()
         {
             Self = options.NodeId,
@@ -61,7 +62,11 @@ internal sealed class NodeDriverFactory(
             IsRemoved = options.AutomaticVoterCount == 0 && entryStore.Repair.IsRemoved(options.NodeId, machineRunner.InitialPosition),
             Voters = options.AutomaticVoterCount,
             Zone = options.Zone,
-            MembersChanged = configuration => host.OnConfigurationChanged(id, configuration),
+            MembersChanged = configuration =>
+            {
+                initialStateGuard?.OnConfigurationChanged(configuration);
+                host.OnConfigurationChanged(id, configuration);
+            },
             MembersCommitted = configuration => ReportCommittedConfiguration(configuration, incarnation),
             Outages = () => publisher.ExplainNoLeader(host.DescribeUnreachablePeers()),
             Session = sessionId,
@@ -74,13 +79,26 @@ internal sealed class NodeDriverFactory(
             ReleaseEntriesMin = options.ReleaseEntriesMin,
             Connections = CreateConnectionOptions(),
             Autopilot = CreateAutopilotOptions(),
-            Integrity = CreateIntegrityOptions(),
+            Integrity = CreateIntegrityOptions(initialStateGuard),
             DiskSpace = CreateDiskSpaceOptions(),
             Erasure = CreateErasureOptions(),
         };
         WasMemberAtDriverCreation = driverOptions.AdmittedAt is not null || !isIntact;
         INodeObserver observer = options.TestHooks?.Intercept(publisher, core, driverOptions) ?? publisher;
         return new NodeDriver(driverOptions, core, logSink, machineRunner.ApplySink, host.Transport, observer);
+    }
+
+    private InitialStateGuard? CreateInitialStateGuard(RaftRestore restoredState)
+    {
+        bool isMarked = entryStore.Replacement.HasInitialState;
+        if (restoredState.Base.Index > LogIndex.Zero || !(isMarked || entryStore.WasSeeded))
+            return null;
+        InitialStateGuard guard = new(
+            id, restoredState.Configuration.Members(), isMarked, machineRunner,
+            reason => NodeLog.InitialStateNotSent(host.Logger, options.NodeId, id, reason));
+        foreach (ConfigurationEntry entry in restoredState.Configurations)
+            guard.OnConfigurationChanged(entry.Configuration);
+        return guard;
     }
 
     private StartPlan PrepareRecovery()
@@ -126,8 +144,9 @@ internal sealed class NodeDriverFactory(
         PodOrdinal = PodOrdinalParser.OrdinalOf(options),
     };
 
-    private DriverIntegrityOptions CreateIntegrityOptions() => new()
+    private DriverIntegrityOptions CreateIntegrityOptions(InitialStateGuard? initialStateGuard) => new()
     {
+        RefuseEmptyMember = initialStateGuard is null ? null : initialStateGuard.RefuseEmptyMember,
         FirstSliceStart = Store?.Integrity.NextSliceStart ?? default,
         GetStateDamage = () => machineRunner.StateCorruptionError,
         IsApplyHalted = () => machineRunner.IsHaltedForRepair,
@@ -149,7 +168,7 @@ internal sealed class NodeDriverFactory(
         CreateMemberRemovalCommand = Store is null ? null : Store.Erasure.CreateMemberRemovalCommand,
     };
 
-    private RaftOptions CreateCoreOptions(long sessionId, long incarnation) => new()
+    private RaftOptions CreateCoreOptions(long sessionId, long incarnation, InitialStateGuard? initialStateGuard) => new()
     {
         Self = options.NodeId,
         Group = id,
@@ -166,6 +185,7 @@ internal sealed class NodeDriverFactory(
         EntryBytesMax = Command.ConfigurablePayloadBytesMax + CommandEnvelopeCodec.HeaderBytes,
         PendingReadsMax = options.PendingReadsMax,
         ForwardedProposalsMax = options.PendingProposalsMax,
+        NeedsInitialSnapshot = initialStateGuard is null ? null : initialStateGuard.NeedsSnapshot,
         AdmitsForwardedProposal = envelope =>
             Store is null || Store.RestoreGate.AdmitsForwardedCommand(envelope[Math.Min(envelope.Length, CommandEnvelopeCodec.HeaderBytes)..]),
         // A follower with the same memory budget would drop anything beyond this, and all later entries would have to be reread and resent.

@@ -230,7 +230,7 @@ internal sealed class LogReplicator
                 SendAppend(peer, default);
             return false;
         }
-        if (peer.NextIndex <= _protocol.Log.Base.Index)
+        if (peer.NextIndex <= _protocol.Log.Base.Index || NeedsInitialSnapshot(peer))
         {
             peer.BeginSnapshot();
             OfferSnapshot(peer);
@@ -245,6 +245,9 @@ internal sealed class LogReplicator
         return true;
     }
 
+    private bool NeedsInitialSnapshot(PeerProgress peer) =>
+        peer.NextIndex.Previous == LogIndex.Zero && !peer.IsWitness && _protocol.Options.NeedsInitialSnapshot?.Invoke(peer.Id) == true;
+
     // Returns the last index that may be sent to a peer.
     private LogIndex LastSendableIndex(PeerProgress peer) => peer.IsWitness ? WitnessPolicy.LastSendableIndex : _protocol.Log.LastIndex;
 
@@ -257,12 +260,17 @@ internal sealed class LogReplicator
             OfferSnapshot(peer);
     }
 
-    private void OfferSnapshot(PeerProgress peer) => _protocol.Send(new SnapshotOffer
+    private void OfferSnapshot(PeerProgress peer)
     {
-        Header = _protocol.HeaderTo(peer.Id),
-        AtLeast = _protocol.Log.Base,
-        Configuration = _protocol.Configurations.ConfigurationAt(_protocol.Log.Base.Index),
-    });
+        // An empty member ignores an offer at index zero, so an initial snapshot must include entry 1.
+        LogIndex index = LogIndex.Max(_protocol.Log.Base.Index, LogIndex.Zero.Next);
+        _protocol.Send(new SnapshotOffer
+        {
+            Header = _protocol.HeaderTo(peer.Id),
+            AtLeast = new LogPosition(_protocol.Log.TermAt(index)!.Value, index),
+            Configuration = _protocol.Configurations.ConfigurationAt(index),
+        });
+    }
 
     private void RequestLogRead(PeerProgress peer)
     {

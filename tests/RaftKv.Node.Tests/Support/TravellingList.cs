@@ -17,7 +17,10 @@ internal class TravellingList : ListMachine, ISnapshotMachine
     /// <summary>Whether its snapshots are damaged without it noticing.</summary>
     public bool GivesDamaged { get; set; }
 
-    public IMachineSnapshot OpenSnapshot() => new Opened(Applied, GivesDamaged ? Image()[1..] : Image(), Image().Length);
+    /// <summary>The position that its snapshots claim instead of their true one.</summary>
+    public LogPosition? ClaimedPosition { get; set; }
+
+    public IMachineSnapshot OpenSnapshot() => new Opened(ClaimedPosition ?? Applied, GivesDamaged ? Image()[1..] : Image(), Image().Length);
 
     public IMachineReceiver BeginReceive() => new Receiver(this, _directory);
 

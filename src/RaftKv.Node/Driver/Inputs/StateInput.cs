@@ -58,6 +58,9 @@ public sealed class MachineInstalledInput(LogPosition durable) : NodeInput
 {
     /// <summary>The last command that is now durable in the state machine.</summary>
     public LogPosition Durable { get; } = durable;
+
+    /// <summary>The last command that the state machine now reports as applied. Null if no state was installed, as on a witness.</summary>
+    internal LogPosition? Applied { get; init; }
 }
 
 /// <summary>The response to <see cref="ILogSink.EndInstall"/>.</summary>

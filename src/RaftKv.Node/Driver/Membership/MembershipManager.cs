@@ -233,7 +233,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
     {
         string? rejectionReason = request.Change.IsFormatActivation
             ? DescribeUnsupportedFormat(core.Status)
-            : request.Change.FindRejectionReason(Configuration);
+            : request.Change.FindRejectionReason(Configuration) ?? RefuseEmptyMember(request.Change);
         if (rejectionReason is not null)
         {
             RejectRequest(request, rejectionReason, core);
@@ -246,6 +246,13 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         request.WasAppended |= result.Status == ChangeStatus.Appended;
         if (result.Status == ChangeStatus.Refused)
             RejectRequest(request, DescribeChangeError(result.Error), core);
+    }
+
+    private string? RefuseEmptyMember(MembershipChange change)
+    {
+        bool addsMemberWithData = change.ToMemberChanges().Any(step =>
+            step.Kind is MemberChangeKind.Join or MemberChangeKind.AddLearner or MemberChangeKind.AddVoter && !Configuration.IsMember(step.Node));
+        return addsMemberWithData ? _options.Integrity.RefuseEmptyMember?.Invoke() : null;
     }
 
     // A change waits until the previous one has finished, and is then checked against the resulting voters.

@@ -14,4 +14,7 @@ internal sealed class DriverIntegrityOptions
 
     /// <inheritdoc cref="IStoreRestoreGate.PartialRestoreReason"/>
     public Func<string?>? GetPartialRestoreReason { get; init; }
+
+    /// <summary>Returns why a member with an empty directory could not get the whole state now, or null if it could.</summary>
+    public Func<string?>? RefuseEmptyMember { get; init; }
 }

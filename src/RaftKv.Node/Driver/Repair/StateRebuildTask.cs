@@ -29,6 +29,7 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
     private int _fetchAttemptCount;
     private int _snapshotSourceIndex;
     private int _fetchBackoffTicks = FetchBackoffTicksMin;
+    private NodeId _snapshotSender;
     private LogPosition _snapshotPositionMin;
     private LogPosition _snapshotPosition;
     private Configuration _snapshotConfiguration = Configuration.Empty;
@@ -93,8 +94,11 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
             case InstallBegunInput:
                 _context.ApplySink.Install(_snapshotPosition, _snapshotConfiguration.Format, hasState: true);
                 return true;
-            case MachineInstalledInput:
-                _context.LogSink.EndInstall();
+            case MachineInstalledInput installed:
+                StopReason ??=
+                    InstalledStateVerifier.DistrustIfMisplaced(_context, installed, _snapshotPosition, _snapshotConfiguration, _snapshotSender);
+                if (StopReason is null)
+                    _context.LogSink.EndInstall();
                 return true;
             case InstallEndedInput:
                 (IsFinished, _isInstallingSnapshot) = (true, false);
@@ -184,12 +188,12 @@ internal sealed class StateRebuildTask : LogOrStateRepairTask
             StopReason = NodeErrorFactory.NoRebuildSource(_options.Self);
             return;
         }
-        NodeId source = NextSnapshotSource();
+        _snapshotSender = NextSnapshotSource();
         _fetchAttemptCount++;
         if (_context.ApplySink.Receive(++_fetchId) is { } sink)
         {
             _isFetchingSnapshot = true;
-            _context.Transport.FetchSnapshot(_options.Group, new SnapshotOrder(source, _snapshotPositionMin, WithoutState: false), sink);
+            _context.Transport.FetchSnapshot(_options.Group, new SnapshotOrder(_snapshotSender, _snapshotPositionMin, WithoutState: false), sink);
         }
         else
         {

@@ -85,6 +85,9 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
         }
     }
 
+    /// <inheritdoc cref="InstalledStateVerifier.DistrustIfMisplaced"/>
+    public RaftKvException? DistrustIfMisplaced(MachineInstalledInput installed) => _installer.DistrustIfMisplaced(installed);
+
     /// <summary>Resumes the core and the driver from the installed snapshot.</summary>
     public void CompleteInstall()
     {

@@ -26,6 +26,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
 
     // The leader that offered the snapshot being fetched, and the snapshot's last entry once it is known.
     private (NodeId Leader, LogIndex Through) _currentFetch;
+    private NodeId _snapshotSender;
     private LogPosition _snapshotPosition;
     private Configuration _snapshotConfiguration = Configuration.Empty;
 
@@ -61,7 +62,10 @@ internal sealed class SnapshotInstaller(DriverContext context)
         }
         (_isFetching, _currentFetch) = (true, (request.From, LogIndex.Zero));
         if (context.ApplySink.Receive(++_fetchId) is { } sink)
-            context.Transport.FetchSnapshot(context.Options.Group, request with { From = ChooseSourceMember(request) }, sink);
+        {
+            _snapshotSender = ChooseSourceMember(request);
+            context.Transport.FetchSnapshot(context.Options.Group, request with { From = _snapshotSender }, sink);
+        }
         else
             OnFetchFailed("the state machine does not support snapshots, and the log no longer has the entries that it needs");
     }
@@ -95,6 +99,10 @@ internal sealed class SnapshotInstaller(DriverContext context)
         _isInstallRecordedInLog = true;
         context.ApplySink.Install(_snapshotPosition, _snapshotConfiguration.Format, _snapshotHasState);
     }
+
+    /// <inheritdoc cref="InstalledStateVerifier.DistrustIfMisplaced"/>
+    public RaftKvException? DistrustIfMisplaced(MachineInstalledInput installed) =>
+        InstalledStateVerifier.DistrustIfMisplaced(context, installed, _snapshotPosition, _snapshotConfiguration, _snapshotSender);
 
     public void OnMachineInstalled()
     {

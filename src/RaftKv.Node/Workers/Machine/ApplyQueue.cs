@@ -183,7 +183,7 @@ internal sealed class ApplyQueue : IApplySink
             _positions = new InitialAndDurablePositions(_machine.Applied, _machine.Durable);
             _isHaltedForRepair = false;
             _applier.GoOnAfter(position.Index, format);
-            _postInput(new MachineInstalledInput(DurablePosition));
+            _postInput(new MachineInstalledInput(DurablePosition) { Applied = hasState ? InitialPosition : null });
         }
     }));
 

@@ -54,7 +54,8 @@ internal static class RestoredDirectoryBuilder
                 RestoredStateCleaner.BeginNewHistory(batch, revisionBump);
                 if (options.Members.Count <= 1 && (revisionBump > 0 || options.Peers is not null || options.PeerSource is not null))
                     LeaseAndRecordBackupCodec.PutRecord(batch, KeyRange.ToUtf8(HistoryLimitPolicy.RestoredRecordName), []);
-                batch.Commit(store.Applied);
+                // No entry contains these changes. A position above zero makes new members fetch them, even if the backup had no command.
+                batch.Commit(store.Applied.Index == 0 ? new StorePosition(1, 1) : store.Applied);
             }
             store.Checkpoint();
             return store;
