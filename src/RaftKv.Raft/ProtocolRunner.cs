@@ -95,7 +95,11 @@ internal sealed class ProtocolRunner
     {
         if (_faultReason is not null)
             return;
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(readyNumber, _lastReadyNumber);
+        if (readyNumber > _lastReadyNumber)
+        {
+            throw new ArgumentOutOfRangeException(
+                nameof(readyNumber), readyNumber, $"The loop has taken only {_lastReadyNumber} Readys. Pass the Ready.Number of one from this core.");
+        }
         _isKnownToHaveNoReady = false;
         try
         {

@@ -17,8 +17,10 @@ public sealed class RaftCore
 {
     private readonly ProtocolRunner _runner;
     private readonly Protocol _protocol;
+    private readonly CompletionMonitor? _completionMonitor;
+    private readonly RequestIdMonitor? _requestIdMonitor;
 
-    /// <summary>Starts a member from its persisted state.</summary>
+    /// <summary>Starts a member from a summary of its persisted state, which the core must trust. Prefer <see cref="Create"/>.</summary>
     /// <param name="options">The member's settings.</param>
     /// <param name="restored">The state read from the disk.</param>
     /// <param name="random">A random number generator that only this core uses.</param>
@@ -32,6 +34,14 @@ public sealed class RaftCore
         options.Validate();
         _runner = new ProtocolRunner(options, restored, random);
         _protocol = _runner.Protocol;
+    }
+
+    // The seed includes the member, so that members that count their sessions do not draw the same election timeouts.
+    private RaftCore(RaftOptions options, RaftRestore restored)
+        : this(options, restored, new SplittableRandom(unchecked((ulong)options.Session)).Fork($"{options.Group}/{options.Self}"))
+    {
+        _completionMonitor = new CompletionMonitor(_protocol, Warn);
+        _requestIdMonitor = new RequestIdMonitor(Warn);
     }
 
     /// <summary>Whether <see cref="TakeReady"/> would return work.</summary>
@@ -72,8 +82,49 @@ public sealed class RaftCore
 
     private static ChangeResult FaultedChangeResult => new(ChangeStatus.Faulted, ChangeError.None, default, NodeId.None);
 
+    /// <summary>Starts a member from what its disk holds. The core reports likely mistakes of its caller as <see cref="LoopWarning"/>.</summary>
+    /// <param name="options">
+    /// The member's settings. <see cref="RaftOptions.Session"/> must be new at each start, and also seeds the election timeouts.
+    /// <see cref="RaftOptions.Incarnation"/> must be stored once for each disk. Neither may be zero.
+    /// </param>
+    /// <param name="hardState">The last stored hard state; default on an empty disk.</param>
+    /// <param name="logBase">The position through which the log was compacted or replaced by a snapshot; zero if it never was.</param>
+    /// <param name="baseConfiguration">
+    /// The configuration at <paramref name="logBase"/>. At zero, it is the group's initial configuration on its initial members, and
+    /// <see cref="Configuration.Empty"/> on a member that joined or lost its disk.
+    /// </param>
+    /// <param name="entries">
+    /// All stored entries, in order. They are enumerated once and not kept. Entries up to the base are skipped, and commands need no payload.
+    /// </param>
+    /// <param name="applied">The last index that the state machine includes; at least that of <paramref name="logBase"/>.</param>
+    /// <exception cref="ArgumentException">An option is invalid, or the stored parts do not fit together. The message says what to do.</exception>
+    public static RaftCore Create(
+        RaftOptions options, HardState hardState, LogPosition logBase, Configuration baseConfiguration, IEnumerable<Entry> entries, LogIndex applied)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        ArgumentNullException.ThrowIfNull(baseConfiguration);
+        ArgumentNullException.ThrowIfNull(entries);
+        if (options.Session == 0)
+        {
+            throw new ArgumentException(
+                "RaftOptions.Session is 0. Choose a new random number at each start. Otherwise the leader drops a restarted member's proposals as "
+                + "duplicates, and its reads can be stale.", nameof(options));
+        }
+        if (options.Incarnation == 0)
+        {
+            throw new ArgumentException(
+                "RaftOptions.Incarnation is 0. Store a random number on the empty disk, and pass it at each start. Otherwise a member that loses its "
+                + "disk can vote twice in one term.", nameof(options));
+        }
+        return new RaftCore(options, StoredLogScanner.Scan(hardState, logBase, baseConfiguration, entries, applied));
+    }
+
     /// <summary>Advances time by one tick. Call it for a quiesced member too, where it costs almost nothing.</summary>
-    public void Tick() => _runner.Tick();
+    public void Tick()
+    {
+        _runner.Tick();
+        _completionMonitor?.Tick();
+    }
 
     /// <summary>
     /// Processes a message. The result tells whether the message was accepted; see <see cref="ReceiveStatus"/> for the effects of a rejected message.
@@ -102,8 +153,11 @@ public sealed class RaftCore
     {
         if (!_runner.IsFaulted)
             ArgumentOutOfRangeException.ThrowIfZero(proposals.Length, nameof(proposals));
-        return _runner.RunRequestOnCurrentRole(
+        ProposeResult result = _runner.RunRequestOnCurrentRole(
             proposals, static (role, items) => role.Propose(items), new ProposeResult(ProposeStatus.Faulted, default, NodeId.None));
+        if (result.Status == ProposeStatus.Forwarded)
+            _requestIdMonitor?.OnForwarded(Term, proposals);
+        return result;
     }
 
     /// <summary>
@@ -202,7 +256,11 @@ public sealed class RaftCore
 
     /// <summary>Reports that every Ready up to this number is durable.</summary>
     /// <param name="readyNumber">The number of a Ready that was taken. A number below an earlier report is ignored.</param>
-    public void Persisted(long readyNumber) => _runner.OnPersisted(readyNumber);
+    public void Persisted(long readyNumber)
+    {
+        _runner.OnPersisted(readyNumber);
+        _completionMonitor?.OnPersisted(readyNumber);
+    }
 
     /// <summary>Reports that the state machine has applied every entry up to an index.</summary>
     /// <param name="index">An entry that was handed out.</param>
@@ -211,8 +269,11 @@ public sealed class RaftCore
     /// <summary>Delivers the entries requested by <see cref="Ready.ReadLog"/>.</summary>
     /// <param name="range">The range that was asked for.</param>
     /// <param name="entries">The first entries of the range, as many as fit a page; none if they cannot be read now.</param>
-    public void LogRead(LogRange range, ReadOnlyMemory<Entry> entries) =>
+    public void LogRead(LogRange range, ReadOnlyMemory<Entry> entries)
+    {
         _runner.ReportEvent((range, entries), static (protocol, readResult) => protocol.OnLogRead(readResult.range, readResult.entries));
+        _completionMonitor?.OnLogRead(range);
+    }
 
     /// <summary>Reports that the log on disk was compacted through a position, which the state machine has stored durably.</summary>
     /// <param name="newBase">A position of this log, applied here.</param>
@@ -234,9 +295,12 @@ public sealed class RaftCore
     /// The last position that the snapshot includes. <see cref="ShouldInstallSnapshot"/> must have returned true for it.
     /// </param>
     /// <param name="configuration">The configuration as of that position.</param>
-    public void SnapshotInstalled(LogPosition position, Configuration configuration) =>
+    public void SnapshotInstalled(LogPosition position, Configuration configuration)
+    {
         _runner.ReportEvent(
             (position, configuration), static (protocol, snapshot) => protocol.InstallSnapshot(snapshot.position, snapshot.configuration));
+        _completionMonitor?.OnSnapshotEnded();
+    }
 
     /// <summary>
     /// Responds to a heartbeat of the current leader without changing the term, the log or the commit index. Call it in place of
@@ -251,11 +315,18 @@ public sealed class RaftCore
 
     /// <summary>Reports progress in fetching a snapshot. The core notifies the leader, so that the leader keeps waiting.</summary>
     /// <param name="receivedBytes">The bytes received so far.</param>
-    public void SnapshotProgressed(long receivedBytes) =>
+    public void SnapshotProgressed(long receivedBytes)
+    {
         _runner.ReportEvent(receivedBytes, static (protocol, bytes) => protocol.SnapshotReceiver.OnProgress(bytes));
+        _completionMonitor?.OnSnapshotProgressed(receivedBytes);
+    }
 
     /// <summary>Reports that fetching a snapshot failed. The leader will offer it again.</summary>
-    public void SnapshotFailed() => _runner.ReportEvent(static protocol => protocol.SnapshotReceiver.OnFailed());
+    public void SnapshotFailed()
+    {
+        _runner.ReportEvent(static protocol => protocol.SnapshotReceiver.OnFailed());
+        _completionMonitor?.OnSnapshotEnded();
+    }
 
     /// <summary>
     /// Reports that a message to a peer could not be delivered. Replication to that peer restarts from its last acknowledged entry.
@@ -287,7 +358,12 @@ public sealed class RaftCore
     public void EndLease() => _runner.ReportEvent(static protocol => (protocol.Role as LeaderRole)?.RevokeLease());
 
     /// <summary>Takes the pending work. The result is empty if there is none.</summary>
-    public Ready TakeReady() => _runner.TakeReady();
+    public Ready TakeReady()
+    {
+        Ready ready = _runner.TakeReady();
+        _completionMonitor?.OnTaken(ready);
+        return ready;
+    }
 
     /// <summary>
     /// Returns a Ready to the core, which reuses the instance, its arrays and its messages. Readys may be returned in any order. The data must have
@@ -304,4 +380,7 @@ public sealed class RaftCore
             throw new ArgumentException("This Ready was created by another RaftCore. Return it to the core that created it.", nameof(ready));
         _protocol.Outbox.Return(ready);
     }
+
+    private void Warn(LoopWarningKind kind, string message) => _runner.ReportEvent(
+        new LoopWarning { Term = Term, Kind = kind, Message = message }, static (protocol, warning) => protocol.Outbox.Add(warning));
 }

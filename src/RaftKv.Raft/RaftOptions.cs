@@ -16,7 +16,10 @@ public sealed class RaftOptions
     /// <summary>
     /// A number that identifies this run of the member. Choose a new number at each start, so that responses to an earlier run are ignored.
     /// </summary>
-    /// <value>Any number; default 0. If a number is reused, a response to an earlier run could complete a new read.</value>
+    /// <value>
+    /// Default 0, which <see cref="RaftCore.Create"/> rejects. If a number is reused, the leader drops new proposals as duplicates, and a response to
+    /// an earlier run could complete a new read.
+    /// </value>
     public long Session { get; init; }
 
     /// <summary>The election timeout: the minimum number of ticks without a message from a leader before this member campaigns.</summary>
@@ -81,7 +84,7 @@ public sealed class RaftOptions
     /// <summary>This member's disk identity, a random number chosen when its disk was formatted.</summary>
     /// <value>
     /// Default 0, which means none. If it is set, the group detects that the member lost its disk, and ignores the member's votes and
-    /// acknowledgements until the leader readmits it.
+    /// acknowledgements until the leader readmits it. <see cref="RaftCore.Create"/> requires it.
     /// </value>
     public long Incarnation { get; init; }
 

@@ -3,6 +3,7 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Raft;
 
 /// <summary>The state that a member reads from its disk at startup. A new member provides only its initial configuration.</summary>
+/// <remarks>The core cannot detect an omitted configuration. <see cref="RaftCore.Create"/> derives this state from the stored entries.</remarks>
 public sealed class RaftRestore
 {
     /// <summary>The last durable hard state; default for a fresh member.</summary>

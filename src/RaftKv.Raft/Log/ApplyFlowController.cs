@@ -78,7 +78,12 @@ internal sealed class ApplyFlowController(LogIndex appliedIndex, long bytesMax)
     /// <summary>Records that entries up to an index are applied. Returns true if that frees room to hand out more.</summary>
     public bool ReportApplied(LogIndex index)
     {
-        Invariant.Check(index <= LastIndexSentToApply);
+        if (index > LastIndexSentToApply)
+        {
+            throw new InvariantViolationException(
+                $"the loop called Applied({index}), but Ready.Apply has delivered entries only through {LastIndexSentToApply}. Apply and report only "
+                + "the entries of Ready.Apply, because others may not be committed.");
+        }
         bool wasFull = !HasCapacity;
         AppliedIndex = LogIndex.Max(AppliedIndex, index);
         while (_outstandingBatches.TryPeek(out ApplyBatch batch) && batch.LastIndex <= AppliedIndex)

@@ -78,6 +78,19 @@ public sealed class MessageRefused : RaftEvent
     public required MessageKind Kind { get; init; }
 }
 
+/// <summary>
+/// The caller's loop seems to break its contract. The core continues, because a disk may only be slow. Only a core from
+/// <see cref="RaftCore.Create"/> emits this event.
+/// </summary>
+public sealed class LoopWarning : RaftEvent
+{
+    /// <summary>What was found.</summary>
+    public required LoopWarningKind Kind { get; init; }
+
+    /// <summary>What the loop did, and what it must do.</summary>
+    public required string Message { get; init; }
+}
+
 /// <summary>An invariant was violated. The core stops permanently, but the process continues.</summary>
 public sealed class CoreFaulted : RaftEvent
 {

@@ -3,7 +3,8 @@ namespace RaftKv.Raft.Replication;
 /// <summary>Tracks which of a session's latest 65,536 request IDs have been seen.</summary>
 internal sealed class SeenRequestIdWindow
 {
-    private const int TrackedIdCount = 65_536;
+    public const int TrackedIdCount = 65_536;
+
     private const int WordBits = 64;
 
     private readonly ulong[] _seenBitmap = new ulong[TrackedIdCount / WordBits];

@@ -363,9 +363,14 @@ internal sealed class Protocol
 
     public void CompactTo(LogPosition newBase)
     {
-        Invariant.Check(newBase.Index <= ApplyFlow.AppliedIndex);
         if (newBase.Index <= Log.Base.Index)
             return;
+        if (newBase.Index > ApplyFlow.AppliedIndex || !Log.Contains(newBase))
+        {
+            throw new InvariantViolationException(
+                $"the loop called Compacted({newBase}), which is not an applied entry of the log. Call Applied first, and pass the entry's own term "
+                + $"and index. The applied index is {ApplyFlow.AppliedIndex}.");
+        }
         Configurations.CompactTo(newBase.Index);
         Log.CompactTo(newBase);
     }
@@ -383,7 +388,12 @@ internal sealed class Protocol
     /// </summary>
     public void InstallSnapshot(LogPosition position, Configuration configuration)
     {
-        Invariant.Check(ShouldInstallSnapshot(position));
+        if (!ShouldInstallSnapshot(position))
+        {
+            throw new InvariantViolationException(
+                $"the loop called SnapshotInstalled({position}) for a snapshot that this member cannot use. Check ShouldInstallSnapshot first, and "
+                + "give the core no tick or message until the snapshot is installed.");
+        }
         if (Log.Contains(position))
         {
             // Keep the later entries even if the position was not durable yet. Acknowledgements for them may be queued behind their write.
