@@ -36,10 +36,6 @@ public sealed class CommandApplier(
 
     // The batch index of the command that the state machine is applying, as it last reported, or -1.
     private int _currentCommandIndex = -1;
-    private volatile bool _hasAppliedCommand;
-
-    /// <summary>Whether the state machine has applied a command since it was opened. Any thread may read it.</summary>
-    internal bool HasAppliedCommand => _hasAppliedCommand;
 
     /// <summary>The last command that this applier has applied, or zero. Any thread may read it.</summary>
     internal LogIndex LastCommandIndex => new(Volatile.Read(ref _lastCommandIndex));

@@ -41,12 +41,9 @@ internal static class InitialStateMarker
         $"The folder {StateFileLocator.FolderPath(root, group)} is empty, and the log lacks the state that ClusterRecovery.Found placed there. "
         + $"{NodeErrorFactory.LostFilesAdvice} If the state machine has moved its files elsewhere, delete the file {FileName(group)}.";
 
-    // Only a real disk can list subfolders.
     private static bool HasStateFiles(IStorageDirectory root, GroupId group)
     {
         using IStorageDirectory folder = StateFileLocator.OpenFolderForReading(root, group);
-        return root is OsDirectory
-            ? PathProbe.DirectoryExists(folder.Path) && Directory.EnumerateFileSystemEntries(folder.Path).Any()
-            : folder.List().Count > 0;
+        return (root is not OsDirectory || PathProbe.DirectoryExists(folder.Path)) && StateFolderTree.FilePaths(folder).Any();
     }
 }

@@ -23,7 +23,7 @@ internal sealed class InitialStateGuard(GroupId group, NodeId[] initialMembers, 
 
     // A snapshot at position zero cannot be installed, because it is no newer than an empty member.
     private bool CanSendSnapshot =>
-        machine.SupportsSnapshots && (machine.InitialPosition.Index > LogIndex.Zero || machine.Applier.HasAppliedCommand);
+        machine.SupportsSnapshots && (machine.InitialPosition.Index > LogIndex.Zero || machine.Applier.LastCommandIndex > LogIndex.Zero);
 
     public void OnConfigurationChanged(Configuration configuration)
     {
