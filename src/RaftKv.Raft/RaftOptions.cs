@@ -16,7 +16,10 @@ public sealed class RaftOptions
     /// <summary>
     /// A number that identifies this run of the member. Choose a new number at each start, so that responses to an earlier run are ignored.
     /// </summary>
-    /// <value>Any number; default 0. If a number is reused, a response to an earlier run could complete a new read.</value>
+    /// <value>
+    /// Default 0, which <see cref="RaftCore.Create"/> rejects. If a number is reused, the leader drops new proposals as duplicates, and a response to
+    /// an earlier run could complete a new read.
+    /// </value>
     public long Session { get; init; }
 
     /// <summary>The election timeout: the minimum number of ticks without a message from a leader before this member campaigns.</summary>
@@ -81,7 +84,7 @@ public sealed class RaftOptions
     /// <summary>This member's disk identity, a random number chosen when its disk was formatted.</summary>
     /// <value>
     /// Default 0, which means none. If it is set, the group detects that the member lost its disk, and ignores the member's votes and
-    /// acknowledgements until the leader readmits it.
+    /// acknowledgements until the leader readmits it. <see cref="RaftCore.Create"/> requires it.
     /// </value>
     public long Incarnation { get; init; }
 
@@ -138,6 +141,13 @@ public sealed class RaftOptions
     /// </summary>
     /// <value>Default null, which admits every proposal.</value>
     public Func<ReadOnlyMemory<byte>, bool>? AdmitsForwardedProposal { get; init; }
+
+    /// <summary>
+    /// Decides whether a leader offers a snapshot to a member that needs entry 1, although the log still has that entry. Use it if the state machine
+    /// was not empty before entry 1. It is not called for a witness, and must not block or call the core.
+    /// </summary>
+    /// <value>Default null, which sends the log.</value>
+    public Func<NodeId, bool>? NeedsInitialSnapshot { get; init; }
 
     /// <summary>The bound on one proposal's payload.</summary>
     /// <value>Bytes; default 16 MiB; at least 1; larger ones are <see cref="ProposeStatus.TooLarge"/>.</value>

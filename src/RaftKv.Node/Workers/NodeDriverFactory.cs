@@ -45,7 +45,8 @@ internal sealed class NodeDriverFactory(
         machineRunner.Applier.Begin(sessionId, restoredState);
         long incarnation = entryStore.Incarnation(host.Incarnation);
         LastDriverIncarnation = incarnation;
-        RaftCore core = new(CreateCoreOptions(sessionId, incarnation), restoredState, _random);
+        InitialStateGuard? initialStateGuard = CreateInitialStateGuard(restoredState);
+        RaftCore core = new(CreateCoreOptions(sessionId, incarnation, initialStateGuard), restoredState, _random);
         _lastStoredConfiguration = core.Status.Configuration;
         LogIndex? admittedAt = entryStore.AdmittedAt(options.NodeId, IsInherited);
         NodeDriverOptions driverOptions = new()
@@ -66,7 +67,11 @@ internal sealed class NodeDriverFactory(
                 && entryStore.Repair.IsRemoved(options.NodeId, machineRunner.InitialPosition),
             Voters = options.AutomaticVoterCount,
             Zone = options.Zone,
-            MembersChanged = configuration => ReportConfiguration(configuration, core.Leader, isIntact && admittedAt is null),
+            MembersChanged = configuration =>
+            {
+                initialStateGuard?.OnConfigurationChanged(configuration);
+                ReportConfiguration(configuration, core.Leader, isIntact && admittedAt is null);
+            },
             MembersCommitted = configuration => ReportCommittedConfiguration(configuration, incarnation),
             Outages = () => publisher.ExplainNoLeader(host.DescribeUnreachablePeers()),
             Session = sessionId,
@@ -79,7 +84,7 @@ internal sealed class NodeDriverFactory(
             ReleaseEntriesMin = options.ReleaseEntriesMin,
             Connections = CreateConnectionOptions(),
             Autopilot = CreateAutopilotOptions(),
-            Integrity = CreateIntegrityOptions(),
+            Integrity = CreateIntegrityOptions(initialStateGuard),
             DiskSpace = CreateDiskSpaceOptions(),
             Erasure = CreateErasureOptions(),
         };
@@ -91,6 +96,19 @@ internal sealed class NodeDriverFactory(
     /// <inheritdoc cref="Discovery.IPeerFinderHost.FindIdentityOverride"/>
     public long? FindIdentityOverride(Configuration configuration) =>
         host.JoinedClusters.FindOverride(id, configuration, new MemberIncarnation(options.NodeId, LastDriverIncarnation));
+
+    private InitialStateGuard? CreateInitialStateGuard(RaftRestore restoredState)
+    {
+        bool isMarked = entryStore.Replacement.HasInitialState;
+        if (restoredState.Base.Index > LogIndex.Zero || !(isMarked || entryStore.WasSeeded))
+            return null;
+        InitialStateGuard guard = new(
+            id, restoredState.Configuration.Members(), isMarked, machineRunner,
+            reason => NodeLog.InitialStateNotSent(host.Logger, options.NodeId, id, reason));
+        foreach (ConfigurationEntry entry in restoredState.Configurations)
+            guard.OnConfigurationChanged(entry.Configuration);
+        return guard;
+    }
 
     private StartPlan PrepareRecovery()
     {
@@ -163,8 +181,9 @@ internal sealed class NodeDriverFactory(
         PodOrdinal = PodOrdinalParser.OrdinalOf(options),
     };
 
-    private DriverIntegrityOptions CreateIntegrityOptions() => new()
+    private DriverIntegrityOptions CreateIntegrityOptions(InitialStateGuard? initialStateGuard) => new()
     {
+        RefuseEmptyMember = initialStateGuard is null ? null : initialStateGuard.RefuseEmptyMember,
         FirstSliceStart = Store?.Integrity.NextSliceStart ?? default,
         GetStateDamage = () => machineRunner.StateCorruptionError,
         IsApplyHalted = () => machineRunner.IsHaltedForRepair,
@@ -186,7 +205,7 @@ internal sealed class NodeDriverFactory(
         CreateMemberRemovalCommand = Store is null ? null : Store.Erasure.CreateMemberRemovalCommand,
     };
 
-    private RaftOptions CreateCoreOptions(long sessionId, long incarnation) => new()
+    private RaftOptions CreateCoreOptions(long sessionId, long incarnation, InitialStateGuard? initialStateGuard) => new()
     {
         Self = options.NodeId,
         Group = id,
@@ -204,6 +223,7 @@ internal sealed class NodeDriverFactory(
         EntryBytesMax = Command.ConfigurablePayloadBytesMax + CommandEnvelopeCodec.HeaderBytes,
         PendingReadsMax = options.PendingReadsMax,
         ForwardedProposalsMax = options.PendingProposalsMax,
+        NeedsInitialSnapshot = initialStateGuard is null ? null : initialStateGuard.NeedsSnapshot,
         AdmitsForwardedProposal = envelope =>
             Store is null || Store.RestoreGate.AdmitsForwardedCommand(envelope[Math.Min(envelope.Length, CommandEnvelopeCodec.HeaderBytes)..]),
         // A follower with the same memory budget would drop anything beyond this, and all later entries would have to be reread and resent.
