@@ -52,7 +52,7 @@ public sealed class MachineSubfolderTests
     public async Task A_restore_refuses_state_in_a_subfolder_unless_a_failed_restore_left_it()
     {
         using MemoryStream backup = new();
-        await using (RaftNode node = await RaftNode.StartAsync(Options(new MemoryDirectory()), static files => new TravellingList(files), Token))
+        await using (RaftNode node = await RaftNode.StartAsync(Options(new MemoryDirectory()), static files => new TravellingList(files, 1), Token))
         {
             await node.ProposeAsync(new byte[] { 1 }, Token);
             await node.BackupAsync(backup, Token);
@@ -60,12 +60,12 @@ public sealed class MachineSubfolderTests
         MemoryDirectory root = new();
         IStorageDirectory database = OpenDatabase(root.OpenDirectory("store"));
         database.Create("other").Dispose();
-        Assert.Equal(RaftKvError.WrongDirectory, Assert.Throws<RaftKvException>(() => Restore(_ => new TravellingList(database))).Error);
+        Assert.Equal(RaftKvError.WrongDirectory, Assert.Throws<RaftKvException>(() => Restore(_ => new TravellingList(database, 1))).Error);
 
         database.Delete("other");
         Assert.NotNull(Record.Exception(() => Restore(static _ => throw new TimeoutException())));
         database.Create("other").Dispose();
-        Restore(_ => new TravellingList(database));
+        Restore(_ => new TravellingList(database, 1));
 
         Assert.Equal(["list"], database.List());
 
