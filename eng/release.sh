@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Builds what users download into artifacts/release, and tests it with eng/verify-release: the packages, validated against those of the last release,
 # an archive of raftkv for each platform, and their checksums. It runs on Linux, and needs clang or gcc, zlib's headers, curl, zip and unzip.
-# It also runs .ci/run, and what that leaves out: all mutants, and the smoke run on emulated platforms, which needs root on Debian 12 x64.
+# It also runs .ci/run, and what that leaves out: older releases, all mutants, and the smoke run on emulated platforms (root on Debian 12 x64).
 # Arguments go to dotnet pack, such as -p:NuGetAudit=true, or -p:RepositoryUrl=... where the checkout has no remote.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-last_release=8a8ac4fc
+source .ci/releases
 output=$PWD/artifacts/release
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
@@ -21,7 +21,10 @@ rm -rf "$output"
 mkdir "$scratch/last"
 git archive "$last_release" | tar -x -C "$scratch/last"
 dotnet pack "$scratch/last" --output "$scratch/packages" -p:RunAnalyzers=false -p:PackageVersion=0.0.0
-dotnet pack --output "$output" -p:Lint=true -p:LastReleasePackages="$scratch/packages" "$@"
+# The tool's package contains its libraries, so it needs their notices.
+dotnet build src/RaftKv.Cli --configuration Release -p:Lint=true "$@"
+eng/notices src/RaftKv.Cli/bin/Release/net10.0/RaftKv.Cli.deps.json >"$scratch/THIRD-PARTY-NOTICES.txt"
+dotnet pack --output "$output" -p:Lint=true -p:ToolNotices="$scratch/THIRD-PARTY-NOTICES.txt" -p:LastReleasePackages="$scratch/packages" "$@"
 
 own=$(dotnet msbuild src/RaftKv.Cli -getProperty:NETCoreSdkPortableRuntimeIdentifier)
 for platform in linux-x64 linux-arm64 win-x64 osx-arm64; do
@@ -41,7 +44,8 @@ for platform in linux-x64 linux-arm64 win-x64 osx-arm64; do
 done
 (cd "$output" && sha256sum -- * >SHA256SUMS)
 
-.ci/run
+# The stage of the changed mutants is left out, because all mutants run below.
+RAFTKV_ALL_RELEASES=1 .ci/run build pack quick long
 eng/verify-release "$output"
 
 RAFTKV_MUTANT_SEEDS=20000 dotnet run --project tests/RaftKv.Mutants

@@ -28,7 +28,8 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-dotnet@v4
         with:
-          global-json-file: global.json
+          # The programs contain the SDK's runtime, so they need its latest patch. global.json would install the first.
+          dotnet-version: 10.0.x
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

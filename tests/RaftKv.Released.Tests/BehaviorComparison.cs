@@ -5,12 +5,13 @@ internal static class BehaviorComparison
 {
     private const string Missing = "(no such line)";
 
-    /// <summary>Reports each difference that is not listed, and each listed one that does not occur.</summary>
-    public static List<string> FindProblems(string differenceList, string today, IReadOnlyDictionary<string, string> outputsByRelease)
+    /// <summary>Reports each difference that is not listed, and each listed one that does not occur, unless its release was left out.</summary>
+    public static List<string> FindProblems(
+        string differenceList, string today, IReadOnlyDictionary<string, string> outputsByRelease, params string[] releasesLeftOut)
     {
         Dictionary<string, string> current = ParseOutput(today);
         Difference[] found = [.. outputsByRelease.SelectMany(output => FindDifferences(output.Key, ParseOutput(output.Value), current))];
-        Difference[] listed = [.. ParseList(differenceList)];
+        Difference[] listed = [.. ParseList(differenceList).Where(difference => !releasesLeftOut.Contains(difference.Release))];
         return
         [
             .. found.Except(listed).Select(difference => $"This difference is not listed:\n{difference}"),

@@ -47,7 +47,7 @@ public sealed class MixedAttestationTests
     {
         LibraryContext release = MixedObjectTests.Release(null);
         ConcurrentQueue<string> outcomes = [];
-        using MeterListener listener = Listen(outcomes);
+        using MeterListener listener = Listen(ClusterId, outcomes);
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(2)];
         Func<string, Task>[] members = await Task.WhenAll(
@@ -106,13 +106,14 @@ public sealed class MixedAttestationTests
         }
     }
 
-    private static MeterListener Listen(ConcurrentQueue<string> outcomes)
+    /// <summary>Collects the outcome of each slice that a member of a cluster compares.</summary>
+    internal static MeterListener Listen(string clusterId, ConcurrentQueue<string> outcomes)
     {
         MeterListener listener = new()
         {
-            InstrumentPublished = static (instrument, self) =>
+            InstrumentPublished = (instrument, self) =>
             {
-                if (instrument.Name == "raftkv.state.attested" && instrument.Meter.Tags!.Any(tag => tag.Value is ClusterId))
+                if (instrument.Name == "raftkv.state.attested" && instrument.Meter.Tags!.Any(tag => Equals(tag.Value, clusterId)))
                     self.EnableMeasurementEvents(instrument);
             },
         };

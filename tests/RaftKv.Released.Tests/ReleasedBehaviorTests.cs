@@ -11,13 +11,10 @@ public sealed class ReleasedBehaviorTests
     [Fact]
     public async Task The_public_API_behaves_as_in_the_releases_except_for_the_listed_differences()
     {
-        Dictionary<string, string> programs = new()
-        {
-            ["d5c63cea"] = Requires.Release("d5c63cea"),
-            ["c45f9e60"] = Requires.Release("c45f9e60"),
-            ["59cea8cd"] = Requires.Release("59cea8cd"),
-            ["3115b14b"] = Requires.Release(),
-        };
+        string[] older = [.. ReleaseManifest.Tagged("behavior").Where(commit => commit != ReleaseManifest.Last)];
+        string[] leftOut = Requires.ChecksAllReleases ? [] : older;
+        Dictionary<string, string> programs = older.Except(leftOut).ToDictionary(commit => commit, commit => Requires.Release(commit));
+        programs[ReleaseManifest.Last] = Requires.Release();
         string[] searchPath = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
         Assert.SkipUnless(searchPath.Any(folder => File.Exists(Path.Combine(folder, "etcd"))), "etcd is not installed.");
         using TemporaryFolder data = new();
@@ -29,7 +26,7 @@ public sealed class ReleasedBehaviorTests
 
         List<string> problems = BehaviorComparison.FindProblems(
             await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "differences.txt")), runs[0].Output,
-            runs.Skip(1).ToDictionary(run => run.Build, run => run.Output));
+            runs.Skip(1).ToDictionary(run => run.Build, run => run.Output), leftOut);
 
         // A scenario that fails in the same way with every build makes no difference, but has not compared anything either.
         problems.InsertRange(0, runs.Where(run => run.ExitCode != 0).Select(run => $"Not all scenarios finished with {run.Build}.\n{run.Errors}"));

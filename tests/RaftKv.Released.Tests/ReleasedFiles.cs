@@ -30,31 +30,32 @@ internal sealed class ReleasedFiles : IDisposable
     public DateTimeOffset WrittenAt =>
         DateTimeOffset.Parse(File.Exists(PathOf("written.txt")) ? Seen("written") : "2026-12-27T20:00:00Z", CultureInfo.InvariantCulture);
 
-    /// <summary>The commits that stand for releases.</summary>
-    public static TheoryData<string> Releases() => Rows(Commits());
+    /// <summary>The commits of the releases whose data this run opens.</summary>
+    public static TheoryData<string> Releases() => Since("0.0");
 
     /// <summary>The releases that had a server and RaftKv.Hosting: all but the first.</summary>
-    public static TheoryData<string> ReleasesWithHosts() => Rows(Commits().Where(commit => commit != "6e1a41e"));
+    public static TheoryData<string> ReleasesWithHosts() => Since("0.1");
 
     /// <summary>The releases that had <c>Peers</c>, replicated objects, continuous backups and log stores.</summary>
-    public static TheoryData<string> ReleasesWithObjects() => Rows(Commits().Where(commit => commit is not ("6e1a41e" or "7cecf6b")));
+    public static TheoryData<string> ReleasesWithObjects() => Since("0.1-2");
 
     /// <summary>The releases that had failure records, migrations, expiring keys and the Orleans providers.</summary>
-    public static TheoryData<string> ReleasesWithShops() => Rows(Commits().Where(commit => commit is not ("6e1a41e" or "7cecf6b" or "4ad1ca47")));
+    public static TheoryData<string> ReleasesWithShops() => Since("0.2");
 
     /// <summary>The releases that had packed values, encrypted backups, erasure, jobs and queues with retries.</summary>
-    public static TheoryData<string> ReleasesWithJobs() => Rows(Commits().Except(["6e1a41e", "7cecf6b", "4ad1ca47", "dc9170f0"]));
+    public static TheoryData<string> ReleasesWithJobs() => Since("0.3");
 
     /// <summary>The releases that had machine format 8, dated and paused work, and <c>InMemoryStateMachine</c>.</summary>
-    public static TheoryData<string> ReleasesWithPauses() => [.. Commits().Except(["6e1a41e", "7cecf6b", "4ad1ca47", "dc9170f0", "d5c63cea"])];
+    public static TheoryData<string> ReleasesWithPauses() => Since("0.4");
 
     /// <summary>The releases that had machine format 9 and <c>LocalStore</c>.</summary>
-    public static TheoryData<string> ReleasesWithLocalStores() =>
-        [.. Commits().Except(["6e1a41e", "7cecf6b", "4ad1ca47", "dc9170f0", "d5c63cea", "c45f9e60"])];
+    public static TheoryData<string> ReleasesWithLocalStores() => Since("0.5");
 
     /// <summary>The releases whose <c>LocalStore</c> had small log segments and backups.</summary>
-    public static TheoryData<string> ReleasesWithLocalBackups() =>
-        [.. Commits().Except(["6e1a41e", "7cecf6b", "4ad1ca47", "dc9170f0", "d5c63cea", "c45f9e60", "59cea8cd"])];
+    public static TheoryData<string> ReleasesWithLocalBackups() => Since("0.6");
+
+    /// <summary>The releases that left forced clusters, and members with sparse sessions.</summary>
+    public static TheoryData<string> ReleasesWithRecoveries() => Since("0.7");
 
     /// <summary>Opens one of a release's archives.</summary>
     public static ZipArchive Open(string release, string archive) => ZipFile.OpenRead(Path.Combine(Folder, release, archive));
@@ -94,9 +95,10 @@ internal sealed class ReleasedFiles : IDisposable
         }
     }
 
-    // The quick tests open the files of the first release and of the latest ones.
-    private static TheoryData<string> Rows(IEnumerable<string> commits) =>
-        [.. commits.Select(static commit => LongAttribute.Row(commit, commit is "7cecf6b" or "4ad1ca47" or "dc9170f0" or "d5c63cea"))];
-
-    private static IEnumerable<string> Commits() => Directory.GetDirectories(Folder).Select(directory => Path.GetFileName(directory));
+    // The quick tests open the files of the first release and of the last.
+    private static TheoryData<string> Since(string version) =>
+    [
+        .. ReleaseManifest.Checked(version, "data")
+            .Select(static commit => LongAttribute.Row(commit, commit != ReleaseManifest.All[0] && commit != ReleaseManifest.Last)),
+    ];
 }

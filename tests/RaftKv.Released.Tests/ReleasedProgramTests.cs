@@ -11,8 +11,10 @@ public sealed class ReleasedProgramTests
 {
     private const string Program = "Consumer.dll";
 
+    public static TheoryData<string> Releases() => [.. ReleaseManifest.Checked(since: "0.0")];
+
     [Theory]
-    [MemberData(nameof(ReleasedFiles.Releases), MemberType = typeof(ReleasedFiles))]
+    [MemberData(nameof(Releases))]
     public async Task A_program_that_was_compiled_against_a_release_runs_unchanged(string release)
     {
         using TemporaryFolder folder = new();
@@ -30,7 +32,7 @@ public sealed class ReleasedProgramTests
     {
         string today = await RunAsync(AppContext.BaseDirectory);
 
-        Assert.All(ReleasedFiles.Releases(), release => Assert.StartsWith(Printed(release.Data), today, StringComparison.Ordinal));
+        Assert.All(ReleaseManifest.All, release => Assert.StartsWith(Printed(release), today, StringComparison.Ordinal));
     }
 
     private static string Printed(string release)

@@ -6,8 +6,10 @@ namespace RaftKv.Released.Tests;
 [Long]
 public sealed class ReleasedServerTests
 {
+    public static TheoryData<string> Releases() => [.. ReleaseManifest.Checked(since: "0.1", "server")];
+
     public static MatrixTheoryData<string, string> Directories() =>
-        new(ReleasedFiles.ReleasesWithHosts().Select(release => release.Data), ["server", "taken-over", "restored", "restored-and-used"]);
+        new(Releases().Select(release => release.Data), ["server", "taken-over", "restored", "restored-and-used"]);
 
     [Theory]
     [MemberData(nameof(Directories))]
@@ -18,7 +20,7 @@ public sealed class ReleasedServerTests
     }
 
     [Theory]
-    [MemberData(nameof(ReleasedFiles.ReleasesWithHosts), MemberType = typeof(ReleasedFiles))]
+    [MemberData(nameof(Releases))]
     public async Task A_server_snapshot_is_restored_with_all_its_data(string release)
     {
         using ReleasedFiles files = new(release, "snapshot", "server");

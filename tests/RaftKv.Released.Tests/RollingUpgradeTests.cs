@@ -23,7 +23,7 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
     private readonly HttpClient _http = new();
     private long _watched;
 
-    // The upgrade from d5c63cea also activates machine format 8 while the clients write.
+    // If this build has a newer machine format than the release, the upgrade also activates it while the clients write.
     [Theory, External]
     [InlineData("d5c63cea")]
     [InlineData(null)]

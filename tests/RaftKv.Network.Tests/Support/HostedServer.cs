@@ -24,10 +24,16 @@ internal sealed class HostedServer(TestNetwork network, TestHost host, string[] 
         string[] names = ["a", "b", "c"];
         string cluster = string.Join(',', names.Select(name => $"{name}=http://{name}:2380"));
         TestHost[] hosts = [.. names.Select(network.AddHost)];
-        HostedServer[] servers = [.. hosts.Select((host, at) => Start(network, host, cluster, programs.ElementAtOrDefault(at) ?? Present))];
-        foreach (HostedServer server in servers)
-            await server.Process.ReportsAsync("ready to serve client requests");
-        return servers;
+        List<HostedServer> servers = [];
+        // The first quorum includes the released program. Otherwise two members of this build could activate a format that the release lacks.
+        foreach (TestHost[] together in hosts.Chunk(programs.Length == 1 ? 2 : 3))
+        {
+            foreach (TestHost host in together)
+                servers.Add(Start(network, host, cluster, programs.ElementAtOrDefault(servers.Count) ?? Present));
+            foreach (HostedServer server in servers.TakeLast(together.Length))
+                await server.Process.ReportsAsync("ready to serve client requests");
+        }
+        return [.. servers];
     }
 
     /// <summary>Starts one; later flags count.</summary>

@@ -14,3 +14,4 @@ await BillingUse.RunAsync(Path.Combine(directory, "billing"));
 await ReminderUse.RunAsync(Path.Combine(directory, "reminders"));
 await TenantUse.RunAsync(Path.Combine(directory, "tenants"));
 await ArchiveUse.RunAsync(Path.Combine(directory, "archive"));
+await RecoveryUse.RunAsync(Path.Combine(directory, "recovery"));

@@ -10,6 +10,8 @@ using RaftKv.Transactions;
 string target = Path.GetFullPath(args.Single());
 Directory.CreateDirectory(target);
 
+await SessionWriter.WriteAsync(target);
+await ForcedWriter.WriteAsync(target);
 await ServerWriter.WriteAsync(target);
 await ApplicationWriter.WriteAsync(target);
 await BackupWriter.WriteAsync(target);
