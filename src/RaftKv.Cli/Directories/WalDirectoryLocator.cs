@@ -5,7 +5,8 @@ namespace RaftKv.Cli.Directories;
 
 /// <summary>Locates a server's log when <c>--wal-dir</c> is given. The log has its own subfolder there, next to any etcd files.</summary>
 /// <remarks>
-/// Release 7cecf6b accepted the flag but kept the log in the store. Such a member's <c>--wal-dir</c> may be missing, or be emptied at each boot. So a
+/// The first build of release 0.1 accepted the flag but kept the log in the store.
+/// Such a member's <c>--wal-dir</c> may be missing, or be emptied at each boot. So a
 /// log moves out of the store only once the subfolder exists. A takeover or the operator creates it.
 /// </remarks>
 internal static class WalDirectoryLocator

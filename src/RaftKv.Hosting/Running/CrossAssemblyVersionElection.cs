@@ -9,7 +9,7 @@ namespace RaftKv.Hosting.Running;
 /// An election whose name may contain assembly versions, as the full name of a generic type does. There is one leader across all versions.
 /// </summary>
 /// <remarks>
-/// Instances campaign under the name without versions. Release 4ad1ca47 campaigns under the name with its own versions. The winner therefore also
+/// Instances campaign under the name without versions. Release 0.1 campaigns under the name with its own versions. The winner therefore also
 /// wins every existing versioned election before it leads, and steps down when a new one appears.
 /// </remarks>
 internal sealed class CrossAssemblyVersionElection(IKeyValueStore store, string name, ReadOnlyMemory<byte> candidateValue, HoldOptions options)

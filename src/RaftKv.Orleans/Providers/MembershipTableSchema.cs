@@ -21,7 +21,7 @@ internal sealed class MembershipTableSchema(OrleansStoreAdapter store, string cl
 
     public string HeartbeatKey(SiloAddress silo) => $"{_rootPrefix}heartbeats/{silo.ToParsableString()}";
 
-    // Only silos of release dc9170f0 write this key.
+    // Only silos of release 0.2 write this key.
     public string LegacyShutdownKey(SiloAddress silo) => $"{_rootPrefix}shutdowns/{silo.ToParsableString()}";
 
     public Transaction CreateInsertRowTransaction(MembershipEntry entry, TableVersion version) =>

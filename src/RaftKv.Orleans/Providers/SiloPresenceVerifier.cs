@@ -14,7 +14,7 @@ namespace RaftKv.Orleans.Providers;
 /// </summary>
 /// <remarks>
 /// The caller writes the roll-call key, and each silo answers with a heartbeat. One answer proves the whole table, because the answering silo
-/// verified the table when it joined. Silos of release dc9170f0 answer only with their periodic heartbeat, so the wait covers that period.
+/// verified the table when it joined. Silos of release 0.2 answer only with their periodic heartbeat, so the wait covers that period.
 /// </remarks>
 internal sealed partial class SiloPresenceVerifier(OrleansStoreAdapter storeAdapter, MembershipTableSchema schema, ClusterMembershipOptions options)
 {

@@ -18,7 +18,7 @@ internal sealed record MemberStatusReport(long SessionId, bool IsStopping, strin
 
     /// <summary>Whether the member is shutting down but still serves its application's requests, so that it must remain a member.</summary>
     /// <remarks>
-    /// Release 4ad1ca47 does not know this flag and removes every learner that is stopping. A draining member therefore sets <see cref="IsStopping"/>
+    /// Release 0.1 does not know this flag and removes every learner that is stopping. A draining member therefore sets <see cref="IsStopping"/>
     /// only while it is a voter.
     /// </remarks>
     public bool IsDraining { get; init; }

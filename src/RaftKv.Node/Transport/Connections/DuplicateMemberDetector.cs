@@ -52,7 +52,7 @@ internal sealed class DuplicateMemberDetector(
             MemberIdentityInfo.AddFrame(frames, claimedIdentity);
             connection.Send(frames.WrittenMemory.Span);
 
-            // Do not change the beginning of this text: release 4ad1ca47 matches on it.
+            // Do not change the beginning of this text: release 0.1 matches on it.
             return new($"two processes say that they are member {hello.From}, one at {recordedAddress} and one that connects from "
                 + $"{ConnectionLogger.HostOf(remoteAddress)}; {IdentityConflictDetector.DuplicateMemberAdvice}",
                 HandshakeRefusalCode.DuplicateMember);

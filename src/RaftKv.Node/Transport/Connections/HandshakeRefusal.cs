@@ -83,7 +83,7 @@ internal sealed record HandshakeRefusal(string Text, HandshakeRefusalCode Code =
         };
     }
 
-    /// <summary>Derives the code from the refusal text of release 4ad1ca47 or an earlier one, which send no code.</summary>
+    /// <summary>Derives the code from the refusal text of release 0.1, which sends no code.</summary>
     /// <remarks>Those releases also act on these texts, so this build must keep sending them unchanged.</remarks>
     public static HandshakeRefusalCode CodeFromLegacyText(string text, NodeId self, NodeId peer) => text switch
     {

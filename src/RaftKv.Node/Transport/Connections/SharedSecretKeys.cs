@@ -15,7 +15,7 @@ internal sealed class SharedSecretKeys(string secret)
     private static readonly ConcurrentDictionary<string, Lazy<byte[]>> _derivedKeyCache = new();
 
     /// <summary>
-    /// The secret itself, as release 4ad1ca47 and earlier ones use it. The receiver of a proof with this key can test guesses cheaply.
+    /// The secret itself, as release 0.1 uses it. The receiver of a proof with this key can test guesses cheaply.
     /// </summary>
     public byte[] RawKey { get; } = Encoding.UTF8.GetBytes(secret);
 

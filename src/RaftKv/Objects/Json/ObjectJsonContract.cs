@@ -104,7 +104,7 @@ internal sealed class ObjectJsonContract<TState>
     private TypeLayout LayoutOf(object value) =>
         _layouts.GetOrAdd(value.GetType(), static (_, args) => new TypeLayout(args.value, args.Options), (value, StateTypeInfo.Options));
 
-    // Round-trips a new state. Throws only for states that release 4ad1ca47 also rejected. Any other state must still open, because it may have
+    // Round-trips a new state. Throws only for states that release 0.1 also rejected. Any other state must still open, because it may have
     // stored commands, so its problem is returned as a warning.
     private string? CheckInitialStateRoundTrip(bool hasCustomConverters)
     {

@@ -364,7 +364,7 @@ internal sealed class ObjectSnapshotManager<TState>(
         call.Complete();
     }
 
-    // Compression is a last resort, because release 4ad1ca47 cannot read it. It is used only if every member responds to the probe, which that
+    // Compression is a last resort, because release 0.1 cannot read it. It is used only if every member responds to the probe, which that
     // release never does.
     private async Task<SerializedState> CompressAsync(SerializedState serializedState)
     {

@@ -25,7 +25,7 @@ internal sealed class ReplicaRoster(
 
     /// <inheritdoc cref="ObjectReplicaDeclaration.ReplicaId"/>
     /// <remarks>
-    /// Bits 46 and 47 are clear, so that incrementing the ID never sets the flag in an entry's key. Release dc9170f0 reads the top 16 bits as a build
+    /// Bits 46 and 47 are clear, so that incrementing the ID never sets the flag in an entry's key. Release 0.2 reads the top 16 bits as a build
     /// ID. It therefore treats this replica as another build, and records every outcome while this replica runs.
     /// </remarks>
     public long ReplicaId { get; } = scheduler.HostServices.Node.DrawNumber() & ~(3L << 46);

@@ -79,13 +79,13 @@ internal sealed class ObjectKeyLayout
     /// <summary>The key of a new entry.</summary>
     /// <param name="seenRevision">A revision that the writer has seen. It is lower than the entry's own revision.</param>
     /// <param name="id">A number that no other entry has.</param>
-    /// <remarks>The extra zero before the ID distinguishes the key from those of release 4ad1ca47, which can still parse it.</remarks>
+    /// <remarks>The extra zero before the ID distinguishes the key from those of release 0.1, which can still parse it.</remarks>
     public byte[] EntryKey(long seenRevision, long id) => KeyRange.ToUtf8($"{_entryPrefix}{seenRevision:x12}0{id | AwaitsOutcomeFlag:x16}");
 
     /// <inheritdoc cref="AwaitsOutcomeFlag"/>
     public bool HasAwaitsOutcomeFlag(ReadOnlySpan<byte> key) => HasFlags(key) && (ParseIdAndFlags(key) & AwaitsOutcomeFlag) != 0;
 
-    /// <summary>Whether release dc9170f0 wrote the entry while no other build was running. It then reported a success without recording it.</summary>
+    /// <summary>Whether release 0.2 wrote the entry while no other build was running. It then reported a success without recording it.</summary>
     public bool SkipsOutcomeRecord(ReadOnlySpan<byte> key) => HasFlags(key) && !HasAwaitsOutcomeFlag(key);
 
     public byte[] FailureKey(long revision, long id) => KeyRange.ToUtf8($"{_failurePrefix}{revision:x12}{id:x16}");

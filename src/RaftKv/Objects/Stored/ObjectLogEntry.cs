@@ -15,7 +15,7 @@ internal sealed class ObjectLogEntry
     /// <summary>
     /// A value of <see cref="PreviousCheckpointRevision"/> that asks the preferred replica for a snapshot. Lower values are hashes.
     /// </summary>
-    /// <remarks>Release d5c63cea takes it for a hash that differs from its own, which at most causes a snapshot.</remarks>
+    /// <remarks>Release 0.3 takes it for a hash that differs from its own, which at most causes a snapshot.</remarks>
     public const long SnapshotRequestMarker = -3;
 
     /// <summary>The commands; none for a checkpoint or a migration.</summary>
