@@ -44,9 +44,12 @@ internal sealed class MachineRestoreScenario(byte[] backup, Command[] included, 
         _cluster.RunUntil(() => _cluster.Leader is not null);
         SimulatedNode leader = _cluster.Leader!;
         SimulatedNode added = _cluster.AddNode();
-        leader.Change(MembershipChange.Add(added.Id, SimulatedCluster.AddressOf(added.Id)));
         byte[] payload = [1];
         SimulatedProposal write = leader.Propose(payload);
+        // A cluster from a state at position zero refuses new members until its first command.
+        if (included.Length == 0)
+            _cluster.RunUntil(() => write.IsOver);
+        leader.Change(MembershipChange.Add(added.Id, SimulatedCluster.AddressOf(added.Id)));
         _cluster.RunUntil(() => write.Result is { } result && _cluster.Nodes.All(node => node.Machine!.Applied == result.Position));
 
         uint expected = Crc32C.Compute(included.Aggregate(0u, static (hash, command) => Crc32C.Compute(hash, command.Payload.Span)), payload);
