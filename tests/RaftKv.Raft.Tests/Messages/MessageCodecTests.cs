@@ -68,20 +68,27 @@ public sealed class MessageCodecTests
     }
 
     [Fact]
-    public void Mutated_bytes_are_rejected_or_round_trip_unchanged() =>
+    public void Mutated_bytes_are_rejected_or_round_trip_unchanged()
+    {
+        int accepted = 0;
         Rounds.ForSeeds(20_000, nameof(Mutated_bytes_are_rejected_or_round_trip_unchanged), seed =>
         {
             SplittableRandom random = new(seed);
             byte[] bytes = Write(MessageSamples.All[random.Next(MessageSamples.All.Count)]);
             for (int flips = 1 + random.Next(4); flips > 0; flips--)
                 bytes[random.Next(bytes.Length)] = random.Chance(0.3) ? (byte)0xFF : (byte)random.Next(256);
-            if (MessageCodec.TryRead(bytes, out Message? read) == OperationStatus.Done)
-                Assert.Equal(bytes, Write(read!));
+            if (MessageCodec.TryRead(bytes, out Message? read) != OperationStatus.Done)
+                return;
+            accepted++;
+            Assert.Equal(bytes, Write(read!));
         });
+        Assert.True(accepted > 0, "Every input was rejected, so no round trip was checked.");
+    }
 
     [Fact]
     public void A_mutated_message_never_breaks_the_core()
     {
+        int received = 0;
         Rounds.ForSeeds(5_000, nameof(A_mutated_message_never_breaks_the_core), seed =>
         {
             SplittableRandom random = new(seed);
@@ -93,12 +100,16 @@ public sealed class MessageCodecTests
                 byte[] bytes = Write(MessageSamples.All[random.Next(MessageSamples.All.Count)]);
                 bytes[random.Next(bytes.Length)] = (byte)random.Next(4);
                 if (MessageCodec.TryRead(bytes, out Message? read) == OperationStatus.Done)
+                {
                     core.Receive(read!);
+                    received++;
+                }
                 while (core.HasReady)
                     core.Persisted(core.TakeReady().Number);
             }
             Assert.Null(core.Status.Fault);
         });
+        Assert.True(received > 0, "Every input was rejected, so the core received nothing.");
     }
 
     private static byte[] Write(Message message)
