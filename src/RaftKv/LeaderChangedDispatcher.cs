@@ -29,12 +29,17 @@ internal sealed class LeaderChangedDispatcher(KeyValueStore store)
 
     private async Task DispatchChangesAsync()
     {
+        AmbientContext.Clear();
         await foreach (LeaderChange change in store.WatchLeaderAsync().ConfigureAwait(false))
         {
             EventHandler<LeaderChange>? handlers;
             lock (_lock)
                 handlers = _handlers;
-            handlers?.Invoke(store, change);
+            foreach (EventHandler<LeaderChange> handler in Delegate.EnumerateInvocationList(handlers))
+            {
+                using (AmbientContext.Preserve())
+                    handler(store, change);
+            }
         }
     }
 }

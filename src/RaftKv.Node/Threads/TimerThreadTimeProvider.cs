@@ -136,6 +136,7 @@ internal sealed class TimerThreadTimeProvider : TimeProvider
             {
                 UnhandledErrorReporter.Report(unexpected, handler: null);
             }
+            AmbientContext.Clear();
         }
 
         public bool Change(TimeSpan dueTime, TimeSpan period)

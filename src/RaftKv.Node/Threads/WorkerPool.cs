@@ -151,6 +151,7 @@ internal sealed class WorkerPool : Executor
         {
             UnhandledErrorReporter.Report(unexpected, OnError);
         }
+        AmbientContext.Clear();
     }
 
     // Returns null if the thread should exit.

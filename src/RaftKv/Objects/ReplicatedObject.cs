@@ -162,7 +162,9 @@ public sealed class ReplicatedObject<TState> : IDisposable
     {
         try
         {
+            using AmbientContext.Scope ambient = AmbientContext.Preserve();
             byte[] bytes = _codec.SerializeCommand(command);
+            AmbientContext.Clear();
             ICommand<TState> commandCopy = _codec.DeserializeCommand(bytes, isFromThisBuild: true);
             return commandCopy.GetType() == command.GetType()
                 ? (bytes, commandCopy)

@@ -202,6 +202,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     private void Run(int roundsMax, bool appliesInline = false)
     {
         using DedicatedThreadContext.SynchronizationContextScope scope = _scheduler.MarkCurrentThread();
+        using AmbientContext.Scope ambient = AmbientContext.EnterEmpty();
         IInlinableWorkItem? inlineWork = RunRounds(roundsMax);
         if (appliesInline)
             inlineWork?.RunInline();

@@ -32,13 +32,15 @@ internal sealed record PendingUpdate(
         FirstRun = null;
         return firstRun is var (input, output) && (input is null || pair is null ? input == pair : input.Value.Span.SequenceEqual(pair.Value.Span))
             ? output
-            : ComputeNewValue(pair);
+            : RunFunction(pair);
+    }
+
+    public byte[]? RunFunction(KeyValue? pair)
+    {
+        using AmbientContext.Scope ambient = AmbientContext.Preserve();
+        return ComputeNewValue(pair);
     }
 
     /// <summary>Continues the calling async method in the caller's execution context, which its function and decorators may rely on.</summary>
-    public void RestoreCallerExecutionContext()
-    {
-        if (_callerExecutionContext is not null)
-            ExecutionContext.Restore(_callerExecutionContext);
-    }
+    public void RestoreCallerExecutionContext() => ExecutionContext.Restore(_callerExecutionContext ?? AmbientContext.Empty);
 }

@@ -69,6 +69,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
         KeyValue? input = readResult is null ? guessedPair : readResult.Items is [var pair] ? pair : null;
         try
         {
+            using AmbientContext.Scope ambient = AmbientContext.Preserve();
             return (input, computeNewValue(input));
         }
         catch (Exception) when (readResult is null)
@@ -243,7 +244,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
     {
         try
         {
-            update.ComputeNewValue(await ReadStoredPairAsync(update).ConfigureAwait(false));
+            update.RunFunction(await ReadStoredPairAsync(update).ConfigureAwait(false));
             RequeueOrTimeOut(updateQueue, update);
         }
         catch (Exception failure)

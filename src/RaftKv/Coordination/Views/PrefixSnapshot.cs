@@ -37,6 +37,7 @@ public sealed class PrefixSnapshot<T>
             (items, decodeErrorsByName, lastChangeRevision) = (items.Remove(name), decodeErrorsByName.Remove(name), revision);
             try
             {
+                using AmbientContext.Scope ambient = AmbientContext.Preserve();
                 if (pair is not null && JsonValueDeserializer.Deserialize(pair, type) is { } value)
                     items = items.Add(name, value);
             }

@@ -194,6 +194,8 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
         while (TakeNextBatch() is { } sentEntry)
         {
             await AppendOrFailEntryAsync(sentEntry).InPlace();
+            // Further batches belong to other callers.
+            AmbientContext.Clear();
             // Calls that have already waited stay in the queue while there is no leader, so that they time out as not applied.
             while (HasPendingCalls && host.Node is { Leader: null, Status.StopReason: null })
             {

@@ -190,7 +190,7 @@ internal sealed class ObjectSnapshotManager<TState>(
         if (entry.PreviousCheckpointRevision == ObjectLogEntry.SnapshotRequestMarker)
             ApplySnapshotRequest(isLocal: call is not null);
         else if (entry.PreviousCheckpointRevision <= ObjectLogEntry.HashRequestMarker && !isLoading)
-            _divergenceDetector.ApplyHashEntry(entry, () => codec.SerializeState(state.Value));
+            _divergenceDetector.ApplyHashEntry(entry, () => state.Serialize(state.Value));
         if (entry.PreviousCheckpointRevision != ObjectLogEntry.UnconditionalCheckpointMarker
             && entry.PreviousCheckpointRevision != LastCheckpointRevision)
             return call is null ? null : _ => call.Complete();

@@ -69,13 +69,18 @@ internal sealed class PendingObjectCall<TState, TResult>(object? query, Func<obj
     : PendingObjectCall<TState>
 {
     private readonly TaskCompletionSource<TResult> _completion = new(taskOptions);
+    private readonly ExecutionContext? _queryContext = query is null ? null : ExecutionContext.Capture();
     private TResult? _result;
 
     public Task<TResult> Task => _completion.Task;
 
     public override bool IsCompleted => _completion.Task.IsCompleted;
 
-    public override void Run(TState state, ICommand<TState>? command) => _result = run(command ?? query, state);
+    public override void Run(TState state, ICommand<TState>? command)
+    {
+        using AmbientContext.Scope ambient = AmbientContext.Enter(_queryContext);
+        _result = run(command ?? query, state);
+    }
 
     protected override void SetOutcome(Exception? failure) =>
         _ = failure is null ? _completion.TrySetResult(_result!) : _completion.TrySetException(failure);

@@ -4,6 +4,7 @@ namespace RaftKv.Objects;
 /// Holds the application's state on one replica, and what is needed to rebuild it: an earlier serialized state and the commands since. Not
 /// thread-safe.
 /// </summary>
+/// <remarks>The state must depend on the log alone, so each call of application code starts in an empty execution context.</remarks>
 /// <param name="codec">Writes and reads the state and its commands.</param>
 /// <param name="onDiverged">Called when replaying the same commands produces a different state.</param>
 internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, Action onDiverged)
@@ -62,7 +63,9 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
         TState state = Value;
         try
         {
+            using AmbientContext.Scope ambient = AmbientContext.EnterEmpty();
             (command as IValidatedCommand<TState>)?.Validate(state);
+            AmbientContext.Clear();
             _value = null;
             if (command is null)
                 RunMigrations(state, change.Version);
@@ -99,7 +102,7 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
             bool isStateSmall = bytes.Length <= SmallStateBytesMax;
             if (checksDeterminism && isStateSmall && _changesSinceBaseState.Count <= DeterminismCheckCommandsMax
                 && ReplayFromBaseState() is (var replayedState, IsComplete: true)
-                && findDifference(replayedState) is not null && !codec.SerializeState(replayedState).Hash.Span.SequenceEqual(bytes.Hash.Span))
+                && findDifference(replayedState) is not null && !Serialize(replayedState).Hash.Span.SequenceEqual(bytes.Hash.Span))
             {
                 // Continue with the replayed state. It is the correct one if a query mutated the live state.
                 _value = replayedState;
@@ -108,7 +111,9 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
             }
             if (!isStateSmall && !_hasFailedRoundTrip)
                 _value = null;
-            TState copy = codec.DeserializeState(bytes, droppedPaths: null);
+            TState copy;
+            using (AmbientContext.EnterEmpty())
+                copy = codec.DeserializeState(bytes, droppedPaths: null);
             if (findDifference(copy) is { } roundTripDifference)
                 throw new InvalidDataException(roundTripDifference.Advice);
             _changesSinceBaseState.Clear();
@@ -122,11 +127,18 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
         }
     }
 
+    public SerializedState Serialize(TState state)
+    {
+        using AmbientContext.Scope ambient = AmbientContext.EnterEmpty();
+        return codec.SerializeState(state);
+    }
+
     private static void RunMigrations(TState state, int targetVersion)
     {
         IVersionedState versionedState = (IVersionedState)state;
         for (int nextVersion = versionedState.Version + 1; nextVersion <= targetVersion; nextVersion++)
         {
+            using AmbientContext.Scope ambient = AmbientContext.EnterEmpty();
             versionedState.MigrateTo(nextVersion);
             versionedState.Version = nextVersion;
         }
@@ -135,8 +147,17 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
     // A separate method, so that no local variable keeps a released state alive.
     private (SerializedState Bytes, Func<TState, StateDifference?> Compare) SerializeWithComparer()
     {
-        SerializedState bytes = codec.SerializeState(Value);
-        return (bytes, codec.CreateComparer(Value, bytes));
+        SerializedState bytes = Serialize(Value);
+        Func<TState, StateDifference?> compare;
+        using (AmbientContext.EnterEmpty())
+            compare = codec.CreateComparer(Value, bytes);
+        return (bytes, Compare);
+
+        StateDifference? Compare(TState other)
+        {
+            using AmbientContext.Scope ambient = AmbientContext.EnterEmpty();
+            return compare(other);
+        }
     }
 
     private (TState State, bool IsComplete) ReplayFromBaseState()
@@ -147,6 +168,7 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
             ICommand<TState>? command = targetVersion == 0 ? DeserializeCommand(bytes) : null;
             try
             {
+                using AmbientContext.Scope ambient = AmbientContext.EnterEmpty();
                 if (command is null)
                     RunMigrations(state, targetVersion);
                 command?.Apply(state);
@@ -166,6 +188,7 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
     {
         try
         {
+            using AmbientContext.Scope ambient = AmbientContext.EnterEmpty();
             return _baseStateBytes is null
                 ? new TState()
                 : codec.DeserializeState(_baseStateBytes, _isBaseFromThisBuild ? null : UnknownPropertyPaths);
@@ -181,6 +204,7 @@ internal sealed class RebuildableObjectState<TState>(ObjectCodec<TState> codec, 
     {
         try
         {
+            using AmbientContext.Scope ambient = AmbientContext.EnterEmpty();
             return codec.DeserializeCommand(bytes, isFromThisBuild: false);
         }
         catch (Exception exception) when (exception is not OutOfMemoryException)
