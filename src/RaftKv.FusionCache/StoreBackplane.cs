@@ -96,6 +96,7 @@ internal sealed partial class StoreBackplane(
 
     private async Task RunAsync()
     {
+        StoreEnvironment.EnterSharingScope(store);
         TraceSuppressor.Suppress();
         BackplaneSubscriptionOptions subscription = await _pendingSubscription.Task.ConfigureAwait(false);
         byte[] key = await GetChannelKeyAsync().ConfigureAwait(false);

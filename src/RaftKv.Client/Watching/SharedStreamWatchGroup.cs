@@ -45,7 +45,8 @@ internal sealed class SharedStreamWatchGroup(
         _watches.Add(watch);
         _stream?.CreateWatch(watch);
         _watchAdded.TrySetResult();
-        _runTask ??= Task.Run(RunAsync);
+        using (AmbientContext.EnterEmpty())
+            _runTask ??= Task.Run(RunAsync);
     }
 
     public void Remove(RemoteWatch watch)

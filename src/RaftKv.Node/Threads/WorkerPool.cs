@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftKv.Storage;
 
 namespace RaftKv.Node.Threads;
@@ -120,8 +121,19 @@ internal sealed class WorkerPool : Executor
         if (SyncContext is not null)
             SynchronizationContext.SetSynchronizationContext(SyncContext);
         AutoResetSignal wakeSignal = new();
-        for (bool isNewThread = true; WaitForJob(wakeSignal, isNewThread) is { } job; isNewThread = false)
-            Run(job);
+        bool isNewThread = true;
+        while (TryRunNextJob(wakeSignal, isNewThread))
+            isNewThread = false;
+    }
+
+    // A separate frame, so that an idle thread does not keep its last job alive.
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private bool TryRunNextJob(AutoResetSignal wakeSignal, bool isNewThread)
+    {
+        if (WaitForJob(wakeSignal, isNewThread) is not { } job)
+            return false;
+        Run(job);
+        return true;
     }
 
     // The blocked jobs most likely wait for the newest ones, and an older job would block too. The job is taken only now, so that a starved thread

@@ -91,6 +91,8 @@ public sealed class Counters
             {
                 InlineCompletionRunner.RunAsLibraryThread(_store, error, batch.Completion.SetException);
             }
+            // Further batches belong to other callers.
+            StoreEnvironment.EnterSharingScope(_store);
         }
     }
 

@@ -83,6 +83,7 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
     // Resends the pending requests to each new leader, until the member stops.
     private async Task ResendOnLeaderChangeAsync()
     {
+        AmbientContext.Clear();
         try
         {
             LeaderChange change = await node.WaitForLeaderChangeAsync(known: null).InPlace();

@@ -246,6 +246,7 @@ internal sealed class WatchHub(
     // Follows the store until no watch remains, or until an error occurs that each watch must see. The next watch that waits restarts it.
     private async Task FollowStoreAsync()
     {
+        AmbientContext.Clear();
         List<Watcher> watchersToWake = [];
         bool keepsRunning = true;
         while (keepsRunning)

@@ -41,6 +41,7 @@ internal sealed class BarrierMonitor(
 
     private async Task RunChecksAsync()
     {
+        StoreEnvironment.EnterSharingScope(store);
         TraceSuppressor.Suppress();
         while (TakeNextCheck() is ({ } nextCheck, long arrivalRevision))
         {
@@ -84,9 +85,14 @@ internal sealed class BarrierMonitor(
             return new BarrierCheckResult(marker.LastPassedArrivalRevision, MarkerChangedTask: null, IsLeftToLaterArrival: false);
         // Reuse a pending watch from an earlier check, because it also reports every change after this check.
         if (_markerChangedTask is null or { IsValueCreated: true, Value.IsCompleted: true })
-            _markerChangedTask = new Lazy<Task>(
-                () => KeyChangeWaiter.WaitForAnyChangeAsync(store, marker.WatchedKeys, result.Revision, closedToken).AsTaskInPlace());
+            _markerChangedTask = new Lazy<Task>(() => WatchMarkerAsync(marker, result.Revision));
         return new BarrierCheckResult(marker.LastPassedArrivalRevision, _markerChangedTask, isLeftToLaterArrival);
+    }
+
+    private async Task WatchMarkerAsync(BarrierProgressMarker marker, long afterRevision)
+    {
+        StoreEnvironment.EnterSharingScope(store);
+        await KeyChangeWaiter.WaitForAnyChangeAsync(store, marker.WatchedKeys, afterRevision, closedToken).InPlace();
     }
 
     private async ValueTask<bool> HasLaterArrivalAsync(long arrivalRevision)

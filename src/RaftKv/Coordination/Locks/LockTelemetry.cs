@@ -77,6 +77,7 @@ internal sealed class LockTelemetry(IKeyValueStore store, TimeProvider timeProvi
 
     private async Task LogSummaryAsync()
     {
+        AmbientContext.Clear();
         int count = 0;
         for (int interval = 0; interval < SummaryIntervalsMax && count != Volatile.Read(ref _lostCount); interval++)
         {

@@ -95,6 +95,7 @@ internal sealed class QueueDispatcher
     /// <summary>Runs the loop. It does not fail, because it passes every failure to the waiting consumers, or to the policy's observer.</summary>
     public async Task RunAsync()
     {
+        StoreEnvironment.EnterSharingScope(_context.Store);
         TraceSuppressor.Suppress();
         using ReservedSpaceAccessScope reserveScope = new(ReservedSpaceAccessReason.CleanupStep);
         bool hasFailed = false;

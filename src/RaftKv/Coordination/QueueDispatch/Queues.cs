@@ -366,6 +366,7 @@ public sealed class Queues
 
     private async Task RunDispatcherAsync((string Name, object SharingScope) consumerKey, QueueConsumer consumer)
     {
+        StoreEnvironment.EnterSharingScope(_store);
         if (consumerKey.SharingScope != _store)
         {
             IEnumerable<QueueConsumer> others = _consumers.Where(entry => entry.Key.Name == consumerKey.Name && entry.Value != consumer)

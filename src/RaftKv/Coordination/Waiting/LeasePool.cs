@@ -147,8 +147,13 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         foreach (ITimer timer in _timers)
             timer.Change(interval, Timeout.InfiniteTimeSpan);
 
-        ITimer CreateTimer(TimeProvider clock) => TimerThreadTimeProvider.ForHolds.ReplaceIfRealTime(clock)
-            .CreateTimer(static pool => ((LeasePool)pool!).OnTimer(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        // The timer of an application's clock may keep the first holder's context.
+        ITimer CreateTimer(TimeProvider clock)
+        {
+            using AmbientContext.Scope ambient = AmbientContext.EnterEmpty();
+            return TimerThreadTimeProvider.ForHolds.ReplaceIfRealTime(clock)
+                .CreateTimer(static pool => ((LeasePool)pool!).OnTimer(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        }
     }
 
     // A timer of the thread pool also serves all leases, so no decorator may block it.

@@ -6,9 +6,23 @@ namespace RaftKv.Coordination;
 internal sealed class PerSharingScope<T>(IKeyValueStore store, Func<T> create)
     where T : class
 {
-    // With values of type T, the trimmer would demand a public constructor, and Native AOT would warn.
+    // With more specific values, the trimmer would demand a public constructor, and Native AOT would warn.
     private readonly ConditionalWeakTable<object, object> _instances = [];
+    private readonly Lock _lock = new();
 
     /// <summary>The caller's instance. Read it before anything changes the execution context.</summary>
-    public T Current => (T)_instances.GetValue(StoreEnvironment.SharingScopeOf(store), _ => create());
+    /// <remarks>Behind a decorator, the instance lasts only while a caller refers to it.</remarks>
+    public T Current
+    {
+        get
+        {
+            object scope = StoreEnvironment.SharingScopeOf(store);
+            if (scope == store)
+                return (T)_instances.GetValue(scope, _ => create());
+            // A context can outlive the store. A strong value would then keep the store, and through it this table, alive.
+            WeakReference slot = (WeakReference)_instances.GetValue(scope, static _ => new WeakReference(null));
+            lock (_lock)
+                return (T)(slot.Target ??= create());
+        }
+    }
 }

@@ -38,8 +38,17 @@ internal static class StoreEnvironment
     /// A decorator can route or authorize a request by an <see cref="AsyncLocal{T}"/>. Behind one, only callers with the same execution context are
     /// known to reach the same data. Otherwise the result is the store itself.
     /// </remarks>
-    public static object SharingScopeOf(IKeyValueStore store) =>
-        store is KeyValueStore or IRemoteStore ? store : ExecutionContext.Capture() ?? new object();
+    public static object SharingScopeOf(IKeyValueStore store) => IsDecorated(store) ? ExecutionContext.Capture() ?? new object() : store;
+
+    /// <summary>Whether requests pass through the application's code.</summary>
+    public static bool IsDecorated(IKeyValueStore store) => store is not (KeyValueStore or IRemoteStore);
+
+    /// <summary>Makes the calling <c>async</c> method work for its whole sharing scope, and no longer for the caller that started it.</summary>
+    public static void EnterSharingScope(IKeyValueStore store)
+    {
+        if (!IsDecorated(store))
+            AmbientContext.Clear();
+    }
 
     /// <summary>The clock that times holds. It continues while the machine is suspended.</summary>
     public static TimeProvider TimeProviderOf(IKeyValueStore store) =>

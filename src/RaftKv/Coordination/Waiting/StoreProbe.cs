@@ -48,6 +48,7 @@ internal sealed class StoreProbe(IKeyValueStore store, TimeProvider timeProvider
 
         async Task SendSharedAsync()
         {
+            StoreEnvironment.EnterSharingScope(store);
             await Task.Delay(delay, timeProvider, CancellationToken.None).InPlace();
             bool isAvailable = await SendAsync(key, needsSpace).InPlace();
             lock (_lock)
