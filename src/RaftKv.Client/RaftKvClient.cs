@@ -188,6 +188,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     /// <inheritdoc/>
     public async ValueTask<long> CountAsync(KeyRange range, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
+        if (StoreRoute.TryRecord(this, range))
+            return 0;
         RangeOptions countOptions = new() { CountOnly = true, Serializable = options?.Serializable ?? false, Revision = options?.Revision ?? 0 };
         return (await RangeAsync(range, countOptions, cancellationToken).ConfigureAwait(false)).Count;
     }

@@ -339,6 +339,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     public async ValueTask<long> CountAsync(KeyRange range, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
+        if (StoreRoute.TryRecord(this, range))
+            return 0;
         ReadOptions readOptions = options ?? ReadOptions.Default;
         _validator.CheckRange(range);
         await ReadThreadAwaitable.SwitchAfterBarrierAsync(

@@ -11,7 +11,7 @@ public sealed class Barriers
     private readonly LeasePool _leasePool;
     private readonly WaiterConcurrencyLimiter _waiterLimiter;
     private readonly Lock _lock = new();
-    private readonly Dictionary<(string Name, int Participants), LocalBarrierParticipants> _localBarriers = [];
+    private readonly Dictionary<(string Name, int Participants, object SharingScope), LocalBarrierParticipants> _localBarriers = [];
 
     internal Barriers(
         IKeyValueStore store, TimeProvider timeProvider, LeasePool leasePool, WaiterConcurrencyLimiter waiterLimiter,
@@ -36,13 +36,14 @@ public sealed class Barriers
         WaitOptions settings = options ?? WaitOptions.Default;
         CoordinationRules.ValidateOptions(settings);
         WaitDeadline deadline = new(_timeProvider, settings.WaitTimeout);
+        (string, int, object) id = (name, participants, StoreEnvironment.SharingScopeOf(_store));
         LocalBarrierParticipants? barrier;
         lock (_lock)
         {
-            if (!_localBarriers.TryGetValue((name, participants), out barrier))
+            if (!_localBarriers.TryGetValue(id, out barrier))
             {
                 _localBarriers.Add(
-                    (name, participants),
+                    id,
                     barrier = new LocalBarrierParticipants(
                         _store, _timeProvider, _leasePool, _waiterLimiter, _getWaitQueue(name), name, participants));
             }
@@ -57,7 +58,7 @@ public sealed class Barriers
         {
             bool isLastCaller;
             lock (_lock)
-                isLastCaller = --barrier.ActiveCallCount == 0 && _localBarriers.Remove((name, participants));
+                isLastCaller = --barrier.ActiveCallCount == 0 && _localBarriers.Remove(id);
             if (isLastCaller)
                 barrier.Close();
         }

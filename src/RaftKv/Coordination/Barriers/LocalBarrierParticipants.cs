@@ -3,7 +3,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
-/// <summary>This process's participants of one barrier.</summary>
+/// <summary>This process's participants of one barrier that may share requests.</summary>
 /// <remarks>
 /// Unlike the waiters of a lock, all participants need a key at once. So that a burst does not slow down other callers, they share their reads,
 /// their watch and their leases, and only a few of their writes are in flight at a time.
@@ -78,7 +78,8 @@ internal sealed class LocalBarrierParticipants
 
     private async ValueTask<ParticipantRegistration?> ArriveAsync(TimeSpan timeToLive, CancellationToken cancellationToken)
     {
-        using WaiterConcurrencyLimiter.AdmissionTicket ticket = _waiterLimiter.Enqueue(_name + "/", isExclusive: false);
+        using WaiterConcurrencyLimiter.AdmissionTicket ticket =
+            await _waiterLimiter.EnqueueAsync(_name + "/", isExclusive: false, cancellationToken).InPlace();
         await ticket.WaitForAdmissionAsync(_noDeadline, cancellationToken).InPlace();
         (BarrierLease lease, int keyIndex) = JoinOrCreateLease(timeToLive);
         // Do not cancel a write with a shared lease. Undoing it would require revoking the lease, which would remove the other participants too.
@@ -153,7 +154,8 @@ internal sealed class LocalBarrierParticipants
     // Departures use a separate admission queue, so that a participant that gives up is removed promptly even during a burst of arrivals.
     private async ValueTask LeaveAsync(ParticipantRegistration registration)
     {
-        using WaiterConcurrencyLimiter.AdmissionTicket ticket = _waiterLimiter.Enqueue(_name + "//", isExclusive: false);
+        using WaiterConcurrencyLimiter.AdmissionTicket ticket =
+            await _waiterLimiter.EnqueueAsync(_name + "//", isExclusive: false, CancellationToken.None).InPlace();
         try
         {
             await ticket.WaitForAdmissionAsync(_noDeadline, CancellationToken.None).InPlace();

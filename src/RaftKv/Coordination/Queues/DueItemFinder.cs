@@ -1,4 +1,5 @@
-using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
+using LastScans = System.Collections.Concurrent.ConcurrentDictionary<string, (long Revision, System.DateTimeOffset NextDueAt)>;
 
 namespace RaftKv.Coordination;
 
@@ -8,14 +9,15 @@ internal sealed class DueItemFinder
     private const int PageSize = 1000;
 
     // For a queue with more than a page of claims: no claim up to the revision is due before the time. Until then, only newer claims are read.
-    private readonly ConcurrentDictionary<string, (long Revision, DateTimeOffset NextDueAt)> _lastScanByQueue = new();
+    private readonly ConditionalWeakTable<object, LastScans> _lastScansBySharingScope = [];
 
     /// <returns>How many items are due, and the ID of the first.</returns>
     public async ValueTask<(long Count, string? FirstId)> FindAsync(
         QueueContext context, QueueKeyLayout keyLayout, CancellationToken cancellationToken)
     {
         DateTimeOffset now = context.Now;
-        bool isIncremental = _lastScanByQueue.TryRemove(keyLayout.QueueName, out (long Revision, DateTimeOffset NextDueAt) last)
+        LastScans lastScanByQueue = _lastScansBySharingScope.GetOrCreateValue(StoreEnvironment.SharingScopeOf(context.Store));
+        bool isIncremental = lastScanByQueue.TryRemove(keyLayout.QueueName, out (long Revision, DateTimeOffset NextDueAt) last)
             && now < last.NextDueAt;
         RangeOptions pageOptions = new() { Limit = PageSize, ModRevisionMin = isIncremental ? last.Revision + 1 : 0 };
         (long count, string? firstId, DateTimeOffset nextDueAt) = (0, null, isIncremental ? last.NextDueAt : DateTimeOffset.MaxValue);
@@ -36,7 +38,7 @@ internal sealed class DueItemFinder
             remainingRange = page.More ? remainingRange.RemainderAfter(page.Items[^1].Key) : null;
         }
         if (isIncremental || firstPage!.More)
-            _lastScanByQueue[keyLayout.QueueName] = (firstPage!.Revision, nextDueAt);
+            lastScanByQueue[keyLayout.QueueName] = (firstPage!.Revision, nextDueAt);
         return (count, firstId);
 
         async ValueTask<TimeSpan> GetLeaseAgeAsync(DelayedItem item) => leaseAges.TryGetValue(item.LeaseId, out TimeSpan age) ? age

@@ -60,8 +60,8 @@ internal sealed class DistributedWaitQueue(
             CreateRevisionMax = page.Items.Max(static pair => pair.CreateRevision),
         };
         RangeResult rereadPage = await store.RangeAsync(Keys, optionsWithLeases, cancellationToken).InPlace();
-        HashSet<string> contenders = [.. rereadPage.Items.Where(IsWaiterOrHolderKey).Select(static pair => pair.KeyText)];
-        return [.. page.Items.Where(pair => contenders.Contains(pair.KeyText))];
+        ILookup<string, KeyValue> contenders = rereadPage.Items.Where(IsWaiterOrHolderKey).ToLookup(static pair => pair.KeyText);
+        return [.. page.Items.SelectMany(pair => contenders[pair.KeyText])];
     }
 
     /// <summary>Waits in the queue until the rule lets the caller proceed, or until the timeout. A failed wait leaves no key behind.</summary>
@@ -72,8 +72,8 @@ internal sealed class DistributedWaitQueue(
     {
         cancellationToken.ThrowIfCancellationRequested();
         // Callers that never wait use a separate admission queue, so that waiters for the same name cannot block them.
-        using WaiterConcurrencyLimiter.AdmissionTicket ticket = waiterLimiter.Enqueue(
-            rule == AcquisitionRule.Unlimited ? name + "/" : name, isExclusive: rule == AcquisitionRule.Exclusive);
+        using WaiterConcurrencyLimiter.AdmissionTicket ticket = await waiterLimiter.EnqueueAsync(
+            rule == AcquisitionRule.Unlimited ? name + "/" : name, isExclusive: rule == AcquisitionRule.Exclusive, cancellationToken).InPlace();
         if (!await ticket.WaitForAdmissionAsync(deadline, cancellationToken).InPlace())
             return (null, true);
         try

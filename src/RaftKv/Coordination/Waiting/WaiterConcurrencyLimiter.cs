@@ -5,7 +5,8 @@ namespace RaftKv.Coordination;
 /// </summary>
 /// <remarks>
 /// A caller is admitted until it acquires the hold or gives up, so holders are not limited. Each admitted caller has its own key, so a caller of
-/// another process waits behind at most <see cref="AdmittedWaitersMax"/> waiters of this one.
+/// another process waits behind at most <see cref="AdmittedWaitersMax"/> waiters of this one. Behind a decorator, each
+/// <see cref="StoreRoute"/> has its own queue.
 /// </remarks>
 internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
 {
@@ -13,7 +14,8 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
     public const int AdmittedWaitersMax = 32;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, AdmissionQueue> _queues = [];
+    private readonly Dictionary<(string Name, StoreRoute? Route), AdmissionQueue> _queues = [];
+    private readonly Dictionary<string, WaiterRouter> _routers = [];
 
     internal enum TicketState
     {
@@ -36,13 +38,48 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
     /// <summary>Adds a caller to the end of a name's queue. Dispose the ticket when the caller stops waiting.</summary>
     /// <param name="name">The primitive's name.</param>
     /// <param name="isExclusive">Whether the caller must write its key after all earlier callers, and before all later ones.</param>
-    public AdmissionTicket Enqueue(string name, bool isExclusive)
+    /// <param name="cancellationToken">Cancels the wait for a decorator.</param>
+    public ValueTask<AdmissionTicket> EnqueueAsync(string name, bool isExclusive, CancellationToken cancellationToken) =>
+        StoreEnvironment.IsDecorated(store) ? EnqueueByRouteAsync(name, isExclusive, cancellationToken) : new(Enqueue(name, null, isExclusive));
+
+    private async ValueTask<AdmissionTicket> EnqueueByRouteAsync(string name, bool isExclusive, CancellationToken cancellationToken)
+    {
+        WaiterRouter? router;
+        lock (_lock)
+        {
+            if (!_routers.TryGetValue(name, out router))
+                _routers.Add(name, router = new WaiterRouter(store, name));
+            router.CallerCount++;
+        }
+        try
+        {
+            return await router.EnqueueInOrderAsync(route => Enqueue(name, route, isExclusive), cancellationToken).InPlace();
+        }
+        catch
+        {
+            LeaveRouter(name);
+            throw;
+        }
+    }
+
+    private void LeaveRouter(string name)
+    {
+        if (!StoreEnvironment.IsDecorated(store))
+            return;
+        lock (_lock)
+        {
+            if (--_routers[name].CallerCount == 0)
+                _routers.Remove(name);
+        }
+    }
+
+    private AdmissionTicket Enqueue(string name, StoreRoute? route, bool isExclusive)
     {
         AdmissionTicket ticket;
         lock (_lock)
         {
-            if (!_queues.TryGetValue(name, out AdmissionQueue? queue))
-                _queues.Add(name, queue = new AdmissionQueue(name));
+            if (!_queues.TryGetValue((name, route), out AdmissionQueue? queue))
+                _queues.Add((name, route), queue = new AdmissionQueue(name, route));
             ticket = new AdmissionTicket(this, queue, isExclusive);
             queue.QueuedTickets.AddLast(ticket.QueueNode);
         }
@@ -83,8 +120,8 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
                 queue.IsDispatching = (nextTicket = queue.NextTicketToNotify()) is not null;
                 if (nextTicket is null)
                 {
-                    if (queue.IsEmpty && _queues.GetValueOrDefault(queue.Name) == queue)
-                        _queues.Remove(queue.Name);
+                    if (queue.IsEmpty && _queues.GetValueOrDefault(queue.Id) == queue)
+                        _queues.Remove(queue.Id);
                     return;
                 }
             }
@@ -140,11 +177,15 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
         /// <summary>Fails all queued callers. Otherwise each would wait for a request timeout of its own, one after another.</summary>
         public void FailQueuedCallers(RaftKvException outage) => _limiter.SetTicketState(this, TicketState.Ended, outage);
 
-        public void Dispose() => _limiter.SetTicketState(this, TicketState.Ended);
+        public void Dispose()
+        {
+            _limiter.SetTicketState(this, TicketState.Ended);
+            _limiter.LeaveRouter(AdmissionQueue.Name);
+        }
     }
 
-    /// <summary>The callers of one name.</summary>
-    internal sealed class AdmissionQueue(string name)
+    /// <summary>The callers of one name that reach the same data.</summary>
+    internal sealed class AdmissionQueue(string name, StoreRoute? route)
     {
         private readonly Queue<AdmissionTicket> _ticketsToNotify = new();
         private int _admittedCount;
@@ -153,6 +194,8 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
         private bool _isWritingExclusiveKey;
 
         public string Name => name;
+
+        public (string, StoreRoute?) Id => (name, route);
 
         public LinkedList<AdmissionTicket> QueuedTickets { get; } = new();
 
