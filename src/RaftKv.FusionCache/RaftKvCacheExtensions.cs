@@ -3,6 +3,7 @@ using Microsoft.Extensions.Caching.Memory;
 using Microsoft.Extensions.Options;
 using RaftKv;
 using RaftKv.Caching;
+using RaftKv.Coordination;
 using RaftKv.Hosting;
 using RaftKv.Hosting.Running;
 using ZiggyCreatures.Caching.Fusion;
@@ -105,8 +106,8 @@ public static class RaftKvCacheExtensions
                 + "If the store is a keyed service, pass its key as storeKey.");
             TimeProvider time = provider.GetService<TimeProvider>() ?? TimeProvider.System;
             LocalCacheInvalidator invalidator = new(cache, options, keyTrackingCache);
-            new StoreBackplane(
-                store, prefix, cache, invalidator, new CacheTagEntryInitializer(cache, options), time, LoggerOf(provider)).AttachToCache();
+            CacheTagEntryInitializer tagInitializer = new(cache, options);
+            new StoreBackplane(IsolatedDecorator.Around(store), prefix, cache, invalidator, tagInitializer, time, LoggerOf(provider)).AttachToCache();
         };
     }
 }

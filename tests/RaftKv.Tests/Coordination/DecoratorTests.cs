@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.Reflection;
 using RaftKv.Coordination;
+using RaftKv.Node.Telemetry;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Testing.Disk;
@@ -45,6 +47,32 @@ public sealed class DecoratorTests
 
         Assert.Contains(nameof(IKeyValueStore.TransactAsync), ((Recorder)decorated).Calls);
     }
+
+    [Fact]
+    public void What_a_decorator_adds_to_the_activity_of_a_background_call_ends_with_that_call() => SimulatedMember.Run(async member =>
+    {
+        List<Activity> parents = [];
+        PassThrough decorated = new(member.Store);
+        await using Hold held = await decorated.Locks.AcquireAsync("job");
+        decorated.Before = (call, _) => parents.Add(Activity.Current!.AddEvent(new ActivityEvent(call)));
+
+        await member.UntilAsync(() => parents.Count >= 5, "the lock is watched and renewed");
+
+        decorated.Before = static (_, _) => { };
+        Assert.All(parents, static parent => Assert.Equal((1, false), (parent.Events.Count(), parent.Recorded)));
+    });
+
+    [Fact]
+    public Task A_background_activity_to_which_a_logger_has_added_is_not_used_again() => Task.Run(static () =>
+    {
+        TraceSuppressor.Suppress();
+        Activity used = Activity.Current!.AddEvent(new ActivityEvent("logged"));
+
+        TraceSuppressor.Suppress();
+
+        Assert.NotSame(used, Activity.Current);
+        Assert.True(TraceSuppressor.IsSuppressed);
+    });
 
     [Fact]
     public void A_decorator_that_returns_itself_is_rejected()

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
 using RaftKv.Storage;
 
@@ -39,6 +40,7 @@ internal sealed class DecoratorInvoker(Type decoratorType, IKeyValueStore innerm
     private async ValueTask<T> CallAsync<T>(Func<CancellationToken, ValueTask<T>> call, DecoratorCancellation cancellation, ApplicationCodeKind kind)
     {
         await new LeaveLibraryThreadAwaiter(kind);
+        TraceSuppressor.UseOwnParent();
         try
         {
             return await call(cancellation.Token).InPlace();
