@@ -39,7 +39,7 @@ public static class RaftKvCacheExtensions
             bool hasSizeLimit = provider.GetRequiredService<IOptions<MemoryCacheOptions>>().Value.SizeLimit is not null;
             KeyTrackingMemoryCache keyTrackingCache = new(
                 hasSizeLimit ? provider.GetRequiredService<IMemoryCache>() : CreateMemoryCache(), isolatesKeys: hasSizeLimit);
-            FusionCache cache = new(options, keyTrackingCache, new GuardedLogger<FusionCache>(provider));
+            FusionCache cache = new(options, keyTrackingCache, new GuardedLogger<FusionCache>(provider), new CacheKeyLocker());
             attachBackplane(provider, cache, options, keyTrackingCache);
             return new FusionHybridCacheAdapter(
                 cache, new CacheTagEntryInitializer(cache, options), new HybridCacheEntryPolicy(provider, hasSizeLimit, LoggerOf(provider)));

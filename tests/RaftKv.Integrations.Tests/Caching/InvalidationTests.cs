@@ -292,6 +292,29 @@ public sealed class InvalidationTests : IDisposable
         await host.StopAsync();
     }
 
+    [Fact]
+    public async Task A_key_that_does_not_fit_within_the_size_limit_is_not_kept()
+    {
+        await using TestStore test = await TestStore.StartAsync(false);
+        HybridCache cache = Build(test.Store, services => new RaftKvBuilder(services.AddMemoryCache(memory => memory.SizeLimit = 1)).AddHybridCache())
+            .GetRequiredService<HybridCache>();
+
+        WeakReference missedKey = await Task.Run(async () =>
+        {
+            string key = new('k', 10);
+            await FillAsync(cache, key);
+            return new WeakReference(key);
+        });
+
+        await Until.True(
+            () =>
+            {
+                GC.Collect();
+                return !missedKey.IsAlive;
+            },
+            "the key is collected");
+    }
+
     private static async Task FillAsync(HybridCache cache, params string[] keys)
     {
         foreach (string key in keys)
