@@ -101,6 +101,17 @@ public sealed class SemaphoreTests
         Assert.Equal(["RangeHere", "Range"], client.Calls);
     });
 
+    [Fact]
+    public void A_try_on_a_semaphore_with_a_free_slot_reads_no_holder() => SimulatedMember.Run(async member =>
+    {
+        InterposedClient client = new(member.Store);
+
+        for (int holder = 0; holder < 5; holder++)
+            Assert.NotNull(await client.Semaphores.AcquireOrDefaultAsync("s", 5, new WaitOptions { WaitTimeout = TimeSpan.Zero }));
+
+        Assert.Equal(0, client.KeysReturned);
+    });
+
     [Fact, Long]
     public void Refused_tries_do_not_keep_other_tries_from_free_slots() => SimulatedMember.Run(async member =>
     {

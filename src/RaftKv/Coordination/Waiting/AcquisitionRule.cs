@@ -26,6 +26,9 @@ internal abstract class AcquisitionRule
     /// <summary>Whether every caller that will not wait reads the queue first. The key of a refused caller would block the next caller.</summary>
     public virtual bool ReadsBeforeTry => false;
 
+    /// <summary>The number of slots of a semaphore, or null for other rules.</summary>
+    public virtual int? HolderLimit => null;
+
     /// <summary>How many older keys usually suffice for <see cref="CanDecideFromPredecessors"/>.</summary>
     public virtual int PredecessorPageSize => 1;
 
@@ -97,6 +100,8 @@ internal abstract class AcquisitionRule
 
     private sealed class LimitedHoldersRule(int holdersMax) : AcquisitionRule
     {
+        public override int? HolderLimit => holdersMax;
+
         public override int PredecessorPageSize => (int)Math.Min(int.MaxValue, holdersMax + 1L);
 
         public override bool AdmitsImmediately(long queueLength) => queueLength <= holdersMax;

@@ -22,6 +22,7 @@ internal sealed class DistributedWaitQueue(
     private const int PageGrowthFactor = 4;
 
     private static readonly RangeOptions CountOnlyOptions = new() { CountOnly = true };
+    private static readonly RangeOptions LocalCountOptions = new() { CountOnly = true, Serializable = true };
 
     private readonly byte[] _prefix = KeyRange.ToUtf8(name + "/");
 
@@ -90,9 +91,19 @@ internal sealed class DistributedWaitQueue(
     /// <summary>Whether a caller that arrived now could proceed without waiting.</summary>
     public async ValueTask<bool> CanAcquireImmediatelyAsync(AcquisitionRule rule, CancellationToken cancellationToken)
     {
-        (List<KeyValue>? contenders, _) = await ReadPredecessorsAsync(rule, ownEntry: null, allowsStaleRead: true, cancellationToken).InPlace();
-        if (rule.FindChangeToAwait(Keys, contenders!) is null)
-            return true;
+        List<KeyValue>? contenders;
+        if (rule.HolderLimit is not null)
+        {
+            // A count saves reading every holder. It can only admit a caller, because it includes other keys under the name.
+            if (rule.AdmitsImmediately((await store.RangeAsync(Keys, LocalCountOptions, cancellationToken).InPlace()).Count + 1))
+                return true;
+        }
+        else
+        {
+            (contenders, _) = await ReadPredecessorsAsync(rule, ownEntry: null, allowsStaleRead: true, cancellationToken).InPlace();
+            if (rule.FindChangeToAwait(Keys, contenders!) is null)
+                return true;
+        }
         // Confirm with a linearizable read, because this member may not have applied the holder's release yet.
         (contenders, _) = await ReadPredecessorsAsync(rule, ownEntry: null, allowsStaleRead: false, cancellationToken).InPlace();
         return rule.FindChangeToAwait(Keys, contenders!) is null;
