@@ -112,6 +112,30 @@ public sealed class SemaphoreTests
         Assert.Equal(0, client.KeysReturned);
     });
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(4)]
+    public void Waiters_keep_their_order_behind_a_decorator_that_reorders_calls(int slots) => SimulatedMember.Run(async member =>
+    {
+        AsyncLocal<int> request = new();
+        InterposedMember store = new(member.Store) { Before = _ => member.DelayAsync((10 - request.Value) * 10_000) };
+        List<long> tokens = [];
+        Task<SemaphoreHandle>[] calls = [.. Enumerable.Range(0, 10).Select(async caller =>
+        {
+            request.Value = caller;
+            return await store.Semaphores.AcquireAsync("s", slots);
+        })];
+        await LockTests.UntilInLineAsync(member, "s", calls.Length);
+
+        foreach (Task<SemaphoreHandle> call in calls)
+        {
+            await using SemaphoreHandle held = await call;
+            tokens.Add(held.FencingToken);
+        }
+
+        Assert.Equal(tokens.Order().Skip(slots), tokens.Skip(slots));
+    });
+
     [Fact, Long]
     public void Refused_tries_do_not_keep_other_tries_from_free_slots() => SimulatedMember.Run(async member =>
     {

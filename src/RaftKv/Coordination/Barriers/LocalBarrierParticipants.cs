@@ -79,7 +79,7 @@ internal sealed class LocalBarrierParticipants
     private async ValueTask<ParticipantRegistration?> ArriveAsync(TimeSpan timeToLive, CancellationToken cancellationToken)
     {
         using WaiterConcurrencyLimiter.AdmissionTicket ticket =
-            await _waiterLimiter.EnqueueAsync(_name + "/", isExclusive: false, cancellationToken).InPlace();
+            await _waiterLimiter.EnqueueAsync(_name + "/", AcquisitionRule.Unlimited, cancellationToken).InPlace();
         await ticket.WaitForAdmissionAsync(_noDeadline, cancellationToken).InPlace();
         (BarrierLease lease, int keyIndex) = JoinOrCreateLease(timeToLive);
         // Do not cancel a write with a shared lease. Undoing it would require revoking the lease, which would remove the other participants too.
@@ -155,7 +155,7 @@ internal sealed class LocalBarrierParticipants
     private async ValueTask LeaveAsync(ParticipantRegistration registration)
     {
         using WaiterConcurrencyLimiter.AdmissionTicket ticket =
-            await _waiterLimiter.EnqueueAsync(_name + "//", isExclusive: false, CancellationToken.None).InPlace();
+            await _waiterLimiter.EnqueueAsync(_name + "//", AcquisitionRule.Unlimited, CancellationToken.None).InPlace();
         try
         {
             await ticket.WaitForAdmissionAsync(_noDeadline, CancellationToken.None).InPlace();

@@ -74,7 +74,7 @@ internal sealed class DistributedWaitQueue(
         cancellationToken.ThrowIfCancellationRequested();
         // Callers that never wait use a separate admission queue, so that waiters for the same name cannot block them.
         using WaiterConcurrencyLimiter.AdmissionTicket ticket = await waiterLimiter.EnqueueAsync(
-            rule == AcquisitionRule.Unlimited ? name + "/" : name, isExclusive: rule == AcquisitionRule.Exclusive, cancellationToken).InPlace();
+            rule == AcquisitionRule.Unlimited ? name + "/" : name, rule, cancellationToken).InPlace();
         if (!await ticket.WaitForAdmissionAsync(deadline, cancellationToken).InPlace())
             return (null, true);
         try
@@ -179,7 +179,7 @@ internal sealed class DistributedWaitQueue(
             (WaitQueueEntry? entry, long queueLength) = await PutWaiterKeyAsync(lease, request, linkedCancellation.Token).InPlace();
             if (entry is null)
                 return (WaitResult.Lost, null, null);
-            request.Ticket.MarkKeyWritten();
+            request.Ticket.MarkKeyWritten(entry.CreateRevision, freeSlots: request.Rule.HolderLimit - queueLength ?? 0);
             (WaitResult result, KeyValue? blocker) = request.Rule.AdmitsImmediately(queueLength)
                 ? (WaitResult.Acquired, null)
                 : await WaitForPredecessorsAsync(entry, request, linkedCancellation.Token).InPlace();

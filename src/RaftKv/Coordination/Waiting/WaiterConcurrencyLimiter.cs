@@ -37,12 +37,12 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
 
     /// <summary>Adds a caller to the end of a name's queue. Dispose the ticket when the caller stops waiting.</summary>
     /// <param name="name">The primitive's name.</param>
-    /// <param name="isExclusive">Whether the caller must write its key after all earlier callers, and before all later ones.</param>
+    /// <param name="rule">Determines whether the caller may write its key together with other callers.</param>
     /// <param name="cancellationToken">Cancels the wait for a decorator.</param>
-    public ValueTask<AdmissionTicket> EnqueueAsync(string name, bool isExclusive, CancellationToken cancellationToken) =>
-        StoreEnvironment.IsDecorated(store) ? EnqueueByRouteAsync(name, isExclusive, cancellationToken) : new(Enqueue(name, null, isExclusive));
+    public ValueTask<AdmissionTicket> EnqueueAsync(string name, AcquisitionRule rule, CancellationToken cancellationToken) =>
+        StoreEnvironment.IsDecorated(store) ? EnqueueByRouteAsync(name, rule, cancellationToken) : new(Enqueue(name, null, rule));
 
-    private async ValueTask<AdmissionTicket> EnqueueByRouteAsync(string name, bool isExclusive, CancellationToken cancellationToken)
+    private async ValueTask<AdmissionTicket> EnqueueByRouteAsync(string name, AcquisitionRule rule, CancellationToken cancellationToken)
     {
         WaiterRouter? router;
         lock (_lock)
@@ -53,7 +53,7 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
         }
         try
         {
-            return await router.EnqueueInOrderAsync(route => Enqueue(name, route, isExclusive), cancellationToken).InPlace();
+            return await router.EnqueueInOrderAsync(route => Enqueue(name, route, rule), cancellationToken).InPlace();
         }
         catch
         {
@@ -73,14 +73,17 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
         }
     }
 
-    private AdmissionTicket Enqueue(string name, StoreRoute? route, bool isExclusive)
+    private AdmissionTicket Enqueue(string name, StoreRoute? route, AcquisitionRule rule)
     {
         AdmissionTicket ticket;
         lock (_lock)
         {
             if (!_queues.TryGetValue((name, route), out AdmissionQueue? queue))
                 _queues.Add((name, route), queue = new AdmissionQueue(name, route));
-            ticket = new AdmissionTicket(this, queue, isExclusive);
+            ticket = new AdmissionTicket(this, queue, rule == AcquisitionRule.Exclusive)
+            {
+                NeedsSlot = rule.HolderLimit is not null && StoreEnvironment.IsDecorated(store),
+            };
             queue.QueuedTickets.AddLast(ticket.QueueNode);
         }
         DispatchNotifications(ticket.AdmissionQueue);
@@ -139,7 +142,13 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
 
         public AdmissionQueue AdmissionQueue { get; }
 
+        /// <summary>Whether the caller must write its key after all earlier callers, and before all later ones.</summary>
         public bool IsExclusive { get; }
+
+        /// <summary>
+        /// Whether the caller writes its key together with others only if a slot is free for each. Concurrent writes pass a decorator in any order.
+        /// </summary>
+        public bool NeedsSlot { get; init; }
 
         public LinkedListNode<AdmissionTicket> QueueNode { get; }
 
@@ -170,7 +179,15 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
                 { Error = OutageError.Error };
         }
 
-        public void MarkKeyWritten() => _limiter.SetTicketState(this, TicketState.KeyWritten);
+        public void MarkKeyWritten(long revision, long freeSlots)
+        {
+            lock (_limiter._lock)
+            {
+                if (revision > AdmissionQueue.FreeSlots.Revision)
+                    AdmissionQueue.FreeSlots = (freeSlots, revision);
+            }
+            _limiter.SetTicketState(this, TicketState.KeyWritten);
+        }
 
         public void MarkBlocked() => _limiter.SetTicketState(this, TicketState.Blocked);
 
@@ -202,6 +219,9 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
         /// <summary>Callers whose timeout has passed while they were queued. Some may have been admitted since.</summary>
         public Queue<AdmissionTicket> TimedOutTickets { get; } = new();
 
+        /// <summary>The free slots of a semaphore after the newest write of a key.</summary>
+        public (long Count, long Revision) FreeSlots { get; set; }
+
         public bool IsDispatching { get; set; }
 
         public bool IsEmpty => _admittedCount == 0 && QueuedTickets.Count == 0;
@@ -210,6 +230,7 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
         public AdmissionTicket? NextTicketToNotify()
         {
             while (QueuedTickets.First?.Value is { } firstTicket && _admittedCount < AdmittedWaitersMax
+                && (!firstTicket.NeedsSlot || _writingKeyCount < Math.Max(1, FreeSlots.Count))
                 && (_writingKeyCount == 0 || !(firstTicket.IsExclusive || _isWritingExclusiveKey)))
             {
                 _isWritingExclusiveKey = firstTicket.IsExclusive;
