@@ -19,12 +19,14 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     private readonly RaftNodeOptions _options;
     private readonly GroupRuntime _runtime;
     private readonly Task<RaftKvException?> _stopped;
+    private readonly ClosingSignal _closingSignal;
 
     internal RaftNode(RaftNodeOptions options, GroupRuntime runtime)
     {
         _options = options;
         _runtime = runtime;
         _stopped = runtime.StatusPublisher.Stopped.ToApplication();
+        _closingSignal = new ClosingSignal(_stopped, () => runtime.StatusPublisher.Stopped.IsCompleted);
         Members = new ClusterMembers(
             () => Status.Raft, new MembershipChangeRouter(runtime, runtime.Host.Transport, runtime.Host.Clock, options).ChangeAsync);
     }
@@ -251,7 +253,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     /// their outcome. The data directory is unlocked once the node no longer uses the state machine. To close the state machine's files under that
     /// lock, use <see cref="StopAsync"/>.
     /// </remarks>
-    public ValueTask DisposeAsync() => _runtime.DisposeAsync().ToApplication();
+    public ValueTask DisposeAsync() => _closingSignal.WaitAfterAsync(_runtime.DisposeAsync()).ToApplication();
 
     /// <summary>Stops the node as <see cref="DisposeAsync"/> does, and closes the state machine before it unlocks the data directory.</summary>
     /// <param name="closeMachine">

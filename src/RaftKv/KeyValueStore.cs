@@ -43,6 +43,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private readonly LeaderChangedDispatcher _leaderChangedDispatcher;
     private readonly Func<StoreSnapshotCopy> _beginSnapshotCopy;
     private readonly Task _completion;
+    private readonly ClosingSignal _closingSignal;
 
     private KeyValueStore(StoreComponents components, KeyValueStoreOptions options)
     {
@@ -51,6 +52,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _completion = components.Completion.ToApplication();
         // This marks the copy as observed, so that a failure that nobody awaits raises no UnobservedTaskException.
         _ = _completion.Origin();
+        _closingSignal = new ClosingSignal(_completion, () => _node.Stopped.IsCompleted);
         _leaderChangedDispatcher = new LeaderChangedDispatcher(this);
         _beginSnapshotCopy = () =>
             StoreSnapshotCopy.CheckpointAndOpen(_machine, _reader, _node.Status.ActiveFormat.Machine, options.CreateBackupKeyRing().Current);
@@ -676,7 +678,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// A leader with <see cref="KeyValueStoreOptions.Backup"/> first saves a last backup, for at most half of the stop timeout. Afterwards every
     /// request fails with <see cref="RaftKvError.Stopped"/>, including serializable reads. Watches end with <see cref="ObjectDisposedException"/>.
     /// </remarks>
-    public ValueTask DisposeAsync() => new ValueTask(_components.CloseAsync()).ToApplication();
+    public ValueTask DisposeAsync() => _closingSignal.WaitAfterAsync(new ValueTask(_components.CloseAsync())).ToApplication();
 
     /// <inheritdoc cref="ILocalRaftNode.EndShutdownGracePeriod"/>
     internal void EndShutdownGracePeriod() => _node.ConcreteNode?.EndShutdownGracePeriod();
