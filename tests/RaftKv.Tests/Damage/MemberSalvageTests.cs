@@ -32,6 +32,7 @@ public sealed class MemberSalvageTests
 
         Assert.Equal((CheckpointedKeys, 0), (result.Copy.Keys, result.ReplayedEntries));
         Assert.Contains("no room for a scratch copy", Assert.Single(result.Losses), StringComparison.Ordinal);
+        Assert.Contains("authentication may be off in the copy, and revoked users", result.Losses[0], StringComparison.Ordinal);
         Assert.Equal([MvccStore.FileName], target.Files());
     }
 

@@ -14,6 +14,9 @@ internal sealed class MemberSalvage(IStorageDirectory root, GroupId group)
 {
     private const string OtherVotersNote = "This report covers only what this member had stored. Other voters may have had later writes.";
 
+    private const string StaleAccessWarning = "Later changes to users and roles are lost too: authentication may be off in the copy, and revoked "
+        + "users, passwords and permissions may be valid again. Check them before clients can reach the new cluster.";
+
     /// <summary>The log's folder according to the operator, or null.</summary>
     public string? NamedLogFolder { get; init; }
 
@@ -45,7 +48,10 @@ internal sealed class MemberSalvage(IStorageDirectory root, GroupId group)
         if (source.IsSetAside && replay is null)
             reasons.Add($"No log continues {source.FilePath}, so it is possibly stale.");
         if (reasons.Count > 0)
-            losses.Add($"{string.Join(' ', reasons)} The copy lacks any writes after revision {copy.Revision}, so any key may be missing or stale.");
+        {
+            losses.Add($"{string.Join(' ', reasons)} The copy lacks any writes after revision {copy.Revision}, so any key may be missing or stale. "
+                + StaleAccessWarning);
+        }
         if (source is { FileName: MvccStore.FileName, Position.Index.Value: > 0 } && log.Entries is { Replacement.IsDistrusted: true })
             losses.Add("The member had found its state to be damaged, or to differ from the majority's. If it differed, any key may be wrong.");
         LogIndex last = replay?.Last ?? source.Position.Index;
