@@ -17,6 +17,9 @@ public static class StoreRecovery
     /// <summary>The default revision increase of <see cref="Restore"/>. It is chosen to exceed the number of writes after any backup.</summary>
     public const long RevisionBump = 1_000_000_000;
 
+    private const string PartialCopyReason =
+        "it holds only a part of another backup, because it was copied while its cluster was being restored. Restore that backup instead";
+
     private const int BufferBytes = 1024 * 1024;
     private const int EtcdMagicOffset = 16;
 
@@ -108,7 +111,6 @@ public static class StoreRecovery
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(backup);
         ArgumentOutOfRangeException.ThrowIfNegative(revisionBump);
-        long revision = 0;
         try
         {
             BackupKeyRing keyRing = options.CreateBackupKeyRing();
@@ -120,23 +122,24 @@ public static class StoreRecovery
                 OpenDecryptingStream().Dispose();
                 backup.Position = startPosition;
             }
-            // After a failure, the directory keeps its bootstrap marker, so that a member cannot start in it with an empty store.
-            ClusterRecovery.Found(options.ToNodeOptions(), directory =>
+            // After a failure, the directory keeps its bootstrap marker, so that a member cannot start in it with an empty store. Refusing a partial
+            // copy adds no marker, because the original backup may have to be restored by a start with the Restore setting.
+            bool wasInterrupted = options.DataDirectory is { Length: > 0 } path
+                && File.Exists(Path.Combine(path, DataDirectoryNames.IncompleteRestoreMarker));
+            return RestoredDirectoryBuilder.Create(options, Import, keepsMarker: failure => wasInterrupted || failure.Message != PartialCopyReason);
+
+            MvccStore Import(IStorageDirectory directory)
             {
                 using (DecryptingStream content = OpenDecryptingStream())
                     ImportBackup(content, directory);
                 ThrowIfPartiallyRestored(directory);
-                using MvccStore store = RestoredDirectoryBuilder.FinalizeRestoredStore(
-                    MvccStore.Open(directory, SmallCacheOptions), options, revisionBump);
-                revision = store.Revision;
-                return AppliedPositionOf(store);
-            });
+                return RestoredDirectoryBuilder.FinalizeRestoredStore(MvccStore.Open(directory, SmallCacheOptions), options, revisionBump);
+            }
         }
         catch (InvalidDataException corruptionError)
         {
             throw BackupCatalog.CreateRestoreError($"The backup cannot be restored: {corruptionError.Message}.", corruptionError);
         }
-        return revision;
     }
 
     /// <summary>
@@ -209,12 +212,6 @@ public static class StoreRecovery
     {
         using MvccStore store = MvccStore.Open(directory, SmallCacheOptions);
         if (BackupLoadProgress.IsStoredIn(store))
-        {
-            throw new InvalidDataException(
-                "it holds only a part of another backup, because it was copied while its cluster was being restored. Restore that backup instead");
-        }
+            throw new InvalidDataException(PartialCopyReason);
     }
-
-    private static LogPosition AppliedPositionOf(MvccStore store) =>
-        new(new Term(store.Applied.Term), new LogIndex(store.Applied.Index));
 }

@@ -125,11 +125,24 @@ public sealed class SalvageTests : IDisposable
 
         Assert.Contains("only a part of a backup", (await SalvageReport.RunAsync(_member.Data, _member.Output)).Losses, StringComparison.Ordinal);
 
-        foreach (string[] flags in (string[][])[["--embedded", $"--data-dir={_member.Output}/app"], [$"--data-dir={_member.Output}/server"]])
+        string target = Path.Combine(_member.Output, "target");
+        foreach (string[] flags in (string[][])[["--embedded"], ["--embedded", "--members=1=127.0.0.1:1,2=127.0.0.1:2"], []])
+        {
+            await RequireRefusalAsync([$"--data-dir={target}", .. flags]);
+            Assert.False(Directory.Exists(target));
+            await Tool.SucceedAsync(["snapshot", "restore", _member.Input("backup"), $"--data-dir={target}", .. flags]);
+            Directory.Delete(target, recursive: true);
+        }
+
+        string markOfInterruption = Path.Combine(Directory.CreateDirectory(target).FullName, "founding");
+        await File.WriteAllTextAsync(markOfInterruption, "0\n");
+        await RequireRefusalAsync([$"--data-dir={target}", "--embedded"]);
+        Assert.True(File.Exists(markOfInterruption));
+
+        async Task RequireRefusalAsync(string[] flags)
         {
             Outcome restore = await RecoveryCommand.RunToolAsync(["snapshot", "restore", Path.Combine(_member.Output, "store.db"), .. flags]);
             Assert.True(restore.IsRefusal && restore.Text.Contains("Restore that backup instead", StringComparison.Ordinal), restore.Text);
-            await Tool.SucceedAsync(["snapshot", "restore", _member.Input("backup"), .. flags]);
         }
     }
 

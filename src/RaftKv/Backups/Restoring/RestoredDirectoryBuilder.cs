@@ -13,8 +13,10 @@ internal static class RestoredDirectoryBuilder
     /// <summary>Creates the directory. If the restore fails, a directory that was absent or empty is returned to that state.</summary>
     /// <param name="options">The options that the member will be opened with.</param>
     /// <param name="restoreStore">Writes the store into the given directory, and returns the open store.</param>
+    /// <param name="keepsMarker">Whether a failure leaves the directory marked as unfinished instead.</param>
     /// <returns>The member's initial revision.</returns>
-    public static long Create(KeyValueStoreOptions options, Func<IStorageDirectory, MvccStore> restoreStore)
+    public static long Create(
+        KeyValueStoreOptions options, Func<IStorageDirectory, MvccStore> restoreStore, Func<Exception, bool>? keepsMarker = null)
     {
         DirectoryInfo? root = options.Storage is null && !string.IsNullOrWhiteSpace(options.DataDirectory) ? new(options.DataDirectory) : null;
         List<DirectoryInfo> newFolders = [];
@@ -33,7 +35,7 @@ internal static class RestoredDirectoryBuilder
             });
             return revision;
         }
-        catch (Exception failure) when (needsCleanupOnFailure && root is not null)
+        catch (Exception failure) when (needsCleanupOnFailure && root is not null && keepsMarker?.Invoke(failure) != true)
         {
             RemovePartialRestore(root, newFolders, failure);
             throw;
