@@ -3,6 +3,7 @@ using Microsoft.Extensions.Caching.Memory;
 using Microsoft.Extensions.Options;
 using RaftKv;
 using RaftKv.Caching;
+using RaftKv.Coordination;
 using RaftKv.Hosting;
 using RaftKv.Hosting.Running;
 using ZiggyCreatures.Caching.Fusion;
@@ -38,7 +39,7 @@ public static class RaftKvCacheExtensions
             bool hasSizeLimit = provider.GetRequiredService<IOptions<MemoryCacheOptions>>().Value.SizeLimit is not null;
             KeyTrackingMemoryCache keyTrackingCache = new(
                 hasSizeLimit ? provider.GetRequiredService<IMemoryCache>() : CreateMemoryCache(), isolatesKeys: hasSizeLimit);
-            FusionCache cache = new(options, keyTrackingCache, new GuardedLogger<FusionCache>(provider));
+            FusionCache cache = new(options, keyTrackingCache, new GuardedLogger<FusionCache>(provider), new CacheKeyLocker());
             attachBackplane(provider, cache, options, keyTrackingCache);
             return new FusionHybridCacheAdapter(
                 cache, new CacheTagEntryInitializer(cache, options), new HybridCacheEntryPolicy(provider, hasSizeLimit, LoggerOf(provider)));
@@ -105,8 +106,8 @@ public static class RaftKvCacheExtensions
                 + "If the store is a keyed service, pass its key as storeKey.");
             TimeProvider time = provider.GetService<TimeProvider>() ?? TimeProvider.System;
             LocalCacheInvalidator invalidator = new(cache, options, keyTrackingCache);
-            new StoreBackplane(
-                store, prefix, cache, invalidator, new CacheTagEntryInitializer(cache, options), time, LoggerOf(provider)).AttachToCache();
+            CacheTagEntryInitializer tagInitializer = new(cache, options);
+            new StoreBackplane(IsolatedDecorator.Around(store), prefix, cache, invalidator, tagInitializer, time, LoggerOf(provider)).AttachToCache();
         };
     }
 }

@@ -22,6 +22,7 @@ internal sealed class DistributedWaitQueue(
     private const int PageGrowthFactor = 4;
 
     private static readonly RangeOptions CountOnlyOptions = new() { CountOnly = true };
+    private static readonly RangeOptions LocalCountOptions = new() { CountOnly = true, Serializable = true };
 
     private readonly byte[] _prefix = KeyRange.ToUtf8(name + "/");
 
@@ -60,8 +61,8 @@ internal sealed class DistributedWaitQueue(
             CreateRevisionMax = page.Items.Max(static pair => pair.CreateRevision),
         };
         RangeResult rereadPage = await store.RangeAsync(Keys, optionsWithLeases, cancellationToken).InPlace();
-        HashSet<string> contenders = [.. rereadPage.Items.Where(IsWaiterOrHolderKey).Select(static pair => pair.KeyText)];
-        return [.. page.Items.Where(pair => contenders.Contains(pair.KeyText))];
+        ILookup<string, KeyValue> contenders = rereadPage.Items.Where(IsWaiterOrHolderKey).ToLookup(static pair => pair.KeyText);
+        return [.. page.Items.SelectMany(pair => contenders[pair.KeyText])];
     }
 
     /// <summary>Waits in the queue until the rule lets the caller proceed, or until the timeout. A failed wait leaves no key behind.</summary>
@@ -72,8 +73,8 @@ internal sealed class DistributedWaitQueue(
     {
         cancellationToken.ThrowIfCancellationRequested();
         // Callers that never wait use a separate admission queue, so that waiters for the same name cannot block them.
-        using WaiterConcurrencyLimiter.AdmissionTicket ticket = waiterLimiter.Enqueue(
-            rule == AcquisitionRule.Unlimited ? name + "/" : name, isExclusive: rule == AcquisitionRule.Exclusive);
+        using WaiterConcurrencyLimiter.AdmissionTicket ticket = await waiterLimiter.EnqueueAsync(
+            rule == AcquisitionRule.Unlimited ? name + "/" : name, rule, cancellationToken).InPlace();
         if (!await ticket.WaitForAdmissionAsync(deadline, cancellationToken).InPlace())
             return (null, true);
         try
@@ -90,9 +91,19 @@ internal sealed class DistributedWaitQueue(
     /// <summary>Whether a caller that arrived now could proceed without waiting.</summary>
     public async ValueTask<bool> CanAcquireImmediatelyAsync(AcquisitionRule rule, CancellationToken cancellationToken)
     {
-        (List<KeyValue>? contenders, _) = await ReadPredecessorsAsync(rule, ownEntry: null, allowsStaleRead: true, cancellationToken).InPlace();
-        if (rule.FindChangeToAwait(Keys, contenders!) is null)
-            return true;
+        List<KeyValue>? contenders;
+        if (rule.HolderLimit is not null)
+        {
+            // A count saves reading every holder. It can only admit a caller, because it includes other keys under the name.
+            if (rule.AdmitsImmediately((await store.RangeAsync(Keys, LocalCountOptions, cancellationToken).InPlace()).Count + 1))
+                return true;
+        }
+        else
+        {
+            (contenders, _) = await ReadPredecessorsAsync(rule, ownEntry: null, allowsStaleRead: true, cancellationToken).InPlace();
+            if (rule.FindChangeToAwait(Keys, contenders!) is null)
+                return true;
+        }
         // Confirm with a linearizable read, because this member may not have applied the holder's release yet.
         (contenders, _) = await ReadPredecessorsAsync(rule, ownEntry: null, allowsStaleRead: false, cancellationToken).InPlace();
         return rule.FindChangeToAwait(Keys, contenders!) is null;
@@ -168,7 +179,7 @@ internal sealed class DistributedWaitQueue(
             (WaitQueueEntry? entry, long queueLength) = await PutWaiterKeyAsync(lease, request, linkedCancellation.Token).InPlace();
             if (entry is null)
                 return (WaitResult.Lost, null, null);
-            request.Ticket.MarkKeyWritten();
+            request.Ticket.MarkKeyWritten(entry.CreateRevision, freeSlots: request.Rule.HolderLimit - queueLength ?? 0);
             (WaitResult result, KeyValue? blocker) = request.Rule.AdmitsImmediately(queueLength)
                 ? (WaitResult.Acquired, null)
                 : await WaitForPredecessorsAsync(entry, request, linkedCancellation.Token).InPlace();

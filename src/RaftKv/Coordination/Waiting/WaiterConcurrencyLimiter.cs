@@ -5,7 +5,8 @@ namespace RaftKv.Coordination;
 /// </summary>
 /// <remarks>
 /// A caller is admitted until it acquires the hold or gives up, so holders are not limited. Each admitted caller has its own key, so a caller of
-/// another process waits behind at most <see cref="AdmittedWaitersMax"/> waiters of this one.
+/// another process waits behind at most <see cref="AdmittedWaitersMax"/> waiters of this one. Behind a decorator, each
+/// <see cref="StoreRoute"/> has its own queue.
 /// </remarks>
 internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
 {
@@ -13,7 +14,8 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
     public const int AdmittedWaitersMax = 32;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, AdmissionQueue> _queues = [];
+    private readonly Dictionary<(string Name, StoreRoute? Route), AdmissionQueue> _queues = [];
+    private readonly Dictionary<string, WaiterRouter> _routers = [];
 
     internal enum TicketState
     {
@@ -35,15 +37,53 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
 
     /// <summary>Adds a caller to the end of a name's queue. Dispose the ticket when the caller stops waiting.</summary>
     /// <param name="name">The primitive's name.</param>
-    /// <param name="isExclusive">Whether the caller must write its key after all earlier callers, and before all later ones.</param>
-    public AdmissionTicket Enqueue(string name, bool isExclusive)
+    /// <param name="rule">Determines whether the caller may write its key together with other callers.</param>
+    /// <param name="cancellationToken">Cancels the wait for a decorator.</param>
+    public ValueTask<AdmissionTicket> EnqueueAsync(string name, AcquisitionRule rule, CancellationToken cancellationToken) =>
+        StoreEnvironment.IsDecorated(store) ? EnqueueByRouteAsync(name, rule, cancellationToken) : new(Enqueue(name, null, rule));
+
+    private async ValueTask<AdmissionTicket> EnqueueByRouteAsync(string name, AcquisitionRule rule, CancellationToken cancellationToken)
+    {
+        WaiterRouter? router;
+        lock (_lock)
+        {
+            if (!_routers.TryGetValue(name, out router))
+                _routers.Add(name, router = new WaiterRouter(store, name));
+            router.CallerCount++;
+        }
+        try
+        {
+            return await router.EnqueueInOrderAsync(route => Enqueue(name, route, rule), cancellationToken).InPlace();
+        }
+        catch
+        {
+            LeaveRouter(name);
+            throw;
+        }
+    }
+
+    private void LeaveRouter(string name)
+    {
+        if (!StoreEnvironment.IsDecorated(store))
+            return;
+        lock (_lock)
+        {
+            if (--_routers[name].CallerCount == 0)
+                _routers.Remove(name);
+        }
+    }
+
+    private AdmissionTicket Enqueue(string name, StoreRoute? route, AcquisitionRule rule)
     {
         AdmissionTicket ticket;
         lock (_lock)
         {
-            if (!_queues.TryGetValue(name, out AdmissionQueue? queue))
-                _queues.Add(name, queue = new AdmissionQueue(name));
-            ticket = new AdmissionTicket(this, queue, isExclusive);
+            if (!_queues.TryGetValue((name, route), out AdmissionQueue? queue))
+                _queues.Add((name, route), queue = new AdmissionQueue(name, route));
+            ticket = new AdmissionTicket(this, queue, rule == AcquisitionRule.Exclusive)
+            {
+                NeedsSlot = rule.HolderLimit is not null && StoreEnvironment.IsDecorated(store),
+            };
             queue.QueuedTickets.AddLast(ticket.QueueNode);
         }
         DispatchNotifications(ticket.AdmissionQueue);
@@ -83,8 +123,8 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
                 queue.IsDispatching = (nextTicket = queue.NextTicketToNotify()) is not null;
                 if (nextTicket is null)
                 {
-                    if (queue.IsEmpty && _queues.GetValueOrDefault(queue.Name) == queue)
-                        _queues.Remove(queue.Name);
+                    if (queue.IsEmpty && _queues.GetValueOrDefault(queue.Id) == queue)
+                        _queues.Remove(queue.Id);
                     return;
                 }
             }
@@ -102,7 +142,13 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
 
         public AdmissionQueue AdmissionQueue { get; }
 
+        /// <summary>Whether the caller must write its key after all earlier callers, and before all later ones.</summary>
         public bool IsExclusive { get; }
+
+        /// <summary>
+        /// Whether the caller writes its key together with others only if a slot is free for each. Concurrent writes pass a decorator in any order.
+        /// </summary>
+        public bool NeedsSlot { get; init; }
 
         public LinkedListNode<AdmissionTicket> QueueNode { get; }
 
@@ -133,18 +179,30 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
                 { Error = OutageError.Error };
         }
 
-        public void MarkKeyWritten() => _limiter.SetTicketState(this, TicketState.KeyWritten);
+        public void MarkKeyWritten(long revision, long freeSlots)
+        {
+            lock (_limiter._lock)
+            {
+                if (revision > AdmissionQueue.FreeSlots.Revision)
+                    AdmissionQueue.FreeSlots = (freeSlots, revision);
+            }
+            _limiter.SetTicketState(this, TicketState.KeyWritten);
+        }
 
         public void MarkBlocked() => _limiter.SetTicketState(this, TicketState.Blocked);
 
         /// <summary>Fails all queued callers. Otherwise each would wait for a request timeout of its own, one after another.</summary>
         public void FailQueuedCallers(RaftKvException outage) => _limiter.SetTicketState(this, TicketState.Ended, outage);
 
-        public void Dispose() => _limiter.SetTicketState(this, TicketState.Ended);
+        public void Dispose()
+        {
+            _limiter.SetTicketState(this, TicketState.Ended);
+            _limiter.LeaveRouter(AdmissionQueue.Name);
+        }
     }
 
-    /// <summary>The callers of one name.</summary>
-    internal sealed class AdmissionQueue(string name)
+    /// <summary>The callers of one name that reach the same data.</summary>
+    internal sealed class AdmissionQueue(string name, StoreRoute? route)
     {
         private readonly Queue<AdmissionTicket> _ticketsToNotify = new();
         private int _admittedCount;
@@ -154,10 +212,15 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
 
         public string Name => name;
 
+        public (string, StoreRoute?) Id => (name, route);
+
         public LinkedList<AdmissionTicket> QueuedTickets { get; } = new();
 
         /// <summary>Callers whose timeout has passed while they were queued. Some may have been admitted since.</summary>
         public Queue<AdmissionTicket> TimedOutTickets { get; } = new();
+
+        /// <summary>The free slots of a semaphore after the newest write of a key.</summary>
+        public (long Count, long Revision) FreeSlots { get; set; }
 
         public bool IsDispatching { get; set; }
 
@@ -167,6 +230,7 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
         public AdmissionTicket? NextTicketToNotify()
         {
             while (QueuedTickets.First?.Value is { } firstTicket && _admittedCount < AdmittedWaitersMax
+                && (!firstTicket.NeedsSlot || _writingKeyCount < Math.Max(1, FreeSlots.Count))
                 && (_writingKeyCount == 0 || !(firstTicket.IsExclusive || _isWritingExclusiveKey)))
             {
                 _isWritingExclusiveKey = firstTicket.IsExclusive;
