@@ -85,8 +85,11 @@ internal sealed class CompletionTransactionBuilder
     private async Task<bool> RunFunctionsAsync(OptimisticTransaction transaction)
     {
         foreach (Func<OptimisticTransaction, Task> function in _functions)
-            await function(transaction).ConfigureAwait(false);
+            await RunAsync(function).ConfigureAwait(false);
         return true;
+
+        // An async method undoes the function's changes to the execution context, so the next function does not see them.
+        async Task RunAsync(Func<OptimisticTransaction, Task> function) => await function(transaction).ConfigureAwait(false);
     }
 
     private void AddUnlessSealed<T>(List<T> parts, T part)

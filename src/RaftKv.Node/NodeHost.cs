@@ -187,6 +187,7 @@ public sealed class NodeHost : IAsyncDisposable
             RaftNode node = new(_options, runtime);
             RegisterGroup(group, node);
             runtime.Start();
+            _ = ReleaseWhenStoppedAsync(group, node);
             return node;
         }
         catch
@@ -231,6 +232,21 @@ public sealed class NodeHost : IAsyncDisposable
         {
             RequireOpen();
             _groups[group] = node;
+        }
+    }
+
+    // Lets a stopped group and its state be collected. It stays registered if the host must still report its pending writes or failed disposal.
+    private async Task ReleaseWhenStoppedAsync(GroupId group, RaftNode node)
+    {
+        AmbientContext.Clear();
+        await node.Stopped.InPlace();
+        Task disposal = node.DisposeAsync().AsTaskInPlace();
+        await Task.WhenAny(disposal).InPlace();
+        lock (_lock)
+        {
+            _inFlightTasks.RemoveWhere(static task => task.IsCompleted);
+            if (disposal.Exception is null && node.AreLogWritesDone && _groups.GetValueOrDefault(group) == node)
+                _groups.Remove(group);
         }
     }
 

@@ -5,6 +5,7 @@ using System.Diagnostics.Metrics;
 using OpenTelemetry;
 using OpenTelemetry.Metrics;
 using OpenTelemetry.Trace;
+using RaftKv.Hosting.Tests.Nodes;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Support;
 
@@ -62,5 +63,24 @@ public sealed class TelemetryTests
         await Until.True(() => activities.Contains("raftkv.propose"), "the activity has ended");
         Assert.True(metrics.Shutdown() && traces.Shutdown());
         Assert.Superset(OfAMember, measured.Select(metric => metric.MeterName).ToHashSet());
+    }
+
+    [Fact]
+    public async Task A_hosted_node_exports_its_counters_histograms_and_gauges()
+    {
+        const string Cluster = "measured-tally";
+        List<Metric> measured = [];
+        using MeterProvider metrics = Sdk.CreateMeterProviderBuilder().AddRaftKv()
+            .AddView(instrument => instrument.Meter.Tags?.Any(tag => tag.Value is Cluster) == true ? null : MetricStreamConfiguration.Drop)
+            .AddInMemoryExporter(measured).Build();
+        using TemporaryFolder folder = new();
+        await using TestHost host = TestHost.Build(
+            folder, TallyHosts.Settings(("ClusterId", Cluster)), static builder => builder.AddRaftNode(static (_, _) => new Tally()));
+        await host.Host.StartAsync();
+
+        await host.Host.GetTally().ProposeAsync(Tally.Add(1));
+
+        HashSet<string> expected = ["raftkv.proposals", "raftkv.proposal.duration", "raftkv.members.voters"];
+        await Until.True(() => metrics.ForceFlush() && expected.IsSubsetOf(measured.Select(metric => metric.Name)), "the metrics are exported");
     }
 }

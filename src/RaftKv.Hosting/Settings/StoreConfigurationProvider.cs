@@ -26,7 +26,8 @@ internal sealed class StoreConfigurationProvider : ConfigurationProvider, IConfi
         _publishingThreadId = Environment.CurrentManagedThreadId;
         try
         {
-            OnReload();
+            using (AmbientContext.Preserve())
+                OnReload();
             return [];
         }
         catch (AggregateException failures)
@@ -45,7 +46,8 @@ internal sealed class StoreConfigurationProvider : ConfigurationProvider, IConfi
         _trialSettings = new TrialSettingsProvider(settings, reads);
         try
         {
-            read();
+            using (AmbientContext.Preserve())
+                read();
         }
         finally
         {

@@ -146,7 +146,8 @@ public sealed class CommandApplier(
         _currentCommandIndex = -1;
         try
         {
-            machine.Apply(System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_batchCommands), this);
+            using (AmbientContext.EnterEmpty())
+                machine.Apply(System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_batchCommands), this);
         }
         catch (Exception e)
         {

@@ -80,7 +80,8 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
             {
                 results.Begin(i);
                 (Applied, Format) = (commands[i].Position, commands[i].Format);
-                results.Set(i, Apply(commands[i].Payload.Span));
+                using (AmbientContext.EnterEmpty())
+                    results.Set(i, Apply(commands[i].Payload.Span));
                 _bytesSinceCheckpoint += commands[i].Payload.Length + EntryOverheadBytes;
             }
         }
@@ -133,7 +134,8 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
 
     private void WriteCheckpoint()
     {
-        CheckpointFiles.Write(new CheckpointHeader(Applied, Format), Save);
+        using (AmbientContext.EnterEmpty())
+            CheckpointFiles.Write(new CheckpointHeader(Applied, Format), Save);
         _bytesSinceCheckpoint = 0;
     }
 
@@ -143,7 +145,8 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
         try
         {
             (Applied, Format, _bytesSinceCheckpoint) = (checkpoint.Header.Position, checkpoint.Header.MachineFormat, 0);
-            Load(checkpoint);
+            using (AmbientContext.EnterEmpty())
+                Load(checkpoint);
             checkpoint.Verify();
         }
         catch

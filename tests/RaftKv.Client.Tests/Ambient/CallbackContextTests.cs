@@ -1,5 +1,3 @@
-using System.Collections.Concurrent;
-using System.Globalization;
 using System.Text;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
@@ -12,12 +10,10 @@ namespace RaftKv.Client.Tests.Ambient;
 /// <remarks>The class has its own server, because leases expire there after a test has ended.</remarks>
 public sealed class CallbackContextTests(Homes homes) : IClassFixture<Homes>
 {
-    private static readonly AsyncLocal<string?> User = new();
-    private static readonly CultureInfo StrayCulture = (CultureInfo)CultureInfo.InvariantCulture.Clone();
     private static readonly LockOptions Patient = new() { TimeToLive = Homes.LeaseTime, WaitTimeout = Until.WaitLimit };
     private static readonly string[] Users = ["ada", "bob", "eve"];
 
-    private readonly ConcurrentQueue<(string? Expected, string? Seen)> _calls = new();
+    private readonly ContextRecorder _recorder = new();
 
     public static TheoryData<Home, string> Callbacks => OwnStores.Rows(
         ["update", "transaction", "view converter", "lost token", "lock", "semaphore", "counter", "queue", "barrier", "renewal"],
@@ -31,21 +27,14 @@ public sealed class CallbackContextTests(Homes homes) : IClassFixture<Homes>
 
         await Task.WhenAll(Users.Select(async user =>
         {
-            User.Value = user;
+            ContextRecorder.User.Value = user;
             await UseAsync(store, kind, user);
         }));
 
-        Assert.NotEmpty(_calls);
-        Assert.Empty(_calls.Where(static call => call.Expected != call.Seen));
+        _recorder.AssertExpectedContexts();
     }
 
-    private int Observe(string? expectedUser)
-    {
-        _calls.Enqueue((expectedUser, ReferenceEquals(CultureInfo.CurrentCulture, StrayCulture) ? "a stray culture" : User.Value));
-        User.Value = "a stray user";
-        CultureInfo.CurrentCulture = StrayCulture;
-        return 1;
-    }
+    private int Observe(string? expectedUser) => _recorder.Observe(expectedUser);
 
     private async Task UseAsync(IKeyValueStore store, string kind, string user)
     {
@@ -91,14 +80,14 @@ public sealed class CallbackContextTests(Homes homes) : IClassFixture<Homes>
         await using ServiceRegistration registration =
             await store.Services.RegisterAsync("renewed", default, new HoldOptions { TimeToLive = TimeSpan.FromSeconds(2) });
         // The grant, the write, the read and watch of the key, and then a keep-alive.
-        await Until.True(() => _calls.Count(call => call.Expected == user) >= 5, "the lease is renewed");
+        await Until.True(() => _recorder.Calls.Count(call => call.Expected == user) >= 5, "the lease is renewed");
     }
 
     private Task HandleLeaderAsync(KeyValueStore store)
     {
         EventHandler<Node.LeaderChange> handler = (_, _) => Observe(null);
         store.LeaderChanged += handler + handler;
-        return Until.True(() => _calls.Count >= 2, "the handlers are called");
+        return Until.True(() => _recorder.Calls.Count >= 2, "the handlers are called");
     }
 
     private async Task UseObjectAsync(KeyValueStore store, string kind, string user)

@@ -33,20 +33,8 @@ public sealed class RetentionTests(Homes homes) : IClassFixture<Homes>
         await using LockHandle neighbor = await store.Locks.AcquireAsync("neighbor", Patient);
         WeakReference finished = await Task.Run(async () => new WeakReference(await UseAsync(store, home, kind)));
 
-        await UntilCollectedAsync(finished, $"the {kind}");
-        await UntilCollectedAsync(scope, "the state of the first caller");
-    }
-
-    // The deadline is shorter than the time for which a queue keeps an idle dispatcher. Collections are paced, because they stop other tests.
-    private static async Task UntilCollectedAsync(WeakReference reference, string what)
-    {
-        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(100), TimeProvider.System);
-        for (int attempt = 0; reference.IsAlive; attempt++)
-        {
-            Assert.True(attempt < 600, $"Something still refers to {what}.");
-            await timer.WaitForNextTickAsync();
-            GC.Collect();
-        }
+        await Garbage.UntilCollectedAsync(finished, $"the {kind}");
+        await Garbage.UntilCollectedAsync(scope, "the state of the first caller");
     }
 
     private async Task<object> UseAsync(IKeyValueStore store, Home home, string kind)

@@ -219,7 +219,8 @@ internal sealed class ApplyQueue : IApplySink
     {
         try
         {
-            return !_isHaltedForRepair && _machine.Idle();
+            using (AmbientContext.EnterEmpty())
+                return !_isHaltedForRepair && _machine.Idle();
         }
         catch (Exception e) when (IsRepairable(e))
         {
@@ -283,7 +284,8 @@ internal sealed class ApplyQueue : IApplySink
         {
             lock (_checkpointLock)
             {
-                _machine.Checkpoint();
+                using (AmbientContext.EnterEmpty())
+                    _machine.Checkpoint();
                 _positions = _positions with { DurablePosition = _machine.Durable };
                 _postInput(new CheckpointedInput(DurablePosition));
             }

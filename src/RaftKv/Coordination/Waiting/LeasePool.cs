@@ -181,6 +181,9 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
             _checkInterval = null;
             if (_heldLeases.Count > 0)
                 SetTimers(_heldLeases.Min(CheckIntervalFor));
+            // The pending timer of a lease clock that stands still would keep this pool and its decorator alive.
+            else if (_timers is [_, var leaseClockTimer])
+                leaseClockTimer.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         }
         if (lostLeases.Count + leasesToRenew.Count + leasesToMonitor.Count == 0)
             return;
