@@ -145,9 +145,9 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     /// Reads the first page of a range. The remaining keys are not counted, because each page would then scan the whole rest of the range.
     /// </summary>
     public RangeResult ReadPage(KeyRange keyRange, long revision, int limit, bool keysOnly) =>
-        ReadRange(MvccQueryAdapter.CreatePageQuery(keyRange, revision, limit, keysOnly, RangePageBytesMax)).Result;
+        ReadRange(MvccQueryAdapter.CreatePageQuery(keyRange, revision, limit, keysOnly, RangePageBytesMax)).Range;
 
-    public long Count(KeyRange keyRange, long revision) => ReadRange(MvccQueryAdapter.CreateCountQuery(keyRange, revision)).Result.Count;
+    public long Count(KeyRange keyRange, long revision) => ReadRange(MvccQueryAdapter.CreateCountQuery(keyRange, revision)).Range.Count;
 
     /// <summary>Waits for a write, and checks that its response contains no dropped value.</summary>
     /// <remarks>The state machine cannot reject such a write, because members of earlier releases would apply it.</remarks>
@@ -181,7 +181,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         return hash;
     });
 
-    private (RangeResult Result, bool IsCut) ReadRange(RangeQuery query) => Read(snapshot =>
+    private (RangeResult Range, bool IsCut) ReadRange(RangeQuery query) => Read(snapshot =>
     {
         Storage.Mvcc.RangeResult rangeResult = new SnapshotView(
             snapshot, query.Target == RangeTarget.CreateRevision ? CreationOrderIndex : null).Range(query);
