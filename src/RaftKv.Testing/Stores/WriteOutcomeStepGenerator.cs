@@ -9,7 +9,6 @@ namespace RaftKv.Testing.Stores;
 internal static class WriteOutcomeStepGenerator
 {
     private const int ClientCount = 4;
-    private const double SparseSlotShare = 0.12;
     private const int SparseSlotSteps = 8;
 
     private static readonly string[] WriteKinds =
@@ -38,7 +37,9 @@ internal static class WriteOutcomeStepGenerator
     private static IEnumerable<ScenarioStep> DrawSparseSlotSteps(Scenario scenario)
     {
         SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("sparse slots");
-        for (int stepNumber = random.Chance(SparseSlotShare) ? SparseSlotSteps : 0; stepNumber > 0; stepNumber--)
+        // Only members that compare their states notice a difference in their sessions, and only the last build may use sparse slots.
+        double share = scenario is { AttestationTicks: > 0, Build: SimulatedBuildCatalog.LastBuild } ? 0.6 : 0.12;
+        for (int stepNumber = random.Chance(share) ? SparseSlotSteps : 0; stepNumber > 0; stepNumber--)
         {
             yield return new ScenarioStep(
                 random.Next(scenario.RunMicros),

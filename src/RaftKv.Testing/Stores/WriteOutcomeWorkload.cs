@@ -44,7 +44,7 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
             (workload.NextMember(node).OverloadedUntilMicros, writeKind) = (node.OverloadedUntilMicros, "put");
         }
         // Under the earlier formats, sparse slots make members differ, as they do in the releases that had those formats.
-        if (writeKind == "sparse" && MachineFormat.PadsSessionBlocks(node.Requests!.Status.ActiveFormat.Machine))
+        if (writeKind == "sparse" && node.Requests!.Status.ActiveFormat.Machine < MachineFormat.Tenth)
             return Task.CompletedTask;
         if (writeKind == "compact")
             return WriteThenCompactAsync(client, node, stepNumber);
@@ -145,7 +145,10 @@ internal sealed class WriteOutcomeWorkload(KeyValueWorkload workload)
         long session = await TryAcquireAsync(store.OpenWriteSessionAsync()).ConfigureAwait(false);
         if (session == 0)
             return false;
-        WriteId id = new(session, Slot: 100 * (callerIndex + 1), Sequence: 1);
+        // Each member divides these concurrent writes into batches of its own. They change no key.
+        await Task.WhenAll(Enumerable.Range(0, 4 + callerIndex).Select(block => TryAcquireAsync(store.WriteOnceAsync(
+            Operation.Nested(Transaction.Always()), new WriteId(session, Slot: 100 * block, Sequence: 1))))).ConfigureAwait(false);
+        WriteId id = new(session, Slot: 1000, Sequence: 1);
         // An attempt may have been applied before the session was evicted.
         return await store.WriteOnceAsync(Operation.Put(markerKey, ""), id).ConfigureAwait(false) is not null
             ? true
