@@ -37,6 +37,21 @@ public sealed class TenantTests(Homes homes) : IClassFixture<Homes>, IAsyncDispo
     }
 
     [Theory, MemberData(nameof(Kinds))]
+    public async Task A_lock_that_is_released_in_another_tenants_context_is_freed_in_its_own_store(Home home)
+    {
+        IKeyValueStore store = await OpenAsync(home);
+        LockHandle first = await AcquireAsync(store, 0, "moved", NoWait);
+        LockHandle second = await AcquireAsync(store, 1, "moved", NoWait);
+        Tenant.Value = 1;
+
+        Assert.Equal(ReleaseOutcome.Released, await first.ReleaseAsync());
+
+        Assert.Equal(1, Tenant.Value);
+        Assert.Equal(0, await _stores[0].CountAsync(KeyRange.Prefix("moved/")));
+        Assert.Equal(ReleaseOutcome.Released, await second.ReleaseAsync());
+    }
+
+    [Theory, MemberData(nameof(Kinds))]
     public async Task Each_tenant_has_its_own_limit_and_order_of_waiters(Home home)
     {
         const int callers = WaiterConcurrencyLimiter.AdmittedWaitersMax + 8;

@@ -54,6 +54,15 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
             ExecutionContext.Run(_holderContext, static work => ((Action)work!)(), work);
     }
 
+    /// <summary>Behind a decorator, continues the calling <c>async</c> method in the holder's context. Returns whether that is a change.</summary>
+    public bool TrySwitchToHolderContext()
+    {
+        if (!StoreEnvironment.IsDecorated(store) || _holderContext is null || _holderContext == ExecutionContext.Capture())
+            return false;
+        ExecutionContext.Restore(_holderContext);
+        return true;
+    }
+
     /// <summary>Sets the only callback for the end of the hold. It runs once and inline, after both tokens are canceled.</summary>
     /// <param name="holdName">Passed to the callback, so that many holds can share one delegate.</param>
     /// <param name="onEnded">Receives the name and the first reason. It must not throw.</param>

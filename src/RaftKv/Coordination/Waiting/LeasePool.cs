@@ -90,6 +90,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
     public async ValueTask DiscardAndRevokeAsync(HeldLease lease)
     {
         StopRenewingAndNotify(lease, HoldEndReason.Released);
+        lease.TrySwitchToHolderContext();
         try
         {
             await RevokeAsync(lease.Id).WaitAsync(RevokeTimeout, timeProvider).InPlace();

@@ -92,7 +92,12 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
         ReleaseOutcome outcome = ReleaseOutcome.Lost;
         try
         {
-            if (lease.IsSurelyUnexpired && await DeleteKeyAsync(needsOutcome, commitDeletion).InPlace() is (IsDeleted: true, var successor))
+            (bool isDeleted, WaitQueueEntry? successor) =
+                lease.IsSurelyUnexpired ? await DeleteKeyAsync(needsOutcome, commitDeletion).InPlace() : default;
+            // A decorator may have routed the releasing caller to another store than the holder's.
+            if (!isDeleted && !_isLost && lease.IsSurelyUnexpired && lease.TrySwitchToHolderContext())
+                (isDeleted, successor) = await DeleteKeyAsync(needsOutcome, commitDeletion).InPlace();
+            if (isDeleted)
             {
                 SignalReleased(successor);
                 await leasePool.ReturnAsync(lease).InPlace();
