@@ -50,23 +50,27 @@ internal sealed class SharedPortListener(EndPoint address, ConnectionLimit conne
 
     private async Task AcceptLoopAsync(IConnectionListener listener)
     {
+        using CancellationTokenSource unbound = new();
         while (await listener.AcceptAsync().ConfigureAwait(false) is { } connection)
         {
             ConnectionContext? evictedConnection = connectionLimit.AddAndPickConnectionToClose(connection, this);
-            _ = RouteByProtocolAsync(connection);
+            _ = RouteByProtocolAsync(connection, unbound.Token);
             // This closes the socket immediately. The connection's RouteByProtocolAsync then disposes of it.
             evictedConnection?.Abort();
         }
+        // Kestrel does not know the connections that have sent nothing. A client would keep them in its pool, and fail on their first use.
+        await unbound.CancelAsync().ConfigureAwait(false);
         foreach (PerProtocolConnectionListener protocolListener in _listenersByProtocol.Values)
             protocolListener.CompleteAcceptQueue();
     }
 
     // Runs concurrently with the accept loop, so a client that sends nothing blocks no other client.
-    private async Task RouteByProtocolAsync(ConnectionContext connection)
+    private async Task RouteByProtocolAsync(ConnectionContext connection, CancellationToken unbound)
     {
         try
         {
             using CancellationTokenSource timeout = new(FirstBytesTimeout, TimeProvider.System);
+            using CancellationTokenRegistration registration = unbound.Register(timeout.Cancel);
             ConnectionProtocol protocol = await DetectProtocolAsync(connection.Transport.Input, timeout.Token).ConfigureAwait(false);
             connectionLimit.MarkFirstBytesReceived(connection);
             // If the port does not serve the client's protocol, another protocol's handler rejects the client.
