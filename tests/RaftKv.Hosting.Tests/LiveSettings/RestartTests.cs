@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -152,10 +153,12 @@ public sealed class RestartTests
         await using SettingsReplica replica = await StartAsync(failing, builder =>
         {
             AddSmtp(builder);
-            // Only the reads that follow a trial fail, because the test's own reads use this store too.
-            AsyncLocal<bool> hasTried = new();
-            builder.Services.PostConfigure<SmtpOptions>(_ => hasTried.Value = true);
-            failing.Before = call => hasTried.Value && builder.Configuration["Smtp:Host"] is null ? Interposed.NoLeader(call) : Task.CompletedTask;
+            // Only the background reads that follow a trial fail, because the test's own reads use this store too.
+            bool hasTried = false;
+            builder.Services.PostConfigure<SmtpOptions>(_ => hasTried = true);
+            failing.Before = call => hasTried && Activity.Current?.OperationName == "raftkv.background" && builder.Configuration["Smtp:Host"] is null
+                ? Interposed.NoLeader(call)
+                : Task.CompletedTask;
         });
 
         Assert.Matches("default applies.*last good value", string.Concat(replica.Logged(84)));
