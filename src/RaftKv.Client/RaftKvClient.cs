@@ -80,7 +80,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
             (await RangeAsync(KeyRange.Single(range.Start), CountOnlyOptions).ConfigureAwait(false)).Revision + 1);
         Leases = new RemoteLeaseClient(_callRunner);
         _ttlWriter = new LeaseBackedTtlWriter(
-            _writer, new SharedLeasePool(Leases, _leaseClock) { CallTimeout = new(time, resolvedOptions.RequestTimeout) });
+            _writer, new SharedLeasePool(Leases, _leaseClock));
         Administration = new ClusterAdministration(_balancer, _callRunner, _authenticator);
     }
 

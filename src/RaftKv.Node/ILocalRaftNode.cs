@@ -1,3 +1,4 @@
+using RaftKv.Node.Limits;
 using RaftKv.Node.Workers;
 
 namespace RaftKv.Node;
@@ -10,6 +11,17 @@ internal interface ILocalRaftNode : IRaftNode
 
     /// <inheritdoc cref="GroupRuntime.IsConfiguredInitialMember"/>
     bool IsConfiguredInitialMember { get; }
+
+    /// <summary>Proposes a command that the caller's own queue has admitted, with the ticket's deadline.</summary>
+    /// <param name="payload">The command. It is copied before the call returns.</param>
+    /// <param name="ticket">The node is an additional owner until the proposal ends.</param>
+    /// <param name="completesOnCommit">Whether the caller needs no result, as with <see cref="RaftNode.CommitAsync"/>.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    ValueTask<CommandResult> ProposeAdmittedAsync(
+        ReadOnlyMemory<byte> payload, AdmissionTicket ticket, bool completesOnCommit, CancellationToken cancellationToken);
+
+    /// <summary>Adds a write that the caller's own queue has refused to the node's metrics.</summary>
+    void CountRefusedWrite();
 
     /// <inheritdoc cref="RaftNode.GetDiskStatus"/>
     DiskStatus GetDiskStatus();

@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Net;
 using System.Runtime.CompilerServices;
+using RaftKv.Node.Limits;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Node.Telemetry;
@@ -113,12 +114,8 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     /// <exception cref="RaftKvException">
     /// The write failed. <see cref="RaftKvException.Outcome"/> reports whether it may have been applied.
     /// </exception>
-    public ValueTask<CommandResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default)
-    {
-        if (cancellationToken.IsCancellationRequested)
-            return ValueTask.FromCanceled<CommandResult>(cancellationToken);
-        return NodeRequestTracer.IsEnabled ? TraceProposal(payload, false, cancellationToken) : Propose(payload, false, cancellationToken);
-    }
+    public ValueTask<CommandResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
+        StartProposal(payload, ticket: null, completesOnCommit: false, cancellationToken);
 
     /// <summary>
     /// Replicates a command without waiting for its result. Completes when this member knows that the command is committed, which may be before it is
@@ -131,9 +128,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     public async ValueTask CommitAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        ValueTask<CommandResult> commitTask =
-            NodeRequestTracer.IsEnabled ? TraceProposal(payload, true, cancellationToken) : Propose(payload, true, cancellationToken);
-        await commitTask.InPlace();
+        await StartProposal(payload, ticket: null, completesOnCommit: true, cancellationToken).InPlace();
     }
 
     /// <summary>
@@ -308,6 +303,12 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
 
     bool IRaftNode.IsShortOfSpace => _runtime.DiskSpace.RejectsOrStallsWrites;
 
+    ValueTask<CommandResult> ILocalRaftNode.ProposeAdmittedAsync(
+        ReadOnlyMemory<byte> payload, AdmissionTicket ticket, bool completesOnCommit, CancellationToken cancellationToken) =>
+        StartProposal(payload, ticket, completesOnCommit, cancellationToken);
+
+    void ILocalRaftNode.CountRefusedWrite() => _runtime.Host.Metrics.RecordRefusedRequest(RaftKvError.Busy);
+
     Task ILocalRaftNode.WaitUntilMayCloseAsync() => _runtime.WaitUntilMayCloseAsync();
 
     void ILocalRaftNode.EndShutdownGracePeriod() => _runtime.EndShutdownGracePeriod();
@@ -337,14 +338,22 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
         }
     }
 
+    private ValueTask<CommandResult> StartProposal(
+        ReadOnlyMemory<byte> payload, AdmissionTicket? ticket, bool completesOnCommit, CancellationToken cancellationToken) =>
+        cancellationToken.IsCancellationRequested ? ValueTask.FromCanceled<CommandResult>(cancellationToken)
+        : NodeRequestTracer.IsEnabled ? TraceProposal(payload, ticket, completesOnCommit, cancellationToken)
+        : Propose(payload, ticket, completesOnCommit, cancellationToken);
+
     // These are separate methods, because their callers would otherwise allocate the closures even when nothing listens for traces.
-    private ValueTask<CommandResult> TraceProposal(ReadOnlyMemory<byte> payload, bool completesOnCommit, CancellationToken cancellationToken) =>
-        NodeRequestTracer.TraceAsync("raftkv.propose", NodeId, Group, () => Propose(payload, completesOnCommit, cancellationToken)).ToApplication();
+    private ValueTask<CommandResult> TraceProposal(
+        ReadOnlyMemory<byte> payload, AdmissionTicket? ticket, bool completesOnCommit, CancellationToken token) =>
+        NodeRequestTracer.TraceAsync("raftkv.propose", NodeId, Group, () => Propose(payload, ticket, completesOnCommit, token)).ToApplication();
 
     private ValueTask TraceReadBarrier(CancellationToken cancellationToken) =>
         NodeRequestTracer.TraceAsync("raftkv.read_barrier", NodeId, Group, () => StartReadBarrier(cancellationToken)).ToApplication();
 
-    private ValueTask<CommandResult> Propose(ReadOnlyMemory<byte> payload, bool completesOnCommit, CancellationToken cancellationToken)
+    private ValueTask<CommandResult> Propose(
+        ReadOnlyMemory<byte> payload, AdmissionTicket? ticket, bool completesOnCommit, CancellationToken cancellationToken)
     {
         if (payload.Length > _options.PayloadBytesMax)
         {
@@ -364,13 +373,41 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
         if (_runtime.Host.MemoryBudget.EntryLimiter.IsWriteBacklogFull && (Leader is null || Leader == NodeId))
             return ValueTask.FromException<CommandResult>(CreateRejectionError(RaftKvError.Busy, "The disk cannot keep up with the writes."));
         if (!_runtime.ProposalLimiter.TryAdmitRequest(payload.Length))
+        {
+            if (Leader is not null && _runtime.Admission.WaitingCount > 0)
+                _runtime.Host.Overload.Warn();
             return ValueTask.FromException<CommandResult>(CreateRejectionError(RaftKvError.Busy, "Too many writes are pending."));
+        }
         AwaitableProposal proposal =
             AwaitableProposal.Rent(payload.Span, _runtime.ProposalLimiter, _runtime.Host.Metrics, _runtime.EnvelopePool, completesOnCommit);
         proposal.RegisterCancellation(cancellationToken);
         ValueTask<CommandResult> completion = proposal.Task;
-        _runtime.Post(proposal, _runtime.ProposalLimiter.InFlightCount == 1);
+        Invariant.Check(ticket?.TryAddOwner() != false);
+        if ((ticket ?? _runtime.Admission.TryEnter(payload.Length)) is { } ownTicket)
+        {
+            proposal.Admit(ownTicket, _options.TickInterval);
+            _runtime.Post(proposal, _runtime.ProposalLimiter.InFlightCount == 1);
+        }
+        else
+        {
+            _ = PostWhenAdmittedAsync(proposal, payload.Length, cancellationToken);
+        }
         return completion;
+    }
+
+    private async Task PostWhenAdmittedAsync(AwaitableProposal proposal, int payloadBytes, CancellationToken cancellationToken)
+    {
+        try
+        {
+            AdmissionTicket ticket = await _runtime.Admission.EnterAsync(payloadBytes, AdmissionKind.Ordinary, cancellationToken).InPlace();
+            proposal.Admit(ticket, _options.TickInterval);
+        }
+        catch (Exception refusal)
+        {
+            proposal.Withdraw(refusal);
+            return;
+        }
+        _runtime.Post(proposal, isOnlyRequest: false);
     }
 
     private ValueTask StartReadBarrier(CancellationToken cancellationToken)

@@ -264,8 +264,8 @@ public sealed class RaftNodeOptions
     /// <summary>How many proposals may wait on this node for their results.</summary>
     /// <value>Default 65,536. Further proposals fail immediately with <see cref="RaftKvError.Busy"/>.</value>
     /// <remarks>
-    /// While the oldest proposal has waited for more than half of <see cref="RequestTimeout"/>, the limit shrinks, down to a 64th. Otherwise every
-    /// proposal in a long queue would time out.
+    /// The node sends only as many as the cluster completes quickly. The others wait in order, and count toward this limit. One that can no longer
+    /// finish within <see cref="RequestTimeout"/> fails with <see cref="RaftKvError.Busy"/>, and is never sent.
     /// </remarks>
     [Setting(Min = 1)]
     public int PendingProposalsMax { get; init; } = 65_536;

@@ -78,6 +78,9 @@ public sealed class RaftNodeStatus
     /// <inheritdoc cref="RaftStatus.WritesHaveOneCopy"/>
     public bool WritesHaveOneCopy => Raft.WritesHaveOneCopy;
 
+    /// <summary>Whether a leader is known, and hardly any entry is on its way.</summary>
+    internal bool IsClusterIdle => Raft.Leader != NodeId.None && Raft.Last.Index.Value - Applied.Value <= 2;
+
     /// <summary>Returns the status of a member that has stopped since this one was published.</summary>
     internal RaftNodeStatus AsStopped(RaftKvException reason) => new()
     {

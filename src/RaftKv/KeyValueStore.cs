@@ -13,6 +13,7 @@ using RaftKv.Images;
 using RaftKv.Leases;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Limits;
 using RaftKv.Objects;
 using RaftKv.Operations;
 using RaftKv.Raft;
@@ -128,6 +129,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     internal StoreReader Reader => _reader;
 
+    internal WriteQueues WriteQueues => _proposer.Queues;
+
     internal bool IsClosed => _machine.RevisionSignal.CloseReason is not null || ((IRaftNode)_node).HasStopped;
 
     /// <summary>Whether the store holds only a part of a backup, and therefore refuses requests.</summary>
@@ -214,8 +217,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Stores a value under a key.</summary>
     public ValueTask<PutResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
-        _cachePrefixes.FindUndeclaredPrefix(key, value, options) is { } prefix
-            ? DeclareCacheAndPutAsync(prefix, key, value, options, cancellationToken)
+        _cachePrefixes.FindUndeclaredPrefix(key, value, options) is not null
+            ? DeclareCacheAndPutAsync(key.ToArray(), value.ToArray(), options, cancellationToken)
             : ProposePutAsync(key, value, options, cancellationToken);
 
     /// <summary>Stores a value under a key, both in UTF-8.</summary>
@@ -738,19 +741,25 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     private async ValueTask<PutResult> DeclareCacheAndPutAsync(
-        ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
+        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
     {
-        StoreCallDeadline deadline = _node.CallTimeout.StartDeadline();
+        using AdmissionTicket ticket = await WriteQueues.AdmitAsync(key.Length + value.Length, token).InPlace();
+        ticket.ShareWithLaterSteps();
         try
         {
-            await DropOldValuesAsync(prefix, DeclaredCachePrefixTracker.CacheEntryFirstByte, token).InPlace();
-            _cachePrefixes.MarkDeclared(prefix);
+            // An earlier put may have declared the prefix during the wait.
+            if (_cachePrefixes.FindUndeclaredPrefix(key, value, options) is { } prefix)
+            {
+                await WriteQueues.Timeout.DeadlineOf(ticket)
+                    .WithDeadline(DropOldValuesAsync(prefix, DeclaredCachePrefixTracker.CacheEntryFirstByte, token)).InPlace();
+                _cachePrefixes.MarkDeclared(prefix);
+            }
         }
         catch (RaftKvException formatError) when (formatError.Error == RaftKvError.FormatNotActive)
         {
             // The next cache put retries the declaration.
         }
-        return await deadline.WithDeadline(ProposePutAsync(key, value, options, token), WriteOutcome.Unknown).InPlace();
+        return await ProposePutAsync(key, value, options, token).InPlace();
     }
 
     private ValueTask<PutResult> ProposePutAsync(

@@ -5,6 +5,7 @@ using RaftKv.Backups;
 using RaftKv.Calls;
 using RaftKv.Housekeeping;
 using RaftKv.Node;
+using RaftKv.Node.Limits;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -127,6 +128,14 @@ internal sealed class LazyRaftNode : IRaftNode
         _node is not { } node ? ProposeWhenOpenAsync(payload.ToArray(), cancellationToken)
         : _machine.RestoreGate.Admits(payload) || node.HasStopped ? node.ProposeAsync(payload, cancellationToken)
         : ValueTask.FromException<CommandResult>(_machine.RestoreGate.CreateError());
+
+    /// <inheritdoc cref="ILocalRaftNode.ProposeAdmittedAsync"/>
+    /// <remarks>The payload must stay valid until the call ends.</remarks>
+    public ValueTask<CommandResult> ProposeAdmittedAsync(
+        ReadOnlyMemory<byte> payload, AdmissionTicket ticket, bool completesOnCommit, CancellationToken cancellationToken) =>
+        ConcreteNode is { } node && _machine.RestoreGate.Admits(payload)
+            ? node.ProposeAdmittedAsync(payload, ticket, completesOnCommit, cancellationToken)
+            : ProposeWithTimerAsync(payload, ticket, completesOnCommit, cancellationToken);
 
     public ValueTask CommitAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
         _node is { } node && !_machine.RestoreGate.IsClosed
@@ -263,6 +272,19 @@ internal sealed class LazyRaftNode : IRaftNode
             _ = node.Time.CreateTimer(_ => ExceptionDispatchInfo.Throw(exception), null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);
         else
             StoreLogMessages.TimerFailed(StoreLogMessages.CreateLogger(_options), exception);
+    }
+
+    // For a node that is not open yet, or that the application has implemented.
+    private async ValueTask<CommandResult> ProposeWithTimerAsync(
+        ReadOnlyMemory<byte> payload, AdmissionTicket ticket, bool completesOnCommit, CancellationToken cancellationToken)
+    {
+        CommandResult result = default;
+        if (completesOnCommit)
+            await CommitAsync(payload, cancellationToken).InPlace();
+        else
+            result = await CallTimeout.DeadlineOf(ticket).ProposeAsync(this, payload, cancellationToken).InPlace();
+        ticket.HasResponse = true;
+        return result;
     }
 
     private async ValueTask<CommandResult> ProposeWhenOpenAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken)

@@ -8,6 +8,7 @@ using RaftKv.Housekeeping;
 using RaftKv.Leases;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Limits;
 using RaftKv.Node.Threads;
 using RaftKv.Objects;
 using RaftKv.Operations;
@@ -43,7 +44,7 @@ internal sealed class StoreComponents
         HistoryLimitPolicy historyLimitPolicy = new(node, Reader, options, () => node.ConcreteNode is { IsConfiguredInitialMember: true });
         StoreSpaceMonitor spaceMonitor = new(node, machine, options.StoreBytesMax);
         _admissionController = new WriteAdmissionController(node, machine, spaceMonitor, historyLimitPolicy.CanDropHistoryForWrites);
-        Proposer = new StoreProposer(node, Validator, _admissionController, node.CallTimeout, Memory.RequestBytes);
+        Proposer = new StoreProposer(node, Validator, _admissionController, CreateWriteQueues());
         Alarms = new StoreAlarms(node, machine, Proposer);
         HistoryMonitor = new HistorySizeMonitor(node, Reader, historyLimitPolicy, Logger);
         Records = new StoreRecords(Reader, Proposer);
@@ -59,7 +60,7 @@ internal sealed class StoreComponents
         TimeProvider? leaseClock = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System ? null : options.TimeProvider);
         CustomLeaseClock = leaseClock is null || leaseClock == node.Time ? null : node.GuardTimers(leaseClock);
         Leases = new StoreLeaseService(node, machine, Reader, Proposer, CustomLeaseClock);
-        SharedLeasePool leasePool = new(Leases, CustomLeaseClock ?? node.Time, node.DrawNumber) { CallTimeout = node.CallTimeout };
+        SharedLeasePool leasePool = new(Leases, CustomLeaseClock ?? node.Time, node.DrawNumber) { Queues = Proposer.Queues };
         ExpiringWrites = new ExpiringWriteRunner(Validator, Proposer, leasePool);
         Proposer.BeforeProposal = Leases.SweepGate.WaitIfReadsKeysAsync;
         Watches = new WatchHub(Reader, machine.RevisionSignal, Memory, node.Time, machine.WaiterTaskOptions);
@@ -81,7 +82,8 @@ internal sealed class StoreComponents
         node.ReceiveDatagrams(RouteDatagram);
         node.OnOpened = () =>
         {
-            _metrics = new StoreMetrics(machine, Watches, () => Leases.ExpiredCount, () => Backups?.Status, options, node.Status.NodeId);
+            _metrics = new StoreMetrics(
+                machine, Watches, Proposer.Queues.Reporter, () => Leases.ExpiredCount, () => Backups?.Status, options, node.Status.NodeId);
             StoreLogMessages.MemoryDivided(Logger, node.Status.NodeId, Memory);
             Leases.Start();
             SubscribeToErasures();
@@ -206,9 +208,19 @@ internal sealed class StoreComponents
     public async Task CloseAsync()
     {
         _closeStartedAt.SetToNowIfUnset(_options.NodeTimeProvider);
-        await Task.WhenAll(SnapshotObjectsAsync(), Leases.SaveDeadlinesAsync(_options.StopTimeout / 4)).InPlace();
+        await Task.WhenAll(
+            Proposer.Queues.DrainAsync(_options.StopTimeout / 2), SnapshotObjectsAsync(), Leases.SaveDeadlinesAsync(_options.StopTimeout / 4))
+            .InPlace();
         await (Backups is null && !_isDraining ? Node.StopAsync(CloseMachineAsync) : FinishWorkAndStopAsync()).InPlace();
     }
+
+    private WriteQueues CreateWriteQueues() => new(
+        Node.CallTimeout, AdmissionQueue.WindowBytesMaxFor(Memory.NodeBytes), waitingBytesMax: Memory.BudgetBytes / 2,
+        new OverloadReporter(Logger, Node.Time, () => $"Node {Node.Status.NodeId}", () => Node.ConcreteNode?.CountRefusedWrite()),
+        () => Node.Status.IsClusterIdle)
+    {
+        LargeWriteBytesMax = Memory.RequestBytes,
+    };
 
     private CommandApplyOptions CreateCommandApplyOptions() => new()
     {
@@ -285,7 +297,9 @@ internal sealed class StoreComponents
 
     private async Task MonitorNodeAsync()
     {
-        if (await Node.Stopped.InPlace() is not { } fault)
+        RaftKvException? fault = await Node.Stopped.InPlace();
+        Proposer.Queues.Stop();
+        if (fault is null)
             return;
         Machine.RevisionSignal.Close(fault);
         Leases.Close(fault);

@@ -8,6 +8,9 @@ internal interface IHostMetricsSource
     /// <summary>The groups that run here.</summary>
     IEnumerable<IGroupMetricsSource> Groups { get; }
 
+    /// <summary>Counts the proposals that wait for admission.</summary>
+    OverloadReporter Overload { get; }
+
     /// <summary>How many inputs wait for the loop.</summary>
     int InputQueueLength { get; }
 

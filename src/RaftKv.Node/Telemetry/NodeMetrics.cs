@@ -84,6 +84,7 @@ internal sealed class NodeMetrics : IDisposable
     {
         _meter.CreateObservableGauge("raftkv.groups", () => host.Groups.Count(), "{group}");
         _meter.CreateObservableGauge("raftkv.loop.queue", () => host.InputQueueLength, "{input}");
+        _meter.CreateObservableGauge("raftkv.proposals.waiting", () => host.Overload.WaitingCount, "{proposal}");
         _meter.CreateObservableGauge("raftkv.log.queue", () => host.LogWriteQueueLength, "{write}");
         _meter.CreateObservableGauge("raftkv.log.full", () => host.IsLogDiskFull ? 1 : 0, "{log}");
         _meter.CreateObservableGauge("raftkv.memory.limit", () => MeasureMemory(host, static quota => quota.BytesMax), "By");

@@ -11,4 +11,7 @@ internal enum ApplicationCodeKind
 
     /// <summary>Renews a lease, perhaps through a decorator, or ends a hold whose lease was not renewed.</summary>
     Renewal,
+
+    /// <summary>Continues or fails the writes that have waited for admission.</summary>
+    Admission,
 }

@@ -37,7 +37,7 @@ internal sealed class RequestCompletionSource<T>(Action returnToPool) : Reusable
     }
 
     /// <inheritdoc cref="Succeed"/>
-    public void Fail(RaftKvException reason)
+    public void Fail(Exception reason)
     {
         _cancellationRegistration.Unregister();
         TryFail(reason);

@@ -22,6 +22,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     private readonly LogEraser _logEraser;
     private readonly INodeTestHooks? _testHooks;
     private readonly bool _ownsHost;
+    private readonly TimeSpan _stopTimeout;
     private readonly ClusterJoinWorker? _joinWorker;
     private readonly CancellationTokenSource _stopCancellation = new();
     private Task? _joinTask;
@@ -42,8 +43,14 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         _ownsHost = ownsHost;
         _testHooks = options.TestHooks;
         StatusPublisher = new NodeStatusPublisher(host.Logger, host.Metrics, options.NodeId, id);
-        ProposalLimiter = new AdaptiveRequestLimiter(options.PendingProposalsMax, host.MemoryBudget.RequestQuota);
-        ReadLimiter = new AdaptiveRequestLimiter(options.PendingReadsMax, host.MemoryBudget.RequestQuota);
+        ProposalLimiter = new RequestLimiter(options.PendingProposalsMax, host.MemoryBudget.RequestQuota);
+        Admission = new(host.Clock, options.RequestTimeout, AdmissionQueue.WindowBytesMaxFor(host.Options.MemoryBytesMax), host.Overload)
+        {
+            IsClusterIdle = () => Status.IsClusterIdle,
+            FindOutage = CreateErrorIfNoLeader,
+        };
+        _stopTimeout = options.StopTimeout;
+        ReadLimiter = new RequestLimiter(options.PendingReadsMax, host.MemoryBudget.RequestQuota);
         Machine = machine;
         _revisionedMachine = machine as IRevisionedMachine;
         EnvelopePool = machine.KeepsCommands ? null : host.EnvelopePool;
@@ -66,7 +73,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
             Store = storeMachine,
         };
         _driverRunner = new GroupDriverRunner(
-            _driverFactory.CreateDriver, _machineRunner.ScheduleOrReturnApplyWork, StatusPublisher, ProposalLimiter, leaseClock,
+            _driverFactory.CreateDriver, _machineRunner.ScheduleOrReturnApplyWork, StatusPublisher, () => Admission.WaitingCount, leaseClock,
             host.MemoryBudget.EntryLimiter,
             options.TestHooks);
         _driverRunner.PublishStatus();
@@ -116,9 +123,11 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     public Action<NodeId, ReadOnlyMemory<byte>>? DatagramReceived { get; set; }
 
-    public AdaptiveRequestLimiter ProposalLimiter { get; }
+    public RequestLimiter ProposalLimiter { get; }
 
-    public AdaptiveRequestLimiter ReadLimiter { get; }
+    public AdmissionQueue Admission { get; }
+
+    public RequestLimiter ReadLimiter { get; }
 
     public GroupDiskSpace DiskSpace { get; }
 
@@ -209,6 +218,14 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
             await closeStateMachine().InPlace();
     }
 
+    private RaftKvException? CreateErrorIfNoLeader()
+    {
+        if (Status.Raft.Leader != NodeId.None)
+            return null;
+        string message = $"No leader accepted the write before the deadline. {StatusPublisher.ExplainNoLeader(_host.DescribeUnreachablePeers())}";
+        return new RaftKvException(message.TrimEnd(), WriteOutcome.NotApplied) { Error = RaftKvError.NoLeader };
+    }
+
     // A faulted group releases its resources automatically.
     private async Task CloseWhenStoppedAsync()
     {
@@ -218,8 +235,11 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     private async Task CloseAsync(Func<ValueTask> closeStateMachine)
     {
+        if (_driverRunner.StopReason is null)
+            await Admission.DrainAsync(_stopTimeout / 2).ConfigureAwait(true);
         _host.Discovery?.BeginStop();
         Post(StopInput.Instance);
+        Admission.Stop();
         _stopCancellation.Cancel();
         await (_joinTask ?? Task.CompletedTask).ConfigureAwait(true);
         await _driverRunner.WhenStopped.ConfigureAwait(true);

@@ -59,6 +59,7 @@ internal sealed class HostRuntime : IHostMetricsSource
             _clock,
             new NodeMetrics(options),
             logger);
+        Overload = new OverloadReporter(logger, _clock, () => $"Node {_self}", () => Metrics.RecordRefusedRequest(RaftKvError.Busy));
         LogReadLimiter = new LogReadLimiter(MemoryBudget.LogReadQuota, options.PayloadBytesMax, WorkThreads, Scheduler.ProcessorCount);
         ListenEndPoint = listener?.LocalEndPoint as IPEndPoint;
         Peers = new PeerRegistry(options.NodeId, options.Members);
@@ -123,6 +124,8 @@ internal sealed class HostRuntime : IHostMetricsSource
     public JoinedClusterMarkers JoinedClusters { get; }
 
     public MemoryBudget MemoryBudget { get; }
+
+    public OverloadReporter Overload { get; }
 
     public NodeEventLoop Loop { get; }
 

@@ -1,4 +1,5 @@
 using RaftKv.Node;
+using RaftKv.Node.Limits;
 using RaftKv.Node.Threads;
 using RaftKv.Raft;
 
@@ -42,6 +43,12 @@ internal sealed class SimulatedRaftNode(
 
     public ValueTask CommitAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
         new(WriteAsync(payload, command => AwaitCompletion(innerNode.CommitAsync(command, cancellationToken))));
+
+    public ValueTask<CommandResult> ProposeAdmittedAsync(
+        ReadOnlyMemory<byte> payload, AdmissionTicket ticket, bool completesOnCommit, CancellationToken cancellationToken) =>
+        new(WriteAsync(payload, command => Inner.ProposeAdmittedAsync(command, ticket, completesOnCommit, cancellationToken)));
+
+    public void CountRefusedWrite() => Inner.CountRefusedWrite();
 
     public ValueTask ReadBarrierAsync(CancellationToken cancellationToken = default) =>
         new(CallAsync(() => AwaitCompletion(innerNode.ReadBarrierAsync(cancellationToken))));

@@ -1,3 +1,5 @@
+using RaftKv.Node.Limits;
+
 namespace RaftKv.Calls;
 
 /// <summary>The request timeout of a member or a client.</summary>
@@ -8,6 +10,9 @@ internal sealed record CallTimeout(TimeProvider TimeProvider, TimeSpan Duration,
 {
     /// <summary>Starts the deadline of a call.</summary>
     public StoreCallDeadline StartDeadline() => new(this, TimeProvider.GetTimestamp());
+
+    /// <summary>Returns the deadline of an admitted call, which includes its wait.</summary>
+    public StoreCallDeadline DeadlineOf(AdmissionTicket ticket) => new(this, ticket.StartedAt);
 
     /// <summary>Creates the error for a call whose deadline has passed.</summary>
     public RaftKvException CreateTimeoutError(WriteOutcome outcome) => outcome == WriteOutcome.Unknown

@@ -1,9 +1,10 @@
 using System.Buffers;
 using System.Runtime.CompilerServices;
 using RaftKv.Commands;
-using RaftKv.Machine;
 using RaftKv.Housekeeping;
+using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Limits;
 using RaftKv.Node.Threads;
 using RaftKv.Transactions;
 
@@ -13,12 +14,8 @@ namespace RaftKv.Calls;
 /// Proposes commands and returns their results. Transient failures are retried until the deadline. A retried write is applied only once, because the
 /// state machine recognizes its <see cref="WriteDeduplicationStamp"/>.
 /// </summary>
-internal sealed class StoreProposer(
-    IRaftNode node, StoreRequestValidator validator, WriteAdmissionController admission, CallTimeout timeout, long inFlightBytesMax)
+internal sealed class StoreProposer(LazyRaftNode node, StoreRequestValidator validator, WriteAdmissionController admission, WriteQueues queues)
 {
-    // Smaller commands do not count toward the memory limit for requests, so that limit never rejects them.
-    private const int LargeCommandBytesMin = 16 * 1024;
-
     // How long to wait for a format. A new cluster activates its newest format only after its members have contacted each other.
     private static readonly TimeSpan _formatActivationWaitMax = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _formatPollInterval = TimeSpan.FromMilliseconds(20);
@@ -30,13 +27,12 @@ internal sealed class StoreProposer(
     private readonly FieldWriterPool _writerPool = new();
     private volatile bool _hasFormatWaitExpired;
 
-    // The total size of the large commands that are encoded and still await their results.
-    private long _largeCommandBytesInFlight;
-
     /// <summary>
     /// Runs before each proposal, and may delay it. It is set after construction, because the component that provides it depends on this proposer.
     /// </summary>
     public Func<StoreCommand, CancellationToken, ValueTask>? BeforeProposal { get; set; }
+
+    public WriteQueues Queues => queues;
 
     /// <summary>The maximum encoded size of a command.</summary>
     public int RequestBytesMax => validator.RequestBytesMax;
@@ -62,7 +58,7 @@ internal sealed class StoreProposer(
     /// </remarks>
     public async ValueTask<long> OpenSessionAsync(CancellationToken cancellationToken)
     {
-        StoreCallDeadline deadline = timeout.StartDeadline();
+        StoreCallDeadline deadline = queues.Timeout.StartDeadline();
         await WaitForActiveFormatAsync(MachineFormat.FirstWithSessions, cancellationToken).InPlace();
         WriteDeduplicationStamp firstStamp = new(node.DrawNumber() | 1, Slot: 0, Sequence: 1, CreatesSession: true);
         OperationCommand emptyCommand = new(Operation.Nested(Transaction.Always()));
@@ -107,42 +103,43 @@ internal sealed class StoreProposer(
         bool hasCallerStamp = callerStamp.SessionId != 0;
         if (operationToValidate is not null)
             validator.CheckTopLevelOperation(operationToValidate);
-        bool isAdmitted = admission.TryAdmit(command);
-        StoreCallDeadline deadline = timeout.StartDeadline();
-        for (int attempt = 0; ; attempt++)
+        bool hasSpace = admission.TryAdmit(command);
+        // This call owns the buffer and can return it to the pool, because the node copies the payload on each proposal.
+        FieldWriter writer = _writerPool.Rent();
+        CommandCodec.MeasureEncodedSize(command, writer);
+        validator.CheckRequestSize(writer.Length);
+        long reservedBytes = queues.ReserveMemory(writer.Length);
+        AdmissionTicket? ticket = null;
+        WriteDeduplicationStamp stamp = default;
+        try
         {
-            WriteDeduplicationStamp stamp = hasCallerStamp || !MachineFormat.HasSessions(node.Status.ActiveFormat.Machine)
-                ? callerStamp
-                : _session.AcquireSlot() ?? default;
-            bool hasResult = false;
-
-            // This call owns the buffer and can return it to the pool, because the node copies the payload on each proposal.
-            FieldWriter writer = _writerPool.Rent();
-            int reservedBytes = 0;
-            try
+            if ((ticket = TryEnter(command, writer.Length)) is null)
             {
-                ReadOnlyMemory<byte> payload = EncodeAndReserveMemory(command, writer, hasCallerStamp, ref stamp, ref reservedBytes);
+                ValueTask<AdmissionTicket> admissionTask = CopyAndEnterAsync(ref command!, writer, out ReadOnlyMemory<byte> copy, cancellationToken);
+                operationToValidate = null;
+                ticket = await admissionTask.InPlace();
+                writer = _writerPool.Rent();
+                hasSpace = admission.TryAdmit(command = DecodeCommand(copy));
+            }
+            StoreCallDeadline deadline = queues.Timeout.DeadlineOf(ticket);
+            for (int attempt = 0; ; attempt++)
+            {
+                ReadOnlyMemory<byte> payload = StampAndEncode(command, writer, callerStamp, ref stamp);
                 if (hasCallerStamp && stamp.SessionId == 0)
                     return convertResult(new StoreResult { Status = StoreCommandStatus.SessionEvicted, Revision = 0, CompactedRevision = 0 });
-                if (!isAdmitted)
-                    await admission.WaitForSpaceAsync(command, deadline.RemainingTime, cancellationToken).InPlace();
-                if (payload.Span[0] > node.Status.ActiveFormat.Machine)
-                    await deadline.WithDeadline(WaitForActiveFormatAsync(payload.Span[0], cancellationToken)).InPlace();
-                if (BeforeProposal is { } beforeProposal)
-                    await deadline.WithDeadline(beforeProposal(command, cancellationToken)).InPlace();
+                await PrepareProposalAsync(command, payload.Span[0], hasSpace, deadline, cancellationToken).InPlace();
                 StoreResult result;
                 bool mayHaveRun = false;
                 try
                 {
-                    result = DecodeResult(await deadline.ProposeAsync(node, payload, cancellationToken).InPlace());
+                    result = DecodeResult(await node.ProposeAdmittedAsync(payload, ticket, completesOnCommit: false, cancellationToken).InPlace());
                 }
                 catch (RaftKvException failure) when (CanRetry(failure, stamp.SessionId != 0))
                 {
-                    (result, mayHaveRun) = await RetryAsync(payload, stamp, failure, deadline, cancellationToken).InPlace();
+                    (result, mayHaveRun) = await RetryAsync(payload, stamp, failure, ticket, cancellationToken).InPlace();
                 }
-                hasResult = result.Status != StoreCommandStatus.SessionEvicted;
-                if (!hasResult && !hasCallerStamp)
-                    _session.ReplaceUnknownSession(stamp.SessionId, isRetry: attempt > 0);
+                if (!hasCallerStamp)
+                    ReleaseSlotAfterResponse(ref stamp, hasResult: result.Status != StoreCommandStatus.SessionEvicted, isRetry: attempt > 0);
                 if (IsFinalResult(result, payload, hasCallerStamp, mayHaveRun, deadline))
                 {
                     command.OnCompleted();
@@ -152,15 +149,55 @@ internal sealed class StoreProposer(
                 // Retry from a copy of the payload, because the caller may already have reused the command's buffers.
                 command = DecodeCommand(payload.ToArray());
             }
-            finally
-            {
-                _writerPool.Return(writer);
-                if (reservedBytes > 0)
-                    Interlocked.Add(ref _largeCommandBytesInFlight, -reservedBytes);
-                if (stamp.SessionId != 0 && !hasCallerStamp)
-                    _session.ReleaseSlot(stamp, hasResult);
-            }
         }
+        finally
+        {
+            _writerPool.Return(writer);
+            queues.ReleaseMemory(reservedBytes);
+            if (stamp.SessionId != 0 && !hasCallerStamp)
+                _session.ReleaseSlot(stamp, hasResult: false);
+            ticket?.Dispose();
+        }
+    }
+
+    // A caller that has chosen a lease's ID may already have sent other writes about that lease, so its grant keeps its place among them.
+    private AdmissionQueue QueueOf(StoreCommand command) => command is GrantLeaseCommand { HasRandomId: true } ? queues.Grants : queues.Writes;
+
+    private AdmissionTicket? TryEnter(StoreCommand command, long bytes) =>
+        (command is GrantLeaseCommand ? AdmissionTicket.TryJoinCurrent(queues.Writes) : null) ?? QueueOf(command).TryEnter(bytes);
+
+    // Clears the command, so that a waiter holds only its copy, and not also the caller's buffers.
+    private ValueTask<AdmissionTicket> CopyAndEnterAsync(
+        ref StoreCommand? command, FieldWriter measuredWriter, out ReadOnlyMemory<byte> copy, CancellationToken cancellationToken)
+    {
+        copy = CommandCodec.Encode(command!, measuredWriter);
+        ValueTask<AdmissionTicket> admissionTask =
+            QueueOf(command!).EnterAsync(copy.Length, WriteQueues.KindOf(command!.CanGrowStore), cancellationToken);
+        command.OnCompleted();
+        command = null;
+        return admissionTask;
+    }
+
+    private async ValueTask PrepareProposalAsync(
+        StoreCommand command, int format, bool hasSpace, StoreCallDeadline deadline, CancellationToken cancellationToken)
+    {
+        if (!hasSpace)
+            await admission.WaitForSpaceAsync(command, deadline.RemainingTime, cancellationToken).InPlace();
+        if (format > node.Status.ActiveFormat.Machine)
+            await deadline.WithDeadline(WaitForActiveFormatAsync(format, cancellationToken)).InPlace();
+        if (BeforeProposal is { } beforeProposal)
+            await deadline.WithDeadline(beforeProposal(command, cancellationToken)).InPlace();
+        if (deadline.RemainingTime <= TimeSpan.Zero)
+            throw queues.Timeout.CreateTimeoutError(WriteOutcome.NotApplied);
+    }
+
+    private void ReleaseSlotAfterResponse(ref WriteDeduplicationStamp stamp, bool hasResult, bool isRetry)
+    {
+        if (!hasResult)
+            _session.ReplaceUnknownSession(stamp.SessionId, isRetry);
+        if (stamp.SessionId != 0)
+            _session.ReleaseSlot(stamp, hasResult);
+        stamp = default;
     }
 
     // Returns false if the command changed nothing and produced no usable response. It must then be proposed again as a new write.
@@ -186,7 +223,7 @@ internal sealed class StoreProposer(
         return false;
     }
 
-    /// <summary>Proposes an idempotent command once, without a session. The caller retries on failure.</summary>
+    /// <summary>Proposes an idempotent command once, without a session, and ahead of the waiting writes. The caller retries on failure.</summary>
     public async ValueTask<StoreResult> ProposeWithoutSessionAsync(StoreCommand command) =>
         DecodeResult(await node.ProposeAsync(CommandCodec.Encode(command)).InPlace());
 
@@ -194,7 +231,13 @@ internal sealed class StoreProposer(
     /// Proposes an idempotent command whose result is not needed. Returns once the command is ordered before all later commands and linearizable
     /// reads. The caller retries on failure.
     /// </summary>
-    public ValueTask ProposeIgnoringResultAsync(StoreCommand command) => node.CommitAsync(CommandCodec.Encode(command));
+    public async ValueTask ProposeIgnoringResultAsync(StoreCommand command)
+    {
+        ReadOnlyMemory<byte> payload = CommandCodec.Encode(command);
+        using AdmissionTicket ticket = queues.Writes.TryEnter(payload.Length)
+            ?? await queues.Writes.EnterAsync(payload.Length, AdmissionKind.Release, CancellationToken.None).InPlace();
+        await node.ProposeAdmittedAsync(payload, ticket, completesOnCommit: true, CancellationToken.None).InPlace();
+    }
 
     /// <summary>Waits briefly until a state machine format is active. A format is inactive only just after bootstrap and during upgrades.</summary>
     /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotActive"/>: the format did not become active.</exception>
@@ -202,14 +245,14 @@ internal sealed class StoreProposer(
     {
         if (format <= node.Status.ActiveFormat.Machine)
             return;
-        StoreCallDeadline deadline = timeout.StartDeadline();
+        StoreCallDeadline deadline = queues.Timeout.StartDeadline();
         await node.ReadBarrierAsync(cancellationToken).InPlace();
         (TimeSpan waitedTime, long appliedIndex) = (TimeSpan.Zero, node.Status.Applied.Value);
         while (format > node.Status.ActiveFormat.Machine)
         {
             // A request timeout may be shorter than the wait. The caller should still learn that the format is the cause.
             if (_hasFormatWaitExpired || waitedTime > _formatActivationWaitMax
-                || (deadline.RemainingTime <= _formatPollInterval && waitedTime > timeout.Duration / 2))
+                || (deadline.RemainingTime <= _formatPollInterval && waitedTime > queues.Timeout.Duration / 2))
             {
                 _hasFormatWaitExpired = true;
                 string message = $"This operation needs format {format} of the store, but format {node.Status.ActiveFormat.Machine} is active. "
@@ -256,9 +299,12 @@ internal sealed class StoreProposer(
         NotAppliedError(RaftKvError.LeaseNotFound, $"There is no lease {id}: it has expired, was revoked or was never granted.");
 
     // A request close to the size limit has no room for its session stamp, so it is sent without one.
-    private ReadOnlyMemory<byte> EncodeAndReserveMemory(
-        StoreCommand command, FieldWriter writer, bool hasCallerStamp, ref WriteDeduplicationStamp stamp, ref int reservedBytes)
+    private ReadOnlyMemory<byte> StampAndEncode(
+        StoreCommand command, FieldWriter writer, in WriteDeduplicationStamp callerStamp, ref WriteDeduplicationStamp stamp)
     {
+        bool hasCallerStamp = callerStamp.SessionId != 0;
+        stamp = hasCallerStamp || !MachineFormat.HasSessions(node.Status.ActiveFormat.Machine) ? callerStamp : _session.AcquireSlot() ?? default;
+        writer.Reset();
         CommandCodec.MeasureEncodedSize(command, writer, stamp);
         if (writer.Length > validator.RequestBytesMax && stamp.SessionId != 0)
         {
@@ -268,19 +314,12 @@ internal sealed class StoreProposer(
             writer.Reset();
             CommandCodec.MeasureEncodedSize(command, writer, stamp);
         }
-        validator.CheckRequestSize(writer.Length);
-        // Reject rather than wait for memory. The command must be encoded now, because the caller may reuse its buffers after the call returns.
-        reservedBytes = writer.Length < LargeCommandBytesMin ? 0 : (int)writer.Length;
-        if (reservedBytes > 0 && Interlocked.Add(ref _largeCommandBytesInFlight, reservedBytes) > inFlightBytesMax)
-        {
-            throw NotAppliedError(
-                RaftKvError.Busy, "Large writes in flight are using all the memory that MemoryBudgetBytes allows for them. Try again.");
-        }
         return CommandCodec.Encode(command, writer, stamp);
     }
 
+    // For failover, and for a leader that is busy with the writes of other members or groups. The window bounds how many writes retry.
     private async Task<(StoreResult Result, bool MayHaveRun)> RetryAsync(
-        ReadOnlyMemory<byte> payload, WriteDeduplicationStamp stamp, RaftKvException failure, StoreCallDeadline deadline,
+        ReadOnlyMemory<byte> payload, WriteDeduplicationStamp stamp, RaftKvException failure, AdmissionTicket ticket,
         CancellationToken cancellationToken)
     {
         bool hasSession = stamp.SessionId != 0;
@@ -288,10 +327,10 @@ internal sealed class StoreProposer(
         for (Backoff backoff = new(_retryPauseMin, _retryPauseMax); ;)
         {
             TimeSpan pause = backoff.NextDelay();
-            if (deadline.RemainingTime <= pause || !CanRetry(failure, hasSession))
+            if (ticket.RemainingTime <= pause || !CanRetry(failure, hasSession))
                 throw mayHaveRun && failure.Outcome == WriteOutcome.NotApplied ? UnknownOutcomeError(failure.Message, failure) : failure;
             await PauseAsync(pause, cancellationToken).InPlace();
-            if (deadline.RemainingTime <= TimeSpan.Zero)
+            if (ticket.RemainingTime <= TimeSpan.Zero)
                 continue;
 
             // Clear CreatesSession. An earlier attempt may have created the session. If it was evicted since, recreating it would apply the write
@@ -300,7 +339,8 @@ internal sealed class StoreProposer(
                 payload = CommandCodec.Encode(DecodeCommand(payload), stamp = stamp with { CreatesSession = false });
             try
             {
-                return (DecodeResult(await deadline.ProposeAsync(node, payload, cancellationToken).InPlace()), mayHaveRun);
+                CommandResult result = await node.ProposeAdmittedAsync(payload, ticket, completesOnCommit: false, cancellationToken).InPlace();
+                return (DecodeResult(result), mayHaveRun);
             }
             catch (RaftKvException retryFailure)
             {

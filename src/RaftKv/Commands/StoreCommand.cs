@@ -86,6 +86,9 @@ internal sealed class GrantLeaseCommand(long leaseId, long timeToLiveMillis) : S
 
     public long TimeToLiveMillis => timeToLiveMillis;
 
+    /// <summary>Whether the library has drawn the ID. It is not encoded.</summary>
+    public bool HasRandomId { get; init; }
+
     public override bool CanGrowStore => true;
 }
 

@@ -1,7 +1,9 @@
 using RaftKv.Machine;
+using RaftKv.Node.Limits;
 using RaftKv.Node.Telemetry;
 using RaftKv.Raft;
 using RaftKv.Watch;
+
 using static RaftKv.Node.Telemetry.TaggedMeter;
 
 namespace RaftKv.Housekeeping;
@@ -14,8 +16,8 @@ internal sealed class StoreMetrics : IDisposable
     private readonly TaggedMeter _meter;
 
     public StoreMetrics(
-        KeyValueStateMachine machine, WatchHub watchHub, Func<long> getExpiredLeaseCount, Func<BackupStatus?> getBackupStatus,
-        KeyValueStoreOptions options, NodeId localNodeId)
+        KeyValueStateMachine machine, WatchHub watchHub, OverloadReporter overload, Func<long> getExpiredLeaseCount,
+        Func<BackupStatus?> getBackupStatus, KeyValueStoreOptions options, NodeId localNodeId)
     {
         _meter = TaggedMeter.ForMember(MeterName, options.ClusterId, localNodeId);
         Locks = new LockMetrics(_meter);
@@ -23,6 +25,7 @@ internal sealed class StoreMetrics : IDisposable
         _meter.CreateObservableGauge("raftkv.store.used", () => machine.Store.UsedBytes, "By");
         _meter.CreateObservableGauge("raftkv.store.revision", () => machine.Store.Revision, "{revision}");
         _meter.CreateObservableGauge("raftkv.store.history", () => machine.Store.Revision - machine.Store.CompactedRevision, "{revision}");
+        _meter.CreateObservableGauge("raftkv.writes.waiting", () => overload.WaitingCount, "{write}");
         _meter.CreateObservableGauge("raftkv.watches", () => watchHub.WatchCount, "{watch}");
         _meter.CreateObservableCounter("raftkv.watch.reads", () => watchHub.HistoryReadCount, "{read}");
         _meter.CreateObservableGauge("raftkv.store.alarms", () => machine.Metadata.Alarms.Count, "{alarm}");

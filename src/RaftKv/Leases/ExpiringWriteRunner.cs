@@ -22,8 +22,8 @@ internal sealed class ExpiringWriteRunner(StoreRequestValidator validator, Store
         Operation operationCopy = ((OperationCommand)StoreProposer.DecodeCommand(CommandCodec.Encode(command, writer))).Operation;
         (List<PutOperation> copiedPuts, List<ExpiringPut> expiringPuts) = (new(capacity: 1), new(capacity: 1));
         CollectExpiringPuts([operation], [operationCopy]);
-        T result = await leasePool.WriteAsync(expiringPuts, SendAsync, cancellationToken).InPlace();
-        // After a failure, the buffer is not reused, because a write that has outlasted the deadline may still read it.
+        T result = await leasePool.WriteAsync(expiringPuts, SendAsync, cancellationToken, writer.Length).InPlace();
+        // After a failure, the buffer is not reused, because a step that has outlasted the deadline may still read it.
         _writerPool.Return(writer);
         return result;
 

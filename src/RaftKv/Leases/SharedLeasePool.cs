@@ -2,6 +2,7 @@ using System.Numerics;
 using System.Runtime.CompilerServices;
 using RaftKv.Calls;
 using RaftKv.Commands;
+using RaftKv.Node.Limits;
 using RaftKv.Node.Threads;
 
 namespace RaftKv.Leases;
@@ -38,8 +39,8 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
     /// <summary>A step is at most 400 ms plus the time to live divided by this. Fewer steps need fewer leases, but keys expire later.</summary>
     public int TtlRoundingStepDivisor { get; init; } = 400;
 
-    /// <summary>Limits a whole write, including its grant and its renewal. If it is null, each step has only its own timeout.</summary>
-    public CallTimeout? CallTimeout { get; init; }
+    /// <summary>Admits a write together with its grant and its renewal. If it is null, each step has its own admission and timeout.</summary>
+    public WriteQueues? Queues { get; init; }
 
     /// <summary>Returns a lease that lasts at least the given time from now, as long as this process's clock runs at the cluster's rate.</summary>
     /// <param name="put">The key and its time.</param>
@@ -52,11 +53,14 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
     /// <param name="puts">Each put that has a time to live.</param>
     /// <param name="write">Sends the write, given a lease for each of those puts. It is called again only if it has changed nothing.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <param name="payloadBytes">The size of the write, for its admission.</param>
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     public async ValueTask<T> WriteAsync<T>(
-        IReadOnlyList<ExpiringPut> puts, Func<long[], ValueTask<T>> write, CancellationToken cancellationToken)
+        IReadOnlyList<ExpiringPut> puts, Func<long[], ValueTask<T>> write, CancellationToken cancellationToken, long payloadBytes = 0)
     {
-        StoreCallDeadline deadline = CallTimeout?.StartDeadline() ?? default;
+        using AdmissionTicket? ticket = Queues is null ? null : await Queues.AdmitAsync(payloadBytes, cancellationToken).InPlace();
+        ticket?.ShareWithLaterSteps();
+        StoreCallDeadline deadline = Queues?.Timeout.DeadlineOf(ticket!) ?? default;
         for (int attempt = 1; ; attempt++)
         {
             cancellationToken.ThrowIfCancellationRequested();
@@ -67,7 +71,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
             Interlocked.Increment(ref _writesInFlight);
             try
             {
-                T result = await deadline.WithDeadline(write(leaseIds), WriteOutcome.Unknown).InPlace();
+                T result = await write(leaseIds).InPlace();
                 await TryRenewAsync(assignedLeases, deadline, cancellationToken).InPlace();
                 return result;
             }
@@ -123,7 +127,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
                     Math.Min(roundedTtlMillis + roundingStepMillis, (long)ILeases.TimeToLiveMax.TotalMilliseconds));
                 _leasesByTimeToLive[roundedTtlMillis] = sharedLease = new SharedLease(
                     time.GetTimestamp(), TimeSpan.FromMilliseconds(roundingStepMillis), GrantAsync(timeToLive),
-                    new LeaseRenewalBatcher(TryKeepAliveAsync, CallTimeout?.TimeProvider ?? time));
+                    new LeaseRenewalBatcher(TryKeepAliveAsync, Queues?.Timeout.TimeProvider ?? time));
             }
             sharedLease.KeyHashes.Add(put.KeyHash);
             sharedLease.PutCount++;

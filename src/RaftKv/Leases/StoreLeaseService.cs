@@ -73,7 +73,8 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
         while (true)
         {
             long leaseId = id == 0 ? TtlLeaseIdRange.MapOutsideRange(_node.DrawNumber()) : id;
-            StoreResult result = await _proposer.ProposeAsync(new GrantLeaseCommand(leaseId, timeToLiveMillis), cancellationToken).InPlace();
+            GrantLeaseCommand command = new(leaseId, timeToLiveMillis) { HasRandomId = id == 0 || TtlLeaseIdRange.Contains(id) };
+            StoreResult result = await _proposer.ProposeAsync(command, cancellationToken).InPlace();
             if (id == 0 && result.Status == StoreCommandStatus.LeaseTaken)
                 continue;
             StoreProposer.EnsureApplied(result);

@@ -52,7 +52,7 @@ public sealed class LeaderLeaseClockTests
         int requested = 0;
         member.Sending = message => requested += message is Heartbeat ? 1 : 0;
         using NodeMetrics metrics = new(new RaftNodeOptions());
-        AwaitableReadRequest read = AwaitableReadRequest.Rent(new AdaptiveRequestLimiter(1, new MemoryQuota(1 << 20)), metrics);
+        AwaitableReadRequest read = AwaitableReadRequest.Rent(new RequestLimiter(1, new MemoryQuota(1 << 20)), metrics);
         member.Input(read);
         Assert.Equal((isHeld, isHeld), (read.Task.IsCompletedSuccessfully, requested == 0));
     }

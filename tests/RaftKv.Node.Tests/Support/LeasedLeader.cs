@@ -27,9 +27,8 @@ internal sealed class LeasedLeader : DrivenMember, IDisposable
         _applier = new CommandApplier(Machine, Self, session: 1, LogIndex.Zero);
         Driver = new NodeDriver(new NodeDriverOptions { Self = Self, Session = 1 }, core, this, this, this, this);
         NodeStatusPublisher publisher = new(new RecordingLogger().CreateLogger(""), _metrics, Self, default);
-        AdaptiveRequestLimiter limit = new(100, new MemoryQuota(1 << 20));
         _runner = new GroupDriverRunner(
-            () => Driver, static _ => null, publisher, limit, new LeaderLeaseClock(time, tick), new EntryMemoryLimiter(1 << 20, 1 << 20, 1 << 10));
+            () => Driver, static _ => null, publisher, () => 0, new LeaderLeaseClock(time, tick), new EntryMemoryLimiter(1 << 20, 1 << 20, 1 << 10));
         _runner.PublishStatus();
     }
 

@@ -1,6 +1,6 @@
 namespace RaftKv.Node.Driver;
 
-/// <summary>Pending requests in deadline order. All have the same timeout, so this is also arrival order, and adding and removing are O(1).</summary>
+/// <summary>Pending requests in deadline order. That is nearly the order of arrival, so a new request is inserted from the end.</summary>
 internal sealed class RequestDeadlineQueue(int timeoutTicks)
 {
     private RequestInput? _first;
@@ -10,13 +10,22 @@ internal sealed class RequestDeadlineQueue(int timeoutTicks)
 
     public void Add(RequestInput request, long nowTick)
     {
-        request.DeadlineTick = nowTick + timeoutTicks;
-        request.PreviousInQueue = _last;
-        if (_last is null)
+        request.DeadlineTick = nowTick + Math.Min(timeoutTicks, request.TimeoutTicksMax);
+        RequestInput? previous = _last;
+        while (previous?.DeadlineTick > request.DeadlineTick + 1)
+            previous = previous.PreviousInQueue;
+        // Rounding makes the deadlines of consecutive calls differ by a tick in either direction. Sorting those would cost a scan for each call.
+        request.DeadlineTick = Math.Max(request.DeadlineTick, previous?.DeadlineTick ?? 0);
+        RequestInput? next = previous is null ? _first : previous.NextInQueue;
+        (request.PreviousInQueue, request.NextInQueue) = (previous, next);
+        if (previous is null)
             _first = request;
         else
-            _last.NextInQueue = request;
-        _last = request;
+            previous.NextInQueue = request;
+        if (next is null)
+            _last = request;
+        else
+            next.PreviousInQueue = request;
         Count++;
     }
 

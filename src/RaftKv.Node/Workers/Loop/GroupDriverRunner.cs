@@ -9,12 +9,12 @@ namespace RaftKv.Node.Workers;
 /// <param name="createDriver">Creates a driver from the log: at startup, and again after a repair or rebuild.</param>
 /// <param name="beginApply">See <see cref="StateMachineRunner.ScheduleOrReturnApplyWork"/>.</param>
 /// <param name="publisher">Publishes the group's status.</param>
-/// <param name="proposalLimiter">Bounds the proposals.</param>
+/// <param name="countWaitingProposals">Counts the proposals that wait for admission.</param>
 /// <param name="leaseClock">The clock for lease reads, or null if they are disabled.</param>
 /// <param name="entryMemoryLimiter">Divides the memory for entries among the cores.</param>
 /// <param name="testHooks">Null outside a simulation.</param>
 internal sealed class GroupDriverRunner(
-    Func<NodeDriver> createDriver, Func<bool, IInlinableWorkItem?> beginApply, NodeStatusPublisher publisher, AdaptiveRequestLimiter proposalLimiter,
+    Func<NodeDriver> createDriver, Func<bool, IInlinableWorkItem?> beginApply, NodeStatusPublisher publisher, Func<int> countWaitingProposals,
     LeaderLeaseClock? leaseClock,
     EntryMemoryLimiter entryMemoryLimiter, INodeTestHooks? testHooks = null)
 {
@@ -119,7 +119,7 @@ internal sealed class GroupDriverRunner(
             Raft = status,
             Applied = _driver.Applied,
             ActiveFormat = _driver.ActiveFormat,
-            PendingProposals = _driver.PendingProposals,
+            PendingProposals = _driver.PendingProposals + countWaitingProposals(),
             PendingReads = _driver.PendingReads,
             IsRepairing = _driver.IsRepairing,
             IsRebuilding = _driver.IsRebuilding,
@@ -180,7 +180,6 @@ internal sealed class GroupDriverRunner(
             RaftNodeStatus lastStatus = publisher.Status;
             _mustPublishStatus |= (++_ticksSinceStatusPublished >= StatusRefreshTicks && MayStatusHaveChanged(lastStatus))
                 || HasStatusChangedSince(lastStatus);
-            proposalLimiter.AdjustLimits(_driver.IsBehind);
         }
         else
         {
@@ -246,7 +245,7 @@ internal sealed class GroupDriverRunner(
 
     private bool HasStatusChangedSince(RaftNodeStatus lastStatus) =>
         lastStatus.Raft.Term != _driver.Term || lastStatus.Raft.Commit != _driver.Commit || lastStatus.Applied != _driver.Applied
-        || lastStatus.PendingProposals != _driver.PendingProposals || lastStatus.PendingReads != _driver.PendingReads;
+        || lastStatus.PendingProposals != _driver.PendingProposals + countWaitingProposals() || lastStatus.PendingReads != _driver.PendingReads;
 
     // An exception here is a bug. It stops the group but not the process.
     private void StopWithError(Exception error) => UnhandledErrorReporter.RunEach(() => _driver.Stop(NodeErrorFactory.FromWorkerException(error)));

@@ -9,8 +9,9 @@ namespace RaftKv.Node.Workers;
 internal sealed class AwaitableProposal : ProposalInput
 {
     private readonly RequestCompletionSource<CommandResult> _completion;
-    private AdaptiveRequestLimiter _limiter = null!;
+    private RequestLimiter _limiter = null!;
     private NodeMetrics _metrics = null!;
+    private AdmissionTicket? _ticket;
     private int _payloadBytes;
     private long _startTimestamp;
     private bool _completesOnCommit;
@@ -29,7 +30,7 @@ internal sealed class AwaitableProposal : ProposalInput
     /// <param name="envelopePool">The pool for the copy's buffer, or null to allocate one.</param>
     /// <param name="completesOnCommit">Whether the caller needs no result, so that the proposal may complete on commit.</param>
     public static AwaitableProposal Rent(
-        ReadOnlySpan<byte> payload, AdaptiveRequestLimiter limiter, NodeMetrics metrics, EnvelopePool? envelopePool, bool completesOnCommit)
+        ReadOnlySpan<byte> payload, RequestLimiter limiter, NodeMetrics metrics, EnvelopePool? envelopePool, bool completesOnCommit)
     {
         AwaitableProposal proposal = SharedObjectPool<AwaitableProposal>.Rent();
         proposal.Reset(payload, envelopePool);
@@ -41,12 +42,28 @@ internal sealed class AwaitableProposal : ProposalInput
     /// <summary>Lets a token cancel the wait. The proposal itself continues, and still counts against the limit.</summary>
     public void RegisterCancellation(CancellationToken token) => _completion.RegisterCancellation(token);
 
+    /// <summary>Takes over one owner's part of a ticket until the proposal ends, and adopts the ticket's deadline.</summary>
+    public void Admit(AdmissionTicket ticket, TimeSpan tickInterval)
+    {
+        _ticket = ticket;
+        TimeoutTicksMax = (int)Math.Clamp(Math.Ceiling(ticket.RemainingTime / tickInterval), 1, int.MaxValue);
+    }
+
+    /// <summary>Ends a proposal that was never given to the driver.</summary>
+    public void Withdraw(Exception reason)
+    {
+        _limiter.OnRequestCompleted(_payloadBytes);
+        _completion.Fail(reason);
+    }
+
     // The driver no longer tracks the request, so it must complete even if the application's clock throws.
     protected internal override void Succeed(CommandResult result)
     {
         _limiter.OnRequestCompleted(_payloadBytes);
         try
         {
+            _ticket!.HasResponse = true;
+            _ticket.Dispose();
             _metrics.RecordProposal("applied", _startTimestamp);
         }
         finally
@@ -60,6 +77,7 @@ internal sealed class AwaitableProposal : ProposalInput
         _limiter.OnRequestCompleted(_payloadBytes);
         try
         {
+            _ticket!.Dispose();
             _metrics.RecordProposal(reason.Outcome == WriteOutcome.NotApplied ? "not_applied" : "unknown", _startTimestamp);
         }
         finally
@@ -75,6 +93,7 @@ internal sealed class AwaitableProposal : ProposalInput
             return;
         ClearEnvelope();
         (_limiter, _metrics) = (null!, null!);
+        _ticket = null;
         SharedObjectPool<AwaitableProposal>.Return(this);
     }
 }

@@ -9,7 +9,7 @@ namespace RaftKv.Node.Workers;
 internal sealed class AwaitableReadRequest : ReadInput
 {
     private readonly RequestCompletionSource<bool> _completion;
-    private AdaptiveRequestLimiter _limiter = null!;
+    private RequestLimiter _limiter = null!;
     private NodeMetrics _metrics = null!;
     private long _startTimestamp;
 
@@ -21,7 +21,7 @@ internal sealed class AwaitableReadRequest : ReadInput
     /// <summary>Begins a read.</summary>
     /// <param name="limiter">The limit that is released when the read ends.</param>
     /// <param name="metrics">Records the outcome and the latency.</param>
-    public static AwaitableReadRequest Rent(AdaptiveRequestLimiter limiter, NodeMetrics metrics)
+    public static AwaitableReadRequest Rent(RequestLimiter limiter, NodeMetrics metrics)
     {
         AwaitableReadRequest readRequest = SharedObjectPool<AwaitableReadRequest>.Rent();
         readRequest.Reset();

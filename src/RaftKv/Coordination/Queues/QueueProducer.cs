@@ -1,3 +1,5 @@
+using RaftKv.Calls;
+using RaftKv.Node.Limits;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -15,7 +17,14 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         using GuardedActivity? span = QueueTracing.StartSendSpan(keyLayout.QueueName);
         try
         {
-            (string id, Operation[] writes) = await BuildWritesAsync(value, dueTime, span, isCommittedLater: false, cancellationToken).InPlace();
+            // The caller may reuse its buffer after the call returns.
+            value = value.ToArray();
+            WriteQueues? queues = StoreEnvironment.WriteQueuesOf(context.Store);
+            using AdmissionTicket? ticket = queues is null ? null : await queues.AdmitAsync(value.Length, cancellationToken).InPlace();
+            ticket?.ShareWithLaterSteps();
+            StoreCallDeadline deadline = queues?.Timeout.DeadlineOf(ticket!) ?? default;
+            (string id, Operation[] writes) = await deadline.WithDeadline(
+                BuildWritesAsync(value, dueTime, span, isCommittedLater: false, cancellationToken), WriteOutcome.NotApplied).InPlace();
             // The trace context is added here, so that it also passes through a decorator that rewrites keys.
             if (span is not null)
                 await CommitExtensions.NullIfResponseLostAsync(

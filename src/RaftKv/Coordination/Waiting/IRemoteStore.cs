@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using RaftKv.Calls;
 
 namespace RaftKv.Coordination;
 
@@ -10,6 +11,8 @@ internal interface IRemoteStore
     ILogger Logger { get; }
 
     bool IsClosed { get; }
+
+    WriteQueues? WriteQueues => null;
 
     /// <summary>Whether the server offers only etcd's API. This is known after the first write.</summary>
     bool IsPlainEtcd { get; }

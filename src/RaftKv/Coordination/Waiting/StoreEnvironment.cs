@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftKv.Calls;
 using RaftKv.Node;
 using RaftKv.Node.Threads;
 
@@ -57,6 +58,10 @@ internal static class StoreEnvironment
     /// <summary>The log of the member or client. A store of an unknown kind has none.</summary>
     public static ILogger LoggerOf(IKeyValueStore store) =>
         EmbeddedStoreOf(store)?.Logger ?? (UnwrapDecorators(store) as IRemoteStore)?.Logger ?? NullLogger.Instance;
+
+    /// <summary>The admission queues of the member or client. A store of an unknown kind has none.</summary>
+    public static WriteQueues? WriteQueuesOf(IKeyValueStore store) =>
+        EmbeddedStoreOf(store)?.WriteQueues ?? (UnwrapDecorators(store) as IRemoteStore)?.WriteQueues;
 
     /// <summary>The application's clock by which the store expires leases, if one was configured.</summary>
     public static TimeProvider? CustomLeaseClockOf(IKeyValueStore store) => EmbeddedStoreOf(store)?.CustomLeaseClock;

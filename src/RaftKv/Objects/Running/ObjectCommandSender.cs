@@ -1,5 +1,6 @@
 using RaftKv.Calls;
 using RaftKv.Commands;
+using RaftKv.Node.Limits;
 using RaftKv.Transactions;
 
 namespace RaftKv.Objects;
@@ -24,6 +25,9 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
     private readonly Lock _lock = new();
     private readonly Queue<PendingObjectCall<TState>> _queuedCalls = new();
     private readonly SortedDictionary<long, SentEntry> _sentEntries = [];
+
+    // An object can be slower than the store, so it has a window of its own. The limits above bound the waiters.
+    private readonly AdmissionQueue _admission = host.Proposer.Queues.CreateQueue(waitingBytesMax: int.MaxValue);
     private long _lastEntryId = roster.ReplicaId;
     private int _pendingCallCount;
     private long _pendingBytes;
@@ -44,15 +48,14 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
         {
             rejectionError = _stopReason ?? (_pendingCallCount < PendingCallsMax && _pendingBytes < PendingBytesMax ? null : BusyError());
             if (rejectionError is null)
-            {
-                _queuedCalls.Enqueue(call);
                 AdjustPendingTotals(call, 1);
-            }
         }
-        if (rejectionError is null)
-            StartSendLoopIfIdle();
-        else
+        if (rejectionError is not null)
             call.CompleteWith(CopyError(rejectionError, WriteOutcome.NotApplied));
+        else if (call.SerializedCommand is not { } command || (call.Ticket = _admission.TryEnter(command.Length)) is not null)
+            EnqueueAdmittedCall(call);
+        else
+            _ = EnqueueWhenAdmittedAsync(call, command.Length);
     }
 
     /// <summary>Writes a migration, ahead of the calls that wait for <see cref="StartSending"/>.</summary>
@@ -100,7 +103,11 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
     public List<PendingObjectCall<TState>>? MarkApplying(long? entryId)
     {
         lock (_lock)
-            return (_applyingEntry = entryId is null ? null : _sentEntries.GetValueOrDefault(entryId.Value))?.Calls;
+        {
+            _applyingEntry = entryId is null ? null : _sentEntries.GetValueOrDefault(entryId.Value);
+            _applyingEntry?.Calls.ForEach(static call => call.Ticket?.HasResponse = true);
+            return _applyingEntry?.Calls;
+        }
     }
 
     /// <summary>
@@ -130,13 +137,11 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
     /// <param name="createError">Creates the error for calls that were never sent.</param>
     public void FailTimedOutCalls(Func<RaftKvException> createError)
     {
-        List<PendingObjectCall<TState>> unsentCalls = [];
+        List<PendingObjectCall<TState>> unsentCalls = TakeUnsentCalls(host.RequestTimeout);
         long[] unappliedEntryIds;
         PendingObjectCall<TState>[] overdueCalls;
         lock (_lock)
         {
-            while (_queuedCalls.TryPeek(out PendingObjectCall<TState>? call) && HasTimedOut(call.StartedAt))
-                unsentCalls.Add(AdjustPendingTotals(_queuedCalls.Dequeue(), -1));
             _applyingEntry?.WrittenAt = host.Node.Time.GetTimestamp();
             _applyingEntry?.Calls.ForEach(call => call.StartedAt = host.Node.Time.GetTimestamp());
             overdueCalls = [.. _sentEntries.Values.SelectMany(static sentEntry => sentEntry.Calls).Where(IsOverdue)];
@@ -178,6 +183,39 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
     public static RaftKvException CopyError(RaftKvException reason, WriteOutcome outcome) =>
         new(reason.Message, outcome, reason.LeaderHint, reason.InnerException) { Error = reason.Error };
 
+    private async Task EnqueueWhenAdmittedAsync(PendingObjectCall<TState> call, int commandBytes)
+    {
+        try
+        {
+            call.Ticket = await _admission.EnterAsync(commandBytes, AdmissionKind.Ordered, call.CancellationToken).InPlace();
+            EnqueueAdmittedCall(call);
+        }
+        catch (Exception refusal) when (call.Ticket is null)
+        {
+            lock (_lock)
+                AdjustPendingTotals(call, -1);
+            // The call's own registration reports a cancellation.
+            if (refusal is not OperationCanceledException)
+                call.CompleteWith(refusal);
+        }
+    }
+
+    private void EnqueueAdmittedCall(PendingObjectCall<TState> call)
+    {
+        RaftKvException? stopReason;
+        lock (_lock)
+        {
+            if ((stopReason = _stopReason) is null)
+                _queuedCalls.Enqueue(call);
+            else
+                AdjustPendingTotals(call, -1);
+        }
+        if (stopReason is null)
+            StartSendLoopIfIdle();
+        else
+            call.CompleteWith(CopyError(stopReason, WriteOutcome.NotApplied));
+    }
+
     private void StartSendLoopIfIdle()
     {
         lock (_lock)
@@ -191,9 +229,9 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
 
     private async Task RunSendLoopAsync()
     {
-        while (TakeNextBatch() is { } sentEntry)
+        while (EstimateNextBatchBytes() is { } batchBytes)
         {
-            await AppendOrFailEntryAsync(sentEntry).InPlace();
+            await SendNextBatchAsync(batchBytes).InPlace();
             // Further batches belong to other callers.
             AmbientContext.Clear();
             // Calls that have already waited stay in the queue while there is no leader, so that they time out as not applied.
@@ -204,6 +242,43 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
                     break;
             }
         }
+    }
+
+    // The batch is formed after the store has admitted it, so that it omits the calls that were canceled or became late meanwhile.
+    private async ValueTask SendNextBatchAsync(long batchBytes)
+    {
+        AdmissionTicket? ticket = null;
+        try
+        {
+            if ((ticket = host.Proposer.Queues.Writes.TryEnter(batchBytes)) is null)
+            {
+                ticket = await host.Proposer.Queues.Writes.EnterAsync(batchBytes, AdmissionKind.Release, CancellationToken.None).InPlace();
+                TakeUnsentCalls(host.RequestTimeout * 0.9).ForEach(call => call.CompleteWith(BusyError()));
+            }
+            ticket.ShareWithLaterSteps();
+            if (TakeNextBatch() is { } sentEntry)
+                await AppendOrFailEntryAsync(sentEntry).InPlace();
+        }
+        catch (Exception refusal) when (ticket is null)
+        {
+            if (TakeNextBatch() is { } refusedEntry)
+                FailEntry(refusedEntry.Id, refusal);
+        }
+        finally
+        {
+            ticket?.Dispose();
+        }
+    }
+
+    private List<PendingObjectCall<TState>> TakeUnsentCalls(TimeSpan olderThan)
+    {
+        List<PendingObjectCall<TState>> calls = [];
+        lock (_lock)
+        {
+            while (_queuedCalls.TryPeek(out PendingObjectCall<TState>? call) && host.Node.Time.GetElapsedTime(call.StartedAt) > olderThan)
+                calls.Add(AdjustPendingTotals(_queuedCalls.Dequeue(), -1));
+        }
+        return calls;
     }
 
     private async ValueTask AppendOrFailEntryAsync(SentEntry sentEntry)
@@ -311,7 +386,19 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
         };
     }
 
-    // Takes the next batch of commands, or a single checkpoint. If the queue is empty, clears _isSendLoopRunning and returns null.
+    // If there is nothing to send, clears _isSendLoopRunning and returns null.
+    private long? EstimateNextBatchBytes()
+    {
+        lock (_lock)
+        {
+            _isSendLoopRunning = _isSendingEnabled && _queuedCalls.Count > 0;
+            return _isSendLoopRunning
+                ? Math.Max(_queuedCalls.Peek().SerializedCommand?.Length ?? 0, Math.Min(_pendingBytes, EntryBytesTarget))
+                : null;
+        }
+    }
+
+    // Takes the next batch of commands, or a single checkpoint.
     private SentEntry? TakeNextBatch()
     {
         lock (_lock)
@@ -330,8 +417,7 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
                     break;
                 calls.Add(_queuedCalls.Dequeue());
             }
-            _isSendLoopRunning = calls.Count > 0;
-            return _isSendLoopRunning ? _sentEntries[++_lastEntryId] = new SentEntry(_lastEntryId, calls) : null;
+            return calls.Count > 0 ? _sentEntries[++_lastEntryId] = new SentEntry(_lastEntryId, calls) : null;
         }
     }
 
@@ -344,6 +430,8 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
     private PendingObjectCall<TState> AdjustPendingTotals(PendingObjectCall<TState> call, int sign)
     {
         (_pendingCallCount, _pendingBytes) = (_pendingCallCount + sign, _pendingBytes + (sign * (call.SerializedCommand?.Length ?? 0)));
+        if (sign < 0)
+            call.Ticket?.Dispose();
         return call;
     }
 

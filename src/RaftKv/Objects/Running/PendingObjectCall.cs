@@ -1,3 +1,5 @@
+using RaftKv.Node.Limits;
+
 namespace RaftKv.Objects;
 
 /// <summary>A pending call: a command, a query, a migration or a checkpoint.</summary>
@@ -28,6 +30,11 @@ internal abstract class PendingObjectCall<TState>
 
     /// <summary>The timestamp at which the call began to wait.</summary>
     public long StartedAt { get; set; }
+
+    /// <summary>A command's part of its object's window, from its admission until it is applied or has failed.</summary>
+    public AdmissionTicket? Ticket { get; set; }
+
+    public CancellationToken CancellationToken => _cancellationRegistration.Token;
 
     /// <summary>Whether the call has completed or was canceled.</summary>
     public abstract bool IsCompleted { get; }

@@ -4,16 +4,16 @@ using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="AdaptiveRequestLimiter"/> and the condition that shrinks it.</summary>
-public sealed class AdaptiveRequestLimiterTests
+/// <summary>Source: <see cref="RequestLimiter"/> and <see cref="NodeDriver.IsBehind"/>.</summary>
+public sealed class RequestLimiterTests
 {
-    private const int Overhead = AdaptiveRequestLimiter.PerRequestOverheadBytes;
+    private const int Overhead = RequestLimiter.PerRequestOverheadBytes;
 
     [Fact]
     public void The_limit_bounds_the_count_and_size_of_requests_and_frees_their_capacity()
     {
         MemoryQuota memory = new(6400);
-        AdaptiveRequestLimiter limit = new(2, memory);
+        RequestLimiter limit = new(2, memory);
         Assert.False(limit.TryAdmitRequest(6401 - Overhead));
         Assert.True(limit.TryAdmitRequest(1000));
         Assert.False(limit.TryAdmitRequest(5000));
@@ -28,29 +28,14 @@ public sealed class AdaptiveRequestLimiterTests
     public void A_group_takes_at_most_half_of_the_memory_that_other_groups_leave_free()
     {
         MemoryQuota memory = new(64 * Overhead);
-        AdaptiveRequestLimiter one = new(1000, memory);
-        AdaptiveRequestLimiter two = new(1000, memory);
+        RequestLimiter one = new(1000, memory);
+        RequestLimiter two = new(1000, memory);
         Assert.Equal(32, Enumerable.Range(0, 1000).Count(_ => one.TryAdmitRequest(0)));
         Assert.Equal(16, Enumerable.Range(0, 1000).Count(_ => two.TryAdmitRequest(0)));
         Assert.Equal(48 * Overhead, memory.UsedBytes);
         for (int i = 0; i < 32; i++)
             one.OnRequestCompleted(0);
         Assert.Equal(16, Enumerable.Range(0, 1000).Count(_ => two.TryAdmitRequest(0)));
-    }
-
-    [Fact]
-    public void The_limit_shrinks_during_a_backlog_never_reaches_zero_and_grows_back()
-    {
-        AdaptiveRequestLimiter limit = new(6400, new MemoryQuota(1 << 30));
-        for (int tick = 0; tick < 100; tick++)
-            limit.AdjustLimits(isBacklogged: true);
-        Assert.Equal(100, Enumerable.Range(0, 6400).Count(_ => limit.TryAdmitRequest(1)));
-        for (int tick = 0; tick < 100; tick++)
-            limit.AdjustLimits(isBacklogged: false);
-        Assert.Equal(6300, Enumerable.Range(0, 6400).Count(_ => limit.TryAdmitRequest(1)));
-        AdaptiveRequestLimiter small = new(1, new MemoryQuota(2000));
-        small.AdjustLimits(isBacklogged: true);
-        Assert.True(small.TryAdmitRequest(1000));
     }
 
     [Fact]

@@ -1,0 +1,43 @@
+namespace RaftKv.Node.Limits;
+
+/// <summary>A write that waits in an <see cref="AdmissionQueue"/>. Whoever removes it from the queue completes it.</summary>
+internal sealed class AdmissionWaiter(long bytes, AdmissionKind kind, long startedAt, CancellationToken token) : ReusableTaskSource<AdmissionTicket>
+{
+    public long Bytes => bytes;
+
+    public AdmissionKind Kind => kind;
+
+    public long StartedAt => startedAt;
+
+    public bool MayOvertake => kind == AdmissionKind.Ordinary && token.CanBeCanceled;
+
+    public CancellationTokenRegistration Registration { get; set; }
+
+    public ValueTask<AdmissionTicket> Task => new(this, Version);
+
+    public void Admit(AdmissionTicket ticket)
+    {
+        Registration.Unregister();
+        // A token with many waiters is canceled long before its last callback runs.
+        if (token.IsCancellationRequested)
+        {
+            ticket.Dispose();
+            Cancel();
+            return;
+        }
+        TrySucceed(ticket);
+    }
+
+    public void Refuse(RaftKvException reason)
+    {
+        Registration.Unregister();
+        TryFail(reason);
+    }
+
+    public void Cancel() => TryFail(new TaskCanceledException(null, null, token));
+
+    protected override void OnResultConsumed()
+    {
+        // Not pooled, because a cancellation callback may still refer to it.
+    }
+}

@@ -1,0 +1,144 @@
+namespace RaftKv.Node.Limits;
+
+/// <summary>Decides how many bytes of writes may be in flight, from the latencies of completed writes. Not thread-safe.</summary>
+/// <remarks>
+/// Writes complete in order, so the bytes in flight at a write's admission, divided by its latency, are a rate that the cluster has reached. The
+/// window is that rate times the unloaded latency, plus a short queue. docs/internals/admission.md gives the reasons for each rule.
+/// </remarks>
+/// <param name="timeout">The request timeout.</param>
+/// <param name="bytesMax">The largest window.</param>
+internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
+{
+    public const long InitialBytes = 128 * 1024;
+
+    private const long BytesMin = 8 * 1024;
+    private const int GrowthFactorMax = 4;
+
+    // Writers that each queue the same number of bytes at a bottleneck get similar shares of it.
+    private const long QueuedBytesTarget = 1024 * 1024;
+    private const long QueuedBytesMin = 32 * 1024;
+
+    private static readonly TimeSpan UnloadedLatencyLifetime = TimeSpan.FromSeconds(30);
+
+    // Renewals and heartbeats wait behind the writes in flight, so a long request timeout must not lengthen the queue.
+    private readonly TimeSpan _delayMax = TimeSpan.FromTicks(Math.Min(timeout.Ticks / 5, TimeSpan.TicksPerSecond));
+
+    private long _measuredBytes;
+    private long _startBytes = InitialBytes;
+    private TimeSpan _unloadedLatency = TimeSpan.FromDays(1);
+    private TimeSpan _unloadedLatencySeenAt;
+    private TimeSpan _lastProbeLatency = TimeSpan.FromDays(1);
+    private TimeSpan _lastCompletionAt;
+
+    // A latency that a smaller window did not shorten.
+    private TimeSpan _toleratedLatency;
+    private TimeSpan _shrunkAt = TimeSpan.MinValue;
+    private (long Bytes, TimeSpan Latency)? _beforeShrinking;
+
+    public long Bytes { get; private set; } = Math.Min(InitialBytes, bytesMax);
+
+    /// <summary>The highest latency among about the last window of writes.</summary>
+    public TimeSpan RecentLatency { get; private set; }
+
+    // With group commit, a write also waits for the flush before its own. The third part lets the window grow.
+    private TimeSpan PipelineLatency => _unloadedLatency + Min(2 * _unloadedLatency, timeout / 8);
+
+    /// <summary>Forgets a large window after a pause, because the next writes may meet another bottleneck.</summary>
+    public void OnFirstWrite(TimeSpan now)
+    {
+        if (now - _lastCompletionAt > _delayMax)
+            Resize(Math.Min(_measuredBytes, QueuedBytesTarget));
+    }
+
+    public void OnCompleted(in AdmissionSample write, TimeSpan now)
+    {
+        TimeSpan latency = TimeSpan.FromTicks(Math.Max(1, (now - write.AdmittedAt).Ticks));
+        _lastCompletionAt = now;
+        RecentLatency = latency > RecentLatency ? latency : RecentLatency - ((RecentLatency - latency) * write.Bytes / write.InFlightBytes);
+        UpdateUnloadedLatency(write, latency, now);
+        if (latency <= PipelineLatency + _delayMax)
+        {
+            _toleratedLatency = TimeSpan.Zero;
+            _beforeShrinking = null;
+            if (GrowthFactorMax * write.InFlightBytes > _measuredBytes)
+                Resize(Math.Max(_measuredBytes, Math.Min(TargetBytes(write, latency), GrowthFactorMax * write.InFlightBytes)));
+        }
+        else if (latency > _toleratedLatency && HasFilledWindow(write))
+        {
+            OnSlowWrite(write, latency, now);
+        }
+    }
+
+    public void OnTimedOut(in AdmissionSample write, TimeSpan now)
+    {
+        if (!HasFilledWindow(write))
+            return;
+        _beforeShrinking = null;
+        Shrink(write, timeout, now);
+    }
+
+    private static TimeSpan Min(TimeSpan left, TimeSpan right) => left < right ? left : right;
+
+    // Other writes say nothing about the current size.
+    private bool HasFilledWindow(in AdmissionSample write) => write.AdmittedAt >= _shrunkAt && write.InFlightBytes >= Bytes / 2;
+
+    private void OnSlowWrite(in AdmissionSample write, TimeSpan latency, TimeSpan now)
+    {
+        if (_beforeShrinking is { } before && latency < timeout / 2 && (latency - before.Latency).Duration() < before.Latency / 5)
+        {
+            _toleratedLatency = latency * 1.25;
+            _beforeShrinking = null;
+            Resize(before.Bytes);
+            return;
+        }
+        _beforeShrinking = (Bytes, latency);
+        Shrink(write, latency, now);
+    }
+
+    private void Shrink(in AdmissionSample write, TimeSpan latency, TimeSpan now)
+    {
+        _shrunkAt = now;
+        _startBytes = BytesMin;
+        Resize(Math.Min(Bytes / 2, TargetBytes(write, latency)));
+    }
+
+    private long TargetBytes(in AdmissionSample write, TimeSpan latency)
+    {
+        double bytesPerTick = (double)write.InFlightBytes / latency.Ticks;
+        double bytesInDelayMax = bytesPerTick * _delayMax.Ticks;
+        double queuedBytes = Math.Clamp(QueuedBytesTarget, bytesInDelayMax / 16, (bytesInDelayMax / 3) + QueuedBytesMin);
+        return (long)Math.Min((bytesPerTick * PipelineLatency.Ticks) + queuedBytes, bytesPerTick * timeout.Ticks / 2);
+    }
+
+    // A latency under load must not count as unloaded, or competing writers would lengthen each other's queues step by step.
+    private void UpdateUnloadedLatency(in AdmissionSample write, TimeSpan latency, TimeSpan now)
+    {
+        bool isLightLoad = write.InFlightBytes <= InitialBytes / 2;
+        if (write.IsProbe && isLightLoad)
+        {
+            // One probe may have met a flood that had just begun, but that explains only a short delay.
+            TimeSpan confirmedLatency = Min(latency, _lastProbeLatency);
+            _unloadedLatency = latency > _delayMax / 4 ? latency : confirmedLatency;
+            _unloadedLatencySeenAt = now;
+            _lastProbeLatency = latency;
+            _startBytes = StartBytesFor(confirmedLatency);
+            Resize(_measuredBytes);
+        }
+        else if (latency <= _unloadedLatency || (isLightLoad && now - _unloadedLatencySeenAt > UnloadedLatencyLifetime))
+        {
+            _unloadedLatency = latency;
+            _unloadedLatencySeenAt = now;
+            _startBytes = Math.Min(_startBytes, StartBytesFor(latency));
+            Resize(_measuredBytes);
+        }
+    }
+
+    // A burst must reach the largest window within half the timeout, if the window doubles once in two latencies.
+    private long StartBytesFor(TimeSpan latency) => Math.Max(InitialBytes, (long)(bytesMax * double.Exp2(-(timeout / latency) / 4)));
+
+    private void Resize(long measuredBytes)
+    {
+        _measuredBytes = measuredBytes;
+        Bytes = Math.Min(Math.Max(measuredBytes, _startBytes), bytesMax);
+    }
+}
