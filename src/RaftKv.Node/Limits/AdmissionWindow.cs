@@ -133,8 +133,8 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
         }
     }
 
-    // A burst must reach the largest window within half the timeout, if the window doubles once in two latencies.
-    private long StartBytesFor(TimeSpan latency) => Math.Max(InitialBytes, (long)(bytesMax * double.Exp2(-(timeout / latency) / 4)));
+    // A burst must reach the largest window within half the timeout, if the window doubles once in three latencies.
+    private long StartBytesFor(TimeSpan latency) => Math.Max(InitialBytes, (long)(bytesMax * double.Exp2(-(timeout / latency) / 6)));
 
     private void Resize(long measuredBytes)
     {

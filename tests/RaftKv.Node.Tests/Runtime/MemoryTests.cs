@@ -31,8 +31,9 @@ public sealed class MemoryTests
 
         long refused = 0;
         int rounds = 0;
-        // On a busy machine it takes more rounds until a sample catches high usage.
-        for (; rounds < 10 || (watch.MostInAll < BudgetBytes / 4 && rounds < 100); rounds++)
+        // On a busy machine it takes more rounds until a sample catches high usage. Only a window of each round's writes enters the log.
+        bool IsBacklogSmall() => nodes.Sum(static node => node.Status.Raft.Commit.Value - node.Status.Applied.Value) * PayloadBytes <= BudgetBytes;
+        for (; rounds < 10 || ((watch.MostInAll < BudgetBytes / 4 || IsBacklogSmall()) && rounds < 100); rounds++)
         {
             // Each round's requests eventually time out, and their entries remain.
             List<Task<bool>> flood = [.. Enumerable.Range(0, 20 * Groups).Select(n => TryProposeAsync(nodes[n % Groups / 2 * 2], PayloadBytes))];

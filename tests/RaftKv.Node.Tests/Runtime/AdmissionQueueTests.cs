@@ -1,0 +1,148 @@
+using RaftKv.Node.Limits;
+using RaftKv.Node.Tests.Support;
+
+namespace RaftKv.Node.Tests.Runtime;
+
+/// <summary>Source: docs/internals/admission.md. The rates are those of a model in virtual time.</summary>
+public sealed class AdmissionQueueTests
+{
+    [Theory]
+    [InlineData(50_000, 250, 0.002, 0)]
+    [InlineData(50_000, 250, 0.002, 1)]
+    [InlineData(50_000, 250, 0.15, 0)]
+    [InlineData(50_000, 250, 0.15, 1)]
+    [InlineData(50_000, 25, 0.002, 1)]
+    [InlineData(1_500_000, 8, 0.002, 0)]
+    [InlineData(50, 100, 0.002, 0)]
+    public void A_flood_fills_the_link_and_every_write_that_is_sent_ends_in_time(int bytes, double capacity, double latency, double patience)
+    {
+        BottleneckModel model = new() { BytesPerSecond = bytes * capacity, LatencySeconds = latency };
+        model.Flood(model.AddWriter(), bytes, 2 * capacity, from: 0, until: 15, patience);
+        model.Run();
+
+        Assert.InRange(model.Calls.Count(static call => call is { IsUseful: true, EndedAt: < 15 }) / (15 * capacity), patience > 0 ? 0.8 : 0.9, 1);
+        Assert.InRange(model.Calls.Max(static call => call.EndedAt - call.StartedAt), 0, BottleneckModel.TimeoutSeconds);
+        Assert.InRange(model.LinkDelaySecondsMax, 0, BottleneckModel.TimeoutSeconds / 2);
+        Assert.All(model.Calls.Where(static call => call.SentAs is null), call => Assert.True(patience > 0
+            ? call.Failure is OperationCanceledException
+            : call.Failure is RaftKvException { Error: RaftKvError.Busy, Outcome: WriteOutcome.NotApplied }));
+    }
+
+    [Theory]
+    [InlineData(250, 0, 0, 0.2)]
+    [InlineData(250, 1, 0, 0.2)]
+    [InlineData(250, 1, 2, 0.2)]
+    [InlineData(25, 1, 0, 0.05)]
+    public void Three_flooding_members_each_get_a_share_whichever_begins(double capacity, double stagger, int leader, double shareMin)
+    {
+        BottleneckModel model = new() { BytesPerSecond = 50_000 * capacity };
+        AdmissionQueue[] writers = [model.AddWriter(), model.AddWriter(), model.AddWriter()];
+        foreach ((int i, AdmissionQueue writer) in writers.Index())
+        {
+            model.At(i * 0.1, () => _ = model.WriteAsync(writer, 10));
+            model.Flood(writer, 50_000, 1.2 * capacity, from: 1 + (i * stagger), until: 10, isFollower: i != leader);
+        }
+        model.Run();
+
+        Assert.All(writers, writer => Assert.InRange(
+            model.Calls.Count(call => call.Writer == writer && call is { IsUseful: true, EndedAt: > 5 and < 10 }) / (5 * capacity), shareMin, 1));
+    }
+
+    [Theory]
+    [InlineData(0.002, 0, 2000)]
+    [InlineData(0.15, 0, 400)]
+    [InlineData(0.3, 0, 200)]
+    [InlineData(0.002, 0.3, 120)]
+    [InlineData(0.002, 1, 30)]
+    public void A_burst_from_idle_succeeds_if_the_largest_window_would_complete_it_in_half_the_timeout(double latency, double flush, int megabytes)
+    {
+        BottleneckModel model = new() { LatencySeconds = latency, FlushSeconds = flush };
+        AdmissionQueue writer = model.AddWriter();
+        _ = model.WriteAsync(writer, 10);
+        for (int i = 0; i < 10 * megabytes; i++)
+            model.At(60, () => _ = model.WriteAsync(writer, 100_000));
+        model.Run();
+
+        Assert.Equal(model.Calls.Count, model.Calls.Count(static call => call.IsUseful));
+    }
+
+    [Theory]
+    [InlineData(0.15)]
+    [InlineData(0.6)]
+    [InlineData(1.5)]
+    public void A_higher_latency_alone_makes_no_caller_wait(double latency)
+    {
+        BottleneckModel model = new() { LatencySeconds = 0.02 };
+        AdmissionQueue writer = model.AddWriter();
+        for (int i = 0; i < 200; i++)
+            _ = RepeatAsync();
+        model.At(0.5, () => model.LatencySeconds = latency);
+        model.Run();
+
+        Assert.InRange(model.Calls.Where(static call => call.StartedAt > 8).Max(static call => call.EndedAt - call.StartedAt), 0, 1.05 * latency);
+
+        async Task RepeatAsync()
+        {
+            while (model.Seconds < 12)
+                await model.WriteAsync(writer, 10_000).InPlace();
+        }
+    }
+
+    [Fact]
+    public void The_window_shrinks_when_the_link_narrows()
+    {
+        BottleneckModel model = new() { BytesPerSecond = 12_500_000 };
+        model.Flood(model.AddWriter(), 50_000, 300, from: 0, until: 15);
+        model.At(3, () => model.BytesPerSecond /= 25);
+        model.Run();
+
+        Assert.DoesNotContain(model.Calls, static call => call is { StartedAt: > 6, SentAs: not null, IsUseful: false });
+        Assert.InRange(model.Calls.Count(static call => call is { EndedAt: > 10 and < 15, IsUseful: true }), 45, 51);
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void Under_a_flood_releases_succeed_and_overtake_no_earlier_write(double patience)
+    {
+        BottleneckModel model = new() { BytesPerSecond = 2_500_000 };
+        AdmissionQueue writer = model.AddWriter();
+        model.Flood(writer, 50_000, 250, from: 0, until: 10, patience);
+        List<BottleneckModel.Call> releases = [];
+        for (int i = 0; i < 50; i++)
+            model.At(i * 0.2, () => _ = ReleaseAsync());
+        model.Run();
+
+        Assert.Equal(50, releases.Count(static release => release.IsUseful));
+        Assert.All(releases, release =>
+            Assert.DoesNotContain(model.Calls, call => call.StartedAt < release.StartedAt && call.SentAs > release.SentAs));
+
+        async Task ReleaseAsync() => releases.Add(await model.WriteAsync(writer, 100, AdmissionKind.Release, patience: 5).InPlace());
+    }
+
+    [Fact]
+    public void Callers_with_tokens_keep_their_order_while_none_gives_up()
+    {
+        BottleneckModel model = new() { BytesPerSecond = 2_500_000 };
+        model.Flood(model.AddWriter(), 50_000, 100, from: 0, until: 12, patience: 60);
+        model.Run();
+
+        long?[] sent = [.. model.Calls.Select(static call => call.SentAs).Where(static order => order is not null)];
+        Assert.InRange(sent.Length, 600, model.Calls.Count - 1);
+        Assert.Equal(sent.Order(), sent);
+    }
+
+    [Fact]
+    public void Beyond_the_memory_for_waiters_a_write_fails_at_once_but_a_release_still_waits()
+    {
+        BottleneckModel model = new();
+        AdmissionQueue writer = model.AddWriter(waitingBytesMax: 10 * (100_000 + AdmissionQueue.OverheadBytes));
+        for (int i = 0; i < 20; i++)
+            _ = model.WriteAsync(writer, 100_000);
+        _ = model.WriteAsync(writer, 100, AdmissionKind.Release);
+
+        Assert.Equal(8, model.Calls.Count(static call => call.Failure is RaftKvException { Error: RaftKvError.Busy }));
+        model.Run();
+        Assert.Equal(13, model.Calls.Count(static call => call.IsUseful));
+    }
+}
