@@ -382,32 +382,8 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
             AwaitableProposal.Rent(payload.Span, _runtime.ProposalLimiter, _runtime.Host.Metrics, _runtime.EnvelopePool, completesOnCommit);
         proposal.RegisterCancellation(cancellationToken);
         ValueTask<CommandResult> completion = proposal.Task;
-        Invariant.Check(ticket?.TryAddOwner() != false);
-        if ((ticket ?? _runtime.Admission.TryEnter(payload.Length)) is { } ownTicket)
-        {
-            proposal.Admit(ownTicket, _options.TickInterval);
-            _runtime.Post(proposal, _runtime.ProposalLimiter.InFlightCount == 1);
-        }
-        else
-        {
-            _ = PostWhenAdmittedAsync(proposal, payload.Length, cancellationToken);
-        }
+        _runtime.Propose(proposal, payload.Length, ticket, cancellationToken);
         return completion;
-    }
-
-    private async Task PostWhenAdmittedAsync(AwaitableProposal proposal, int payloadBytes, CancellationToken cancellationToken)
-    {
-        try
-        {
-            AdmissionTicket ticket = await _runtime.Admission.EnterAsync(payloadBytes, AdmissionKind.Ordinary, cancellationToken).InPlace();
-            proposal.Admit(ticket, _options.TickInterval);
-        }
-        catch (Exception refusal)
-        {
-            proposal.Withdraw(refusal);
-            return;
-        }
-        _runtime.Post(proposal, isOnlyRequest: false);
     }
 
     private ValueTask StartReadBarrier(CancellationToken cancellationToken)

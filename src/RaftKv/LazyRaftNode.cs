@@ -17,7 +17,7 @@ namespace RaftKv;
 /// the reason why the node is not open.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The cancellation source has neither a timer nor a handle to release.")]
-internal sealed class LazyRaftNode : IRaftNode
+internal sealed class LazyRaftNode : IStoreNode
 {
     private readonly KeyValueStoreOptions _options;
     private readonly KeyValueStateMachine _machine;
@@ -126,14 +126,12 @@ internal sealed class LazyRaftNode : IRaftNode
 
     public ValueTask<CommandResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
         _node is not { } node ? ProposeWhenOpenAsync(payload.ToArray(), cancellationToken)
-        : _machine.RestoreGate.Admits(payload) || node.HasStopped ? node.ProposeAsync(payload, cancellationToken)
+        : PassesRestoreGate(payload) || node.HasStopped ? node.ProposeAsync(payload, cancellationToken)
         : ValueTask.FromException<CommandResult>(_machine.RestoreGate.CreateError());
 
-    /// <inheritdoc cref="ILocalRaftNode.ProposeAdmittedAsync"/>
-    /// <remarks>The payload must stay valid until the call ends.</remarks>
     public ValueTask<CommandResult> ProposeAdmittedAsync(
         ReadOnlyMemory<byte> payload, AdmissionTicket ticket, bool completesOnCommit, CancellationToken cancellationToken) =>
-        ConcreteNode is { } node && _machine.RestoreGate.Admits(payload)
+        ConcreteNode is { } node && PassesRestoreGate(payload)
             ? node.ProposeAdmittedAsync(payload, ticket, completesOnCommit, cancellationToken)
             : ProposeWithTimerAsync(payload, ticket, completesOnCommit, cancellationToken);
 
@@ -273,6 +271,8 @@ internal sealed class LazyRaftNode : IRaftNode
         else
             StoreLogMessages.TimerFailed(StoreLogMessages.CreateLogger(_options), exception);
     }
+
+    private bool PassesRestoreGate(ReadOnlyMemory<byte> payload) => _machine.RestoreGate.Admits(payload);
 
     // For a node that is not open yet, or that the application has implemented.
     private async ValueTask<CommandResult> ProposeWithTimerAsync(

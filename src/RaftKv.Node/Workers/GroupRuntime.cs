@@ -166,6 +166,19 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     public void Post(RequestInput request, bool isOnlyRequest) => _host.Loop.Post(_driverRunner, request, isOnlyRequest);
 
+    /// <summary>Posts a proposal as soon as it is admitted. With a ticket, the caller's own queue has admitted it.</summary>
+    public void Propose(AwaitableProposal proposal, int payloadBytes, AdmissionTicket? ticket, CancellationToken cancellationToken)
+    {
+        Invariant.Check(ticket?.TryAddOwner() != false);
+        if ((ticket ?? Admission.TryEnter(payloadBytes)) is not { } ownTicket)
+        {
+            _ = PostWhenAdmittedAsync(proposal, payloadBytes, cancellationToken);
+            return;
+        }
+        proposal.Admit(ownTicket, _host.Options.TickInterval);
+        Post(proposal, ProposalLimiter.InFlightCount == 1);
+    }
+
     public void ReclaimDiskSpace() => _machineRunner.ReclaimDiskSpace();
 
     public bool TryRequestCheckpoint() => _machineRunner.TryRequestCheckpoint();
@@ -216,6 +229,20 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         await _disposeTask.InPlace();
         if (wasAlreadyClosing)
             await closeStateMachine().InPlace();
+    }
+
+    private async Task PostWhenAdmittedAsync(AwaitableProposal proposal, int payloadBytes, CancellationToken cancellationToken)
+    {
+        try
+        {
+            proposal.Admit(await Admission.EnterAsync(payloadBytes, AdmissionKind.Ordinary, cancellationToken).InPlace(), _host.Options.TickInterval);
+        }
+        catch (Exception refusal)
+        {
+            proposal.Withdraw(refusal);
+            return;
+        }
+        Post(proposal, isOnlyRequest: false);
     }
 
     private RaftKvException? CreateErrorIfNoLeader()

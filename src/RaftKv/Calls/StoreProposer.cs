@@ -14,7 +14,7 @@ namespace RaftKv.Calls;
 /// Proposes commands and returns their results. Transient failures are retried until the deadline. A retried write is applied only once, because the
 /// state machine recognizes its <see cref="WriteDeduplicationStamp"/>.
 /// </summary>
-internal sealed class StoreProposer(LazyRaftNode node, StoreRequestValidator validator, WriteAdmissionController admission, WriteQueues queues)
+internal sealed class StoreProposer(IStoreNode node, StoreRequestValidator validator, WriteAdmissionController admission, WriteQueues queues)
 {
     // How long to wait for a format. A new cluster activates its newest format only after its members have contacted each other.
     private static readonly TimeSpan _formatActivationWaitMax = TimeSpan.FromSeconds(1);
