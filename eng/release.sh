@@ -18,6 +18,8 @@ version=$(dotnet msbuild src/RaftKv.Cli -getProperty:Version)
 eng/check-tag "$version"
 rm -rf "$output"
 
+# These settings shorten the builds, as in .ci/run. The release's programs are verified without them.
+export DOTNET_TieredPGO=0 DOTNET_EnableWriteXorExecute=0
 mkdir "$scratch/last"
 git archive "$last_release" | tar -x -C "$scratch/last"
 dotnet pack "$scratch/last" --output "$scratch/packages" -p:RunAnalyzers=false -p:PackageVersion=0.0.0
@@ -43,9 +45,10 @@ for platform in linux-x64 linux-arm64 win-x64 osx-arm64; do
   fi
 done
 (cd "$output" && sha256sum -- * >SHA256SUMS)
+unset DOTNET_TieredPGO DOTNET_EnableWriteXorExecute
 
-# The stage of the changed mutants is left out, because all mutants run below.
-RAFTKV_ALL_RELEASES=1 .ci/run build pack quick long
+# Two stages are left out: the packages were built above, and all mutants run below.
+RAFTKV_ALL_RELEASES=1 .ci/run build quick long
 eng/verify-release "$output"
 
 RAFTKV_MUTANT_SEEDS=20000 dotnet run --project tests/RaftKv.Mutants
