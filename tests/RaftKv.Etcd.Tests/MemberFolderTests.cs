@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Etcdserverpb;
 using RaftKv.Etcd.Tests.Lives;
+using RaftKv.Etcd.Tests.Recovery;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Tests.Support;
 
@@ -271,14 +272,14 @@ public sealed class MemberFolderTests : IDisposable
         UseFirstLayout();
         if (isRestored)
             await RestoreInPlaceAsync();
-        Directory.Move(Data, Named("before"));
+        FolderImage before = new(Data);
         // With its port taken, a start ends by itself once it has come through.
         using System.Net.Sockets.TcpListener taken = new(System.Net.IPAddress.Loopback, 0);
         taken.Start();
         int step = 0;
         for (bool isThrough = false; !isThrough && step < 60;)
         {
-            Copy(Named("before"), Data);
+            before.PutBack();
             string[] arguments =
                 [.. Strace.Injecting("fsync", $"signal=KILL:when={++step}"), "serve", .. Flags, $"--listen-peer-urls=http://{taken.LocalEndpoint}"];
             isThrough = (await Programs.RunAsync(new ProcessStartInfo(strace), arguments)).ExitCode == 1;
@@ -286,7 +287,6 @@ public sealed class MemberFolderTests : IDisposable
             Assert.Equal((step, isRestored ? "backup first" : "backup first mistake"), (step, await ServeAsync()));
             if (isRestored)
                 Assert.Single(Directory.GetFiles(Path.Combine(Data, "superseded"), "store.db", SearchOption.AllDirectories));
-            Directory.Delete(Data, recursive: true);
         }
         Assert.InRange(step, 5, 59);
     }

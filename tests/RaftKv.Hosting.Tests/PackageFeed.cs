@@ -69,20 +69,20 @@ internal static class PackageFeed
         string feed = Path.Combine(AppContext.BaseDirectory, "feed");
         if (Directory.Exists(feed))
             Directory.Delete(feed, recursive: true);
-        foreach (string package in Packages)
-            await PackAsync(package, feed);
-        return feed;
-    }
-
-    private static Task<string> PackAsync(string package, string feed)
-    {
+        Directory.CreateDirectory(feed);
+        // One command packs all projects, because starting MSBuild takes longer than packing one.
+        string solution = Path.Combine(feed, "Packages.slnx");
+        IEnumerable<string> projects =
+            Packages.Select(package => Path.GetRelativePath(feed, Path.Combine(Root, "src", package, $"{package}.csproj")));
+        await File.WriteAllLinesAsync(solution, ["<Solution>", .. projects.Select(static path => $"<Project Path=\"{path}\" />"), "</Solution>"]);
         string configuration = AppContext.BaseDirectory.Contains("Release", StringComparison.Ordinal) ? "Release" : "Debug";
-        return RunAsync("dotnet",
+        await RunAsync("dotnet",
             [
-                "pack", $"src/{package}", "--no-build", "--configuration", configuration, "--output", feed, "--verbosity", "quiet",
+                "pack", solution, "-m:1", "--no-build", "--configuration", configuration, "--output", feed, "--verbosity", "quiet",
                 $"-p:RepositoryUrl={Address}.git", $"-p:NuspecOutputPath={Path.Combine(feed, "specs")}",
             ],
             Root);
+        return feed;
     }
 
     private static string FindRoot()

@@ -61,18 +61,22 @@ public sealed class ConnectionProviderTests
         Assert.Single(cluster.Log.Lines, line => line.Contains("nobody answers the door", StringComparison.Ordinal));
     }
 
+    // The cases run together, because in each the other members wait a minute for the hanging one before they bootstrap.
     [Long]
-    [Theory]
-    [InlineData(Fault.ProviderHangs)]
-    [InlineData(Fault.StreamHangs)]
-    public async Task A_provider_that_hangs_and_ignores_cancellation_does_not_block_shutdown(Fault fault)
+    [Fact]
+    public async Task A_provider_that_hangs_and_ignores_cancellation_does_not_block_shutdown()
     {
-        await using Cluster cluster = await Cluster.StartAsync(fault);
-        await cluster.Stores[1].PutAsync("k", "v", cancellationToken: Token);
+        await Task.WhenAll(StopAsync(Fault.ProviderHangs), StopAsync(Fault.StreamHangs));
 
-        await cluster.Stores[0].DisposeAsync().AsTask().WaitAsync(Until.WaitLimit, Token);
+        static async Task StopAsync(Fault fault)
+        {
+            await using Cluster cluster = await Cluster.StartAsync(fault);
+            await cluster.Stores[1].PutAsync("k", "v", cancellationToken: Token);
 
-        Assert.True(cluster.Stores[0].Completion.IsCompletedSuccessfully);
+            await cluster.Stores[0].DisposeAsync().AsTask().WaitAsync(Until.WaitLimit, Token);
+
+            Assert.True(cluster.Stores[0].Completion.IsCompletedSuccessfully, $"{fault}");
+        }
     }
 
     [Fact]

@@ -1,9 +1,15 @@
+using System.Buffers;
+
 namespace RaftKv.Etcd.Tests.Recovery;
 
 /// <summary>A copy of a folder in memory. It omits the preallocated zeros at the end of each file.</summary>
 internal sealed class FolderImage
 {
     private const int ChunkBytes = 64 * 1024;
+
+    // Tests take thousands of images, and a new large buffer for each file would cause frequent full collections.
+    [ThreadStatic]
+    private static ArrayBufferWriter<byte>? _buffer;
 
     private readonly string _root;
     private readonly List<string> _folders = [];
@@ -58,12 +64,17 @@ internal sealed class FolderImage
     private static byte[] ReadContent(FileInfo info)
     {
         using FileStream file = info.Open(FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
-        using MemoryStream content = new();
-        byte[] chunk = new byte[Math.Min(ChunkBytes, file.Length)];
-        // Only a log is too long to read, and it has no gaps.
-        while (file.ReadAtLeast(chunk, chunk.Length, throwOnEndOfStream: false) is > 0 and var count
-            && (file.Length < 16 * ChunkBytes || chunk.AsSpan(0, count).ContainsAnyExcept((byte)0)))
-            content.Write(chunk, 0, count);
-        return content.GetBuffer().AsSpan(0, (int)content.Length).TrimEnd((byte)0).ToArray();
+        long length = file.Length;
+        ArrayBufferWriter<byte> content = _buffer ??= new();
+        content.ResetWrittenCount();
+        while (true)
+        {
+            Span<byte> chunk = content.GetSpan(ChunkBytes)[..ChunkBytes];
+            int count = file.ReadAtLeast(chunk, chunk.Length, throwOnEndOfStream: false);
+            // Only a log is too long to read, and it has no gaps.
+            if (count == 0 || (length >= 16 * ChunkBytes && !chunk[..count].ContainsAnyExcept((byte)0)))
+                return content.WrittenSpan[..(content.WrittenSpan.LastIndexOfAnyExcept((byte)0) + 1)].ToArray();
+            content.Advance(count);
+        }
     }
 }

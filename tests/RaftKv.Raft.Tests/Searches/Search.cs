@@ -47,13 +47,7 @@ internal sealed class Search
     private GroupState SendAllResponses(GroupState state)
     {
         for (int i = 0; i < state.Messages.Length; i++)
-        {
-            Input message = state.Messages[i];
-            GroupState next = _transitions.Step(state, message);
-            if (next.Members[message.Member] == state.Members[message.Member])
-                state = next;
-        }
-
+            state = _transitions.StepIfOnlySends(state, state.Messages[i]);
         return state;
     }
 

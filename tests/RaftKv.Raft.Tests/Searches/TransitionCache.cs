@@ -24,10 +24,23 @@ internal sealed class TransitionCache(SearchPlan plan)
 
     public GroupState Step(GroupState state, Input input)
     {
+        (MemberState next, Input[] sent) = TransitionOf(state, input);
+        return state.After(input, next, sent);
+    }
+
+    /// <summary>Takes the step only if it leaves its member unchanged.</summary>
+    public GroupState StepIfOnlySends(GroupState state, Input input)
+    {
+        (MemberState next, Input[] sent) = TransitionOf(state, input);
+        return next == state.Members[input.Member] ? state.After(input, next, sent) : state;
+    }
+
+    private (MemberState Next, Input[] Sent) TransitionOf(GroupState state, Input input)
+    {
         MemberState from = state.Members[input.Member];
         if (!from.Transitions.TryGetValue(input, out (MemberState Next, Input[] Sent) transition))
             from.Transitions.Add(input, transition = Run(state, input));
-        return state.After(input, transition.Next, transition.Sent);
+        return transition;
     }
 
     private (MemberState, Input[]) Run(GroupState state, Input input)
