@@ -290,7 +290,7 @@ internal sealed class PeerFinder
             ReportIdentityConflictIfAny(request, status);
     }
 
-    // Release 4ad1ca47 does not say why it probes, and keeps probing any address that once responded. Its probes therefore count only for a limited
+    // Version 0.1 does not say why it probes, and keeps probing any address that once responded. Its probes therefore count only for a limited
     // time, so that they cannot delay a bootstrap forever.
     private bool IsInLegacyProbeGracePeriod() => _nowTick - (_firstLegacyProbeTick ??= _nowTick) < PeerContactTable.AddressRetentionTicks;
 

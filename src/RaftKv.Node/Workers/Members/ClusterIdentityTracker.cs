@@ -13,7 +13,7 @@ namespace RaftKv.Node.Workers;
 internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long processInstanceId, ClusterConflictReporter? conflictReporter = null)
     : IClusterIdentityTracker
 {
-    // Release 4ad1ca47 recognizes RefusalCode.HasCluster by these words, so they must not change.
+    // Version 0.1 recognizes RefusalCode.HasCluster by these words, so they must not change.
     private const string HasClusterDataRefusalText = "holds the data of the cluster";
     private const string EmptyNonMemberRefusalText = "has an empty data directory and does not belong to the cluster";
 
