@@ -39,12 +39,14 @@ public sealed class ContinuationTests
             calls.OfPrimitives(store);
             calls.OfQueues(store);
             calls.OfIntegrations(store);
-            if (client is not null)
-                calls.OfClient(client);
+            if (port is not null)
+                calls.OfClient(port.Url);
             if (store != member)
                 return;
             calls.OfMember(member);
             calls.OfNode();
+            calls.OfHost();
+            calls.OfLocalStore();
         }
     }
 

@@ -7,7 +7,11 @@ using RaftKv.Hosting.Locks;
 using RaftKv.Housekeeping;
 using RaftKv.Node;
 using RaftKv.Objects;
+using RaftKv.Operations;
+using RaftKv.Raft;
+using RaftKv.Storage.Local;
 using RaftKv.Tests.Objects;
+using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 using RaftKv.Watch;
 
@@ -21,6 +25,7 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
     private static readonly JsonTypeInfo<int> Number = ViewTests.ViewJson.Default.Int32;
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
     private static readonly byte[] Bytes = [1];
+    private static readonly NodeId Unknown = new(99);
 
     public void OfKeysAndLeases(IKeyValueStore store)
     {
@@ -29,6 +34,8 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         Call("expiring put", () => store.PutAsync("e", "1", new PutOptions { TimeToLive = Hour }));
         Call("get", () => store.GetAsync("k"));
         Call("typed get", () => store.GetAsync("k", Number));
+        Call("typed put", () => store.PutAsync("k", 1, Number));
+        Call("typed range", () => store.RangeAsync(keys, Number));
         Call("range", () => store.RangeAsync(keys));
         Call("count", () => store.CountAsync(keys));
         First("enumerate", store.EnumerateAsync(keys));
@@ -36,6 +43,8 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         Call("transact", () => store.TransactAsync(Transaction.Always(Operation.Put("k", "2"))));
         Call("update", () => store.UpdateAsync("k", Number, static number => number + 1));
         Call("optimistic", () => store.TransactAsync(static transaction => transaction.GetAsync("k").AsTask()));
+        Call("optimistic range", () => store.TransactAsync(transaction => transaction.RangeAsync(keys).AsTask()));
+        Call("optimistic count", () => store.TransactAsync(transaction => transaction.CountAsync(keys).AsTask()));
         Call("delete", () => store.DeleteAsync("k"));
         Call("compact", () => store.CompactAsync(revision));
         Call("restore revision", () => store.GetRestoreRevisionAsync());
@@ -54,7 +63,8 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         Call("close view", view.DisposeAsync);
         Mirror mirror = CallTask("open mirror", () => Mirror.OpenAsync(store, KeyRange.Prefix("v/")));
         run("wait for mirror", () => WaitForNextPut(revision => mirror.WaitAsync(revision)));
-        Call("close mirror", mirror.DisposeAsync);
+        First("follow mirror", mirror.FollowAsync());
+        run("close mirror", () => Task.WhenAll(mirror.Completion, mirror.DisposeAsync().AsTask()));
 
         Task WaitForNextPut(Func<long, Task> wait) =>
             Task.WhenAll(wait(store.PutAsync("v/a", "1").AsTask().Result.Revision + 1), store.PutAsync("v/a", "2").AsTask());
@@ -69,6 +79,7 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         Call("guarded write", () => held.TransactAsync(Transaction.Always(Operation.Put("g", ""))));
         Call("release", held.ReleaseAsync);
         Call("dispose hold", Call("semaphore", () => store.Semaphores.AcquireAsync("s", 2)).DisposeAsync);
+        Call("release permit", Call("try semaphore", () => store.Semaphores.AcquireOrDefaultAsync("s", 2))!.ReleaseAsync);
         Call("barrier", () => store.Barriers.SignalAndWaitAsync("b", 1));
         Call("add", () => store.Counters.AddAsync("c"));
         Call("read counter", () => store.Counters.GetAsync("c"));
@@ -90,6 +101,7 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         WaitOptions lasting = new() { TimeToLive = Hour, WaitTimeout = Hour };
         Call("enqueue", () => queues.EnqueueAsync("q", Bytes));
         Call("prepare", () => queues.PrepareEnqueueAsync("q", Bytes));
+        Call("prepare schedule", () => queues.PrepareScheduleAsync("q", Bytes));
         string id = Call("schedule", () => queues.ScheduleAsync("q", Bytes, Hour));
         Call("retry now", () => queues.RetryNowAsync("q", id));
         Call("cancel", () => queues.CancelAsync("q", id));
@@ -101,6 +113,9 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         Call("abandon", () => item.AbandonAsync());
         item = Call("take again", () => queues.TakeAsync("q", lasting))!;
         Call("complete", () => item.CompleteAsync());
+        Call("enqueue another", () => queues.EnqueueAsync("q", Bytes));
+        item = Call("take another", () => queues.TakeAsync("q", lasting))!;
+        Call("try complete", () => item.TryCompleteAsync(Transaction.Always(Operation.Put("g", ""))));
         First("list dead letters", queues.ListDeadLettersAsync("q"));
         Call("requeue one", () => queues.RequeueDeadLetterAsync("q", id));
         Call("requeue all", () => queues.RequeueDeadLettersAsync("q"));
@@ -119,11 +134,13 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         Call("provider release", Call("provider lock", () => new StoreLockProvider(store).CreateLock("p").AcquireAsync()).DisposeAsync);
     }
 
-    public void OfClient(RaftKvClient client)
+    public void OfClient(string endPoint)
     {
+        RaftKvClient client = new(new RaftKvClientOptions { EndPoints = endPoint, RequestTimeout = TimeSpan.FromMinutes(1) });
         run("server status", () => client.Administration.GetStatusAsync());
         run("list members", () => client.Administration.ListMembersAsync());
         run("download backup", () => client.Administration.BackupAsync(Stream.Null));
+        Call("close client", client.DisposeAsync);
     }
 
     public void OfMember(KeyValueStore store)
@@ -131,11 +148,25 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         Call("read barrier", () => store.ReadBarrierAsync());
         Call("read", () => store.ReadAsync(Transaction.Always(Operation.Range(KeyRange.All)), serializable: false));
         Call("open range", () => store.OpenRangeAsync(KeyRange.All)).Dispose();
-        Call("open session", () => store.OpenWriteSessionAsync());
+        Call("try read", () => store.TryReadAsync(Transaction.Always(Operation.Range(KeyRange.All)), serializable: false, long.MaxValue));
+        Call("open image", () => store.OpenImageAsync()).Dispose();
+        long session = Call("open session", () => store.OpenWriteSessionAsync());
+        Call("write once", () => store.WriteOnceAsync(Operation.Put("g", ""), new WriteId(session, 0, 1)));
+        long lease = Call("member's grant", () => store.Leases.GrantAsync(Hour)).Id;
+        Call("member's revoke", () => store.RevokeLeaseAsync(lease));
+        using WatchSet watches = store.OpenWatches();
+        watches.Add(1, KeyRange.Prefix("g"));
+        run("wait for watches", () => Task.WhenAll(watches.WaitAsync(), store.PutAsync("g", "").AsTask()));
         Call("drop old values", () => store.DropOldValuesAsync(Bytes));
         Call("list alarms", () => store.Alarms.ListAsync());
         Call("end alarm", () => store.Alarms.EndAsync(AlarmKind.NoSpace));
         Call("list records", () => store.Records.ListAsync());
+        Call("change record", () => store.Records.ChangeAsync([new() { Name = "r", Value = Bytes }]));
+        Call("get record", () => store.Records.GetAsync("r"));
+        Rejected("transfer", () => store.TransferLeadershipAsync(Unknown));
+        Rejected("move leader", () => store.Members.MoveLeaderAsync(Unknown));
+        Rejected("operator's transfer", () => store.Operations.MoveLeaderAsync(Unknown.Value));
+        Rejected("operator's change", () => store.Operations.ChangeMembersAsync(new() { Action = MembershipAction.Promote, Member = Unknown.Value }));
         run("wait for leader", () => store.WaitForLeaderAsync());
         First("watch leader", store.WatchLeaderAsync());
         run("activate format", () => store.Members.ActivateFormatAsync());
@@ -146,7 +177,17 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         Call("execute", () => bank.ExecuteAsync(new Note("n")));
         Call("query", () => bank.QueryAsync(static state => state.Sum()));
         run("snapshot", () => bank.SnapshotAsync());
+        First("follow object", bank.FollowAsync(static state => state.Sum()));
+        CallTask("object's log", () => store.ReplicatedObjects.ReadLogAsync("bank")).Dispose();
+        CallTask("object's state", () => store.ReplicatedObjects.ReadStateAsync("bank")).Dispose();
+        Rejected("skip command", () => store.ReplicatedObjects.SkipCommandAsync("bank", "1"));
         KeyValueStore other = CallTask("open store", () => KeyValueStore.OpenAsync(new() { Storage = new MemoryDirectory() }));
+        run("start store", () => other.StartAsync());
+        run("erase", () => other.EraseAsync());
+        run("force erasure", () => other.ForceErasureAsync());
+        run("dismiss", () => other.DismissFormerMembersAsync([]));
+        Call("raise alarm", () => other.Alarms.RaiseAsync(AlarmKind.NoSpace));
+        run("disarm", () => other.Operations.DisarmAsync());
         run("prepare stop", () => other.PrepareStopAsync(TimeSpan.Zero));
         run("close store", () => Task.WhenAll(other.Completion, other.DisposeAsync().AsTask()));
     }
@@ -162,8 +203,35 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
         Call("node's barrier", () => node.ReadBarrierAsync());
         run("node's leadership", () => node.WaitForLeadershipAsync());
         run("node's backup", () => node.BackupAsync(Stream.Null));
+        run("node's leader change", () => node.WaitForLeaderChangeAsync(known: null));
+        Rejected("node's transfer", () => node.TransferLeadershipAsync(Unknown));
+        run("prepare node's stop", () => node.PrepareStopAsync(TimeSpan.Zero));
         run("stop node", () => Task.WhenAll(node.Stopped, node.DisposeAsync().AsTask()));
     }
+
+    public void OfHost()
+    {
+        NodeHost host = CallTask("open host", () => NodeHost.OpenAsync(new() { Storage = new MemoryDirectory() }));
+        RaftNode group = CallTask("start group", () => host.StartGroupAsync(new GroupId(1), [], new EmptyMachine()));
+        run("stop group", () => group.StopAsync(static () => default));
+        run("forget group", () => host.ForgetGroupAsync(new GroupId(1)));
+        run("stop host", () => Task.WhenAll(host.Stopped, host.DisposeAsync().AsTask()));
+    }
+
+    public void OfLocalStore()
+    {
+        using TemporaryFolder folder = new();
+        using LocalStore store = LocalStore.Open(folder.Path);
+        LocalBatch batch = new();
+        batch.Put(Bytes, Bytes);
+        run("local commit", () => store.CommitAsync(batch));
+        run("local conditional commit", () => store.TryCommitAsync(batch));
+    }
+
+    // A failure must cross the boundary like a result. The synchronous continuation keeps the thread that reports it.
+    private void Rejected(string name, Func<Task> call) => run(name, () => call().ContinueWith(
+        task => Assert.True(task.Exception is not null, $"'{name}' was not rejected."),
+        CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default));
 
     private void Call(string name, Func<ValueTask> call) => run(name, () => call().AsTask());
 
