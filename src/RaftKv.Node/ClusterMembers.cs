@@ -31,7 +31,7 @@ public sealed class ClusterMembers
     /// <param name="status">Returns the Raft status.</param>
     /// <param name="post">Passes requests to the driver.</param>
     public ClusterMembers(Func<RaftStatus> status, Action<RequestInput> post)
-        : this(status, (change, cancellationToken) => AwaitableMembershipChange.RunAsync(change, status(), post).WaitAsync(cancellationToken))
+        : this(status, (change, cancellationToken) => AwaitableMembershipChange.RunAsync(change, status(), post).OrCanceled(cancellationToken))
     {
     }
 

@@ -75,7 +75,7 @@ public interface IRaftNode
     {
         // An application's own implementation cannot override this method, and has no other way to report changes.
         while (Status is { StopReason: null } status && !condition(status))
-            await Task.Delay(TimeSpan.FromMilliseconds(20), Scheduler.FromTimeProvider(Time), cancellationToken).InPlace();
+            await InPlaceTask.DelayCanceledOnPool(TimeSpan.FromMilliseconds(20), Scheduler.FromTimeProvider(Time), cancellationToken).InPlace();
     }
 
     /// <inheritdoc cref="RaftNode.StopAsync"/>

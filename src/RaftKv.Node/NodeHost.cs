@@ -47,7 +47,7 @@ public sealed class NodeHost : IAsyncDisposable
         get
         {
             lock (_lock)
-                return [.. _groups.Values.OfType<RaftNode>().Where(node => !node.Stopped.Origin().IsCompleted)];
+                return [.. _groups.Values.OfType<RaftNode>().Where(node => !node.Stopped.ToLibrary().IsCompleted)];
         }
     }
 
@@ -241,7 +241,7 @@ public sealed class NodeHost : IAsyncDisposable
         AmbientContext.Clear();
         await node.Stopped.InPlace();
         Task disposal = node.DisposeAsync().AsTaskInPlace();
-        await Task.WhenAny(disposal).InPlace();
+        await disposal.WhenEnded().InPlace();
         lock (_lock)
         {
             _inFlightTasks.RemoveWhere(static task => task.IsCompleted);
@@ -258,10 +258,10 @@ public sealed class NodeHost : IAsyncDisposable
 
     private async Task CloseWhenFaultedAsync()
     {
-        RaftKvException error = await _runtime.WhenFaulted.ConfigureAwait(true);
+        RaftKvException error = await _runtime.WhenFaulted.OnExecutor();
         lock (_lock)
             _disposeTask ??= _runtime.WorkThreads.RunAsync(() => CloseAsync(error));
-        await _disposeTask.ConfigureAwait(true);
+        await _disposeTask.OnExecutor();
     }
 
     private async Task CloseAsync(RaftKvException? error)
@@ -272,14 +272,13 @@ public sealed class NodeHost : IAsyncDisposable
             (runningNodes, inFlightTasks) = ([.. _groups.Values.OfType<RaftNode>()], [.. _inFlightTasks]);
         try
         {
-            await Task.WhenAll(runningNodes.Select(node => node.DisposeAsync().AsTaskInPlace())).ConfigureAwait(true);
+            await Task.WhenAll(runningNodes.Select(node => node.DisposeAsync().AsTaskInPlace())).OnExecutor();
         }
         finally
         {
             // Close the host even if a state machine throws while stopping. Operations in flight report their errors to their own callers.
-            await Task.WhenAll(inFlightTasks).ConfigureAwait(
-                ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-            await _runtime.CloseAsync().ConfigureAwait(true);
+            await Task.WhenAll(inFlightTasks).OnExecutorIgnoringFailure();
+            await _runtime.CloseAsync().OnExecutor();
             _runtime.UnlockDirectory();
             _stopCompletion.TrySetResult(error);
         }

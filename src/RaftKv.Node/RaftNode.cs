@@ -60,7 +60,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     public NodeId? Leader => Status.Raft.Leader is var leader && leader != NodeId.None ? leader : null;
 
     /// <summary>Completes when the node has stopped. The result is null if it was disposed, and otherwise the error that stopped it.</summary>
-    public Task<RaftKvException?> Stopped => _stopped.CaughtUp();
+    public Task<RaftKvException?> Stopped => _stopped.WithCurrentStatus();
 
     /// <summary>
     /// Completes when the state machine has applied everything that this member knew to be committed at its start. This needs no other member. A sole
@@ -190,7 +190,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
             return Task.FromCanceled<NodeId>(cancellationToken);
         AwaitableLeadershipTransfer transfer = new(target);
         _runtime.Post(transfer, isOnlyRequest: true);
-        return transfer.Task.WaitAsync(cancellationToken).ToApplication();
+        return transfer.Task.OrCanceled(cancellationToken).ToApplication();
     }
 
     /// <summary>Waits until this member knows a leader, and returns it.</summary>

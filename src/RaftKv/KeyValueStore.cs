@@ -51,8 +51,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         (_components, _node, _machine, _validator, _reader, _proposer) =
             (components, components.Node, components.Machine, components.Validator, components.Reader, components.Proposer);
         _completion = components.Completion.ToApplication();
-        // This marks the copy as observed, so that a failure that nobody awaits raises no UnobservedTaskException.
-        _ = _completion.Origin();
+        _completion.MarkFailureAsObserved();
         _closingSignal = new ClosingSignal(_completion, () => _node.Stopped.IsCompleted);
         _leaderChangedDispatcher = new LeaderChangedDispatcher(this);
         _beginSnapshotCopy = () =>
@@ -66,7 +65,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         new(loggerFactory, () => $"{Diagnostics.ClusterId}/{Diagnostics.NameOf(Status.NodeId)}");
 
     /// <summary>Completes when the store is closed. If a fatal error stops the member, the task fails with that error.</summary>
-    public Task Completion => _completion.CaughtUp();
+    public Task Completion => _completion.WithCurrentStatus();
 
     /// <summary>The maximum key size, in bytes.</summary>
     /// <value><see cref="KeyValueStoreOptions.KeyBytesMax"/>.</value>
@@ -725,7 +724,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private async IAsyncEnumerable<WatchBatch> WatchAfterOpenAsync(
         KeyRange range, WatchOptions watchOptions, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        await _node.OpenOnDemandAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _node.OpenOnDemandAsync().OrCanceled(cancellationToken).ConfigureAwait(false);
         // Start at the revision at which the store opened, because other callers that waited for it may have written already.
         WatchOptions optionsWithStartRevision = watchOptions.WithStartRevisionIfUnset(_node.RevisionAtOpen + 1);
         await foreach (WatchBatch batch in WatchAsync(range, optionsWithStartRevision, cancellationToken).ConfigureAwait(false))

@@ -76,7 +76,7 @@ internal sealed class LazyRaftNode : IStoreNode
 
     bool IRaftNode.HasStopped => _node?.HasStopped ?? _openedSignal.Task.IsFaulted;
 
-    public Task<RaftKvException?> Stopped => _node?.Stopped.Origin() ?? WaitForStopAsync();
+    public Task<RaftKvException?> Stopped => _node?.Stopped.ToLibrary() ?? WaitForStopAsync();
 
     public ClusterMembers Members =>
         _node?.Members ?? new ClusterMembers(() => _unopenedStatus.Raft, _ => throw _unopenedStatus.StopReason!);
@@ -116,7 +116,7 @@ internal sealed class LazyRaftNode : IStoreNode
     {
         try
         {
-            await OpenOnDemandAsync().WaitAsync(_options.RequestTimeout, Time, cancellationToken).InPlace();
+            await OpenOnDemandAsync().OrTimedOut(_options.RequestTimeout, Time, cancellationToken).InPlace();
         }
         catch (TimeoutException)
         {
@@ -159,13 +159,13 @@ internal sealed class LazyRaftNode : IStoreNode
     public async Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default)
     {
         StoreCallDeadline deadline = await StartDeadlineAndOpenAsync(cancellationToken).InPlace();
-        ValueTask<NodeId> leaderTask = new(_node!.WaitForLeaderAsync(cancellationToken).Origin());
+        ValueTask<NodeId> leaderTask = new(_node!.WaitForLeaderAsync(cancellationToken).ToLibrary());
         return await deadline.WithDeadline(leaderTask, WriteOutcome.NotApplied).InPlace();
     }
 
     public async Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default)
     {
-        await Task.WhenAny(OpenOnDemandAsync()).WaitAsync(cancellationToken).InPlace();
+        await OpenOnDemandAsync().WhenEnded().OrCanceled(cancellationToken).InPlace();
         return _node is { } node
             ? await node.WaitForLeaderChangeAsync(known, cancellationToken).InPlace()
             : new LeaderChange { Leader = null, Term = default, Reason = LeaderChangeReason.MemberStopped };
@@ -193,7 +193,7 @@ internal sealed class LazyRaftNode : IStoreNode
             _stopping.Cancel();
             openAttempt = _openAttempt ?? Task.CompletedTask;
         }
-        await Task.WhenAny(openAttempt).InPlace();
+        await openAttempt.WhenEnded().InPlace();
         if (_node is { } node)
         {
             await node.StopAsync(closeMachine).InPlace();

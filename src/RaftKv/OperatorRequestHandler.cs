@@ -145,8 +145,8 @@ internal sealed class OperatorRequestHandler(KeyValueStore store, Func<StoreSnap
     private OperatorResponse ServeDiagnosis(OperatorRequest request, IOperatorConnection connection, CancellationToken stoppingToken)
     {
         Task<string> collectTask = store.Diagnostics.CollectWithKeysAsync(request.WithHashes, stoppingToken);
-        while (Task.WhenAny(collectTask, Task.Delay(KeepAliveInterval, store.TimeProvider, CancellationToken.None))
-            .GetAwaiter().GetResult() != collectTask)
+        while (!InPlaceTask.WhenAny(collectTask, InPlaceTask.Delay(KeepAliveInterval, store.TimeProvider))
+            .GetAwaiter().GetResult().Is(collectTask))
             Send(connection, new OperatorResponse { More = true });
         return new OperatorResponse { Facts = collectTask.GetAwaiter().GetResult() };
     }

@@ -23,7 +23,7 @@ internal static class StoreStartupWaiter
             LogIndex commitIndex = node.Status.Raft.Commit;
             try
             {
-                await node.Recovered.WaitAsync(stallTimeout, clock, cancellationToken).InPlace();
+                await node.Recovered.OrTimedOut(stallTimeout, clock, cancellationToken).InPlace();
                 return;
             }
             catch (TimeoutException) when (node.Status.Raft is { Configuration.Voters: [_] } status

@@ -1,10 +1,11 @@
+using System.Runtime.CompilerServices;
 using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
 using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace RaftKv.Tidy;
 
-/// <summary>Checks src/RaftKv against "Wait for a task" in CONTRIBUTING.md. Each entry in the lists names a type or one of its methods.</summary>
+/// <summary>Checks src/RaftKv and src/RaftKv.Node against docs/internals/threading.md. An entry in a list names a type or its method.</summary>
 public sealed class AwaitTests
 {
     private static readonly string[] MayUseThreadPool =
@@ -19,7 +20,50 @@ public sealed class AwaitTests
 
         // These call a cloud SDK, which needs the thread pool anyway.
         "BucketRequest", "BucketTarget", "RangeRequestStream",
+
+        // These call the application's streams, or HTTP.
+        "ConnectionProviderAdapter", "CustomConnectionStream", "HttpTunnel", "HttpTunnelDialer", "MachineBackupReader",
+
+        // These hand work to the thread pool for all other code.
+        "ReusableTaskSource", "ThreadScheduler", "WorkerPool",
     ];
+
+    private static readonly string[] MayCancelDelay =
+    [
+        // These continue on the thread pool anyway.
+        "OptimisticTransactionRunner", "WatchedRangeCache",
+
+        // This releases a long timer for which nothing waits any more.
+        "ErasureConditionWaiter",
+
+        // Only a caller that gives up during one of these rare polls waits for the thread pool.
+        "IRaftNode.WaitForStatusAsync", "StoreReader",
+    ];
+
+    private static readonly string[] MayKeepCallerContext =
+    [
+        // These send no request.
+        "Elections.LogLeadershipAsync", "LockTelemetry.RecordEndAsync", "QueueConsumer.NotifyWhenReleasedAsync", "WaiterRouter.PassTurnAsync",
+        "LeaseRenewalBatcher.CompleteAsync", "WatchSet.WakeAfterRetryDelayAsync",
+
+        // These work for a caller that is still waiting.
+        "UpdatePipeline.RunBatchAsync", "UpdatePipeline.RecomputeFromStoredValueAsync", "WaiterRouter.FindFirstRouteAsync",
+        "ObjectCommandSender.EnqueueWhenAdmittedAsync",
+
+        // Other background work starts these.
+        "BufferedQueueWatcher.RunAsync", "ObjectSnapshotManager.StoreSnapshotAsync",
+    ];
+
+    // A thread of the library has no caller. The others restore the context in a scope, or pass the rule on to their callers.
+    private static readonly string[] MayChangeContextSynchronously =
+    [
+        "TimerThreadTimeProvider.Fire", "WorkerPool.Run", "ReplicatedObject.SerializeAndCopy", "RebuildableObjectState.Apply",
+        "StoreEnvironment.EnterSharingScope",
+    ];
+
+    // These implement the boundary, or convert the value tasks of the application's streams.
+    private static readonly string[] MayUseAsTask =
+        ["ApplicationBoundary", "AsTaskContinuationDetector", "CustomConnectionStream", "MachineBackupReader"];
 
     private static readonly string[] MayBlock =
     [
@@ -27,10 +71,8 @@ public sealed class AwaitTests
         "RangeRequestStream", "BackupReadAttempt", "OperatorRequestHandler", "BackupScheduler.Dispose",
     ];
 
-    private static readonly MemberAccessExpressionSyntax[] Accesses =
-    [
-        .. Repository.Files("src/RaftKv/", ".cs").SelectMany(file => AccessesIn(Repository.Parse(file))),
-    ];
+    private static readonly MemberAccessExpressionSyntax[] StoreAccesses = AccessesUnder("src/RaftKv/");
+    private static readonly MemberAccessExpressionSyntax[] Accesses = [.. StoreAccesses, .. AccessesUnder("src/RaftKv.Node/")];
 
     [Fact]
     public void Async_iterators_never_continue_on_the_completing_thread() =>
@@ -40,14 +82,52 @@ public sealed class AwaitTests
     [Long]
     [Fact]
     public void Only_async_iterators_and_listed_code_continue_on_the_thread_pool() =>
-        RequireListed(access => access.Name.Identifier.Text == "ConfigureAwait" && !IsInIterator(access), MayUseThreadPool);
+        RequireListed(Accesses.Where(UsesThreadPool), "await with InPlace(), and start work through the Scheduler", MayUseThreadPool);
 
     [Fact]
-    public void Only_listed_code_blocks_on_a_task() => RequireListed(IsBlocking, MayBlock);
+    public void Only_listed_code_blocks_on_a_task() => RequireListed(StoreAccesses.Where(IsBlocking), "await with InPlace()", MayBlock);
 
     [Fact]
     public void The_library_converts_its_own_value_tasks_without_a_thread_switch() =>
-        Offenders.None(Accesses.Where(access => access.Name.Identifier.Text == "AsTask").Select(access => $"{Locate(access)}: use AsTaskInPlace()"));
+        RequireListed(Named("AsTask"), "use AsTaskInPlace()", MayUseAsTask);
+
+    [Fact]
+    public void Only_listed_code_cancels_a_delay() =>
+        RequireListed(Named("DelayCanceledOnPool"), "use InPlaceTask.Delay(duration, clock).OrCanceled(token)", MayCancelDelay);
+
+    [Fact]
+    public void Only_the_jobs_of_the_runtime_resume_on_a_captured_context() => Forbid(
+        Accesses.Where(access => CapturesContext(access) && EnclosingNames(access)[0] is not ("InPlaceAwait" or "ExecutorAwait"))
+            .Concat(Named("OnExecutor", "OnExecutorIgnoringFailure").Intersect(StoreAccesses)),
+        "use OnExecutor() in a job of Executor.RunAsync, and InPlace() elsewhere");
+
+    [Fact]
+    public void The_first_of_several_tasks_is_not_compared_by_reference() => Forbid(
+        Named("WhenAny").Where(access => access.Ancestors().Any(outer => outer is BinaryExpressionSyntax { OperatorToken.Text: "==" or "!=" })),
+        "use endedTask.Is(task), because the task may be the application's copy");
+
+    [Fact]
+    public void No_task_is_unwrapped_only_for_the_side_effect() =>
+        Forbid(Named("ToLibrary").Where(access => IsDiscarded(access.Parent!)), "use MarkFailureAsObserved()");
+
+    [Fact]
+    public void Threads_are_marked_only_through_the_scheduler() => Forbid(
+        Named("SetSynchronizationContext", "SendAwaitersToThreadPool")
+            .Concat<SyntaxNode>(NodesUnder<BaseObjectCreationExpressionSyntax>("src/RaftKv/", "src/RaftKv.Node/").Where(CreatesThreadOrMark))
+            .Where(node => !node.SyntaxTree.FilePath.StartsWith("src/RaftKv.Node/Threads/", StringComparison.Ordinal)),
+        "write using (clock.MarkAsLibraryThread()), or start a thread with DedicatedThreadContext.StartMarkedThread");
+
+    [Fact]
+    public void Background_work_leaves_the_trace_of_the_caller_that_starts_it() => RequireListed(
+        NodesUnder<InvocationExpressionSyntax>("src/RaftKv/").Where(IsDiscarded).SelectMany(FunctionsCalledBy)
+            .Where(function => IsAsync(function) && !function.DescendantNodes().OfType<MemberAccessExpressionSyntax>().Any(ChangesContext)),
+        "nothing awaits this method, so begin it with TraceSuppressor.Suppress()", MayKeepCallerContext);
+
+    [Long]
+    [Fact]
+    public void Only_async_methods_leave_the_context_of_their_caller() => RequireListed(
+        AccessesUnder("src/").Where(access => ChangesContext(access) && !IsAsync(FunctionOf(access))),
+        "this also changes the caller's context, so move it into an async method", MayChangeContextSynchronously);
 
     [Theory]
     [InlineData("task.GetAwaiter().GetResult()", true)]
@@ -60,13 +140,46 @@ public sealed class AwaitTests
     public void The_check_recognizes_blocking_waits(string expression, bool isBlocking) =>
         Assert.Equal(isBlocking, AccessesIn(CSharpSyntaxTree.ParseText($"_ = {expression};")).Any(IsBlocking));
 
-    private static void RequireListed(Func<MemberAccessExpressionSyntax, bool> isRestricted, string[] allowed)
+    private static void Forbid(IEnumerable<SyntaxNode> uses, string advice) => Offenders.None(uses.Select(use => $"{Locate(use)}: {advice}"));
+
+    private static void RequireListed(
+        IEnumerable<SyntaxNode> restricted, string advice, string[] allowed, [CallerArgumentExpression(nameof(allowed))] string list = "")
     {
-        MemberAccessExpressionSyntax[] uses = [.. Accesses.Where(isRestricted)];
+        SyntaxNode[] uses = [.. restricted];
         Offenders.None(uses.Where(use => !EnclosingNames(use).Any(allowed.Contains))
-            .Select(use => $"{Locate(use)}: await with InPlace() instead of {use.Name}; see CONTRIBUTING.md")
-            .Concat(allowed.Except(uses.SelectMany(EnclosingNames)).Select(name => $"{name}: remove or rename this unused entry in the list")));
+            .Select(use => $"{Locate(use)}: {advice}, or add {EnclosingNames(use)[1]} to {list} with a reason")
+            .Concat(allowed.Except(uses.SelectMany(EnclosingNames)).Select(name => $"{name}: remove or rename this unused entry in {list}")));
     }
+
+    private static bool UsesThreadPool(MemberAccessExpressionSyntax access) => access.Name.Identifier.Text switch
+    {
+        "ConfigureAwait" => !CapturesContext(access) && !IsInIterator(access),
+        "Run" => access.Expression.ToString() == "Task",
+        string name => name is "StartNew" or "QueueUserWorkItem" or "UnsafeQueueUserWorkItem",
+    };
+
+    private static bool CapturesContext(MemberAccessExpressionSyntax access) =>
+        access is { Name.Identifier.Text: "ConfigureAwait", Parent: InvocationExpressionSyntax call }
+        && call.ArgumentList.DescendantTokens().Any(token => token.Text is "true" or "ContinueOnCapturedContext");
+
+    private static bool ChangesContext(MemberAccessExpressionSyntax access) => access.Expression is IdentifierNameSyntax && access.ToString()
+        is "TraceSuppressor.Suppress" or "TraceSuppressor.UseOwnParent" or "AmbientContext.Clear" or "StoreEnvironment.EnterSharingScope";
+
+    private static bool CreatesThreadOrMark(BaseObjectCreationExpressionSyntax creation) =>
+        ((creation as ObjectCreationExpressionSyntax)?.Type ?? (creation.Parent?.Parent?.Parent as VariableDeclarationSyntax)?.Type)
+            ?.GetLastToken().Text is "Thread" or "SynchronizationContextScope";
+
+    private static bool IsDiscarded(SyntaxNode call) =>
+        call.Parent is ExpressionStatementSyntax or AssignmentExpressionSyntax { Left: IdentifierNameSyntax { Identifier.Text: "_" } };
+
+    // Without a compilation, only the functions of the same type can be found.
+    private static IEnumerable<SyntaxNode> FunctionsCalledBy(InvocationExpressionSyntax call) =>
+        call.Expression is IdentifierNameSyntax { Identifier.Text: string name } && name.EndsWith("Async", StringComparison.Ordinal)
+            ? call.FirstAncestorOrSelf<TypeDeclarationSyntax>()!.DescendantNodes()
+                .Where(node => ((node as MethodDeclarationSyntax)?.Identifier ?? (node as LocalFunctionStatementSyntax)?.Identifier)?.Text == name)
+            : [];
+
+    private static bool IsAsync(SyntaxNode? function) => function?.ChildTokens().Any(token => token.IsKind(SyntaxKind.AsyncKeyword)) == true;
 
     private static bool IsBlocking(MemberAccessExpressionSyntax access) => access.Name.Identifier.Text switch
     {
@@ -91,6 +204,14 @@ public sealed class AwaitTests
     }
 
     private static string Locate(SyntaxNode node) => $"{node.SyntaxTree.FilePath}:{node.GetLocation().GetLineSpan().EndLinePosition.Line + 1}";
+
+    private static IEnumerable<MemberAccessExpressionSyntax> Named(params string[] names) =>
+        Accesses.Where(access => names.Contains(access.Name.Identifier.Text));
+
+    private static MemberAccessExpressionSyntax[] AccessesUnder(string folder) => [.. NodesUnder<MemberAccessExpressionSyntax>(folder)];
+
+    private static IEnumerable<T> NodesUnder<T>(params string[] folders) => folders.SelectMany(folder => Repository.Files(folder, ".cs"))
+        .SelectMany(file => Repository.Parse(file).GetRoot().DescendantNodes().OfType<T>());
 
     private static IEnumerable<MemberAccessExpressionSyntax> AccessesIn(SyntaxTree tree) =>
         tree.GetRoot().DescendantNodes().OfType<MemberAccessExpressionSyntax>();

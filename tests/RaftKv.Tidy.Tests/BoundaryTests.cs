@@ -3,11 +3,14 @@ using System.Runtime.CompilerServices;
 
 namespace RaftKv.Tidy;
 
-/// <summary>Checks the compiled libraries against "Return a task" in CONTRIBUTING.md.</summary>
+/// <summary>Checks the compiled libraries against "Return a task" in docs/internals/threading.md.</summary>
 public sealed class BoundaryTests
 {
     private const BindingFlags Declared =
         BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Static | BindingFlags.Instance | BindingFlags.DeclaredOnly;
+
+    private const string Advice = "Return task.ToApplication(), or copy.WithCurrentStatus() for a stored copy. "
+        + "Give an async method [AsyncMethodBuilder] with ApplicationTaskBuilder or ApplicationValueTaskBuilder.";
 
     // The application calls these through public interfaces.
     private static readonly string[] ExposedTypes = ["StoreLeaseService", "StoreDistributedCache", "DistributedLockAdapter", "AcquiredLockHandle"];
@@ -38,7 +41,7 @@ public sealed class BoundaryTests
 
         Assert.NotEmpty(methods);
         Offenders.None(methods.SelectMany(method => FindUnguardedSources(method, [])
-            .Select(source => $"{NameOf(method)}: the task of {source} needs ToApplication() or a builder; see CONTRIBUTING.md")).Distinct());
+            .Select(source => $"{NameOf(method)}: the task of {source} can complete on a member's thread. {Advice}")));
     }
 
     private static IEnumerable<string> FindUnguardedSources(MethodInfo method, HashSet<MethodInfo> visited)
@@ -53,7 +56,7 @@ public sealed class BoundaryTests
         if (method.IsAbstract)
             return method.DeclaringType!.IsVisible ? [] : [NameOf(method)];
         MemberInfo[] used = [.. TypeUses.MembersUsedBy(method)];
-        if (used.Any(member => member.Name is "ToApplication" or "CaughtUp"))
+        if (used.Any(member => member.Name is "ToApplication" or "WithCurrentStatus"))
             return [];
         return
         [

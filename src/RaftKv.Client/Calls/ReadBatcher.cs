@@ -151,7 +151,7 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
                 reads[0].StartTimestamp,
                 CancellationToken.None).ConfigureAwait(false);
             long valueBytes = 0;
-            using DedicatedThreadContext.SynchronizationContextScope schedulerScope = _scheduler.MarkCurrentThread();
+            using DedicatedThreadContext.SynchronizationContextScope schedulerScope = _scheduler.MarkAsLibraryThread();
             for (int index = 0; index < reads.Count; index++)
             {
                 RangeResponse rangeResponse = response.Responses[index].ResponseRange;
@@ -164,7 +164,7 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
         catch (Exception error)
         {
             ShrinkBatchesIfTooLarge(error, reads.Count);
-            using DedicatedThreadContext.SynchronizationContextScope schedulerScope = _scheduler.MarkCurrentThread();
+            using DedicatedThreadContext.SynchronizationContextScope schedulerScope = _scheduler.MarkAsLibraryThread();
             foreach (WaitingRead read in reads)
             {
                 if (error is RaftKvException { Error: RaftKvError.Timeout or RaftKvError.NoLeader or RaftKvError.Busy }
@@ -203,7 +203,7 @@ internal sealed class ReadBatcher(RetryingCallRunner callRunner, TimeProvider ti
 
         public void Cancel(CancellationToken cancellationToken)
         {
-            using (scheduler.MarkCurrentThread())
+            using (scheduler.MarkAsLibraryThread())
                 TrySetCanceled(cancellationToken);
         }
     }

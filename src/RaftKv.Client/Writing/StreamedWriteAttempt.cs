@@ -29,7 +29,7 @@ internal sealed class StreamedWriteAttempt(SessionWrite write, int sizeBytes, Sc
             Fail(new RpcException(new Status((StatusCode)failure.Code, failure.Message)));
             return;
         }
-        using (scheduler.MarkCurrentThread())
+        using (scheduler.MarkAsLibraryThread())
             TrySetResult(result);
     }
 
@@ -47,7 +47,7 @@ internal sealed class StreamedWriteAttempt(SessionWrite write, int sizeBytes, Sc
 
     private void Fail(RpcException error)
     {
-        using (scheduler.MarkCurrentThread())
+        using (scheduler.MarkAsLibraryThread())
             TrySetException(error);
     }
 

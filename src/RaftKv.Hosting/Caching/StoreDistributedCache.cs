@@ -23,7 +23,7 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
     /// <summary>Receives a warning at the first synchronous call. Null if the store responds without the thread pool.</summary>
     public ILogger? BlockingCallLogger { get; init; }
 
-    public byte[]? Get(string key) => WarnOfBlocking(GetAsync(key)).Origin().GetAwaiter().GetResult();
+    public byte[]? Get(string key) => WarnOfBlocking(GetAsync(key)).ToLibrary().GetAwaiter().GetResult();
 
     [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
@@ -41,17 +41,17 @@ internal sealed class StoreDistributedCache(IKeyValueStore store, string prefix,
         return entry.Value.ToArray();
     }
 
-    public void Refresh(string key) => WarnOfBlocking(RefreshAsync(key)).Origin().GetAwaiter().GetResult();
+    public void Refresh(string key) => WarnOfBlocking(RefreshAsync(key)).ToLibrary().GetAwaiter().GetResult();
 
     public Task RefreshAsync(string key, CancellationToken token = default) => GetAsync(key, token);
 
-    public void Remove(string key) => WarnOfBlocking(RemoveAsync(key)).Origin().GetAwaiter().GetResult();
+    public void Remove(string key) => WarnOfBlocking(RemoveAsync(key)).ToLibrary().GetAwaiter().GetResult();
 
     public Task RemoveAsync(string key, CancellationToken token = default) =>
         store.DeleteAsync(ToStoreKey(key), cancellationToken: token).AsTaskInPlace().ToApplication();
 
     public void Set(string key, byte[] value, DistributedCacheEntryOptions options) =>
-        WarnOfBlocking(SetAsync(key, value, options)).Origin().GetAwaiter().GetResult();
+        WarnOfBlocking(SetAsync(key, value, options)).ToLibrary().GetAwaiter().GetResult();
 
     [AsyncMethodBuilder(typeof(ApplicationTaskBuilder))]
     public async Task SetAsync(string key, byte[] value, DistributedCacheEntryOptions options, CancellationToken token = default)

@@ -205,7 +205,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
         // Callers that give up early are never refused.
         if (isLastingBacklog && FindOutage?.Invoke() is null)
             reporter.Warn();
-        using (_scheduler.MarkCurrentThread())
+        using (_scheduler.MarkAsLibraryThread())
             entry.Value.Cancel();
     }
 
@@ -222,7 +222,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
 
     private void Dispatch()
     {
-        using DedicatedThreadContext.SynchronizationContextScope scope = _scheduler.MarkCurrentThread();
+        using DedicatedThreadContext.SynchronizationContextScope scope = _scheduler.MarkAsLibraryThread();
         try
         {
             while (TakeNext() is { } next)
@@ -270,7 +270,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     // A job of its own, because each failure throws, and thousands of them would stop the admissions for seconds.
     private void FailLateWaiters()
     {
-        using DedicatedThreadContext.SynchronizationContextScope scope = _scheduler.MarkCurrentThread();
+        using DedicatedThreadContext.SynchronizationContextScope scope = _scheduler.MarkAsLibraryThread();
         for (bool hasMore = true; hasMore;)
         {
             AdmissionWaiter waiter;

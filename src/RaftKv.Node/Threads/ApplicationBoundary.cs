@@ -36,11 +36,14 @@ internal static class ApplicationBoundary
     }
 
     /// <summary>Returns the library's own task behind a copy. Waiting for it costs no thread switch, and no application code can delay it.</summary>
-    public static TTask Origin<TTask>(this TTask task)
+    public static TTask ToLibrary<TTask>(this TTask task)
         where TTask : Task => task.AsyncState is TaskLink link ? (TTask)link.TakeOrigin() : task;
 
+    /// <summary>Keeps a copy that the application never awaits from raising <see cref="TaskScheduler.UnobservedTaskException"/>.</summary>
+    public static void MarkFailureAsObserved(this Task copy) => (copy.AsyncState as TaskLink)?.TakeOrigin();
+
     /// <summary>For a property that always returns the same copy. Whoever has seen the origin's effects then also finds the copy complete.</summary>
-    public static TTask CaughtUp<TTask>(this TTask task)
+    public static TTask WithCurrentStatus<TTask>(this TTask task)
         where TTask : Task
     {
         if (!task.IsCompleted && DedicatedThreadContext.Owner is null)
@@ -72,7 +75,7 @@ internal static class ApplicationBoundary
         {
             if (!origin.IsCompleted)
                 return;
-            using DedicatedThreadContext.SynchronizationContextScope scope = DedicatedThreadContext.MarkCurrentThread();
+            using DedicatedThreadContext.SynchronizationContextScope scope = DedicatedThreadContext.SendAwaitersToThreadPool();
             Complete();
         }
 

@@ -12,17 +12,17 @@ internal sealed class BlockingJobRunner(TimeProvider clock)
     /// <summary>Blocks the job's thread until the task completes. The token cancels the wait even if the task ignores it.</summary>
     public InPlaceAwait.Awaitable Wait(Task task, CancellationToken cancellationToken = default)
     {
-        task = task.Origin();
+        task = task.ToLibrary();
         Scheduler.BlockUntilCompleted(task, cancellationToken);
-        return task.WaitAsync(cancellationToken).InPlace();
+        return task.OrCanceled(cancellationToken).InPlace();
     }
 
     /// <inheritdoc cref="Wait(Task, CancellationToken)"/>
     public InPlaceAwait.Awaitable<T> Wait<T>(Task<T> task, CancellationToken cancellationToken = default)
     {
-        task = task.Origin();
+        task = task.ToLibrary();
         Scheduler.BlockUntilCompleted(task, cancellationToken);
-        return task.WaitAsync(cancellationToken).InPlace();
+        return task.OrCanceled(cancellationToken).InPlace();
     }
 
     /// <summary>Blocks the job's thread until a request to the node completes. The request has its own timeout.</summary>
@@ -38,5 +38,5 @@ internal sealed class BlockingJobRunner(TimeProvider clock)
     public void Sleep(TimeSpan duration, CancellationToken cancellationToken) => Scheduler.BlockUntilCompleted(Delay(duration), cancellationToken);
 
     // Uses the scheduler's clock. The member's clock may be a fake that an application's test never advances.
-    private Task Delay(TimeSpan duration) => Task.Delay(duration, Scheduler, CancellationToken.None);
+    private Task Delay(TimeSpan duration) => InPlaceTask.Delay(duration, Scheduler);
 }

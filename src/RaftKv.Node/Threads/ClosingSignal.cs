@@ -6,13 +6,15 @@ namespace RaftKv;
 internal sealed class ClosingSignal(Task copy, Func<bool> hasStopped)
 {
     // The first continuation, so that no continuation of the application can delay it.
+#pragma warning disable RS0030 // This waits for the copy itself.
     private readonly Task _copyCompleted = Task.WhenAny(copy);
+#pragma warning restore RS0030
 
     /// <summary>Completes like <paramref name="closing"/>, but not before the copy.</summary>
     public async ValueTask WaitAfterAsync(ValueTask closing)
     {
         await closing.InPlace();
-        if (hasStopped() && !copy.CaughtUp().IsCompleted)
+        if (hasStopped() && !copy.WithCurrentStatus().IsCompleted)
             await _copyCompleted.InPlace();
     }
 }

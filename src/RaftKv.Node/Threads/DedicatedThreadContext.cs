@@ -30,13 +30,13 @@ internal sealed class DedicatedThreadContext : LibrarySynchronizationContext
     public static Scheduler? Owner => _owner;
 
     /// <summary>Sends <c>await</c> continuations to the thread pool until the result is disposed of. The thread keeps its owner.</summary>
-    public static SynchronizationContextScope MarkCurrentThread() => new(MarkerContext);
+    public static SynchronizationContextScope SendAwaitersToThreadPool() => new(MarkerContext);
 
     /// <summary>Starts a thread that is permanently marked.</summary>
     public static void StartMarkedThread(string threadName, Action threadBody) => new Thread(() =>
     {
         _isLibraryThread = true;
-        using SynchronizationContextScope scope = ThreadScheduler.Instance.MarkCurrentThread();
+        using SynchronizationContextScope scope = ThreadScheduler.Instance.MarkAsLibraryThread();
         threadBody();
     })
     { IsBackground = true, Name = threadName }.UnsafeStart();

@@ -9,7 +9,7 @@ namespace RaftKv.Node.Threads;
 internal abstract class Executor
 {
     /// <summary>Creates an executor.</summary>
-    /// <param name="hasSyncContext">Whether a job that awaits with <c>ConfigureAwait(true)</c> resumes on this executor.</param>
+    /// <param name="hasSyncContext">Whether a job that awaits with <c>OnExecutor()</c> resumes on this executor.</param>
     protected Executor(bool hasSyncContext) => SyncContext = hasSyncContext ? new ExecutorSynchronizationContext(this) : null;
 
     /// <summary>The approximate number of jobs that wait to run.</summary>
@@ -25,7 +25,7 @@ internal abstract class Executor
     /// <summary>Starts a job that resumes on this executor after each <c>await</c>, and completes with it.</summary>
     public Task RunAsync(Func<Task> job) => RunAsync(async () =>
     {
-        await job().ConfigureAwait(true);
+        await job().OnExecutor();
         return true;
     });
 
@@ -65,7 +65,7 @@ internal abstract class Executor
     {
         try
         {
-            completion.SetResult(await job().ConfigureAwait(true));
+            completion.SetResult(await job().OnExecutor());
         }
         catch (Exception e)
         {

@@ -14,9 +14,9 @@ internal static class InPlaceAwait
 
     public static Awaitable<T> InPlace<T>(this ValueTask<T> task) => new(task.ConfigureAwait(true).GetAwaiter());
 
-    public static Awaitable InPlace(this Task task) => new ValueTask(task.Origin()).InPlace();
+    public static Awaitable InPlace(this Task task) => new ValueTask(task.ToLibrary()).InPlace();
 
-    public static Awaitable<T> InPlace<T>(this Task<T> task) => new ValueTask<T>(task.Origin()).InPlace();
+    public static Awaitable<T> InPlace<T>(this Task<T> task) => new ValueTask<T>(task.ToLibrary()).InPlace();
 
     /// <summary>Like <see cref="ValueTask.AsTask"/>, which is treated as application code, but the task completes without a thread switch.</summary>
     public static async Task AsTaskInPlace(this ValueTask task) => await task.InPlace();

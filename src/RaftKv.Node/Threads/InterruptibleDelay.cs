@@ -19,7 +19,7 @@ internal static class InterruptibleDelay
     // Mark the thread, because a custom time provider's timers and token cancellations can run on any thread.
     private static void Complete(object? completion)
     {
-        using DedicatedThreadContext.SynchronizationContextScope scope = DedicatedThreadContext.MarkCurrentThread();
+        using DedicatedThreadContext.SynchronizationContextScope scope = DedicatedThreadContext.SendAwaitersToThreadPool();
         ((TaskCompletionSource)completion!).TrySetResult();
     }
 }

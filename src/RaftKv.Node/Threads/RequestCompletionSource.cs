@@ -53,7 +53,7 @@ internal sealed class RequestCompletionSource<T>(Action returnToPool) : Reusable
 
     private void Cancel(CancellationToken token)
     {
-        using DedicatedThreadContext.SynchronizationContextScope scope = DedicatedThreadContext.MarkCurrentThread();
+        using DedicatedThreadContext.SynchronizationContextScope scope = DedicatedThreadContext.SendAwaitersToThreadPool();
         TryFail(new TaskCanceledException(null, null, token));
     }
 }

@@ -10,7 +10,7 @@ internal abstract class Scheduler : TimeProvider
     /// <summary>How many jobs can run in parallel.</summary>
     public abstract int ProcessorCount { get; }
 
-    /// <summary>The synchronization context that <see cref="MarkCurrentThread"/> sets.</summary>
+    /// <summary>The synchronization context that <see cref="MarkAsLibraryThread"/> sets.</summary>
     protected abstract SynchronizationContext? ThreadMarkerContext { get; }
 
     /// <summary>Returns the scheduler behind a clock. For a clock that the application provides, that is the scheduler with real threads.</summary>
@@ -58,5 +58,5 @@ internal abstract class Scheduler : TimeProvider
     /// <summary>
     /// Keeps the application's continuations off the calling thread until the result is disposed of; see <see cref="DedicatedThreadContext"/>.
     /// </summary>
-    public DedicatedThreadContext.SynchronizationContextScope MarkCurrentThread() => new(ThreadMarkerContext, this);
+    public DedicatedThreadContext.SynchronizationContextScope MarkAsLibraryThread() => new(ThreadMarkerContext, this);
 }

@@ -37,7 +37,7 @@ internal sealed class WorkerPool : Executor
     /// <summary>Creates a pool. Its threads start on demand.</summary>
     /// <param name="name">The name of its threads.</param>
     /// <param name="threadsMax">The usual number of threads.</param>
-    /// <param name="hasSyncContext">Whether a job that awaits with <c>ConfigureAwait(true)</c> resumes on this pool.</param>
+    /// <param name="hasSyncContext">Whether a job that awaits with <c>OnExecutor()</c> resumes on this pool.</param>
     public WorkerPool(string name, int threadsMax, bool hasSyncContext = false)
         : base(hasSyncContext) => (_threadName, _regularThreadsMax) = (name, threadsMax);
 
@@ -149,7 +149,7 @@ internal sealed class WorkerPool : Executor
             if (!_overflowJobs.TryPop(out job))
                 return;
         }
-        using DedicatedThreadContext.SynchronizationContextScope scope = ThreadScheduler.Instance.MarkCurrentThread();
+        using DedicatedThreadContext.SynchronizationContextScope scope = ThreadScheduler.Instance.MarkAsLibraryThread();
         Run(job);
     }
 

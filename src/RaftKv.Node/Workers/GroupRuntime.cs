@@ -203,7 +203,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     {
         ApplicationDrainedInput drainedInput = new();
         Post(drainedInput);
-        await Task.WhenAny(drainedInput.WhenSafeToClose, _driverRunner.WhenStopped).ConfigureAwait(true);
+        await InPlaceTask.WhenAny(drainedInput.WhenSafeToClose, _driverRunner.WhenStopped).OnExecutor();
     });
 
     public void EndShutdownGracePeriod() => Post(new ShutdownTimeoutInput());
@@ -256,44 +256,44 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     // A faulted group releases its resources automatically.
     private async Task CloseWhenStoppedAsync()
     {
-        await _driverRunner.WhenStopped.ConfigureAwait(true);
-        await DisposeAsync().ConfigureAwait(true);
+        await _driverRunner.WhenStopped.OnExecutor();
+        await DisposeAsync().OnExecutor();
     }
 
     private async Task CloseAsync(Func<ValueTask> closeStateMachine)
     {
         if (_driverRunner.StopReason is null)
-            await Admission.DrainAsync(_stopTimeout / 2).ConfigureAwait(true);
+            await Admission.DrainAsync(_stopTimeout / 2).OnExecutor();
         _host.Discovery?.BeginStop();
         Post(StopInput.Instance);
         Admission.Stop();
         _stopCancellation.Cancel();
-        await (_joinTask ?? Task.CompletedTask).ConfigureAwait(true);
-        await _driverRunner.WhenStopped.ConfigureAwait(true);
+        await (_joinTask ?? Task.CompletedTask).OnExecutor();
+        await _driverRunner.WhenStopped.OnExecutor();
         _host.Discovery?.Stop();
         _host.Loop.RemoveGroup(Id, _driverRunner);
         _host.RemoveGroup(this);
         // This calls the transport, which may be what has failed.
         UnhandledErrorReporter.RunEach(() => _host.Peers.RemoveGroup(Id));
         _host.IdentityTracker.RemoveGroup(Id);
-        await _host.LogWriteWorker.DrainAsync(_logSink, out _logWritesDoneTask).ConfigureAwait(true);
+        await _host.LogWriteWorker.DrainAsync(_logSink, out _logWritesDoneTask).OnExecutor();
         try
         {
-            await _machineRunner.StopAsync().ConfigureAwait(true);
+            await _machineRunner.StopAsync().OnExecutor();
         }
         finally
         {
-            await CloseHostAndMachineAsync(closeStateMachine).ConfigureAwait(true);
+            await CloseHostAndMachineAsync(closeStateMachine).OnExecutor();
         }
     }
 
     private async Task CloseHostAndMachineAsync(Func<ValueTask> closeStateMachine)
     {
         if (_ownsHost)
-            await _host.CloseAsync().ConfigureAwait(true);
+            await _host.CloseAsync().OnExecutor();
         try
         {
-            await closeStateMachine().ConfigureAwait(true);
+            await closeStateMachine().OnExecutor();
         }
         finally
         {

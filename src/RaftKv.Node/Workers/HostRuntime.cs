@@ -252,13 +252,13 @@ internal sealed class HostRuntime : IHostMetricsSource
     public async Task CloseAsync()
     {
         if (_tickTimer is not null)
-            await _tickTimer.DisposeAsync().ConfigureAwait(true);
-        await LogWriteWorker.StopAsync().ConfigureAwait(true);
-        await _logWriteThread.StopAsync().ConfigureAwait(true);
-        await Services.ApplyThreads.StopAsync().ConfigureAwait(true);
-        await Services.CheckpointThreads.StopAsync().ConfigureAwait(true);
-        await CloseTransportAsync().ConfigureAwait(true);
-        await _loopThread.StopAsync().ConfigureAwait(true);
+            await _tickTimer.DisposeAsync().OnExecutor();
+        await LogWriteWorker.StopAsync().OnExecutor();
+        await _logWriteThread.StopAsync().OnExecutor();
+        await Services.ApplyThreads.StopAsync().OnExecutor();
+        await Services.CheckpointThreads.StopAsync().OnExecutor();
+        await CloseTransportAsync().OnExecutor();
+        await _loopThread.StopAsync().OnExecutor();
         Log.Dispose();
         Metrics.Dispose();
         // Not awaited: closing a state machine waits for its readers.
@@ -276,7 +276,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         try
         {
             if (Transport is IAsyncDisposable transport)
-                await transport.DisposeAsync().ConfigureAwait(true);
+                await transport.DisposeAsync().OnExecutor();
         }
         catch (Exception closeError)
         {

@@ -20,7 +20,7 @@ internal sealed class MachineBackupWriter(GroupRuntime group, Stream destination
         Task<OutgoingSnapshotReader?> opening = group.OpenBackupSnapshotAsync();
         try
         {
-            OutgoingSnapshotReader snapshot = await opening.WaitAsync(cancellationToken).InPlace() ?? throw StoppedError();
+            OutgoingSnapshotReader snapshot = await opening.OrCanceled(cancellationToken).InPlace() ?? throw StoppedError();
             await _threads.Run(() => CopyAsync(snapshot)).InPlace();
             return snapshot.Position;
         }

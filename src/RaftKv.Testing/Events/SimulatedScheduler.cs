@@ -14,7 +14,7 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
 
     public override long TimestampFrequency => 1_000_000;
 
-    /// <summary>Whether the calling code is inside <see cref="Scheduler.MarkCurrentThread"/>, where production runs no application code.</summary>
+    /// <summary>Whether the calling code is inside <see cref="Scheduler.MarkAsLibraryThread"/>, where production runs no application code.</summary>
     public static bool IsInSchedulerContext => SynchronizationContext.Current == _schedulerMarkerContext;
 
     protected override SynchronizationContext ThreadMarkerContext => _schedulerMarkerContext;

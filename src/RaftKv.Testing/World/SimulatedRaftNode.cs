@@ -54,16 +54,16 @@ internal sealed class SimulatedRaftNode(
         new(CallAsync(() => AwaitCompletion(innerNode.ReadBarrierAsync(cancellationToken))));
 
     public Task<LogPosition> BackupAsync(Stream destination) =>
-        CallAsync(() => new ValueTask<LogPosition>(innerNode.BackupAsync(destination).Origin()));
+        CallAsync(() => new ValueTask<LogPosition>(innerNode.BackupAsync(destination).ToLibrary()));
 
     public Task<NodeId> TransferLeadershipAsync(NodeId? target = null, CancellationToken cancellationToken = default) =>
-        CallAsync(() => new ValueTask<NodeId>(innerNode.TransferLeadershipAsync(target, cancellationToken).Origin()));
+        CallAsync(() => new ValueTask<NodeId>(innerNode.TransferLeadershipAsync(target, cancellationToken).ToLibrary()));
 
     public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
-        CallAsync(() => new ValueTask<NodeId>(innerNode.WaitForLeaderAsync(cancellationToken).Origin()));
+        CallAsync(() => new ValueTask<NodeId>(innerNode.WaitForLeaderAsync(cancellationToken).ToLibrary()));
 
     public Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
-        CallAsync(() => new ValueTask<LeaderChange>(innerNode.WaitForLeaderChangeAsync(known, cancellationToken).Origin()));
+        CallAsync(() => new ValueTask<LeaderChange>(innerNode.WaitForLeaderChangeAsync(known, cancellationToken).ToLibrary()));
 
     async Task IRaftNode.WaitForStatusAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken) =>
         await CallAsync(() => AwaitCompletion(new ValueTask(Inner.WaitForStatusAsync(condition, cancellationToken)))).InPlace();
@@ -71,7 +71,7 @@ internal sealed class SimulatedRaftNode(
     public DiskStatus GetDiskStatus() => innerNode.GetDiskStatus();
 
     public Task PrepareStopAsync(TimeSpan gracePeriod) =>
-        CallAsync(() => AwaitCompletion(new ValueTask(innerNode.PrepareStopAsync(gracePeriod).Origin())));
+        CallAsync(() => AwaitCompletion(new ValueTask(innerNode.PrepareStopAsync(gracePeriod).ToLibrary())));
 
     public Task WaitUntilMayCloseAsync() =>
         IsShuttingDown ? CallAsync(() => AwaitCompletion(new ValueTask(Inner.WaitUntilMayCloseAsync()))) : Task.CompletedTask;
@@ -83,7 +83,8 @@ internal sealed class SimulatedRaftNode(
     // A store is also closed after its process has ended, only to release its memory.
     public Task StopAsync(Func<ValueTask> closeMachine) => !IsShuttingDown
         ? closeMachine().AsTask()
-        : CallAsync(() => AwaitCompletion(new ValueTask(innerNode.StopAsync(() => new ValueTask(CloseMachineAsEventAsync(closeMachine))).Origin())));
+        : CallAsync(() => AwaitCompletion(
+            new ValueTask(innerNode.StopAsync(() => new ValueTask(CloseMachineAsEventAsync(closeMachine))).ToLibrary())));
 
     public void SendDatagram(NodeId to, ReadOnlyMemory<byte> datagram) => innerNode.SendDatagram(to, datagram);
 
@@ -154,7 +155,7 @@ internal sealed class SimulatedRaftNode(
     private Task<RaftKvException?> WaitForStopAsync()
     {
         TaskCompletionSource<RaftKvException?> pendingStopReason = new();
-        CallInProcess(() => new ValueTask<RaftKvException?>(innerNode.Stopped.Origin()), WriteOutcome.NotApplied, pendingStopReason.SetResult,
+        CallInProcess(() => new ValueTask<RaftKvException?>(innerNode.Stopped.ToLibrary()), WriteOutcome.NotApplied, pendingStopReason.SetResult,
             _ => pendingStopReason.SetResult(_finalStatus!.StopReason));
         return pendingStopReason.Task;
     }

@@ -52,7 +52,7 @@ internal readonly struct StoreCallDeadline(CallTimeout? timeout, long startTimes
     {
         try
         {
-            await stepTask.WaitAsync(TimeSpan.FromTicks(Math.Max(0, RemainingTime.Ticks)), timeout!.TimeProvider).InPlace();
+            await stepTask.OrTimedOut(TimeSpan.FromTicks(Math.Max(0, RemainingTime.Ticks)), timeout!.TimeProvider).InPlace();
         }
         catch (TimeoutException)
         {

@@ -350,9 +350,9 @@ internal sealed class StoreProposer(IStoreNode node, StoreRequestValidator valid
         }
     }
 
-    // Ends early if the member stops. Cancels the wait and not the delay, because a canceled delay would continue on the thread pool.
+    // Ends early if the member stops.
     private async ValueTask PauseAsync(TimeSpan duration, CancellationToken cancellationToken) =>
-        await Task.WhenAny(Task.Delay(duration, node.Time, CancellationToken.None), node.Stopped).WaitAsync(cancellationToken).InPlace();
+        await InPlaceTask.WhenAny(InPlaceTask.Delay(duration, node.Time), node.Stopped).OrCanceled(cancellationToken).InPlace();
 
     // Other errors are permanent, or need another member. A write with an unknown outcome is safe to retry only with a session stamp.
     private static bool CanRetry(RaftKvException failure, bool hasSession) =>

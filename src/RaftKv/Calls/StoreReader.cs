@@ -88,7 +88,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
                     Error = RaftKvError.Storage,
                 };
             }
-            await Task.Delay(SweepPollInterval, Scheduler.FromTimeProvider(node.Time), cancellationToken).InPlace();
+            await InPlaceTask.DelayCanceledOnPool(SweepPollInterval, Scheduler.FromTimeProvider(node.Time), cancellationToken).InPlace();
         }
     }
 

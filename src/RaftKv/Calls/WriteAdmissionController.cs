@@ -61,7 +61,7 @@ internal sealed class WriteAdmissionController(
         (long startTimestamp, long revision) = (node.Time.GetTimestamp(), machine.RevisionSignal.Revision);
         while (node.Time.GetElapsedTime(startTimestamp) is var waitedTime && waitedTime + PollInterval < timeout
             && ShouldWaitForSpace(command, revision, waitedTime))
-            await Task.WhenAny(Task.Delay(PollInterval, node.Time, CancellationToken.None), node.Stopped).WaitAsync(cancellationToken).InPlace();
+            await InPlaceTask.WhenAny(InPlaceTask.Delay(PollInterval, node.Time), node.Stopped).OrCanceled(cancellationToken).InPlace();
         ThrowIfRejected(command);
     }
 

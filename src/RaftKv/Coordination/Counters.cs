@@ -49,7 +49,7 @@ public sealed class Counters
         }
         if (shouldStartWriteLoop)
             _ = WritePendingBatchesAsync(counter);
-        return (await batch.Completion.Task.WaitAsync(cancellationToken).InPlace())[index]
+        return (await batch.Completion.Task.OrCanceled(cancellationToken).InPlace())[index]
             ?? throw new OverflowException($"Adding {amount} to the counter '{name}' would overflow it. Nothing was added.");
     }
 

@@ -72,7 +72,7 @@ internal sealed class WatchedRangeCache<TCopy>(
             else if (WatchEndReason is { } reason)
                 throw reason;
             else
-                await changedTask.WaitAsync(cancellationToken).ConfigureAwait(false);
+                await changedTask.OrCanceled(cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -140,7 +140,8 @@ internal sealed class WatchedRangeCache<TCopy>(
                 && !_stopSource.IsCancellationRequested)
             {
                 Volatile.Write(ref _retriedFailureMessage, failure.Message);
-                await Task.Delay(RetryDelay, timeProvider, _stopSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await InPlaceTask.DelayCanceledOnPool(RetryDelay, timeProvider, _stopSource.Token)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
             catch (Exception reason)
             {

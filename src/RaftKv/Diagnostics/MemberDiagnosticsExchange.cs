@@ -80,7 +80,7 @@ internal sealed class MemberDiagnosticsExchange(IRaftNode node, Func<long, Membe
             },
             null, RetryInterval, RetryInterval);
         SendRequests(members, pendingQuery, request);
-        await Task.WhenAny(pendingQuery.Completion.Task, timedOut.Task).WaitAsync(cancellationToken).InPlace();
+        await InPlaceTask.WhenAny(pendingQuery.Completion.Task, timedOut.Task).OrCanceled(cancellationToken).InPlace();
     }
 
     private void SendRequests(IReadOnlyList<NodeId> members, PendingQuery pendingQuery, DiagnosticsDatagram request)

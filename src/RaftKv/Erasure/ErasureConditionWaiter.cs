@@ -19,7 +19,8 @@ internal sealed class ErasureConditionWaiter(IRaftNode node, ProgressSignal prog
     public async Task<bool> WaitAsync(Func<bool> condition, TimeSpan timeout, CancellationToken cancellationToken = default)
     {
         using CancellationTokenSource waitCancellation = new();
-        Task timeoutTask = Task.Delay(timeout > TimeoutMax ? Timeout.InfiniteTimeSpan : timeout, _timeProvider, waitCancellation.Token);
+        Task timeoutTask =
+            InPlaceTask.DelayCanceledOnPool(timeout > TimeoutMax ? Timeout.InfiniteTimeSpan : timeout, _timeProvider, waitCancellation.Token);
         Task statusChangedTask = Task.CompletedTask;
         try
         {
@@ -36,7 +37,7 @@ internal sealed class ErasureConditionWaiter(IRaftNode node, ProgressSignal prog
                     return false;
                 if (statusChangedTask.IsCompleted)
                     statusChangedTask = node.WaitForStatusAsync(status => HasChanged(knownStatus, status), waitCancellation.Token);
-                await Task.WhenAny(progressTask, statusChangedTask, timeoutTask).WaitAsync(cancellationToken).InPlace();
+                await InPlaceTask.WhenAny(progressTask, statusChangedTask, timeoutTask).OrCanceled(cancellationToken).InPlace();
             }
         }
         finally

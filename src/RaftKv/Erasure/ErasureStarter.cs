@@ -119,7 +119,7 @@ internal sealed class ErasureStarter(
                 // Requests already report a missing leader, or a member that is being repaired.
                 if (failure is not RaftKvException && !_isStopped)
                     ErasureLog.Failed(logger, node.Status.NodeId, failure.Message, failure);
-                await Task.Delay(failure is RaftKvException ? RetryPause : BackupRetryDelay, _timeProvider).InPlace();
+                await InPlaceTask.Delay(failure is RaftKvException ? RetryPause : BackupRetryDelay, _timeProvider).InPlace();
             }
         }
     }
@@ -165,7 +165,7 @@ internal sealed class ErasureStarter(
         // The recorded failure and gap may be outdated. A round that began before the request can still close the gap, and the backups can then save
         // the remaining revisions. Any later round includes them anyway. A round that hangs is a failing target, and is not waited for.
         while (!earlierRound.Completion!.IsCompleted && earlierRound.TimeSinceProgress < BackupRetryDelay && ShouldStartErasure)
-            await Task.WhenAny(earlierRound.Completion, Task.Delay(RetryPause, _timeProvider)).InPlace();
+            await InPlaceTask.WhenAny(earlierRound.Completion, InPlaceTask.Delay(RetryPause, _timeProvider)).InPlace();
         return await WaitForBackupStateAsync(revision).InPlace();
     }
 

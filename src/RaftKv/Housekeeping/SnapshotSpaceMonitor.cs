@@ -52,7 +52,7 @@ internal sealed class SnapshotSpaceMonitor(IRaftNode node, KeyValueStateMachine 
             }
             while (node.Status.StopReason is null)
             {
-                await Task.Delay(PollInterval, node.Time).InPlace();
+                await InPlaceTask.Delay(PollInterval, node.Time).InPlace();
                 long neededBytes = await queryStoreBytes().InPlace();
                 await new ReadThreadAwaitable(node, CancellationToken.None);
                 long? freeBytes = machine.StoreFile.Directory.MeasureFreeBytes();

@@ -102,7 +102,7 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
         try
         {
             // A leader that cannot write ends the sweep, but does not respond about the leases that it has failed to expire.
-            await deadline.WithDeadline(new ValueTask(Task.WhenAny(requests, sweepConfirmation))).InPlace();
+            await deadline.WithDeadline(new ValueTask(InPlaceTask.WhenAny(requests, sweepConfirmation))).InPlace();
             if (IsOpen)
                 return true;
             LeaderLeaseResponse[] responses =
@@ -141,12 +141,12 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
         if (!isNewAttempt)
         {
             // An earlier attempt may fail while this call has time left, or may predate the outage. The next attempt decides in those cases.
-            await deadline.WithDeadline(new ValueTask(Task.WhenAny(attempt).WaitAsync(cancellationToken))).InPlace();
+            await deadline.WithDeadline(new ValueTask(attempt.WhenEnded().OrCanceled(cancellationToken))).InPlace();
             if (IsOpen)
                 return;
             attempt = StartOrJoinConfirmation(out _);
         }
-        await deadline.WithDeadline(new ValueTask(attempt.WaitAsync(cancellationToken))).InPlace();
+        await deadline.WithDeadline(new ValueTask(attempt.OrCanceled(cancellationToken))).InPlace();
     }
 
     private static Operation? FindKeyReadingOperation(StoreCommand command) => command switch

@@ -33,7 +33,7 @@ internal sealed class LeaseRenewalBatcher(Func<long, Task<bool>> tryRenew, TimeP
     private async Task<bool> SendAsync(long leaseId, Task renewal)
     {
         if (!_lastSentRenewal.IsCompleted)
-            await Task.WhenAny(_lastSentRenewal, Task.Delay(DelayMax, time, CancellationToken.None)).InPlace();
+            await InPlaceTask.WhenAny(_lastSentRenewal, InPlaceTask.Delay(DelayMax, time)).InPlace();
         lock (_lock)
             (_lastSentRenewal, _unsentRenewal) = (renewal, null);
         return await tryRenew(leaseId).InPlace();
@@ -41,9 +41,9 @@ internal sealed class LeaseRenewalBatcher(Func<long, Task<bool>> tryRenew, TimeP
 
     private async Task CompleteAsync(TaskCompletionSource<bool> renewal, Task<bool> response)
     {
-        await Task.WhenAny(response).InPlace();
+        await response.WhenEnded().InPlace();
         // The mark moves the callers' code to the thread pool, so that one caller cannot delay the others.
-        using (Scheduler.FromTimeProvider(time).MarkCurrentThread())
+        using (time.MarkAsLibraryThread())
             renewal.SetFromTask(response);
     }
 }

@@ -46,7 +46,7 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
         }
         if (!manager.TryAccept(call))
             Forward(call);
-        return await call.ResponseTask.WaitAsync(cancellationToken).InPlace();
+        return await call.ResponseTask.OrCanceled(cancellationToken).InPlace();
     }
 
     /// <summary>Repeats requests without a response, and fails those past their deadline. Called several times a second.</summary>

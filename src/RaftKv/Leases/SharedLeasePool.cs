@@ -47,7 +47,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
     /// <param name="forceNew">Whether the last lease for that time was found to be gone.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<long> AssignLeaseAsync(ExpiringPut put, bool forceNew, CancellationToken cancellationToken) =>
-        (await AssignLease(put, forceNew).GrantTask.WaitAsync(cancellationToken).InPlace()).Id;
+        (await AssignLease(put, forceNew).GrantTask.OrCanceled(cancellationToken).InPlace()).Id;
 
     /// <summary>Runs a write whose puts have times to live.</summary>
     /// <param name="puts">Each put that has a time to live.</param>
@@ -188,7 +188,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
         try
         {
             if (!Array.TrueForAll(assignedLeases, static sharedLease => sharedLease.GrantTask.IsCompletedSuccessfully))
-                await Task.WhenAll(assignedLeases.Select(static sharedLease => sharedLease.GrantTask)).WaitAsync(cancellationToken).InPlace();
+                await Task.WhenAll(assignedLeases.Select(static sharedLease => sharedLease.GrantTask)).OrCanceled(cancellationToken).InPlace();
             return Array.ConvertAll(assignedLeases, static sharedLease => sharedLease.Id);
         }
         catch (RaftKvException failure) when (failure.Outcome != WriteOutcome.NotApplied)
@@ -207,7 +207,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
         Task<bool> renewal = assignedLeases is [var onlyLease] ? TryRenewOneAsync(onlyLease) : TryRenewAllAsync(assignedLeases);
         try
         {
-            return await deadline.WithDeadline(new ValueTask<bool>(renewal.WaitAsync(cancellationToken)), WriteOutcome.Unknown).InPlace();
+            return await deadline.WithDeadline(new ValueTask<bool>(renewal.OrCanceled(cancellationToken)), WriteOutcome.Unknown).InPlace();
         }
         catch (RaftKvException)
         {

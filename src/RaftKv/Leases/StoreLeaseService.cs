@@ -63,7 +63,7 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
     {
         Task saveTask = _manager.StopAsync();
         if (!saveTask.IsCompleted && timeout > TimeSpan.Zero)
-            await Task.WhenAny(saveTask.WaitAsync(timeout < SaveDeadlinesTimeoutMax ? timeout : SaveDeadlinesTimeoutMax, _node.Time)).InPlace();
+            await saveTask.OrTimedOut(timeout < SaveDeadlinesTimeoutMax ? timeout : SaveDeadlinesTimeoutMax, _node.Time).WhenEnded().InPlace();
     }
 
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]

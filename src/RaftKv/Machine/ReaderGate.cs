@@ -51,7 +51,7 @@ internal sealed class ReaderGate
     public Task WaitUntilEmptyAsync(CancellationToken cancellationToken)
     {
         using (Uninterruptible.Enter(_monitor))
-            return _readerCount == 0 ? Task.CompletedTask : (_noReadersSignal ??= new TaskCompletionSource()).Task.WaitAsync(cancellationToken);
+            return _readerCount == 0 ? Task.CompletedTask : (_noReadersSignal ??= new TaskCompletionSource()).Task.OrCanceled(cancellationToken);
     }
 
     /// <summary>Blocks new readers until <see cref="Resume"/>, and returns when all current readers have left.</summary>

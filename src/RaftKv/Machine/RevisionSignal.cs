@@ -59,7 +59,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
             }
             try
             {
-                await waiter.Value.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+                await waiter.Value.Task.OrCanceled(cancellationToken).ConfigureAwait(false);
             }
             finally
             {

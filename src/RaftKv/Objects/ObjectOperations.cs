@@ -108,7 +108,7 @@ public sealed class ObjectOperations
                     .Then(CommandOutcomeWatermark.CreatePut(keyLayout, commandPosition.Revision - 1))),
                 .. skipTransaction.Success]);
         }
-        if (!(await _scheduler.HostServices.TransactAsync(skipTransaction).AsTaskInPlace().WaitAsync(cancellationToken).InPlace()).Succeeded)
+        if (!(await _scheduler.HostServices.TransactAsync(skipTransaction).AsTaskInPlace().OrCanceled(cancellationToken).InPlace()).Succeeded)
             throw NotAppliedError(notFoundMessage);
     }
 

@@ -104,7 +104,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
             }
             if (queryResult.Exists)
                 yield return queryResult.Value;
-            await nextChangeTask.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await nextChangeTask.OrCanceled(cancellationToken).ConfigureAwait(false);
 
             (bool, TResult) RunQuery(TState state)
             {

@@ -136,7 +136,7 @@ internal sealed class WatchHub(
         {
             try
             {
-                await watcher.WakeSignal.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+                await watcher.WakeSignal.Task.OrCanceled(cancellationToken).ConfigureAwait(false);
             }
             finally
             {

@@ -85,7 +85,7 @@ public sealed class WatchSet : IDisposable
             if (_wokenWatchers.Count > 0 || _revisionSignal.CloseReason is not null)
                 return Task.CompletedTask;
             _changeSignal ??= new TaskCompletionSource(_waiterOptions);
-            return _changeSignal.Task.WaitAsync(cancellationToken);
+            return _changeSignal.Task.OrCanceled(cancellationToken);
         }
     }
 

@@ -213,7 +213,7 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
     {
         NodeHost host = CallTask("open host", () => NodeHost.OpenAsync(new() { Storage = new MemoryDirectory() }));
         RaftNode group = CallTask("start group", () => host.StartGroupAsync(new GroupId(1), [], new EmptyMachine()));
-        run("stop group", () => group.StopAsync(static () => default));
+        run("stop group", () => Task.WhenAll(group.Stopped, group.StopAsync(static () => default)));
         run("forget group", () => host.ForgetGroupAsync(new GroupId(1)));
         run("stop host", () => Task.WhenAll(host.Stopped, host.DisposeAsync().AsTask()));
     }

@@ -153,7 +153,7 @@ internal sealed class CustomConnectionStream(Stream stream) : ConnectionStream
 
     private async Task DisposeAfterWriteAsync(Task writeTask)
     {
-        await writeTask.WaitAsync(CloseLingerTimeout, TimerThreadTimeProvider.Instance).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await writeTask.OrTimedOut(CloseLingerTimeout, TimerThreadTimeProvider.Instance).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _ioCancellation.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         // The connection has ended and the reason was reported, so another failure of the stream is ignored.
         await Task.Run(() => stream.DisposeAsync().AsTask()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

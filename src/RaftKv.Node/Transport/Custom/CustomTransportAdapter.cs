@@ -203,7 +203,7 @@ internal sealed class CustomTransportAdapter : IHostTransport, ITransportReceive
         if (!_isRunning)
             return;
         // The thread belongs to the transport. The caller of a membership change must not continue on it.
-        using DedicatedThreadContext.SynchronizationContextScope scope = _scheduler.MarkCurrentThread();
+        using DedicatedThreadContext.SynchronizationContextScope scope = _scheduler.MarkAsLibraryThread();
         if (datagram.Kind is ControlDatagramKind.Hello or ControlDatagramKind.Welcome)
             _handshake.OnGreeting(from, datagram);
         else if (datagram.Kind == ControlDatagramKind.MembershipRequest && Accept(from))

@@ -141,7 +141,7 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
     {
         // A failure is safe to ignore: a replica that was not added asks again, and an unrecorded address is discovered again.
         Task changeTask = Group.ChangeMembershipAsync(change);
-        await changeTask.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await changeTask.OnExecutorIgnoringFailure();
         RunFinderUnderLock(finder => finder.OnMembershipChangeCompleted(changeTask.IsCompletedSuccessfully));
     });
 

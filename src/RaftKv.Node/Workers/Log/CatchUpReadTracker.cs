@@ -21,7 +21,7 @@ internal sealed class CatchUpReadTracker(CatchUpThrottle throttle)
     /// <summary>Completes when the throttle allows the entries to be sent.</summary>
     public async ValueTask ThrottleAndEndReadAsync(LogIndex startIndex, long bytes)
     {
-        await throttle.ThrottleAsync(bytes).ConfigureAwait(true);
+        await throttle.ThrottleAsync(bytes).OnExecutor();
         lock (_lock)
             _inFlightStartIndexes.Remove(startIndex);
     }

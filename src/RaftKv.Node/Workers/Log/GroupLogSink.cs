@@ -131,7 +131,7 @@ internal sealed class GroupLogSink(
     // A read error faults only this group.
     private async Task ReadAsync(LogRange range, bool isForPeer)
     {
-        await readLimiter.AcquireReadSlotAsync(isForPeer).ConfigureAwait(true);
+        await readLimiter.AcquireReadSlotAsync(isForPeer).OnExecutor();
         long payloadBytes = 0;
         try
         {
@@ -139,7 +139,7 @@ internal sealed class GroupLogSink(
             payloadBytes = SumPayloadBytes(entries.Span);
             readLimiter.ReserveMemory(payloadBytes);
             if (isForPeer)
-                await _catchUpReads.ThrottleAndEndReadAsync(range.First, payloadBytes).ConfigureAwait(true);
+                await _catchUpReads.ThrottleAndEndReadAsync(range.First, payloadBytes).OnExecutor();
             postInput(new LogReadInput(range, entries));
         }
         catch (Exception e)

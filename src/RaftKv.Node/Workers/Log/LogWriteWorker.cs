@@ -121,7 +121,7 @@ internal sealed class LogWriteWorker
         TaskCompletionSource drainCompletion = new();
         Enqueue(groupSink, drainCompletion.SetResult);
         writesDoneTask = drainCompletion.Task;
-        return Task.WhenAny(writesDoneTask, _jobs.Completion, _diskFullSignal.Task);
+        return InPlaceTask.WhenAny(writesDoneTask, _jobs.Completion, _diskFullSignal.Task);
     }
 
     // A full disk is ignored here, because the next write reports it and waits.

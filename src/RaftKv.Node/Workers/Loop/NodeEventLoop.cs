@@ -201,7 +201,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     // deadlock on it.
     private void Run(int roundsMax, bool appliesInline = false)
     {
-        using DedicatedThreadContext.SynchronizationContextScope scope = _scheduler.MarkCurrentThread();
+        using DedicatedThreadContext.SynchronizationContextScope scope = _scheduler.MarkAsLibraryThread();
         using AmbientContext.Scope ambient = AmbientContext.EnterEmpty();
         IInlinableWorkItem? inlineWork = RunRounds(roundsMax);
         if (appliesInline)

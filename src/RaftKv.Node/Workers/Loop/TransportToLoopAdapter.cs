@@ -16,7 +16,7 @@ internal sealed class TransportToLoopAdapter(
     public ValueTask ReceiveAsync(IReadOnlyList<Message> messages, CancellationToken stopping)
     {
         ValueTask postTask = loop.PostAsync(messages);
-        return postTask.IsCompletedSuccessfully ? postTask : new ValueTask(postTask.AsTaskInPlace().WaitAsync(stopping));
+        return postTask.IsCompletedSuccessfully ? postTask : new ValueTask(postTask.AsTaskInPlace().OrCanceled(stopping));
     }
 
     public void PeerApplied(NodeId peer, GroupId group, LogIndex applied) => loop.Post(group, new PeerAppliedInput(peer, applied));

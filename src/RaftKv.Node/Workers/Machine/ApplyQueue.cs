@@ -102,11 +102,11 @@ internal sealed class ApplyQueue : IApplySink
     {
         _batcher.ApplyDelayedEntriesNow();
         _batcher.Dispose();
-        await _jobs.StopAsync().ConfigureAwait(true);
+        await _jobs.StopAsync().OnExecutor();
         if (_checkpointQueue is not null)
-            await _checkpointQueue.StopAsync().ConfigureAwait(true);
+            await _checkpointQueue.StopAsync().OnExecutor();
         if (_incomingSnapshotManager is not null)
-            await _incomingSnapshotManager.StopAsync().ConfigureAwait(true);
+            await _incomingSnapshotManager.StopAsync().OnExecutor();
     }
 
     /// <summary>Runs an action on the caller's thread, while no snapshot is being installed.</summary>

@@ -40,7 +40,7 @@ internal sealed class IncomingSnapshotManager
     public async Task StopAsync()
     {
         _currentFetch = null;
-        await _newFetches.StopAsync().ConfigureAwait(true);
+        await _newFetches.StopAsync().OnExecutor();
         lock (_machineLock)
             CloseReceiver();
     }

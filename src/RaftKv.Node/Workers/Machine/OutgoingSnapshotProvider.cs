@@ -26,14 +26,14 @@ internal sealed class OutgoingSnapshotProvider(
     /// <inheritdoc cref="IHostedGroup.OpenSnapshotAsync"/>
     /// <remarks>A queue that has stopped drops its work, so the stop ends the wait too.</remarks>
     public async Task<ISnapshotReader?> OpenAsync(LogPosition minimumPosition) =>
-        await (await Task.WhenAny(OpenAndAdmitAsync(minimumPosition), _stopSignal.Task).ConfigureAwait(true)).ConfigureAwait(true);
+        await (await InPlaceTask.WhenAny(OpenAndAdmitAsync(minimumPosition), _stopSignal.Task).OnExecutor()).OnExecutor();
 
     /// <summary>Opens a snapshot that includes a command, or returns null if the group stops. The caller cancels the snapshot to close it.</summary>
     /// <remarks>The driver is not notified, because a backup needs no log. So a slow backup neither retains entries nor is cancelled.</remarks>
     public async Task<OutgoingSnapshotReader?> OpenForBackupAsync(LogIndex lastCommand)
     {
         Task<OutgoingSnapshotReader?> opening = OpenIncludingAsync(new LogPosition(default, lastCommand));
-        await Task.WhenAny(opening, _stopSignal.Task).InPlace();
+        await InPlaceTask.WhenAny(opening, _stopSignal.Task).InPlace();
         return publisher.Status.StopReason is null ? await opening.InPlace() ?? throw MachineBackupErrors.SnapshotTooOld(lastCommand) : null;
     }
 
@@ -42,28 +42,28 @@ internal sealed class OutgoingSnapshotProvider(
     {
         _stopSignal.SetResult(null);
         if (_backgroundOpenQueue is not null)
-            await _backgroundOpenQueue.StopAsync().ConfigureAwait(true);
+            await _backgroundOpenQueue.StopAsync().OnExecutor();
         OutgoingSnapshotReader[] openSnapshots;
         lock (_lock)
             openSnapshots = [.. _openSnapshots];
         foreach (OutgoingSnapshotReader snapshot in openSnapshots)
             snapshot.Cancel("the group has stopped on the sender");
-        await Task.WhenAll(openSnapshots.Select(static snapshot => snapshot.WhenDisposed)).ConfigureAwait(true);
+        await Task.WhenAll(openSnapshots.Select(static snapshot => snapshot.WhenDisposed)).OnExecutor();
     }
 
     private async Task<ISnapshotReader?> OpenAndAdmitAsync(LogPosition minimumPosition)
     {
-        OutgoingSnapshotReader? snapshot = await TryOpenAsync(minimumPosition).ConfigureAwait(true);
+        OutgoingSnapshotReader? snapshot = await TryOpenAsync(minimumPosition).OnExecutor();
         // A member that rebuilds its state may have released its log beyond this member's last checkpoint, so it needs a newer one.
         if (snapshot is null && publisher.Status.Applied >= minimumPosition.Index)
         {
-            await applyQueue.CheckpointAsync().ConfigureAwait(true);
-            snapshot = await TryOpenAsync(minimumPosition).ConfigureAwait(true);
+            await applyQueue.CheckpointAsync().OnExecutor();
+            snapshot = await TryOpenAsync(minimumPosition).OnExecutor();
         }
         if (snapshot is null)
             return null;
         postInput(snapshot);
-        return await snapshot.WhenAdmitted.ConfigureAwait(true);
+        return await snapshot.WhenAdmitted.OnExecutor();
     }
 
     private async Task<OutgoingSnapshotReader?> OpenIncludingAsync(LogPosition appliedPosition)

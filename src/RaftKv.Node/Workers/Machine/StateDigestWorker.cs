@@ -46,7 +46,7 @@ internal sealed class StateDigestWorker
     /// <summary>Disposes of any queued slice. No slice may be opened afterwards.</summary>
     public async Task StopAsync()
     {
-        await _digestTriggerQueue.StopAsync().ConfigureAwait(true);
+        await _digestTriggerQueue.StopAsync().OnExecutor();
         Interlocked.Exchange(ref _queuedSlice, null)?.Slice.Dispose();
     }
 

@@ -120,15 +120,15 @@ internal sealed class StateMachineRunner
         DiskSpaceGuard?.Dispose();
         try
         {
-            await _applyQueue.StopAsync().ConfigureAwait(true);
+            await _applyQueue.StopAsync().OnExecutor();
         }
         finally
         {
             if (_snapshotProvider is not null)
-                await _snapshotProvider.StopAsync().ConfigureAwait(true);
+                await _snapshotProvider.StopAsync().OnExecutor();
             (_machine as InMemoryStateMachine)?.Close();
             if (_digestWorker is not null)
-                await _digestWorker.StopAsync().ConfigureAwait(true);
+                await _digestWorker.StopAsync().OnExecutor();
         }
     }
 

@@ -23,7 +23,7 @@ internal sealed class ClusterJoinWorker(
     {
         while (!stopping.IsCancellationRequested && !group.Status.Raft.Configuration.IsMember(options.NodeId))
         {
-            MembershipCallResult callResult = await RequestJoinAsync(stopping).ConfigureAwait(true);
+            MembershipCallResult callResult = await RequestJoinAsync(stopping).OnExecutor();
             if (callResult.Response?.Status == MembershipResponseStatus.Done)
             {
                 NodeLog.JoinDone(host.Logger, options.NodeId, group.Id, _contactAddress);
@@ -35,7 +35,7 @@ internal sealed class ClusterJoinWorker(
             {
                 LogRefusal(callResult.Response?.Reason ?? callResult.FailureReason);
                 (_leader, _contactAddress) = (NodeId.None, options.JoinThrough!);
-                await InterruptibleDelay.WaitAsync(_backoff.NextDelay(), host.Clock, stopping).ConfigureAwait(true);
+                await InterruptibleDelay.WaitAsync(_backoff.NextDelay(), host.Clock, stopping).OnExecutor();
             }
         }
     }
@@ -45,7 +45,7 @@ internal sealed class ClusterJoinWorker(
         // The leader responds within its own request timeout, which may be longer than this node's.
         using CancellationTokenSource timeoutSource = new(2 * options.RequestTimeout, host.Clock);
         using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(timeoutSource.Token, stopping);
-        return await forwarder.SendMembershipRequestAsync(_leader, _contactAddress, _request, linkedCancellation.Token).ConfigureAwait(true);
+        return await forwarder.SendMembershipRequestAsync(_leader, _contactAddress, _request, linkedCancellation.Token).OnExecutor();
     }
 
     // Follows only one redirect from the known member, because a deposed leader's hint is unreliable.

@@ -68,7 +68,7 @@ internal sealed class MembershipChangeRouter(IHostedGroup group, IHostTransport 
     {
         try
         {
-            await group.ChangeMembershipAsync(change).WaitAsync(token).InPlace();
+            await group.ChangeMembershipAsync(change).OrCanceled(token).InPlace();
             return null;
         }
         catch (OperationCanceledException)

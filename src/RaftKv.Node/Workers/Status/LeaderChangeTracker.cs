@@ -36,7 +36,7 @@ internal sealed class LeaderChangeTracker
                     return _lastChange;
                 nextChangeTask = _nextChangeSignal.Task;
             }
-            await nextChangeTask.WaitAsync(cancellationToken).InPlace();
+            await nextChangeTask.OrCanceled(cancellationToken).InPlace();
         }
     }
 

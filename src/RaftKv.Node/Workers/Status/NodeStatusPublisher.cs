@@ -54,7 +54,7 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
             // Check after subscribing, so that a status published in between is not missed.
             if (condition(Status))
                 return;
-            await nextPublishTask.WaitAsync(cancellationToken).InPlace();
+            await nextPublishTask.OrCanceled(cancellationToken).InPlace();
         }
     }
 
@@ -66,7 +66,7 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
             leaderKnownTask = _leaderKnownSignal.Task;
         try
         {
-            return await leaderKnownTask.WaitAsync(timeout, clock, cancellationToken).InPlace();
+            return await leaderKnownTask.OrTimedOut(timeout, clock, cancellationToken).InPlace();
         }
         catch (TimeoutException)
         {

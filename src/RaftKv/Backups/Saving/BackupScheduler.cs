@@ -161,7 +161,7 @@ internal sealed class BackupScheduler : IDisposable
         TimeSpan formatWaitMax = FormatActivationWaitMax < timeout / 2 ? FormatActivationWaitMax : timeout / 2;
         while (_node.Status is { StopReason: null, Raft.Role: Role.Leader } currentStatus && !IsBackupLeader(currentStatus)
             && _node.Time.GetElapsedTime(startTimestamp) < formatWaitMax)
-            await Task.Delay(FormatPollInterval, _node.Time).InPlace();
+            await InPlaceTask.Delay(FormatPollInterval, _node.Time).InPlace();
         // The leadership can move away and back between two ticks of the timer. No round may start before the canceled jobs have ended.
         Task cancellationTask;
         lock (_lock)
@@ -171,7 +171,7 @@ internal sealed class BackupScheduler : IDisposable
             cancellationTask = _jobCancellationTask;
         }
         if (IsBackupLeader(_node.Status) && !cancellationTask.IsCompleted)
-            await Task.WhenAny(cancellationTask, Task.Delay(RemainingTime(), _node.Time)).InPlace();
+            await InPlaceTask.WhenAny(cancellationTask, InPlaceTask.Delay(RemainingTime(), _node.Time)).InPlace();
         RaftNodeStatus status = _node.Status;
         TrackLeader(status);
         lock (_lock)
@@ -186,7 +186,7 @@ internal sealed class BackupScheduler : IDisposable
         }
         try
         {
-            await (_finalRoundJob?.Completion ?? Task.CompletedTask).WaitAsync(RemainingTime(), _node.Time).InPlace();
+            await (_finalRoundJob?.Completion ?? Task.CompletedTask).OrTimedOut(RemainingTime(), _node.Time).InPlace();
         }
         catch (TimeoutException)
         {
@@ -221,7 +221,7 @@ internal sealed class BackupScheduler : IDisposable
             _isClosed = true;
             jobsEndedTask = CancelJobs(_writer, null);
         }
-        _jobRunner.Scheduler.BlockUntilCompleted(jobsEndedTask.WaitAsync(StopTimeout, _jobRunner.Scheduler));
+        _jobRunner.Scheduler.BlockUntilCompleted(jobsEndedTask.OrTimedOut(StopTimeout, _jobRunner.Scheduler));
         // The store closes next, so release the views even of jobs that are still running.
         foreach (BackupJob job in JobsOf(_writer))
             job.CloseView();
@@ -362,7 +362,7 @@ internal sealed class BackupScheduler : IDisposable
     {
         foreach (BackupJob job in jobs)
         {
-            await _jobRunner.Wait(Task.WhenAny(job.Completion ?? Task.CompletedTask));
+            await _jobRunner.Wait((job.Completion ?? Task.CompletedTask).WhenEnded());
             _ = job.Completion?.Exception;
         }
     }

@@ -53,7 +53,7 @@ internal sealed class LocalBarrierParticipants
             return false;
         // An await in a finally block would capture the exception again afterwards. Participants share it, so each would extend its stack trace.
         Task<bool> waitTask = WaitToPassAsync(registration, deadline, cancellationToken);
-        await Task.WhenAny(waitTask).InPlace();
+        await waitTask.WhenEnded().InPlace();
         await LeaveAsync(registration).InPlace();
         return await waitTask.InPlace();
     }
@@ -130,7 +130,7 @@ internal sealed class LocalBarrierParticipants
         {
             BarrierMonitor.BarrierCheckResult checkResult = await _monitor.WaitForNextCheckAsync(
                 mayLeaveToLaterArrival ? arrivalRevision : long.MaxValue)
-                .WaitAsync(cancellationToken)
+                .OrCanceled(cancellationToken)
                 .InPlace();
             if (arrivalRevision <= checkResult.LastPassedArrivalRevision)
                 return;
@@ -146,7 +146,7 @@ internal sealed class LocalBarrierParticipants
             WaitDeadline nextDeadline = checkResult.IsLeftToLaterArrival && deadline.Remaining > LaterParticipantWaitMax
                 ? new WaitDeadline(_timeProvider, LaterParticipantWaitMax)
                 : deadline;
-            await nextDeadline.WaitAsync(token => new ValueTask(markerChangedTask.Value.WaitAsync(token)), cancellationToken).InPlace();
+            await nextDeadline.WaitAsync(token => new ValueTask(markerChangedTask.Value.OrCanceled(token)), cancellationToken).InPlace();
             mayLeaveToLaterArrival = !hasTimedOut && markerChangedTask is { IsValueCreated: true, Value.IsCompleted: true };
         }
     }

@@ -82,7 +82,7 @@ internal sealed class LockTelemetry(IKeyValueStore store, TimeProvider timeProvi
         for (int interval = 0; interval < SummaryIntervalsMax && count != Volatile.Read(ref _lostCount); interval++)
         {
             count = Volatile.Read(ref _lostCount);
-            await Task.Delay(SummaryInterval, timeProvider, CancellationToken.None).InPlace();
+            await InPlaceTask.Delay(SummaryInterval, timeProvider).InPlace();
         }
         List<string> examples;
         lock (_lock)

@@ -70,8 +70,7 @@ internal sealed class ContentionBackoff(IKeyValueStore store, TimeProvider timeP
         WaitDeadline deadline = new(timeProvider, TotalWaitMax);
         for (int pollCount = 1, quietPollCount = 0; ; pollCount++)
         {
-            // Cancels the wait and not the delay, because a canceled delay would continue on the thread pool.
-            await Task.Delay(pause, timeProvider, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
+            await InPlaceTask.Delay(pause, timeProvider).OrCanceled(cancellationToken).InPlace();
             RangeResult rangeResult = await store.RangeAsync(KeyRange.Single(key), LocalReadOptions, cancellationToken).InPlace();
             lock (_lock)
             {

@@ -34,7 +34,7 @@ internal sealed class LocalKeyLockTable(IKeyValueStore store, TimeProvider timeP
         try
         {
             foreach (Task predecessorTask in predecessorTasks)
-                await predecessorTask.WaitAsync(cancellationToken).InPlace();
+                await predecessorTask.OrCanceled(cancellationToken).InPlace();
             return reservation.StartExpiryTimer();
         }
         catch (OperationCanceledException)

@@ -60,7 +60,7 @@ internal sealed class OptimisticTransactionRunner(
                 // finish. Alternating avoids both starvation and constant conflicts.
                 if (conflictCount % 2 == 1 && nextAttempt is not null)
                 {
-                    await Task.Delay(
+                    await InPlaceTask.DelayCanceledOnPool(
                         RandomBackoff(timeProvider.GetElapsedTime(startTimestamp)), timeProvider, cancellationToken).ConfigureAwait(false);
                     nextAttempt = null;
                 }

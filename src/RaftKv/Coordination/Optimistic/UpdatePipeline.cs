@@ -50,7 +50,7 @@ internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider timeProv
                 FirstReadResult = readResult,
             };
             Enqueue(updateQueue, update);
-            if (await update.Completion.Task.WaitAsync(cancellationToken).InPlace() is { } failure)
+            if (await update.Completion.Task.OrCanceled(cancellationToken).InPlace() is { } failure)
                 failure.Throw();
         }
         finally

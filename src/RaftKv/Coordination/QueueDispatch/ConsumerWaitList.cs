@@ -108,7 +108,7 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wakeDispatch
             while (!deadline.IsExpired && !consumer.Task.IsCompleted)
             {
                 wakeDispatcher();
-                await deadline.WaitAsync(timeoutToken => new ValueTask(consumer.Task.WaitAsync(timeoutToken)), CancellationToken.None).InPlace();
+                await deadline.WaitAsync(timeoutToken => new ValueTask(consumer.Task.OrCanceled(timeoutToken)), CancellationToken.None).InPlace();
             }
             lock (_lock)
                 _timedOutConsumers.Add(consumer);

@@ -137,7 +137,7 @@ internal sealed class QueueDispatcher
         _claimer.ReturnLeasesToPool();
         // A key that cannot be deleted ends with its lease.
         Task deleteTask = Task.WhenAll(_waiterPresenceKey.DeleteAsync().AsTaskInPlace(), _handlerPresenceKey.DeleteAsync().AsTaskInPlace());
-        _ = (await Task.WhenAny(deleteTask).InPlace()).Exception;
+        _ = (await deleteTask.WhenEnded().InPlace()).Exception;
     }
 
     private static TimeSpan? ShorterOf(TimeSpan? first, TimeSpan? second) => first is null || second < first ? second : first;

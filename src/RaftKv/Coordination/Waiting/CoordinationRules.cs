@@ -47,7 +47,7 @@ internal static class CoordinationRules
 
     /// <summary>Waits between two attempts.</summary>
     public static Task DelayRetryAsync(TimeProvider timeProvider, CancellationToken cancellationToken) =>
-        Task.Delay(RetryDelay, timeProvider, CancellationToken.None).WaitAsync(cancellationToken);
+        InPlaceTask.Delay(RetryDelay, timeProvider).OrCanceled(cancellationToken);
 
     /// <summary>Retries a request after a delay, for as long as it fails with a transient error.</summary>
     public static async ValueTask<T> RetryTransientFailuresAsync<T>(

@@ -61,7 +61,7 @@ internal static class KeyChangeWaiter
         IKeyValueStore store, KeyRange[] ranges, long afterRevision, CancellationToken cancellationToken)
     {
         using CancellationTokenSource cancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        Task firstCompletedTask = await Task.WhenAny(
+        Task firstCompletedTask = await InPlaceTask.WhenAny(
             ranges.Select(keys => WaitForChangeAsync(store, keys, afterRevision, onlyDeletes: false, cancellation.Token).AsTaskInPlace())).InPlace();
         InlineCompletionRunner.RunAsLibraryThread(store, cancellation.Cancel);
         await firstCompletedTask.InPlace();

@@ -93,7 +93,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         lease.TrySwitchToHolderContext();
         try
         {
-            await RevokeAsync(lease.Id).WaitAsync(RevokeTimeout, timeProvider).InPlace();
+            await RevokeAsync(lease.Id).OrTimedOut(RevokeTimeout, timeProvider).InPlace();
         }
         catch (TimeoutException)
         {

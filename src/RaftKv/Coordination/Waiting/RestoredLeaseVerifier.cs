@@ -54,7 +54,7 @@ internal sealed class RestoredLeaseVerifier(IKeyValueStore store, TimeProvider t
                 return;
             }
             // Pause after the expiry too, because the lease's keys may be deleted slightly later.
-            await Task.Delay(PollInterval, timeProvider, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
+            await InPlaceTask.Delay(PollInterval, timeProvider).OrCanceled(cancellationToken).InPlace();
             if (status is null)
                 return;
         }

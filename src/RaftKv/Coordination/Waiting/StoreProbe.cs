@@ -49,7 +49,7 @@ internal sealed class StoreProbe(IKeyValueStore store, TimeProvider timeProvider
         async Task SendSharedAsync()
         {
             StoreEnvironment.EnterSharingScope(store);
-            await Task.Delay(delay, timeProvider, CancellationToken.None).InPlace();
+            await InPlaceTask.Delay(delay, timeProvider).InPlace();
             bool isAvailable = await SendAsync(key, needsSpace).InPlace();
             lock (_lock)
             {
@@ -75,7 +75,7 @@ internal sealed class StoreProbe(IKeyValueStore store, TimeProvider timeProvider
         {
             beforeEachProbe?.Invoke();
             Task<bool> probe = JoinNextAsync(key, delay);
-            isAvailable = (stopTask is null || await Task.WhenAny(probe, stopTask).InPlace() == probe) && await probe.InPlace();
+            isAvailable = (stopTask is null || (await InPlaceTask.WhenAny(probe, stopTask).InPlace()).Is(probe)) && await probe.InPlace();
         }
     }
 

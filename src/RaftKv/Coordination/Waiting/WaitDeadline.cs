@@ -26,7 +26,7 @@ internal sealed class WaitDeadline(TimeProvider timeProvider, TimeSpan timeout)
     /// <returns>The waiter that may proceed without reading the wait queue, or null.</returns>
     public async ValueTask<WaitQueueEntry?> WaitForReleaseAsync(WaitQueueEntry entry, CancellationToken cancellationToken)
     {
-        await WaitAsync(token => new ValueTask(entry.ReleasedTask.WaitAsync(token)), cancellationToken).InPlace();
+        await WaitAsync(token => new ValueTask(entry.ReleasedTask.OrCanceled(token)), cancellationToken).InPlace();
         return entry.ReleasedTask.IsCompleted ? await entry.ReleasedTask.InPlace() : null;
     }
 

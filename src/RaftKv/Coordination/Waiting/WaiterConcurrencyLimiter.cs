@@ -164,11 +164,11 @@ internal sealed class WaiterConcurrencyLimiter(IKeyValueStore store)
         public async ValueTask<bool> WaitForAdmissionAsync(WaitDeadline deadline, CancellationToken cancellationToken)
         {
             while (!AdmissionDecided.Task.IsCompleted && !deadline.IsExpired)
-                await deadline.WaitAsync(token => new ValueTask(AdmissionDecided.Task.WaitAsync(token)), cancellationToken).InPlace();
+                await deadline.WaitAsync(token => new ValueTask(AdmissionDecided.Task.OrCanceled(token)), cancellationToken).InPlace();
             if (!AdmissionDecided.Task.IsCompleted)
             {
                 _limiter.MarkTimedOut(this);
-                await AdmissionDecided.Task.WaitAsync(cancellationToken).InPlace();
+                await AdmissionDecided.Task.OrCanceled(cancellationToken).InPlace();
             }
             return OutageError is null
                 ? TicketState != TicketState.Ended

@@ -33,11 +33,11 @@ internal sealed class WaiterRouter(IKeyValueStore store, string name)
             InlineCompletionRunner.RunAsLibraryThread(store, () => _ = FindFirstRouteAsync(firstContext));
         try
         {
-            StoreRoute? route = await FindRouteAsync(cancellationToken).WaitAsync(cancellationToken).InPlace();
+            StoreRoute? route = await FindRouteAsync(cancellationToken).OrCanceled(cancellationToken).InPlace();
             if (!turn.IsCompleted)
             {
                 await new WaitDeadline(StoreEnvironment.TimeProviderOf(store), OrderWaitMax)
-                    .WaitAsync(token => new ValueTask(turn.WaitAsync(token)), cancellationToken).InPlace();
+                    .WaitAsync(token => new ValueTask(turn.OrCanceled(token)), cancellationToken).InPlace();
             }
             turn = Task.CompletedTask;
             return enqueue(_firstRoute.Task.IsCompleted && route == await _firstRoute.Task.InPlace() ? null : route);

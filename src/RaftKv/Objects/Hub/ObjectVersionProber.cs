@@ -34,7 +34,7 @@ internal sealed class ObjectVersionProber(IRaftNode node, Func<string, ObjectVer
         {
             foreach (long member in memberIds.Where(member => !probe.Responses.ContainsKey(member)))
                 node.SendDatagram(new NodeId(member), request);
-            await Task.WhenAny(probe.AllRespondedSignal.Task, Task.Delay(RetryInterval, node.Time)).InPlace();
+            await InPlaceTask.WhenAny(probe.AllRespondedSignal.Task, InPlaceTask.Delay(RetryInterval, node.Time)).InPlace();
         }
         _pendingProbes.TryRemove(requestId, out _);
         return memberIds.ToDictionary(static member => member, member => probe.Responses.GetValueOrDefault(member));

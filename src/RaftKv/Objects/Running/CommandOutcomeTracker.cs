@@ -137,7 +137,7 @@ internal sealed class CommandOutcomeTracker(ObjectHostServices host, ObjectKeyLa
     private async Task RecordAsync(Transaction transaction, bool defersToPriorityRecorder)
     {
         if (defersToPriorityRecorder)
-            await Task.Delay(PriorityRecorderDelay, host.Node.Time).InPlace();
+            await InPlaceTask.Delay(PriorityRecorderDelay, host.Node.Time).InPlace();
         TransactionResult result = await host.TransactAsync(transaction).InPlace();
         _priorityRecorderMissCount += defersToPriorityRecorder && result.Succeeded ? 1 : 0;
         Volatile.Write(ref _lastWriteRevision, result.Revision);

@@ -237,7 +237,7 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
             // Calls that have already waited stay in the queue while there is no leader, so that they time out as not applied.
             while (HasPendingCalls && host.Node is { Leader: null, Status.StopReason: null })
             {
-                Task leaderWaitTask = await Task.WhenAny(host.Node.WaitForLeaderAsync()).InPlace();
+                Task leaderWaitTask = await host.Node.WaitForLeaderAsync().WhenEnded().InPlace();
                 if (leaderWaitTask.Exception?.InnerException is not RaftKvException { Error: RaftKvError.NoLeader })
                     break;
             }

@@ -41,11 +41,11 @@ internal sealed class SnapshotReplicaSelector(ObjectHostServices host, ReplicaRo
     /// <summary>Waits for a snapshot that includes a revision. Returns false if none is stored in time.</summary>
     public async Task<bool> WaitForSnapshotAsync(long revision, CancellationToken cancellationToken)
     {
-        Task timeoutTask = Task.WhenAny(Task.Delay(PreferredReplicaTimeout, host.Node.Time, CancellationToken.None), host.Node.Stopped);
+        Task timeoutTask = InPlaceTask.WhenAny(InPlaceTask.Delay(PreferredReplicaTimeout, host.Node.Time), host.Node.Stopped);
         for (Task snapshotStoredTask = _snapshotStoredSignal.Task; Volatile.Read(ref _snapshotRevision) < revision; snapshotStoredTask =
             _snapshotStoredSignal.Task)
         {
-            if (await Task.WhenAny(snapshotStoredTask, timeoutTask).WaitAsync(cancellationToken).InPlace() == timeoutTask)
+            if ((await InPlaceTask.WhenAny(snapshotStoredTask, timeoutTask).OrCanceled(cancellationToken).InPlace()).Is(timeoutTask))
                 return false;
         }
         return true;
