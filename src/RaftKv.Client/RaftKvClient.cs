@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
+using RaftKv.Calls;
 using RaftKv.Client.Administration;
 using RaftKv.Client.Calls;
 using RaftKv.Client.Connections;
@@ -12,6 +13,7 @@ using RaftKv.Client.Writing;
 using RaftKv.Coordination;
 using RaftKv.Etcd.Wire;
 using RaftKv.Leases;
+using RaftKv.Node.Limits;
 using RaftKv.Node.Threads;
 using RaftKv.Transactions;
 using RaftKv.Watch;
@@ -41,6 +43,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     private readonly EndpointBalancer _balancer;
     private readonly ClientAuthenticator _authenticator;
     private readonly RetryingCallRunner _callRunner;
+    private readonly ClientAdmission _admission;
     private readonly ReadBatcher _readBatcher;
     private readonly ClientWriter _writer;
     private readonly LeaseBackedTtlWriter _ttlWriter;
@@ -72,15 +75,16 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         _metrics = metrics ?? new ClientMetrics();
         _authenticator = new ClientAuthenticator(resolvedOptions.User, resolvedOptions.Password, resolvedOptions.CertificateFile is not null, time);
         _callRunner = new RetryingCallRunner(_balancer, _authenticator, resolvedOptions.RequestTimeout, time, _metrics, _clientClosedSource.Token);
+        _metrics.Overload = new OverloadReporter(log, time, static () => "The client", _metrics.RecordRefusedWrite);
+        _admission = new ClientAdmission(new CallTimeout(time, _requestTimeout, _callRunner.Outages.FindOutage), _metrics.Overload);
         _readBatcher = new ReadBatcher(_callRunner, time);
         _cachePrefixDeclarer = new CachePrefixDeclarer(_callRunner, time, log);
-        _writer = new ClientWriter(_callRunner, resolvedOptions.RequestTimeout, resolvedOptions.AnswerBytesMax, time, _clientClosedSource.Token);
+        _writer = new ClientWriter(_callRunner, _admission, _requestTimeout, resolvedOptions.AnswerBytesMax, time, _clientClosedSource.Token);
         _watchHub = new RemoteWatchHub(_balancer, _authenticator, resolvedOptions.WatchBufferBytes, _metrics, log, _clientClosedSource.Token);
         _watchStartResolver = new WatchStartRevisionResolver(async range =>
             (await RangeAsync(KeyRange.Single(range.Start), CountOnlyOptions).ConfigureAwait(false)).Revision + 1);
-        Leases = new RemoteLeaseClient(_callRunner);
-        _ttlWriter = new LeaseBackedTtlWriter(
-            _writer, new SharedLeasePool(Leases, _leaseClock));
+        Leases = new RemoteLeaseClient(_callRunner, _admission);
+        _ttlWriter = new LeaseBackedTtlWriter(_writer, new SharedLeasePool(Leases, _leaseClock) { Queues = _admission.Queues });
         Administration = new ClusterAdministration(_balancer, _callRunner, _authenticator);
     }
 
@@ -104,6 +108,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
 
     bool IRemoteStore.IsClosed => Volatile.Read(ref _isClosed) != 0;
 
+    WriteQueues IRemoteStore.WriteQueues => _admission.Queues;
+
     bool IRemoteStore.IsPlainEtcd => _writer.AreSessionsUnsupported;
 
     RestoreRecord IRemoteStore.LastKnownRestore => _writer.LastKnownRestore;
@@ -116,9 +122,11 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default)
     {
         PutRequest request = EtcdRequestMapper.ToPutRequest(key, value, options);
-        await _cachePrefixDeclarer.DeclarePrefixIfNeededAsync(key, value, options, cancellationToken).ConfigureAwait(false);
         await _watchStartResolver.WaitForLookupsAsync(cancellationToken).ConfigureAwait(false);
-        PutResponse response = (await _ttlWriter.PutAsync(request, options, cancellationToken).ConfigureAwait(false)).Put;
+        ValueTask<SessionResult> writeTask = _cachePrefixDeclarer.NeedsDeclaration(request, options)
+            ? DeclarePrefixAndPutAsync(request, options, cancellationToken)
+            : _ttlWriter.PutAsync(request, options, cancellationToken);
+        PutResponse response = (await writeTask.ConfigureAwait(false)).Put;
         return EtcdResponseMapper.ToPutResult(response, response.Header.Revision);
     }
 
@@ -274,14 +282,15 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         bool mayBeDuplicate = false;
         try
         {
+            using AdmittedCall call = await _admission.AdmitWriteAsync(0, canGrowStore: false, cancellationToken).InPlace();
             await _callRunner.RunAsync(
                 CallRetryKind.RetryableWrite,
                 attempt =>
                 {
                     mayBeDuplicate = attempt.MayBeDuplicate;
-                    return attempt.Endpoint.KvClient.CompactAsync(request, attempt.Options).ResponseAsync;
+                    return call.SendAsync(attempt.Endpoint.KvClient.CompactAsync, request, attempt);
                 },
-                cancellationToken).ConfigureAwait(false);
+                call).ConfigureAwait(false);
         }
         catch (RpcException error) when (mayBeDuplicate && RpcErrorClassifier.IsCompacted(error))
         {
@@ -300,6 +309,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)
             return;
         await _clientClosedSource.CancelAsync().ConfigureAwait(false);
+        _admission.Stop();
         await _watchHub.CloseAsync().ConfigureAwait(false);
         _balancer.Dispose();
         _metrics.Dispose();
@@ -318,6 +328,14 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
             TransactionOperation nested => ReadsAtExplicitRevision(nested.Transaction),
             _ => [],
         });
+
+    private async ValueTask<SessionResult> DeclarePrefixAndPutAsync(PutRequest request, PutOptions? options, CancellationToken cancellationToken)
+    {
+        using AdmittedCall call = await _admission.AdmitWriteAsync(request.CalculateSize(), canGrowStore: true, cancellationToken).InPlace();
+        call.Ticket.ShareWithLaterSteps();
+        await _cachePrefixDeclarer.DeclarePrefixIfNeededAsync(request, options, call).ConfigureAwait(false);
+        return await _ttlWriter.PutAsync(request, options, cancellationToken).ConfigureAwait(false);
+    }
 
     // Builds the exception with the available revisions, which etcd's error lacks. A watch reports the compacted revision, and a read the current
     // one.

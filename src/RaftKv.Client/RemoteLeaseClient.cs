@@ -12,11 +12,14 @@ using LeaseStatus = RaftKv.Leases.LeaseStatus;
 namespace RaftKv.Client;
 
 /// <summary>The cluster's leases, as a client uses them. Requests about one lease are idempotent, so they can be retried.</summary>
-internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner) : ILeases
+internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner, ClientAdmission admission) : ILeases
 {
     public async ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id = 0, CancellationToken cancellationToken = default)
     {
         long ttlSeconds = ClientRequestValidator.ToTtlSeconds(timeToLive);
+        // The leases for expiring keys have random IDs too.
+        bool hasRandomId = id == 0 || TtlLeaseIdRange.Contains(id);
+        using AdmittedCall call = await admission.AdmitGrantAsync(hasRandomId, cancellationToken).InPlace();
         while (true)
         {
             // The client generates the ID, so that a retry does not grant a second lease.
@@ -24,10 +27,10 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner) : ILeases
             LeaseGrantRequest request = new() { ID = leaseId, TTL = ttlSeconds };
             try
             {
-                // A grant with a random ID is safe to retry. That includes the leases for expiring keys, whose IDs are random too.
-                CallRetryKind kind = id == 0 || TtlLeaseIdRange.Contains(id) ? CallRetryKind.RetryableWrite : CallRetryKind.Write;
+                // A grant with a random ID is safe to retry.
+                CallRetryKind kind = hasRandomId ? CallRetryKind.RetryableWrite : CallRetryKind.Write;
                 LeaseGrantResponse grantResponse =
-                    await callRunner.RunAsync(kind, attempt => GrantAsync(attempt, request), cancellationToken).ConfigureAwait(false);
+                    await callRunner.RunAsync(kind, attempt => GrantAsync(attempt, request, hasRandomId, call), call).ConfigureAwait(false);
                 return new LeaseGrant
                 {
                     Id = leaseId,
@@ -44,13 +47,20 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner) : ILeases
 
     public async ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
     {
-        long ttlSeconds = await callRunner.RunAsync(
-            CallRetryKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id), cancellationToken).ConfigureAwait(false);
+        using AdmittedCall? call =
+            HoldRenewalScope.IsActive || admission.IsLaterStep ? null : await admission.AdmitRenewalAsync(cancellationToken).InPlace();
+        ValueTask<long> renewalTask = call is null
+            ? callRunner.RunAsync(CallRetryKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id), cancellationToken)
+            : callRunner.RunAsync(CallRetryKind.LeaseRenewal, attempt => KeepAliveAsync(attempt, id), call.Value);
+        long ttlSeconds = await renewalTask.ConfigureAwait(false);
         return ttlSeconds > 0 ? new LeaseGrant { Id = id, TimeToLive = TimeSpan.FromSeconds(ttlSeconds) } : throw LeaseNotFoundError(id);
     }
 
-    public async ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default) =>
-        await callRunner.RunAsync(CallRetryKind.RetryableWrite, attempt => RevokeAsync(attempt, id), cancellationToken).ConfigureAwait(false);
+    public async ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default)
+    {
+        using AdmittedCall call = await admission.AdmitWriteAsync(0, canGrowStore: false, cancellationToken).InPlace();
+        await callRunner.RunAsync(CallRetryKind.RetryableWrite, attempt => RevokeAsync(attempt, id, call), call).ConfigureAwait(false);
+    }
 
     public async ValueTask<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default)
     {
@@ -83,14 +93,17 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner) : ILeases
     private static Comparer<ReadOnlyMemory<byte>> KeyComparer { get; } =
         Comparer<ReadOnlyMemory<byte>>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span));
 
-    private static async Task<LeaseGrantResponse> GrantAsync(CallAttempt attempt, LeaseGrantRequest request)
+    private static async Task<LeaseGrantResponse> GrantAsync(CallAttempt attempt, LeaseGrantRequest request, bool hasRandomId, AdmittedCall call)
     {
         CallOptions options = ReservedSpaceAccessScope.CurrentReason == ReservedSpaceAccessReason.None
             ? attempt.Options
             : attempt.Options.WithHeaders([.. attempt.Options.Headers!, new(SessionWriteLimits.UseSpaceReserveHeaderName, "true")]);
+        if (hasRandomId)
+            options = options.WithHeaders([.. options.Headers!, new(SessionWriteLimits.RandomLeaseIdHeaderName, "true")]);
         try
         {
-            return await attempt.Endpoint.LeaseClient.LeaseGrantAsync(request, options).ConfigureAwait(false);
+            return await call.SendAsync(attempt.Endpoint.LeaseClient.LeaseGrantAsync, request, attempt with { Options = options })
+                .ConfigureAwait(false);
         }
         catch (RpcException conflict) when (attempt.MayBeDuplicate && RpcErrorClassifier.Classify(conflict).Error == RaftKvError.LeaseTaken)
         {
@@ -125,11 +138,12 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner) : ILeases
         }
     }
 
-    private static async Task<LeaseRevokeResponse> RevokeAsync(CallAttempt attempt, long id)
+    private static async Task<LeaseRevokeResponse> RevokeAsync(CallAttempt attempt, long id, AdmittedCall call)
     {
         try
         {
-            return await attempt.Endpoint.LeaseClient.LeaseRevokeAsync(new LeaseRevokeRequest { ID = id }, attempt.Options).ConfigureAwait(false);
+            return await call.SendAsync(attempt.Endpoint.LeaseClient.LeaseRevokeAsync, new LeaseRevokeRequest { ID = id }, attempt)
+                .ConfigureAwait(false);
         }
         catch (RpcException notFound) when (attempt.MayBeDuplicate && RpcErrorClassifier.Classify(notFound).Error == RaftKvError.LeaseNotFound)
         {

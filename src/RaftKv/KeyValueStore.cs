@@ -126,6 +126,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>The record of a restore in this member's copy of the store.</summary>
     internal RestoreRecord LocalRestoreRecord => _reader.Read(StoredRecordTable.ReadRestoreRecord);
 
+    internal StoreLeaseService LeaseService => _components.Leases;
+
     internal StoreReader Reader => _reader;
 
     internal WriteQueues WriteQueues => _proposer.Queues;

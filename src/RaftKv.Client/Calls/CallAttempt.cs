@@ -26,4 +26,15 @@ internal enum CallRetryKind : byte
 /// <param name="Endpoint">The endpoint to call.</param>
 /// <param name="Options">The call's headers and cancellation token.</param>
 /// <param name="MayBeDuplicate">Whether an earlier attempt may have been applied.</param>
-internal readonly record struct CallAttempt(EndpointConnection Endpoint, CallOptions Options, bool MayBeDuplicate);
+internal readonly record struct CallAttempt(EndpointConnection Endpoint, CallOptions Options, bool MayBeDuplicate)
+{
+    /// <summary>The timestamp at which the attempt began.</summary>
+    public long StartedAt { get; init; }
+
+    /// <summary>How long the client waits for this attempt.</summary>
+    public TimeSpan Timeout { get; init; }
+
+    /// <summary>Returns the time until the attempt times out, and at least a millisecond.</summary>
+    public TimeSpan RemainingTime(TimeProvider time) =>
+        TimeSpan.FromTicks(Math.Max(TimeSpan.TicksPerMillisecond, (Timeout - time.GetElapsedTime(StartedAt)).Ticks));
+}

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using RaftKv.Client.Connections;
 using RaftKv.Client.Telemetry;
+using RaftKv.Node.Limits;
 
 namespace RaftKv.Client.Calls;
 
@@ -23,6 +24,11 @@ internal sealed class RetryingCallRunner(
 
     // No attempt starts after this much of the timeout. The deadline would interrupt such an attempt, and leave its outcome unknown.
     private readonly TimeSpan _retryWindow = requestTimeout * 0.95;
+
+    // A busy server needs longer than an idle one, so the retries of an admitted call end earlier.
+    private readonly TimeSpan _busyRetryWindow = requestTimeout * 0.8;
+
+    public OutageDetector Outages { get; } = new(balancer);
 
     /// <summary>Sends a request, and retries it as its kind allows.</summary>
     /// <param name="kind">Determines whether the request may be retried.</param>
@@ -49,42 +55,56 @@ internal sealed class RetryingCallRunner(
     /// <param name="pinnedEndpoint">The only endpoint to use, or null for any.</param>
     /// <param name="startedAt">The timestamp from which the timeout runs.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    public async ValueTask<T> RunAsync<T>(
+    public ValueTask<T> RunAsync<T>(
         CallRetryKind kind, Func<CallAttempt, Task<T>> send, EndpointConnection? pinnedEndpoint, long startedAt, CancellationToken cancellationToken)
+        => RunAsync(kind, send, pinnedEndpoint, startedAt, ticket: null, cancellationToken);
+
+    /// <summary>Sends an admitted request. Its deadline includes its wait, and its latency adjusts the window.</summary>
+    public ValueTask<T> RunAsync<T>(CallRetryKind kind, Func<CallAttempt, Task<T>> send, AdmittedCall call) =>
+        RunAsync(kind, send, pinnedEndpoint: null, call.Ticket.StartedAt, call.Ticket, call.CallerToken);
+
+    /// <summary>Whether it is too late to retry a request that began at the given timestamp.</summary>
+    public bool IsPastRetryWindow(long startedAt) => time.GetElapsedTime(startedAt) >= _retryWindow;
+
+    private async ValueTask<T> RunAsync<T>(
+        CallRetryKind kind, Func<CallAttempt, Task<T>> send, EndpointConnection? pinnedEndpoint, long startedAt, AdmissionTicket? ticket,
+        CancellationToken cancellationToken)
     {
+        long queuedUntil = ticket is null ? startedAt : BeginAdmittedCall(startedAt);
+        // The time to connect or to fail over says nothing about the cluster's load.
+        bool showsLoad = true;
         bool mayHaveBeenApplied = false;
         int tokenRenewals = 0;
         for (int attempts = 1; ; attempts++)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            long attemptStartedAt = attempts == 1 ? startedAt : time.GetTimestamp();
+            long attemptStartedAt = attempts == 1 ? queuedUntil : time.GetTimestamp();
             EndpointConnection connection = pinnedEndpoint ?? balancer.NextConnection();
             ClientAuthenticator.AuthHeaders headers = authenticator.CurrentHeaders;
-            using TimeoutTokenSourcePool.PooledTimeout deadline = _timeoutPool.StartTimeout(AttemptTimeout(kind, startedAt), cancellationToken);
+            TimeSpan timeout = AttemptTimeout(kind, startedAt, queuedUntil);
+            using TimeoutTokenSourcePool.PooledTimeout deadline = _timeoutPool.StartTimeout(timeout, cancellationToken);
             RpcException error;
             try
             {
                 if (clientClosedToken.IsCancellationRequested)
                     throw CreateClientClosedError(mayHaveBeenApplied, null);
                 TimeSpan connectTimeout = pinnedEndpoint is null ? balancer.ProbeTimeout : requestTimeout;
+                showsLoad &= connection.IsConnected || kind == CallRetryKind.LeaseRenewal;
                 if (!connection.IsConnected && kind != CallRetryKind.LeaseRenewal)
                     await connection.EnsureConnectedAsync(connectTimeout, deadline.Token).ConfigureAwait(false);
                 bool needsLeader = kind != CallRetryKind.LocalRead;
                 headers = await authenticator.LogInIfNeededAsync(connection, needsLeader, deadline.Token).ConfigureAwait(false);
-                Metadata metadata = needsLeader ? headers.LeaderRequiredMetadata : headers.LeaderOptionalMetadata;
-                CallOptions options = new(metadata, cancellationToken: deadline.Token);
-                T response = await send(new CallAttempt(connection, options, mayHaveBeenApplied)).ConfigureAwait(false);
+                CallOptions options = new(needsLeader ? headers.LeaderRequiredMetadata : headers.LeaderOptionalMetadata, null, deadline.Token);
+                T response = await send(new CallAttempt(connection, options, mayHaveBeenApplied) { StartedAt = attemptStartedAt, Timeout = timeout })
+                    .ConfigureAwait(false);
                 RecordSuccess(connection, kind, startedAt, attemptStartedAt);
+                ticket?.HasResponse = showsLoad;
                 return response;
             }
-            catch (RpcException e)
-            {
-                error = e;
-            }
-            catch (Exception e) when (e is IOException or HttpRequestException)
+            catch (Exception e) when (e is RpcException or IOException or HttpRequestException)
             {
                 // A broken stream does not always come with a status.
-                error = new RpcException(new Status(StatusCode.Unavailable, e.Message, e));
+                error = e as RpcException ?? new RpcException(new Status(StatusCode.Unavailable, e.Message, e));
             }
             catch (ObjectDisposedException disposedError) when (clientClosedToken.IsCancellationRequested)
             {
@@ -102,32 +122,59 @@ internal sealed class RetryingCallRunner(
             mayHaveBeenApplied = decision.LeavesOutcomeUnknown(mayHaveBeenApplied);
             if (clientClosedToken.IsCancellationRequested)
                 throw CreateClientClosedError(mayHaveBeenApplied, error);
-            metrics.RecordFailedAttempt(connection.Address, decision.Error);
-            if (decision.Error is RaftKvError.Timeout or RaftKvError.Stopped or RaftKvError.NoLeader)
-                connection.StartBackoff(DescribeFailure(error), attemptStartedAt);
+            showsLoad &= RecordFailedAttempt(connection, error, decision, attemptStartedAt);
             if (decision.RetryMode == RetryMode.WithNewToken && MayRenewToken(error, tokenRenewals++, startedAt)
                 && await TryRenewTokenAsync(headers, connection, mayHaveBeenApplied, deadline.Token).ConfigureAwait(false))
                 continue;
             TimeSpan retryDelay = balancer.RetryDelay(attempts);
-            if (!MayRetry(kind, decision, attempts, mayHaveBeenApplied) || time.GetElapsedTime(startedAt) + retryDelay >= _retryWindow)
-            {
-                RaftKvException failure = CreateException(connection, error, decision, mayHaveBeenApplied);
-                metrics.RecordRequest(time, startedAt, failure.Outcome);
-                throw failure;
-            }
+            bool wasRefused = ticket is not null && decision.Error == RaftKvError.Busy && !mayHaveBeenApplied;
+            TimeSpan retryWindow = wasRefused ? _busyRetryWindow : _retryWindow;
+            if (!MayRetry(kind, decision, attempts, mayHaveBeenApplied) || time.GetElapsedTime(startedAt) + retryDelay >= retryWindow)
+                throw RecordFailedRequest(CreateException(connection, error, decision, mayHaveBeenApplied), startedAt);
             await DelayBeforeRetryAsync(retryDelay, cancellationToken).ConfigureAwait(false);
+            queuedUntil = wasRefused ? time.GetTimestamp() : queuedUntil;
         }
     }
 
-    /// <summary>Whether it is too late to retry a request that began at the given timestamp.</summary>
-    public bool IsPastRetryWindow(long startedAt) => time.GetElapsedTime(startedAt) >= _retryWindow;
+    // Returns the current timestamp. The call's earlier steps may have used up its time.
+    private long BeginAdmittedCall(long startedAt)
+    {
+        long now = time.GetTimestamp();
+        if (time.GetElapsedTime(startedAt, now) >= _retryWindow && !clientClosedToken.IsCancellationRequested)
+            throw RecordFailedRequest(Outages.FindOutage() ?? Outages.CreateTimeoutError(), startedAt);
+        Outages.RecordAttempt();
+        return now;
+    }
+
+    private RaftKvException RecordFailedRequest(RaftKvException failure, long startedAt)
+    {
+        metrics.RecordRequest(time, startedAt, failure.Outcome);
+        return failure;
+    }
+
+    // Returns whether the endpoint works.
+    private bool RecordFailedAttempt(EndpointConnection connection, RpcException error, RetryDecision decision, long attemptStartedAt)
+    {
+        metrics.RecordFailedAttempt(connection.Address, decision.Error);
+        if (decision.Error is RaftKvError.Timeout or RaftKvError.Stopped or RaftKvError.NoLeader)
+        {
+            connection.StartBackoff(DescribeFailure(error), attemptStartedAt);
+            Outages.RecordFailure(connection, error, decision.Error);
+            return false;
+        }
+        Outages.RecordResponse();
+        return true;
+    }
 
     private void RecordSuccess(EndpointConnection connection, CallRetryKind kind, long startedAt, long attemptStartedAt)
     {
         connection.ResetBackoff();
         // A member that is cut off still serves local reads.
         if (kind != CallRetryKind.LocalRead)
+        {
             connection.RecordProgress(attemptStartedAt);
+            Outages.RecordResponse();
+        }
         metrics.RecordRequest(time, startedAt);
     }
 
@@ -143,11 +190,13 @@ internal sealed class RetryingCallRunner(
         await Task.Delay(retryDelay, time, linkedSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    // A retryable request gets half of the remaining time, so that it can fail over if the endpoint hangs.
-    private TimeSpan AttemptTimeout(CallRetryKind kind, long startedAt)
+    // A retryable request gets half of the remaining time, so that it can fail over if the endpoint hangs. Time in a queue does not shorten
+    // that half. Otherwise a loaded endpoint would seem to hang, and resending would add to its load.
+    private TimeSpan AttemptTimeout(CallRetryKind kind, long startedAt, long queuedUntil)
     {
         TimeSpan remaining = requestTimeout - time.GetElapsedTime(startedAt);
-        TimeSpan attemptTimeout = kind != CallRetryKind.Write && balancer.Count > 1 ? remaining / 2 : remaining;
+        TimeSpan half = (remaining + time.GetElapsedTime(startedAt, queuedUntil)) / 2;
+        TimeSpan attemptTimeout = kind != CallRetryKind.Write && balancer.Count > 1 && half < remaining ? half : remaining;
         return attemptTimeout > TimeSpan.FromMilliseconds(1) ? attemptTimeout : TimeSpan.FromMilliseconds(1);
     }
 

@@ -34,7 +34,7 @@ internal sealed class HttpGrpcChannel : IGrpcChannel
             PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
             UseProxy = false,
         });
-        _http = new HttpClient(new MessageSizeErrorRewriter(_handler)) { Timeout = Timeout.InfiniteTimeSpan };
+        _http = new HttpClient(new MessageSizeErrorRewriter(new TimeoutHeaderRewriter(_handler))) { Timeout = Timeout.InfiniteTimeSpan };
         if (options.OperatorOsAccount is { } account)
             _http.DefaultRequestHeaders.Add(Audit.AuditEntry.CliOsAccountHeaderName, Uri.EscapeDataString(account));
         if (options.CommandNameForAudit is { } command)

@@ -1,3 +1,4 @@
+using RaftKv.Node.Limits;
 using RaftKv.Node.Telemetry;
 using static RaftKv.Node.Telemetry.TaggedMeter;
 
@@ -12,6 +13,7 @@ internal sealed class ClientMetrics : IDisposable
     private readonly TaggedHistogram<double> _requestDuration;
     private readonly TaggedCounter _failedAttemptCounter;
     private readonly TaggedCounter _watchStreamsStarted;
+    private readonly TaggedCounter _refusedWrites;
     private int _activeWatchCount;
 
     public ClientMetrics()
@@ -20,7 +22,15 @@ internal sealed class ClientMetrics : IDisposable
         _failedAttemptCounter = _meter.CreateCounter("raftkv.client.failures", "{attempt}");
         _watchStreamsStarted = _meter.CreateCounter("raftkv.client.watch.streams", "{stream}");
         _meter.CreateObservableGauge("raftkv.client.watches", () => Volatile.Read(ref _activeWatchCount), "{watch}");
+        _meter.CreateObservableGauge("raftkv.client.writes.waiting", () => Overload?.WaitingCount ?? 0, "{write}");
+        _refusedWrites = _meter.CreateCounter("raftkv.client.writes.refused", "{write}");
     }
+
+    /// <summary>The source of the number of waiting writes.</summary>
+    public OverloadReporter? Overload { get; set; }
+
+    /// <summary>Counts a write that the client has refused without sending it.</summary>
+    public void RecordRefusedWrite() => _refusedWrites.Add(1);
 
     /// <summary>Records a completed request.</summary>
     /// <param name="time">The client's clock.</param>

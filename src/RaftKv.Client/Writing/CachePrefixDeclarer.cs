@@ -12,15 +12,17 @@ internal sealed class CachePrefixDeclarer(RetryingCallRunner callRunner, TimePro
 {
     private readonly DeclaredCachePrefixTracker _prefixTracker = new(time);
 
+    public bool NeedsDeclaration(PutRequest put, PutOptions? options) =>
+        _prefixTracker.FindUndeclaredPrefix(put.Key.Memory, put.Value.Memory, options) is not null;
+
     /// <summary>Declares the put's key prefix if necessary. If the servers reject the declaration, the put is still sent.</summary>
-    public async ValueTask DeclarePrefixIfNeededAsync(
-        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
+    public async ValueTask DeclarePrefixIfNeededAsync(PutRequest put, PutOptions? options, AdmittedCall call)
     {
-        if (_prefixTracker.FindUndeclaredPrefix(key, value, options) is not { } prefix)
+        if (_prefixTracker.FindUndeclaredPrefix(put.Key.Memory, put.Value.Memory, options) is not { } prefix)
             return;
         DeclareCacheRequest request = new() { KeyPrefix = ByteString.CopyFrom(prefix.Span) };
         // Send the declaration as a read: it is safe to retry, and if it fails, the caller's put was definitely not applied.
-        if (await callRunner.RunAsync(CallRetryKind.Read, attempt => SendOrGetRefusalAsync(request, attempt), token)
+        if (await callRunner.RunAsync(CallRetryKind.Read, attempt => SendOrGetRefusalAsync(request, attempt), call)
             .ConfigureAwait(false) is not { } refusal)
             _prefixTracker.MarkDeclared(prefix);
         else if (_prefixTracker.RecordDeclarationRefused())

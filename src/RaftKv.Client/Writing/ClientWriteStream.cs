@@ -118,7 +118,7 @@ internal sealed class ClientWriteStream
 
     private async Task SendQueuedWritesAsync(IClientStreamWriter<WriteBatch> requestStream)
     {
-        WriteBatch batch = new() { TimeoutMs = _timeoutMs };
+        WriteBatch batch = new();
         long lastWriteId = 0;
         while (await _sendQueue.Reader.WaitToReadAsync().ConfigureAwait(false))
         {
@@ -136,13 +136,16 @@ internal sealed class ClientWriteStream
     {
         lock (_lock)
         {
+            int firstTimeoutMs = batch.TimeoutMs = 0;
             // The loop adds a write before it knows that the write fits, so reserve space for one write of the maximum size.
             for (int bytesLeft = SessionWriteLimits.BatchBytesMax - StreamedWriteBytesMax - (2 * FramingBytesPerWriteMax);
-                bytesLeft >= 0 && batch.Writes.Count < SessionWriteLimits.BatchWritesMax
+                bytesLeft >= 0 && batch.Writes.Count < SessionWriteLimits.BatchWritesMax && CanNextWriteJoin(firstTimeoutMs)
                     && _sendQueue.Reader.TryRead(out StreamedWriteAttempt? nextWrite);)
             {
                 if (!nextWrite.TryClaimForSending())
                     continue;
+                firstTimeoutMs = batch.Writes.Count == 0 ? nextWrite.TimeoutMs : firstTimeoutMs;
+                batch.TimeoutMs = Math.Max(batch.TimeoutMs, nextWrite.TimeoutMs);
                 nextWrite.Write.Id = ++lastWriteId;
                 _inFlightWrites.Add(lastWriteId, nextWrite);
                 batch.Writes.Add(nextWrite.Write);
@@ -150,6 +153,10 @@ internal sealed class ClientWriteStream
             }
         }
     }
+
+    // A batch has one timeout, by which the server decides how long its writes may wait.
+    private bool CanNextWriteJoin(int firstTimeoutMs) => firstTimeoutMs == 0
+        || (_sendQueue.Reader.TryPeek(out StreamedWriteAttempt? nextWrite) && Math.Abs(nextWrite.TimeoutMs - firstTimeoutMs) <= firstTimeoutMs / 10);
 
     private void DeliverResults(ResultBatch batch)
     {

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Globalization;
 using Grpc.Core;
 using RaftKv.Calls;
 using RaftKv.Client.Calls;
@@ -15,8 +16,12 @@ namespace RaftKv.Client.Writing;
 /// store applies it only once. Otherwise it is sent as a plain etcd call, and is never retried if it may have arrived.
 /// </summary>
 internal sealed class ClientWriter(
-    RetryingCallRunner callRunner, TimeSpan timeout, int responseBytesMax, TimeProvider time, CancellationToken clientClosedToken)
+    RetryingCallRunner callRunner, ClientAdmission admission, TimeSpan timeout, int responseBytesMax, TimeProvider time,
+    CancellationToken clientClosedToken)
 {
+    private const int GrpcTimeoutMsMax = 99_999_999;
+    private const int TimerToleranceMs = 20;
+
     // Sessions are tried again after this time, because servers can be upgraded while the client runs.
     private static readonly TimeSpan SessionRetryInterval = TimeSpan.FromMinutes(1);
 
@@ -44,15 +49,15 @@ internal sealed class ClientWriter(
     /// <exception cref="RpcException">As with <see cref="RetryingCallRunner"/>.</exception>
     public async ValueTask<SessionResult> WriteAsync(SessionWrite write, CancellationToken cancellationToken)
     {
-        long startedAt = time.GetTimestamp();
         write.UsesReserve = ReservedSpaceAccessScope.CurrentReason != ReservedSpaceAccessReason.None;
+        using AdmittedCall call =
+            await admission.AdmitWriteAsync(write.CalculateSize(), write.Put is not null || HasPut(write.Txn), cancellationToken).InPlace();
         if (!WasSessionRefusedRecently)
         {
-            SessionWriteRetryState retryState = new(this, write);
+            SessionWriteRetryState retryState = new(this, write, call);
             try
             {
-                return await callRunner.RunAsync(
-                    CallRetryKind.RetryableWrite, retryState.SendAsync, pinnedEndpoint: null, startedAt, cancellationToken).ConfigureAwait(false);
+                return await callRunner.RunAsync(CallRetryKind.RetryableWrite, retryState.SendAsync, call).ConfigureAwait(false);
             }
             catch (NoSessionException)
             {
@@ -63,19 +68,23 @@ internal sealed class ClientWriter(
                 retryState.ReleaseSessionSlot();
             }
         }
-        return await callRunner.RunAsync(
-            CallRetryKind.Write, attempt => SendWithoutSessionAsync(write, attempt), pinnedEndpoint: null, startedAt, cancellationToken)
-            .ConfigureAwait(false);
+        return await WriteWithoutSessionAsync(write, call).ConfigureAwait(false);
     }
 
-    private static async Task<SessionResult> SendWithoutSessionAsync(SessionWrite write, CallAttempt attempt)
+    private static bool HasPut(TxnRequest? transaction) => transaction is not null
+        && transaction.Success.Concat(transaction.Failure).Any(static operation => operation.RequestPut is not null || HasPut(operation.RequestTxn));
+
+    private ValueTask<SessionResult> WriteWithoutSessionAsync(SessionWrite write, AdmittedCall call) =>
+        callRunner.RunAsync(CallRetryKind.Write, attempt => SendWithoutSessionAsync(write, attempt, call), call);
+
+    private static async Task<SessionResult> SendWithoutSessionAsync(SessionWrite write, CallAttempt attempt, AdmittedCall call)
     {
         KV.KVClient kvClient = attempt.Endpoint.KvClient;
         return write.RequestCase switch
         {
-            SessionWrite.RequestOneofCase.Put => new() { Put = await kvClient.PutAsync(write.Put, attempt.Options).ConfigureAwait(false) },
-            SessionWrite.RequestOneofCase.Txn => new() { Txn = await kvClient.TxnAsync(write.Txn, attempt.Options).ConfigureAwait(false) },
-            _ => new() { DeleteRange = await kvClient.DeleteRangeAsync(write.DeleteRange, attempt.Options).ConfigureAwait(false) },
+            SessionWrite.RequestOneofCase.Put => new() { Put = await call.SendAsync(kvClient.PutAsync, write.Put, attempt).ConfigureAwait(false) },
+            SessionWrite.RequestOneofCase.Txn => new() { Txn = await call.SendAsync(kvClient.TxnAsync, write.Txn, attempt).ConfigureAwait(false) },
+            _ => new() { DeleteRange = await call.SendAsync(kvClient.DeleteRangeAsync, write.DeleteRange, attempt).ConfigureAwait(false) },
         };
     }
 
@@ -147,7 +156,17 @@ internal sealed class ClientWriter(
         }
     }
 
-    private async ValueTask<SessionResult> SendAsync(SessionWrite write, CallAttempt attempt)
+    // Lets a server refuse a waiting write before the attempt times out.
+    private CallAttempt WithTimeoutHeader(CallAttempt attempt)
+    {
+        string value = string.Create(CultureInfo.InvariantCulture, $"{TimeoutMsOf(attempt)}m");
+        return attempt with { Options = attempt.Options.WithHeaders([.. attempt.Options.Headers!, new(TimeoutHeaderRewriter.MetadataName, value)]) };
+    }
+
+    // The server's timer must fire after the client's, which decides about the retry.
+    private int TimeoutMsOf(CallAttempt attempt) => (int)Math.Min(attempt.RemainingTime(time).TotalMilliseconds + TimerToleranceMs, GrpcTimeoutMsMax);
+
+    private async ValueTask<SessionResult> SendAsync(SessionWrite write, CallAttempt attempt, AdmittedCall call)
     {
         // A traced write uses a separate call, which propagates its trace to the server.
         int writeSizeBytes = write.CalculateSize();
@@ -155,18 +174,21 @@ internal sealed class ClientWriter(
             || GuardedActivity.Current is { Recorded: true } || NestingDepthOf(write.Txn) >= EtcdRequestMapper.NestingDepthMax
             || responseBytesMax < ClientWriteStream.RequiredResponseLimitBytes)
         {
-            return await attempt.Endpoint.WritesClient.WriteAsync(write, attempt.Options).ConfigureAwait(false);
+            return await call.SendAsync(attempt.Endpoint.WritesClient.WriteAsync, write, WithTimeoutHeader(attempt)).ConfigureAwait(false);
         }
-        StreamedWriteAttempt streamedWrite = new(write, writeSizeBytes, _scheduler);
+        StreamedWriteAttempt streamedWrite = new(write, writeSizeBytes, _scheduler) { TimeoutMs = TimeoutMsOf(attempt) };
         if (!GetOrOpenStream(attempt.Endpoint, attempt.Options.Headers!).TryEnqueue(streamedWrite))
             throw new UnsentException(new Status(StatusCode.Unavailable, "The stream of writes has ended."));
         using CancellationTokenRegistration registration =
             attempt.Options.CancellationToken.UnsafeRegister(static state => ((StreamedWriteAttempt)state!).Cancel(), streamedWrite);
+        await ((Task)streamedWrite.Task).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (call.CallerToken.IsCancellationRequested && streamedWrite.LateResponse is { } lateResponse)
+            _ = call.KeepTicketAsync(lateResponse, attempt);
         return await streamedWrite.Task.ConfigureAwait(false);
     }
 
     // The state of one write across its attempts.
-    private sealed class SessionWriteRetryState(ClientWriter owner, SessionWrite write)
+    private sealed class SessionWriteRetryState(ClientWriter owner, SessionWrite write, AdmittedCall call)
     {
         private WriteSessionSlot _slot;
         private bool _wasSendAttempted;
@@ -186,7 +208,7 @@ internal sealed class ClientWriter(
                 }
                 try
                 {
-                    return await owner.SendAsync(write, attempt).ConfigureAwait(false);
+                    return await owner.SendAsync(write, attempt, call).ConfigureAwait(false);
                 }
                 catch (RpcException error) when (error.StatusCode == StatusCode.Unimplemented && !attempt.MayBeDuplicate)
                 {

@@ -14,6 +14,9 @@ internal static class SessionWriteLimits
     /// <summary>The header of a lease grant that may use the reserve, like a write with <see cref="SessionWrite.UsesReserve"/>.</summary>
     public const string UseSpaceReserveHeaderName = "raftkv-reserve";
 
+    /// <summary>The header of a lease grant whose ID is random. No earlier write refers to that lease, so the grant need not wait for them.</summary>
+    public const string RandomLeaseIdHeaderName = "raftkv-random-id";
+
     /// <summary>The maximum size of a stream message.</summary>
     public const int BatchBytesMax = 64 * 1024;
 

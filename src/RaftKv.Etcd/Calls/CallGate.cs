@@ -38,6 +38,7 @@ internal sealed class CallGate(
 
     private readonly LogThrottle _slowCallLogThrottle = new(time);
     private readonly LogThrottle _slowRequestLogThrottle = new(time);
+    private readonly ConnectionCallLimiter _priorityWriteLimiter = new();
 
     /// <summary>Runs a unary call.</summary>
     /// <exception cref="RpcException">The call failed.</exception>
@@ -66,6 +67,10 @@ internal sealed class CallGate(
             using ReservedSpaceAccessScope? reserveScope = UsesSpaceReserve(context, request) ? new(ReservedSpaceAccessReason.CleanupStep) : null;
             if (reserveScope is null)
                 CheckStorageQuota(request);
+            using ConnectionCallLimiter.Permit permit =
+                reserveScope is not null || request is Wire.LeaseGrantRequest ? _priorityWriteLimiter.Enter(context) : default;
+            if (MayWaitPastDeadline(context, request))
+                new RemoteCallerDeadline(context.Deadline, time).ApplyToCurrentCall();
             TResponse response = await handler(request, context).ConfigureAwait(false);
             LogIfSlow(context, time.GetElapsedTime(startedAt));
             metricsRecorder.RecordSent(response);
@@ -150,6 +155,11 @@ internal sealed class CallGate(
             ? startup.WaitUntilServingAsync(context.CancellationToken)
             : Task.CompletedTask;
     }
+
+    // Passing the deadline on allocates, so it is done only during a backlog. The write that begins a backlog is admitted next.
+    private bool MayWaitPastDeadline(ServerCallContext context, object request) =>
+        request is Wire.PutRequest or Wire.TxnRequest or Wire.LeaseGrantRequest
+        && store.WriteQueues.Reporter.WaitingCount > 0 && context.Deadline != DateTime.MaxValue;
 
     private static bool UsesSpaceReserve(ServerCallContext context, object request) => context is SessionWriteCallContext { UsesSpaceReserve: true }
         || (request is Wire.LeaseGrantRequest && context.GetHeader(SessionWriteLimits.UseSpaceReserveHeaderName) == "true");

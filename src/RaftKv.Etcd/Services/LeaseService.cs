@@ -2,6 +2,7 @@ using Grpc.Core;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Users;
 using RaftKv.Etcd.Wire;
@@ -18,6 +19,8 @@ internal sealed class LeaseService(
 {
     private const long TtlForMissingLease = -1;
 
+    private readonly ConnectionCallLimiter _renewalLimiter = new();
+
     public override async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
     {
         if (request.TTL > ILeases.TimeToLiveMax.TotalSeconds)
@@ -28,7 +31,9 @@ internal sealed class LeaseService(
         // A time to live below the minimum is raised instead of rejected. The response reports the granted value.
         TimeSpan requestedTtl = TimeSpan.FromSeconds(Math.Max(0, request.TTL));
         TimeSpan grantedTtl = requestedTtl < options.Value.LeaseTimeMin ? options.Value.LeaseTimeMin : requestedTtl;
-        LeaseGrant grant = await store.Leases.GrantAsync(grantedTtl, request.ID, context.CancellationToken).ConfigureAwait(false);
+        bool isRandomId = context.GetHeader(SessionWriteLimits.RandomLeaseIdHeaderName) == "true";
+        LeaseGrant grant = await store.LeaseService.GrantAsync(grantedTtl, request.ID, isRandomId, context.CancellationToken)
+            .ConfigureAwait(false);
         return new LeaseGrantResponse { Header = headers.ForRevision(grant.Revision), ID = grant.Id, TTL = CeilingSeconds(grant.TimeToLive) };
     }
 
@@ -86,6 +91,7 @@ internal sealed class LeaseService(
         while (await requests.MoveNext(token).ConfigureAwait(false))
         {
             long id = requests.Current.ID;
+            using ConnectionCallLimiter.Permit permit = _renewalLimiter.Enter(context);
             // Each message needs a barrier of its own, because keys may have been attached since the previous message.
             await authorizer.AuthorizeLeaseKeysAsync(context, [id], Permission.Types.Type.Write, hasPassedBarrier: false).ConfigureAwait(false);
             LeaseKeepAliveResponse response = new() { Header = headers.ForCurrentRevision(), ID = id };

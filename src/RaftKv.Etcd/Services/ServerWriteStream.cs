@@ -70,9 +70,9 @@ internal sealed class ServerWriteStream(
         {
             throw InvalidBatchStatus.ToException();
         }
+        long receivedAt = time.GetTimestamp();
         for (int permitCount = 0; permitCount < batch.Writes.Count; permitCount++)
             await _inFlightPermits.WaitAsync(stoppingToken).ConfigureAwait(false);
-        TimeSpan? timeout = batch.TimeoutMs == 0 ? null : TimeSpan.FromMilliseconds(batch.TimeoutMs);
         long costBytes = ((long)MemoryPerRequestByte * batchBytes) + (WriteOverheadBytes * batch.Writes.Count);
         MemoryReservation? reservation = null;
         try
@@ -80,7 +80,7 @@ internal sealed class ServerWriteStream(
             // A single small batch skips the pool, so that it does not queue behind large requests. Small unary calls skip the pool too.
             if (costBytes > CallMemoryLimits.SmallMessageBytesMax || Volatile.Read(ref _activeBatchAndReaderCount) > 1)
                 reservation = await memoryPool.ReserveAsync(
-                    costBytes, CallMemoryLimits.ReservationTimeoutFor(timeout), stoppingToken).ConfigureAwait(false);
+                    costBytes, CallMemoryLimits.ReservationTimeoutFor(RemainingTimeOf(batch, receivedAt)), stoppingToken).ConfigureAwait(false);
         }
         catch (RpcException error)
         {
@@ -89,8 +89,11 @@ internal sealed class ServerWriteStream(
             return;
         }
         Interlocked.Increment(ref _activeBatchAndReaderCount);
-        _ = RunBatchAsync(batch, timeout, reservation);
+        _ = RunBatchAsync(batch, RemainingTimeOf(batch, receivedAt), reservation);
     }
+
+    private TimeSpan? RemainingTimeOf(WriteBatch batch, long receivedAt) =>
+        batch.TimeoutMs == 0 ? null : TimeSpan.FromMilliseconds(Math.Max(1, batch.TimeoutMs - time.GetElapsedTime(receivedAt).TotalMilliseconds));
 
     private async Task RunBatchAsync(WriteBatch batch, TimeSpan? timeout, MemoryReservation? reservation)
     {

@@ -172,7 +172,7 @@ internal sealed class StoreProposer(IStoreNode node, StoreRequestValidator valid
     {
         copy = CommandCodec.Encode(command!, measuredWriter);
         ValueTask<AdmissionTicket> admissionTask =
-            QueueOf(command!).EnterAsync(copy.Length, WriteQueues.KindOf(command!.CanGrowStore), cancellationToken);
+            RemoteCallerDeadline.EnterAsync(queues, QueueOf(command!), copy.Length, WriteQueues.KindOf(command!.CanGrowStore), cancellationToken);
         command.OnCompleted();
         command = null;
         return admissionTask;

@@ -97,6 +97,8 @@ internal sealed class LeaseManager
             _localClock.Tick();
             ObserveClusterClock();
             _tracker?.Tick();
+            // Calls that have timed out no longer count toward the router's limit, so they must not accumulate here.
+            _deferredCalls.RemoveAll(static call => call.HasCallerStoppedWaiting);
         }
         StartDueWork(isTick: true);
     }

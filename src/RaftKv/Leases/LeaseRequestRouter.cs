@@ -1,4 +1,5 @@
 using RaftKv.Node;
+using RaftKv.Node.Threads;
 using RaftKv.Raft;
 
 namespace RaftKv.Leases;
@@ -9,6 +10,12 @@ namespace RaftKv.Leases;
 /// </summary>
 internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, TimeSpan timeout, TaskCreationOptions taskOptions)
 {
+    /// <summary>How many requests may wait for the leader. The renewals of holds may exceed it.</summary>
+    public const int OpenCallsMax = 128 * 1024;
+
+    // Each failure throws through its caller's steps, so more would delay the member's timers.
+    private const int TimeoutsOnTickMax = 64;
+
     // Datagrams in flight. Requests that arrive meanwhile are batched into the next one.
     private const int BatchesInFlightMax = 8;
     private const long ResendAfterMillis = 600;
@@ -17,7 +24,7 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
     private readonly Queue<LocalLeaseCall> _pendingCalls = new();
     private readonly Dictionary<long, SentBatch> _batchesInFlight = [];
     private readonly Dictionary<NodeId, (long Number, ForwardedLeaseCallBatch Calls)[]> _incomingBatchesByMember = [];
-    private readonly List<LocalLeaseCall> _unsentCalls = [];
+    private readonly UnsentLeaseCallQueue _unsentCalls = new();
 
     // Datagrams that were repeated, until their requests have timed out. On a slow link, every response arrives after the repetition.
     private readonly Dictionary<long, SentBatch> _resentBatches = [];
@@ -27,22 +34,26 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
 
     // Numbers begin at random, because a response to this member's previous process may still arrive. See LeaseRequestRouterTests.
     private long? _lastRequestId;
+    private int _openCallCount;
     private bool _isWatchingLeader;
     private Exception? _closeReason;
 
     private sealed record SentBatch(IReadOnlyList<LocalLeaseCall> Calls, long SentAt);
 
     /// <summary>Sends a request about a lease to the leader.</summary>
-    /// <exception cref="RaftKvException">No leader responded before the deadline, or the member stopped.</exception>
+    /// <exception cref="RaftKvException">No leader responded before the deadline, too many requests wait, or the member stopped.</exception>
     public async ValueTask<LeaderLeaseResponse> RequestAsync(long leaseId, bool isKeepAlive, CancellationToken cancellationToken)
     {
         long deadline = node.Time.GetTimestamp() + (long)(timeout.TotalSeconds * node.Time.TimestampFrequency);
-        LocalLeaseCall call = new(leaseId, isKeepAlive, deadline, taskOptions, ScheduleRetry);
+        LocalLeaseCall call = new(leaseId, isKeepAlive, deadline, taskOptions, this);
+        if (Volatile.Read(ref _openCallCount) >= OpenCallsMax && !call.IsForHold)
+            throw BusyError();
         lock (_lock)
         {
             if ((_closeReason ?? manager.Fault) is { } reason)
                 throw ToRaftKvException(reason);
             _pendingCalls.Enqueue(call);
+            Interlocked.Increment(ref _openCallCount);
         }
         if (!manager.TryAccept(call))
             Forward(call);
@@ -80,6 +91,16 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
             call.Fail(ToRaftKvException(reason));
     }
 
+    /// <summary>Sends a request again at the next tick.</summary>
+    public void ScheduleRetry(LocalLeaseCall call)
+    {
+        lock (_lock)
+            _callsToRetryNextTick.Add(call);
+    }
+
+    /// <summary>Frees a request's part of <see cref="OpenCallsMax"/>.</summary>
+    public void OnCallEnded() => Interlocked.Decrement(ref _openCallCount);
+
     // Resends the pending requests to each new leader, until the member stops.
     private async Task ResendOnLeaderChangeAsync()
     {
@@ -114,8 +135,9 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
         lock (_lock)
         {
             (callsToResend, _callsToRetryNextTick) = (_callsToRetryNextTick, []);
-            callsToResend.AddRange(_unsentCalls);
-            _unsentCalls.Clear();
+            _unsentCalls.DropEndedCalls();
+            if (_unsentCalls.Count > 0 && node.Status.TermIfLeader is not null)
+                callsToResend.AddRange(_unsentCalls.Take(int.MaxValue));
             foreach ((long requestId, SentBatch batch) in _batchesInFlight)
             {
                 if (node.Time.GetElapsedTime(batch.SentAt, now).TotalMilliseconds < ageMillisMin)
@@ -136,8 +158,7 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
                     timedOutCalls.Add(oldestCall);
             }
         }
-        foreach (LocalLeaseCall call in timedOutCalls)
-            call.Fail(TimeoutError());
+        TimeOut(timedOutCalls);
         foreach (LocalLeaseCall call in callsToResend)
         {
             if (!call.HasCallerStoppedWaiting && !manager.TryAccept(call))
@@ -146,10 +167,19 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
         SendUnsentCalls();
     }
 
-    private void ScheduleRetry(LocalLeaseCall call)
+    private void TimeOut(List<LocalLeaseCall> calls)
     {
-        lock (_lock)
-            _callsToRetryNextTick.Add(call);
+        if (calls.Count <= TimeoutsOnTickMax)
+        {
+            calls.ForEach(call => call.Fail(TimeoutError()));
+            return;
+        }
+        Scheduler scheduler = Scheduler.FromTimeProvider(node.Time);
+        scheduler.RunApplicationCode(ApplicationCodeKind.Admission, () =>
+        {
+            using (scheduler.MarkCurrentThread())
+                calls.ForEach(call => call.Fail(TimeoutError()));
+        });
     }
 
     private void Forward(LocalLeaseCall call)
@@ -169,11 +199,11 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
             ReadOnlyMemory<byte> request;
             lock (_lock)
             {
-                _unsentCalls.RemoveAll(static call => call.HasCallerStoppedWaiting);
                 if (_unsentCalls.Count == 0 || _batchesInFlight.Count >= BatchesInFlightMax)
                     return;
-                List<LocalLeaseCall> calls = _unsentCalls[..Math.Min(_unsentCalls.Count, LeaseMessageCodec.LeasesPerMessageMax)];
-                _unsentCalls.RemoveRange(0, calls.Count);
+                List<LocalLeaseCall> calls = _unsentCalls.Take(LeaseMessageCodec.LeasesPerMessageMax);
+                if (calls.Count == 0)
+                    return;
                 _lastRequestId = (_lastRequestId ?? node.DrawNumber() >> 1) + 1;
                 _batchesInFlight.Add(_lastRequestId.Value, new SentBatch(calls, node.Time.GetTimestamp()));
                 request = LeaseMessageCodec.EncodeRequest(_lastRequestId.Value, calls);
@@ -233,6 +263,13 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
                 Error = RaftKvError.Timeout,
             };
     }
+
+    private static RaftKvException BusyError() => new(
+        $"{OpenCallsMax} lease requests are already waiting for the leader; the lease is unchanged. Try again later, or start fewer at a time.",
+        WriteOutcome.NotApplied)
+    {
+        Error = RaftKvError.Busy,
+    };
 
     private static RaftKvException ToRaftKvException(Exception reason) => new(reason.Message, WriteOutcome.Unknown, null, reason)
     {

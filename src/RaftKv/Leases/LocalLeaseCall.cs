@@ -5,9 +5,9 @@ namespace RaftKv.Leases;
 /// <param name="isKeepAlive">Whether to renew it.</param>
 /// <param name="deadlineTimestamp">Timestamp of the node's clock.</param>
 /// <param name="taskOptions">Decides where the caller continues.</param>
-/// <param name="retry">Called when the request must be sent again.</param>
+/// <param name="router">Repeats and counts the request.</param>
 internal sealed class LocalLeaseCall(
-    long leaseId, bool isKeepAlive, long deadlineTimestamp, TaskCreationOptions taskOptions, Action<LocalLeaseCall> retry)
+    long leaseId, bool isKeepAlive, long deadlineTimestamp, TaskCreationOptions taskOptions, LeaseRequestRouter router)
         : LeaseCall(leaseId, isKeepAlive)
 {
     private readonly TaskCompletionSource<LeaderLeaseResponse> _pendingResponse = new(taskOptions);
@@ -16,15 +16,21 @@ internal sealed class LocalLeaseCall(
 
     public long DeadlineTimestamp => deadlineTimestamp;
 
+    public bool IsForHold { get; } = HoldRenewalScope.IsActive;
+
     public override bool HasCallerStoppedWaiting => _pendingResponse.Task.IsCompleted;
 
     public override void Complete(in LeaderLeaseResponse response)
     {
         if (response.Outcome == LeaseRequestOutcome.Retry)
-            retry(this);
-        else
-            _pendingResponse.TrySetResult(response);
+            router.ScheduleRetry(this);
+        else if (_pendingResponse.TrySetResult(response))
+            router.OnCallEnded();
     }
 
-    public void Fail(Exception reason) => _pendingResponse.TrySetException(reason);
+    public void Fail(Exception reason)
+    {
+        if (_pendingResponse.TrySetException(reason))
+            router.OnCallEnded();
+    }
 }

@@ -66,14 +66,18 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
             await saveTask.OrTimedOut(timeout < SaveDeadlinesTimeoutMax ? timeout : SaveDeadlinesTimeoutMax, _node.Time).WhenEnded().InPlace();
     }
 
+    public ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id = 0, CancellationToken cancellationToken = default) =>
+        GrantAsync(timeToLive, id, isRandomId: false, cancellationToken);
+
+    /// <summary>Grants a lease. If a client has drawn the ID at random, the grant does not wait behind other writes.</summary>
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
-    public async ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id = 0, CancellationToken cancellationToken = default)
+    public async ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id, bool isRandomId, CancellationToken cancellationToken)
     {
         long timeToLiveMillis = ToValidatedTtlMillis(timeToLive);
         while (true)
         {
             long leaseId = id == 0 ? TtlLeaseIdRange.MapOutsideRange(_node.DrawNumber()) : id;
-            GrantLeaseCommand command = new(leaseId, timeToLiveMillis) { HasRandomId = id == 0 || TtlLeaseIdRange.Contains(id) };
+            GrantLeaseCommand command = new(leaseId, timeToLiveMillis) { HasRandomId = isRandomId || id == 0 || TtlLeaseIdRange.Contains(id) };
             StoreResult result = await _proposer.ProposeAsync(command, cancellationToken).InPlace();
             if (id == 0 && result.Status == StoreCommandStatus.LeaseTaken)
                 continue;

@@ -25,6 +25,24 @@ public sealed class LeaseRequestRouterTests
         Assert.Equal(5, world.Run(follower.Leases.KeepAliveAsync(5, Cancel)).Id);
     }
 
+    [Long]
+    [Fact]
+    public void A_flood_of_renewals_is_refused_beyond_the_limit_and_the_renewal_of_a_hold_passes_it()
+    {
+        StoreWorld world = new(seed: 1, format: MachineFormat.Newest);
+        ILeases leases = world.Store(world.Cluster.Nodes.First(node => node != world.Cluster.Leader)).Leases;
+        world.Run(leases.GrantAsync(TimeSpan.FromMinutes(1), 5, Cancel));
+
+        Task[] flood = [.. Enumerable.Range(0, LeaseRequestRouter.OpenCallsMax).Select(_ => leases.KeepAliveAsync(5, Cancel).AsTask())];
+
+        RaftKvException refusal = Assert.Throws<RaftKvException>(() => world.Run(leases.KeepAliveAsync(5, Cancel)));
+        Assert.Equal((RaftKvError.Busy, WriteOutcome.NotApplied), (refusal.Error, refusal.Outcome));
+        world.Complete(HoldRenewalScope.KeepAliveAsync(leases, 5));
+        Assert.False(flood[flood.Length / 2].IsCompleted);
+        world.Complete(new ValueTask(Task.WhenAll(flood)));
+        Assert.Equal(5, world.Run(leases.KeepAliveAsync(5, Cancel)).Id);
+    }
+
     [Fact]
     public void A_response_to_a_members_previous_process_does_not_renew_another_lease()
     {

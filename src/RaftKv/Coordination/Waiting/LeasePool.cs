@@ -215,7 +215,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         KeyLossMonitor? monitor = null;
         try
         {
-            await store.Leases.KeepAliveAsync(lease.Id).InPlace();
+            await HoldRenewalScope.KeepAliveAsync(store.Leases, lease.Id).InPlace();
             lock (_lock)
             {
                 lease.RecordRenewal(sentAt);
