@@ -23,12 +23,19 @@ internal sealed class OutageDetector(EndpointBalancer balancer)
         _lastFailure = null;
     }
 
-    public void RecordFailure(EndpointConnection connection, RpcException error, RaftKvError kind) => _lastFailure = new(connection, error, kind);
+    public void RecordFailure(EndpointConnection connection, RpcException error, RaftKvError kind)
+    {
+        RecordAttempt();
+        _lastFailure = new Failure(connection, error, kind);
+    }
 
     /// <summary>Returns the error for a call that was never sent, or null if the cluster responds.</summary>
     public RaftKvException? FindOutage()
     {
-        bool isSilent = _silentSince.Elapsed(balancer.TimeProvider) >= balancer.RequestTimeout / 2;
+        // A failure between two responses is no outage.
+        if (_silentSince.Elapsed(balancer.TimeProvider) is not { } silence || silence < balancer.RequestTimeout / 10)
+            return null;
+        bool isSilent = silence >= balancer.RequestTimeout / 2;
         if (_lastFailure is { } last && (isSilent || balancer.Connections.All(static connection => connection.IsInBackoff)))
             return RetryingCallRunner.CreateException(last.Connection, last.Error, RetryClassifier.NotApplied(last.Kind), mayHaveBeenApplied: false);
         return isSilent ? CreateTimeoutError() : null;
