@@ -177,7 +177,7 @@ internal sealed class LeaseRequestRouter(IRaftNode node, LeaseManager manager, T
         Scheduler scheduler = Scheduler.FromTimeProvider(node.Time);
         scheduler.RunApplicationCode(ApplicationCodeKind.Admission, () =>
         {
-            using (scheduler.MarkCurrentThread())
+            using (scheduler.MarkAsLibraryThread())
                 calls.ForEach(call => call.Fail(TimeoutError()));
         });
     }
