@@ -8,7 +8,8 @@ namespace RaftKv.Testing.Scenarios;
 /// <remarks>
 /// The text form begins with <c>raftkv-scenario 1</c>, followed by <c>seed</c>, <c>members</c> and <c>run</c> (the microseconds until all faults are
 /// healed). <c>build</c>, <c>attests</c>, <c>holds</c>, <c>window</c>, <c>progress</c>, <c>peers</c>, <c>leasereads</c>,
-/// <c>unsettled</c> and <c>cache</c> are optional. Then there is one line <c>at micros words</c> per step. <c>#</c> begins a comment.
+/// <c>unsettled</c>, <c>cache</c> and <c>prepares</c> are optional. Then there is one line <c>at micros words</c> per step.
+/// <c>#</c> begins a comment.
 /// </remarks>
 public sealed class Scenario
 {
@@ -16,7 +17,10 @@ public sealed class Scenario
     public const string Header = "raftkv-scenario 1";
 
     private static readonly string[] SettingNames =
-        ["seed", "members", "run", "layers", "groups", "build", "attests", "holds", "window", "progress", "leasereads", "unsettled", "cache"];
+    [
+        "seed", "members", "run", "layers", "groups", "build", "attests", "holds", "window", "progress", "leasereads", "unsettled", "cache",
+        "prepares",
+    ];
 
     private long? _flushMicrosMax;
 
@@ -71,6 +75,9 @@ public sealed class Scenario
     /// <summary>The size of each store's cache, or 0 for the workload's default. As text it is <c>cache</c>.</summary>
     internal long CacheBytes { get; set; }
 
+    /// <summary>See <see cref="SimulatedClusterOptions.HasLogReserve"/>. As text it is <c>prepares 1</c>.</summary>
+    internal bool HasLogReserve { get; init; }
+
     /// <summary>The longest time that a <c>flush</c> step makes a flush take.</summary>
     internal long FlushMicrosMax => _flushMicrosMax ??= Steps.Select(step => step.Words.Split(' ', StringSplitOptions.RemoveEmptyEntries))
         .Select(words => words is ["flush", _, var micros] ? long.Parse(micros, CultureInfo.InvariantCulture) : 0).DefaultIfEmpty().Max();
@@ -93,6 +100,7 @@ public sealed class Scenario
         LeaseReads = LeaseReads,
         AllowsUnsettledDamage = AllowsUnsettledDamage,
         CacheBytes = CacheBytes,
+        HasLogReserve = HasLogReserve,
         RunMicros = runMicros,
         Build = Build,
         AttestationTicks = AttestationTicks,
@@ -122,6 +130,8 @@ public sealed class Scenario
             text.Append("unsettled 1\n");
         if (CacheBytes > 0)
             text.Append(CultureInfo.InvariantCulture, $"cache {CacheBytes}\n");
+        if (HasLogReserve)
+            text.Append("prepares 1\n");
         if (AttestationTicks > 0)
             text.Append(CultureInfo.InvariantCulture, $"attests {AttestationTicks}\n");
         if (HoldsFormat)
@@ -173,6 +183,7 @@ public sealed class Scenario
             LeaseReads = settings.ContainsKey("leasereads") && ParseSetting<int>(settings, "leasereads") != 0,
             AllowsUnsettledDamage = settings.ContainsKey("unsettled") && ParseSetting<int>(settings, "unsettled") != 0,
             CacheBytes = settings.ContainsKey("cache") ? ParseSetting<long>(settings, "cache") : 0,
+            HasLogReserve = settings.ContainsKey("prepares") && ParseSetting<int>(settings, "prepares") != 0,
             RunMicros = ParseSetting<long>(settings, "run"),
             Build = settings.ContainsKey("build") ? ParseSetting<int>(settings, "build") : SimulatedBuildCatalog.FirstBuild,
             AttestationTicks = settings.ContainsKey("attests") ? ParseSetting<int>(settings, "attests") : 0,

@@ -12,6 +12,9 @@ internal static class ScenarioGenerator
     // The mean time between two members in a rolling upgrade.
     private const double UpgradeIntervalSeconds = 0.7;
 
+    // The other scenarios find a full disk through a failing write of the log.
+    private const double LogReserveShare = 0.8;
+
     /// <summary>
     /// The faults that can be generated, by the first word of their steps. <see cref="SwarmOptions.HoldsFormat"/> adds <c>activate</c>.
     /// </summary>
@@ -57,6 +60,7 @@ internal static class ScenarioGenerator
             AttestationTicks = swarm.AttestationTicks,
             HoldsFormat = swarm.HoldsFormat,
             EntryWindowBytes = swarm.EntryWindowBytes,
+            HasLogReserve = random.Fork("log reserve").Chance(LogReserveShare),
             Steps = [.. steps.Where(step => step.AtMicros < swarm.RunMicros).OrderBy(step => step.AtMicros)],
         };
     }

@@ -42,6 +42,7 @@ internal sealed class ScenarioRunner : IDisposable
             Peers = scenario.Peers,
             Voters = scenario.Peers?.Voters ?? 0,
             LeaseReads = scenario.LeaseReads,
+            HasLogReserve = scenario.HasLogReserve,
             OpenMachine = OpenStateMachine,
             UsesCustomLogStores = scenario.StoreFeatures.HasFlag(StoreFeatures.LogStores),
             Formats = workload.FormatsOfBuild(scenario.Build),
