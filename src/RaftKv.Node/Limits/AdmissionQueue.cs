@@ -25,6 +25,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     private const int FreeTicketsMax = 1024;
     private const int ReleaseBytesMax = 4096;
     private const int ReleasesInFlightMin = 16;
+    private const int ForeignEntriesDuringProbeMax = 1;
 
     private readonly Lock _lock = new();
     private readonly Scheduler _scheduler = Scheduler.FromTimeProvider(time);
@@ -38,6 +39,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     private int _inFlightCount;
     private long _waitingBytes;
     private long _backlogStartedAt;
+    private long _expectedLogIndex;
     private ITimer? _timer;
     private bool _isDispatching;
     private bool _isStopped;
@@ -47,6 +49,9 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
 
     /// <summary>Whether the cluster has a leader, and no other writer loads it. It is called under the queue's lock.</summary>
     public Func<bool>? IsClusterIdle { get; init; }
+
+    /// <summary>Returns the index of the last entry in the local log. It is called under the queue's lock.</summary>
+    public Func<long>? GetLastLogIndex { get; init; }
 
     /// <summary>Returns why no write can be served now, or null. A refused waiter reports that instead of overload.</summary>
     public Func<RaftKvException?>? FindOutage { get; init; }
@@ -132,7 +137,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
             _inFlightBytes -= ticket.Sample.Bytes;
             _inFlightCount--;
             if (ticket.HasResponse)
-                _window.OnCompleted(ticket.Sample, time.GetElapsedTime(_createdAt, now));
+                _window.OnCompleted(VerifyProbe(ticket.Sample), time.GetElapsedTime(_createdAt, now));
             else if (time.GetElapsedTime(ticket.StartedAt, now) > timeout * 0.9)
                 _window.OnTimedOut(ticket.Sample, time.GetElapsedTime(_createdAt, now));
             if (!ticket.IsShared && _freeTickets.Count < FreeTicketsMax)
@@ -145,10 +150,15 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
 
     private static long LimitFor(AdmissionWaiter waiter, long limit) => waiter.Kind == AdmissionKind.Release ? limit + (limit / 4) : limit;
 
+    // A follower seems idle while the backlog is in the leader's link. The entries that arrive during its probe reveal the other writers.
+    private AdmissionSample VerifyProbe(in AdmissionSample write) =>
+        write.IsProbe && GetLastLogIndex?.Invoke() > _expectedLogIndex + ForeignEntriesDuringProbeMax ? write with { IsProbe = false } : write;
+
     private AdmissionTicket CreateTicket(long bytes, long startedAt, long now, bool isProbe)
     {
         _inFlightBytes += bytes;
         _inFlightCount++;
+        _expectedLogIndex = 1 + (isProbe ? GetLastLogIndex?.Invoke() ?? 0 : _expectedLogIndex);
         AdmissionTicket ticket = _freeTickets.TryPop(out AdmissionTicket? freeTicket) ? freeTicket : new AdmissionTicket(this);
         ticket.Reset(startedAt, new AdmissionSample(time.GetElapsedTime(_createdAt, now), bytes, _inFlightBytes, isProbe));
         return ticket;

@@ -60,8 +60,9 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
         {
             _toleratedLatency = TimeSpan.Zero;
             _beforeShrinking = null;
+            // Its own latency would overstate the rate of a write that was admitted just before a large batch completed.
             if (GrowthFactorMax * write.InFlightBytes > _measuredBytes)
-                Resize(Math.Max(_measuredBytes, Math.Min(TargetBytes(write, latency), GrowthFactorMax * write.InFlightBytes)));
+                Resize(Math.Max(_measuredBytes, Math.Min(TargetBytes(write, RecentLatency), GrowthFactorMax * write.InFlightBytes)));
         }
         else if (latency > _toleratedLatency && HasFilledWindow(write))
         {

@@ -47,6 +47,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         Admission = new(host.Clock, options.RequestTimeout, AdmissionQueue.WindowBytesMaxFor(host.Options.MemoryBytesMax), host.Overload)
         {
             IsClusterIdle = () => Status.IsClusterIdle,
+            GetLastLogIndex = () => Status.Raft.Last.Index.Value,
             FindOutage = CreateErrorIfNoLeader,
         };
         _stopTimeout = options.StopTimeout;

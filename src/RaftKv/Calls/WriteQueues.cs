@@ -11,6 +11,7 @@ internal sealed class WriteQueues
 
     private readonly long _windowBytesMax;
     private readonly Func<bool>? _isClusterIdle;
+    private readonly Func<long>? _getLastLogIndex;
     private long _largeWriteBytes;
 
     /// <summary>Creates empty queues.</summary>
@@ -19,12 +20,16 @@ internal sealed class WriteQueues
     /// <param name="waitingBytesMax">The memory for waiting writes.</param>
     /// <param name="reporter">Makes overload visible.</param>
     /// <param name="isClusterIdle">See <see cref="AdmissionQueue.IsClusterIdle"/>.</param>
-    public WriteQueues(CallTimeout timeout, long windowBytesMax, long waitingBytesMax, OverloadReporter reporter, Func<bool>? isClusterIdle = null)
+    /// <param name="getLastLogIndex">See <see cref="AdmissionQueue.GetLastLogIndex"/>.</param>
+    public WriteQueues(
+        CallTimeout timeout, long windowBytesMax, long waitingBytesMax, OverloadReporter reporter, Func<bool>? isClusterIdle = null,
+        Func<long>? getLastLogIndex = null)
     {
         Timeout = timeout;
         Reporter = reporter;
         _windowBytesMax = windowBytesMax;
         _isClusterIdle = isClusterIdle;
+        _getLastLogIndex = getLastLogIndex;
         Writes = CreateQueue(waitingBytesMax);
         Grants = CreateQueue(waitingBytesMax / 2);
     }
@@ -77,6 +82,7 @@ internal sealed class WriteQueues
     {
         WaitingBytesMax = waitingBytesMax,
         IsClusterIdle = _isClusterIdle,
+        GetLastLogIndex = _getLastLogIndex,
         FindOutage = Timeout.FindOutage,
     };
 
