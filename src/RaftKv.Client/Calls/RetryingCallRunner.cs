@@ -187,7 +187,9 @@ internal sealed class RetryingCallRunner(
         if (retryDelay == TimeSpan.Zero)
             return;
         using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, clientClosedToken);
-        await Task.Delay(retryDelay, time, linkedSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        // A canceled Task.Delay would continue on the thread pool, which the simulator cannot follow.
+        await Task.Delay(retryDelay, time, CancellationToken.None).WaitAsync(linkedSource.Token)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     // A retryable request gets half of the remaining time, so that it can fail over if the endpoint hangs. Time in a queue does not shorten
