@@ -1,6 +1,7 @@
 using System.Globalization;
 using RaftKv.Raft;
 using RaftKv.Simulator.Application;
+using RaftKv.Simulator.Floods;
 using RaftKv.Simulator.Workloads;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.Stores;
@@ -27,6 +28,12 @@ public static class StoreSimulation
 
     // The share of the scenarios with a step that forces a new cluster. It takes effect in about a quarter of them.
     private const double ForcedShare = 0.25;
+
+    // The share of the plain scenarios that are replaced by floods without other faults.
+    private const double FloodsAloneShare = 0.04;
+
+    // The share of the other scenarios that get floods, if their checks allow overload.
+    private const double FloodShare = 0.08;
 
     private static readonly WorkloadKind[] Kinds =
     [
@@ -64,20 +71,26 @@ public static class StoreSimulation
         SplittableRandom random = new SplittableRandom(seed).Fork("combinations");
         Scenario scenario = DrawFaultsAndWorkloads(seed);
         bool isPlain = !IsLong(seed) && !IsOrderly(seed) && !Kinds.Append(PatternKind).Any(kind => HasWorkload(scenario, kind.Name));
+        if (isPlain && random.Fork("floods alone").Chance(FloodsAloneShare))
+            return FloodScenarios.DrawAlone(seed);
         scenario = isPlain && random.Chance(CombinationShare)
             ? RareCombinations.Draw(seed, RareCombinations.Names[random.Next(RareCombinations.Names.Length)])
             : DrawSettings(scenario);
+        if (random.Fork("floods").Chance(FloodShare))
+            scenario = FloodScenarios.Add(scenario);
         return ForcesCluster(seed) ? AddForcedCluster(scenario) : scenario;
     }
 
     /// <summary>
-    /// Returns a seed's scenario for one of the <see cref="RareCombinations"/>, for <c>forced</c> with a forced new cluster, or for <c>throws</c>
-    /// with application code that throws.
+    /// Returns a seed's scenario for one of the <see cref="RareCombinations"/>, for <c>forced</c> with a forced new cluster, for <c>throws</c>
+    /// with application code that throws, or for <c>floods</c> and <c>floods-alone</c> with <see cref="FloodScenarios"/>.
     /// </summary>
     internal static Scenario DrawCombination(ulong seed, string name) => name switch
     {
         "forced" => AddForcedCluster(DrawSettings(DrawFaultsAndWorkloads(seed))),
         "throws" => ApplicationFaultScenarios.Add(DrawWithoutThrows(seed), isForced: true),
+        "floods" => FloodScenarios.Add(DrawSettings(DrawFaultsAndWorkloads(seed))),
+        "floods-alone" => FloodScenarios.DrawAlone(seed),
         _ => RareCombinations.Draw(seed, name),
     };
 
@@ -195,7 +208,8 @@ public static class StoreSimulation
     internal static KeyValueWorkload CreateWorkload(FeatureCoverage? coverage)
     {
         KeyValueWorkload workload = new();
-        workload.Application = new SimulatedApplication(workload, [.. Kinds, PatternKind, ApplicationFaultScenarios.DecoratorKind], coverage);
+        workload.Application = new SimulatedApplication(
+            workload, [.. Kinds, PatternKind, ApplicationFaultScenarios.DecoratorKind, FloodScenarios.Kind], coverage);
         return workload;
     }
 }

@@ -51,7 +51,7 @@ internal abstract class Executor
     /// <summary>
     /// Called after a flush. A real thread has already blocked in the flush, but a simulated job cannot block, so its time passes here.
     /// </summary>
-    public virtual ValueTask WaitForSimulatedFlushAsync() => ValueTask.CompletedTask;
+    public virtual ValueTask WaitForSimulatedFlushAsync(long bytes) => ValueTask.CompletedTask;
 
     /// <summary>Called with every tick, so that the executor can add a thread if all of its threads are blocked.</summary>
     public abstract void AddThreadIfBlocked();

@@ -17,6 +17,9 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
     /// <summary>Whether the calling code is inside <see cref="Scheduler.MarkAsLibraryThread"/>, where production runs no application code.</summary>
     public static bool IsInSchedulerContext => SynchronizationContext.Current == _schedulerMarkerContext;
 
+    /// <summary>How many timers are waiting to fire.</summary>
+    public int ArmedTimerCount { get; private set; }
+
     protected override SynchronizationContext ThreadMarkerContext => _schedulerMarkerContext;
 
     protected SplittableRandom Random => random;
@@ -54,17 +57,23 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
         private TimeSpan _period;
         private long _scheduleGeneration;
         private bool _isDisposed;
+        private bool _isArmed;
 
         public bool Change(TimeSpan dueTime, TimeSpan period)
         {
             _period = period;
             _scheduleGeneration++;
+            SetArmed(!_isDisposed && dueTime != Timeout.InfiniteTimeSpan);
             if (dueTime != Timeout.InfiniteTimeSpan)
                 Schedule(dueTime, _scheduleGeneration);
             return !_isDisposed;
         }
 
-        public void Dispose() => _isDisposed = true;
+        public void Dispose()
+        {
+            _isDisposed = true;
+            SetArmed(false);
+        }
 
         public ValueTask DisposeAsync()
         {
@@ -72,10 +81,18 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
             return ValueTask.CompletedTask;
         }
 
+        private void SetArmed(bool isArmed)
+        {
+            if (isArmed != _isArmed)
+                scheduler.ArmedTimerCount += isArmed ? 1 : -1;
+            _isArmed = isArmed;
+        }
+
         private void Schedule(TimeSpan dueTime, long generation) => scheduler.ScheduleAfter(dueTime, () =>
         {
             if (_isDisposed || _scheduleGeneration != generation)
                 return;
+            SetArmed(_period > TimeSpan.Zero);
             if (_period > TimeSpan.Zero)
                 Schedule(_period, generation);
             using DedicatedThreadContext.SynchronizationContextScope scope = new(SynchronizationContext.Current, scheduler);

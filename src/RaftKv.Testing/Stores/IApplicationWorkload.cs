@@ -12,6 +12,12 @@ internal interface IApplicationWorkload
     /// <summary>The quota of every member's store, or 0 for none.</summary>
     long StoreQuotaBytes { get; }
 
+    /// <summary>The request timeout of every member's store, or null for the one that the scenario implies.</summary>
+    TimeSpan? RequestTimeout { get; }
+
+    /// <summary>The memory budget of every member's store, or null for an ample one.</summary>
+    long? MemoryBudgetBytes { get; }
+
     /// <summary>Runs a client action that begins with <c>app</c>.</summary>
     Task RunClientActionAsync(string[] words, SimulatedNode node, SplittableRandom random);
 

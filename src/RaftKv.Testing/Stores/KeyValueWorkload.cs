@@ -374,9 +374,11 @@ public sealed class KeyValueWorkload : Workload
     // The small watch cache holds only some of the events that a watch has missed.
     private KeyValueStoreOptions CreateStoreOptions(SimulatedNode node, (string? Current, string? Previous)? encryptionKeys) => new()
     {
-        RequestTimeout = StoreFeatureConfigurator.RequestTimeout(StoreFeatures, SlowDiskTimeoutMicros),
+        RequestTimeout = Application?.RequestTimeout ?? StoreFeatureConfigurator.RequestTimeout(StoreFeatures, SlowDiskTimeoutMicros),
         HistoryBytesMax = HasHistoryBound ? StoreFeatureConfigurator.HistoryBytesMax : null,
         WatchCacheBytes = 4096,
+        // The default depends on the machine, and a seed must run the same way everywhere.
+        MemoryBudgetBytes = Application?.MemoryBudgetBytes ?? 1L << 30,
         StoreBytesMax = Application?.StoreQuotaBytes ?? 0,
         Backup = _backupWorkload?.Environment.CreateBackupOptions(node),
         BackupEncryptionKey = encryptionKeys?.Current,

@@ -26,6 +26,9 @@ internal sealed class SimulatedGrpcChannel(
 
     public CallInvoker Invoker => this;
 
+    /// <summary>Whether the connection breaks only when its member stops.</summary>
+    public bool IsReliable { get; init; }
+
     public async Task ProbeAsync(CancellationToken cancellationToken)
     {
         await workload.PauseAsync(random.Next(LatencyMicrosMax)).ConfigureAwait(false);
@@ -94,7 +97,7 @@ internal sealed class SimulatedGrpcChannel(
         Action<RpcException> onDisconnect)
         where T : IMessage
     {
-        bool willDisconnect = random.Chance(DisconnectChance);
+        bool willDisconnect = !IsReliable && random.Chance(DisconnectChance);
         bool evictsSession = willDisconnect && requests is [SessionWrite, ..] && workload.StoreFeatures.HasFlag(StoreFeatures.FewSessions)
             && random.Chance(0.5);
         if (willDisconnect && !evictsSession)

@@ -8,6 +8,9 @@ namespace RaftKv.Testing.Stores;
 /// <summary>A client that watches all changes. Whenever its watch ends, it resumes at the next member.</summary>
 internal sealed class SimulatedWatchClient(string name, KeyValueWorkload workload, long pauseMicrosMax)
 {
+    /// <summary>A slow watch does not pause after these keys. It would need many minutes for a flood.</summary>
+    public const string FloodKeyPrefix = "~flood/";
+
     // The minimum batch size, so that catching up takes several batches.
     private const int BatchBytes = 1024;
     private const long RetryDelayMicros = 50_000;
@@ -42,13 +45,14 @@ internal sealed class SimulatedWatchClient(string name, KeyValueWorkload workloa
             {
                 if (!trustTracker.IsTrusted)
                     return;
-                IEnumerable<HistoryChange> changes = StoreCalls.Changes(batch)
+                HistoryChange[] allChanges = [.. StoreCalls.Changes(batch)];
+                IEnumerable<HistoryChange> changes = allChanges
                     .Where(change => !EtcdStyleLockClient.IsExcludedFromHistory(change.Key) || WriteOutcomeChecker.IsTrackedKey(change.Key))
                     .Select(WriteOutcomeChecker.ReplaceTrackedChangeWithNoOp);
                 workload.RecordEvent(at => new WatchDelivered(at, name, batch.Revision, [.. changes]));
                 NextRevision = batch.Revision + 1;
                 workload.Cluster.FeatureExercised?.Invoke(ExercisedFeature.Watches);
-                if (pauseMicrosMax > 0)
+                if (pauseMicrosMax > 0 && !allChanges.Any(static change => change.Key.StartsWith(FloodKeyPrefix, StringComparison.Ordinal)))
                     await workload.PauseAsync(workload.Draw(pauseMicrosMax)).ConfigureAwait(false);
             }
         }

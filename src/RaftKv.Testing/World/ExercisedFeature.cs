@@ -24,4 +24,5 @@ internal enum ExercisedFeature
     Members,
     Builds,
     Peers,
+    Floods,
 }

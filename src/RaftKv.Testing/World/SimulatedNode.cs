@@ -106,6 +106,8 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
     /// <summary>When the current or last process started.</summary>
     internal long StartedAtMicros { get; private set; }
 
+    internal int ArmedTimerCount => _process?.Scheduler.ArmedTimerCount ?? 0;
+
     internal RaftCore? Core => _process?.Core;
 
     internal RaftNodeOptions? ProcessOptions => _process?.Options;

@@ -22,8 +22,6 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
     private long _clockLastReadAt = cluster.NowMicros;
     private long _clockMicros;
 
-    private long FlushDelayMicros => node.Conditions.FlushDelayMicros;
-
     public override long GetTimestamp()
     {
         long now = cluster.NowMicros;
@@ -67,6 +65,9 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
         cluster.Events.ScheduleAfter(1 + Random.Next(Math.Max(1, delayMicrosMax)), () => process.RunOrDefer(runJob));
     }
 
+    private long FlushMicros(long bytes) =>
+        node.Conditions.FlushDelayMicros + (node.Conditions.LogBytesPerSecond is { } rate ? bytes * 1_000_000 / rate : 0);
+
     private void RunUnlessDiskHangs(Action job)
     {
         if (node.Conditions.DiskHangs)
@@ -87,9 +88,9 @@ internal sealed class SimulatedProcessScheduler(SimulatedCluster cluster, Simula
             // No simulated job blocks.
         }
 
-        public override ValueTask WaitForSimulatedFlushAsync() => scheduler.FlushDelayMicros == 0
+        public override ValueTask WaitForSimulatedFlushAsync(long bytes) => scheduler.FlushMicros(bytes) == 0
             ? ValueTask.CompletedTask
-            : PauseAsync(TimeSpan.FromMicroseconds(scheduler.FlushDelayMicros), scheduler, CancellationToken.None);
+            : PauseAsync(TimeSpan.FromMicroseconds(scheduler.FlushMicros(bytes)), scheduler, CancellationToken.None);
 
         public override Task StopAsync() => Task.CompletedTask;
 

@@ -159,7 +159,8 @@ internal sealed class FaultMonitor(KeyValueWorkload workload, Func<long?> getDec
             _cluster.FeatureExercised?.Invoke(ExercisedFeature.Builds);
         if (!_members.Contains(node.Id))
             return FlagIf(IsJoiningOrLeaving(node), FaultClasses.Crash);
-        bool isSlow = conditions.DiskHangs || conditions.FlushDelayMicros > 0 || conditions.DiskMicrosMax > _cluster.Options.DiskMicrosMax;
+        bool isSlow = conditions.DiskHangs || conditions.FlushDelayMicros > 0 || conditions.DiskMicrosMax > _cluster.Options.DiskMicrosMax
+            || conditions.LogBytesPerSecond is not null;
         bool hasDiverged = !workload.CreateTrustTracker(node).IsTrusted;
         return FlagIf(!node.IsWorking || node.IsShuttingDown || boot != node.BootNumber, FaultClasses.Crash)
             | FlagIf(node.IsPaused, FaultClasses.Pause)

@@ -31,6 +31,10 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
 
     public long StoreQuotaBytes { get; set; }
 
+    public TimeSpan? RequestTimeout { get; set; }
+
+    public long? MemoryBudgetBytes { get; set; }
+
     /// <summary>Whether <see cref="Replica.DecoratedStore"/> has a decorator.</summary>
     public bool DecoratesWorkloads { get; set; }
 
@@ -118,7 +122,7 @@ internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKi
     public void MarkExercised(ExercisedFeature feature)
     {
         if (Environment.CurrentManagedThreadId != _threadId)
-            Cluster.FirstViolation ??= new SimulationException($"{feature} has left the simulation's thread.");
+            Cluster.FirstViolation ??= new SimulationException($"{feature} has left the simulation's thread:\n{Environment.StackTrace}");
         Cluster.FeatureExercised?.Invoke(feature);
     }
 

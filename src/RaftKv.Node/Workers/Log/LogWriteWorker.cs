@@ -193,7 +193,7 @@ internal sealed class LogWriteWorker
         long startTimestamp = _metrics.GetStartTimestamp();
         await RetryWhileDiskFullAsync(_appendAction).InPlace();
         if (!_batch.IsEmpty)
-            await _thread.WaitForSimulatedFlushAsync().InPlace();
+            await _thread.WaitForSimulatedFlushAsync(_batch.Bytes).InPlace();
         _slowFlushLogger.OnFlushCompleted();
         _metrics.RecordLogWrite(_batch.Bytes, startTimestamp);
         Throttle.RecordWrite(_batch.Bytes);

@@ -47,6 +47,7 @@ namespace RaftKv.Testing.Scenarios;
 /// Disks
 ///   slow n micros     set the maximum duration of a disk job
 ///   flush n micros    make every flush of the log that much longer, until the final healing
+///   throttle n rate   limit the writes of the log to this many bytes per second, until the final healing
 ///   hang n, unhang n  block and unblock the writes of the log
 ///   fill n, empty n   make the disk full, and free it again
 ///   flushfails n, writefails n    fail the next flush or write
@@ -192,6 +193,7 @@ internal sealed class FaultInjector
         node.Conditions.TickMicros = _cluster.Options.TickMicros;
         node.Conditions.DiskMicrosMax = _cluster.Options.DiskMicrosMax;
         node.Conditions.FlushDelayMicros = 0;
+        node.Conditions.LogBytesPerSecond = null;
         node.Conditions.EntryBytesMax = null;
         node.EndHang();
         node.Resume();
@@ -307,6 +309,9 @@ internal sealed class FaultInjector
                 break;
             case "flush":
                 node.Conditions.FlushDelayMicros = number;
+                break;
+            case "throttle":
+                node.Conditions.LogBytesPerSecond = number;
                 break;
             case "slow":
                 node.Conditions.DiskMicrosMax = number;
