@@ -11,6 +11,8 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
 {
     public const long InitialBytes = 128 * 1024;
 
+    // The window until the first write completes. On a narrow link, the time to transfer more would pass for unloaded latency.
+    private const long ColdBytes = 16 * 1024;
     private const long BytesMin = 8 * 1024;
     private const int GrowthFactorMax = 4;
 
@@ -23,6 +25,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
     // Renewals and heartbeats wait behind the writes in flight, so a long request timeout must not lengthen the queue.
     private readonly TimeSpan _delayMax = TimeSpan.FromTicks(Math.Min(timeout.Ticks / 5, TimeSpan.TicksPerSecond));
 
+    private bool _isCold = true;
     private long _measuredBytes;
     private long _startBytes = InitialBytes;
     private TimeSpan _unloadedLatency = TimeSpan.FromDays(1);
@@ -35,7 +38,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
     private TimeSpan _shrunkAt = TimeSpan.MinValue;
     private (long Bytes, TimeSpan Latency)? _beforeShrinking;
 
-    public long Bytes { get; private set; } = Math.Min(InitialBytes, bytesMax);
+    public long Bytes { get; private set; } = Math.Min(ColdBytes, bytesMax);
 
     /// <summary>The highest latency among about the last window of writes.</summary>
     public TimeSpan RecentLatency { get; private set; }
@@ -114,7 +117,8 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
     // A latency under load must not count as unloaded, or competing writers would lengthen each other's queues step by step.
     private void UpdateUnloadedLatency(in AdmissionSample write, TimeSpan latency, TimeSpan now)
     {
-        bool isLightLoad = write.InFlightBytes <= InitialBytes / 2;
+        bool isLightLoad = write.InFlightBytes <= (_isCold ? ColdBytes : InitialBytes / 2);
+        _isCold = false;
         if (write.IsProbe && isLightLoad)
         {
             // One probe may have met a flood that had just begun, but that explains only a short delay.
@@ -140,6 +144,6 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
     private void Resize(long measuredBytes)
     {
         _measuredBytes = measuredBytes;
-        Bytes = Math.Min(Math.Max(measuredBytes, _startBytes), bytesMax);
+        Bytes = Math.Min(_isCold ? ColdBytes : Math.Max(measuredBytes, _startBytes), bytesMax);
     }
 }
