@@ -57,9 +57,10 @@ internal static class FloodScenarios
         for (int member = 1; member <= floodedCount; member++)
         {
             Flood large = DrawLargeCalls(random, bytes, millis);
-            // A writer cannot tell from its very first write whether the link is narrow or the latency is high (docs/internals/admission.md).
+            // Without an earlier call, the admission window may not know the unloaded latency.
             Flood first = large with { Count = 1, ValueBytes = FloodValue.BytesMin, Millis = 0 };
-            steps.Add(new(StartMicros - (member * Second / 5), $"do first{member} {member} app floods send {first}"));
+            if (random.Fork("first").Chance(0.5))
+                steps.Add(new(StartMicros - (member * Second / 5), $"do first{member} {member} app floods send {first}"));
             steps.Add(new(StartMicros, $"do large{member} {member} app floods send {large}"));
             Flood small = DrawSmallCalls(random, random.Range(300, 1200) / floodedCount);
             steps.Add(new(StartMicros + random.Next(Second), $"do small{member} {member} app floods send {small}"));
