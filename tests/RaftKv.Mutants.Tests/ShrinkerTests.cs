@@ -16,7 +16,7 @@ public sealed class ShrinkerTests
         string text = "";
         IReadOnlyList<string> few = ActiveMutant.With(name, () =>
         {
-            (IReadOnlyList<string> commands, Failure found) = FirstFailure();
+            (_, IReadOnlyList<string> commands, Failure found) = FirstFailure();
             IReadOnlyList<string> shrunk = ShrunkTrace.Shrink(commands);
             text = ShrunkTrace.Text($"Mutant {name}", found.Claim, shrunk);
             TestContext.Current.TestOutputHelper?.WriteLine($"{commands.Count} commands shrunk to {shrunk.Count}\n{text}");
@@ -35,14 +35,15 @@ public sealed class ShrinkerTests
     public void A_failing_schedule_writes_a_trace_file_and_reports_its_path()
     {
         const string mutant = "VoteBeforeDurable";
-        Exception failed = Assert.Throws<InvalidOperationException>(() => ActiveMutant.With(mutant, () => ShrunkTrace.Run(1)));
+        ulong seed = ActiveMutant.With(mutant, FirstFailure).Seed;
+        Exception failed = Assert.Throws<InvalidOperationException>(() => ActiveMutant.With(mutant, () => ShrunkTrace.Run(seed)));
         string text = File.ReadAllText(failed.Message.Split("AS A TRACE: ")[1]);
 
-        Assert.StartsWith("# Seed 1 of the random schedules, shrunk. The last command broke: ", text, StringComparison.Ordinal);
+        Assert.StartsWith($"# Seed {seed} of the random schedules, shrunk. The last command broke: ", text, StringComparison.Ordinal);
         Assert.Throws<ClaimViolatedException>(() => ActiveMutant.With(mutant, () => TraceRunner.Replay(text)));
     }
 
-    private static (IReadOnlyList<string> Commands, Failure Failure) FirstFailure()
+    private static (ulong Seed, IReadOnlyList<string> Commands, Failure Failure) FirstFailure()
     {
         for (ulong seed = 1; seed <= 1500; seed++)
         {
@@ -53,7 +54,7 @@ public sealed class ShrinkerTests
             }
             catch (ClaimViolatedException violated)
             {
-                return (schedule.Commands, new Failure(violated.Claim, schedule.Commands.Count - 1));
+                return (seed, schedule.Commands, new Failure(violated.Claim, schedule.Commands.Count - 1));
             }
         }
         throw new InvalidOperationException("no schedule fails");

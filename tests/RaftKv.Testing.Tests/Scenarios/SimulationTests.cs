@@ -13,6 +13,7 @@ public sealed class SimulationTests
 {
     private const int LongSeeds = 130;
     private const int QuickSeeds = 30;
+    private const int ExtraSeedsMax = 300;
 
     private static readonly Simulation Store = StoreSimulation.Runner;
 
@@ -21,15 +22,20 @@ public sealed class SimulationTests
     public void Store_invariants_hold_under_faults_with_fixed_seeds_and_every_checker_judges_something()
     {
         CheckerCensus census = new();
+        Simulation simulation = StoreSimulation.CreateRunner(census);
+        ulong lastSeed = (ulong)Seeds.Rounds(LongSeeds);
 
-        StoreSimulation.CreateRunner(census).Check(1, (ulong)Seeds.Rounds(LongSeeds));
+        simulation.Check(1, lastSeed);
+        // Only one seed in fifty reaches the rarest checkers, so a change in the random draws can leave one out of the fixed seeds.
+        for (ulong seed = lastSeed + 1; seed <= lastSeed + ExtraSeedsMax && census.IdleCheckers.Count > 0; seed++)
+            Assert.Null(simulation.Run(seed).Failure);
 
         Assert.Empty(census.IdleCheckers);
     }
 
     [Fact]
     public void At_least_half_of_the_scenarios_use_peers() =>
-        Assert.InRange(Enumerable.Range(1, 100).Count(static seed => StoreSimulation.UsesPeers(Store.Scenario((ulong)seed))), 50, 100);
+        Assert.InRange(Enumerable.Range(1, 1000).Count(static seed => StoreSimulation.UsesPeers(Store.Scenario((ulong)seed))), 500, 1000);
 
     [Fact]
     public void Store_invariants_hold_under_faults_with_a_few_seeds() => Store.Check(401, 400 + (ulong)Seeds.QuickRounds(QuickSeeds));
