@@ -30,7 +30,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
     private long _startBytes = InitialBytes;
     private TimeSpan _unloadedLatency = TimeSpan.FromDays(1);
     private TimeSpan _unloadedLatencySeenAt;
-    private TimeSpan _lastProbeLatency = TimeSpan.FromDays(1);
+    private TimeSpan _lowestLatencySinceProbe = TimeSpan.FromDays(1);
     private TimeSpan _lastCompletionAt;
 
     // A latency that a smaller window did not shorten.
@@ -119,13 +119,14 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
     {
         bool isLightLoad = write.InFlightBytes <= (_isCold ? ColdBytes : InitialBytes / 2);
         _isCold = false;
+        _lowestLatencySinceProbe = Min(latency, _lowestLatencySinceProbe);
         if (write.IsProbe && isLightLoad)
         {
             // One probe may have met a flood that had just begun, but that explains only a short delay.
-            TimeSpan confirmedLatency = Min(latency, _lastProbeLatency);
+            TimeSpan confirmedLatency = _lowestLatencySinceProbe;
             _unloadedLatency = latency > _delayMax / 4 ? latency : confirmedLatency;
             _unloadedLatencySeenAt = now;
-            _lastProbeLatency = latency;
+            _lowestLatencySinceProbe = latency;
             _startBytes = StartBytesFor(confirmedLatency);
             Resize(_measuredBytes);
         }
