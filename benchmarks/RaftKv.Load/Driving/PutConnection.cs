@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.IO.Pipelines;
 using System.Net.Sockets;
 using System.Text;
@@ -23,6 +24,9 @@ internal sealed class PutConnection : IDisposable
     /// <summary>The outcome of a put that has not happened, and may be tried again.</summary>
     public const string Refused = "etcdserver: too many requests";
 
+    /// <summary>The outcome of a put that waited here for the whole timeout, so the member never saw it.</summary>
+    public const string NotSent = "not sent";
+
     private const int FrameHeaderBytes = 9;
     private const int FrameBytesMax = 16 * 1024;
     private const int FirstWindowBytes = 65_535;
@@ -36,6 +40,7 @@ internal sealed class PutConnection : IDisposable
     private readonly ArrayBufferWriter<byte> _output = new(2 * SendBytes);
     private readonly byte[] _message = new byte[FirstWindowBytes];
     private readonly Task _running;
+    private readonly TimeSpan _timeout;
     private long _window = FirstWindowBytes;
     private bool _owesAcknowledgement;
 
@@ -43,6 +48,7 @@ internal sealed class PutConnection : IDisposable
     /// <param name="timeout">The deadline that the member is told with each put.</param>
     public PutConnection(string address, TimeSpan timeout)
     {
+        _timeout = timeout;
         Uri member = new(address);
         Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         socket.Connect(member.Host, member.Port);
@@ -69,14 +75,26 @@ internal sealed class PutConnection : IDisposable
         WindowUpdate = 8,
     }
 
-    /// <returns><see cref="Applied"/>, <see cref="Refused"/>, or what else became of it.</returns>
-    public Task<string> PutAsync(PutRequest request)
+    /// <summary>Sends a put. Its deadline starts when it is sent, as it does for the member.</summary>
+    /// <returns>The outcome, such as <see cref="Applied"/>, and how long the put waited before and after it was sent.</returns>
+    public async Task<(string Outcome, TimeSpan InGenerator, TimeSpan InServer)> PutAsync(PutRequest request)
     {
         if (_running.IsCompleted)
-            return Task.FromResult($"the connection has ended: {_running.Exception?.InnerException?.Message}");
+            return (Ended(), TimeSpan.Zero, TimeSpan.Zero);
+        long start = Stopwatch.GetTimestamp();
         Call call = new(request);
         _unsent.Writer.TryWrite(call);
-        return call.Task;
+        await WaitAsync(_timeout);
+        if (call.TryDequeue())
+            return (_running.IsCompleted ? Ended() : NotSent, Stopwatch.GetElapsedTime(start), TimeSpan.Zero);
+        if (_timeout - Stopwatch.GetElapsedTime(call.DequeuedAt) is { Ticks: > 0 } left)
+            await WaitAsync(left);
+        string outcome = call.Task.IsCompleted ? await call.Task : "past the deadline";
+        return (outcome, Stopwatch.GetElapsedTime(start, call.DequeuedAt), Stopwatch.GetElapsedTime(call.DequeuedAt));
+
+        string Ended() => $"the connection has ended: {_running.Exception?.InnerException?.Message}";
+
+        async Task WaitAsync(TimeSpan limit) => await ((Task)call.Task).WaitAsync(limit).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     public void Dispose()
@@ -118,6 +136,9 @@ internal sealed class PutConnection : IDisposable
         Span<byte> message = _message.AsSpan(0, 5 + call.Request.CalculateSize());
         if (Volatile.Read(ref _window) < message.Length)
             return false;
+        // Its caller has given up.
+        if (!call.TryDequeue())
+            return true;
         Interlocked.Add(ref _window, -message.Length);
         _sent[id] = call;
         BinaryPrimitives.WriteInt32BigEndian(message[1..], message.Length - 5);
@@ -188,6 +209,13 @@ internal sealed class PutConnection : IDisposable
 
     private sealed class Call(PutRequest request) : TaskCompletionSource<string>
     {
+        private long _dequeuedAt;
+
         public PutRequest Request => request;
+
+        public long DequeuedAt => Volatile.Read(ref _dequeuedAt);
+
+        /// <summary>Succeeds once: for the sender, or for a caller that gives up first.</summary>
+        public bool TryDequeue() => Interlocked.CompareExchange(ref _dequeuedAt, Stopwatch.GetTimestamp(), 0) == 0;
     }
 }

@@ -39,6 +39,12 @@ internal sealed class LimitsWorkload(ServerCluster cluster, long valueBytes) : I
     /// <summary>How many calls have failed since the store was filled, by what they were told.</summary>
     public ConcurrentDictionary<string, long> Failures { get; } = new();
 
+    /// <summary>How long each put waited to be sent: for the generator's thread, or for the connection's flow control.</summary>
+    public ConcurrentQueue<double> GeneratorMillis { get; } = new();
+
+    /// <summary>How long each put that was sent waited for its response.</summary>
+    public ConcurrentQueue<double> ServerMillis { get; } = new();
+
     private static Marshaller<string> Unread => Marshallers.Create<string>(static (_, _) => throw new NotSupportedException(), static _ => "");
 
     public async Task FillAsync()
@@ -50,6 +56,8 @@ internal sealed class LimitsWorkload(ServerCluster cluster, long valueBytes) : I
                 await Task.Delay(100, timeout.Token);
         });
         Failures.Clear();
+        GeneratorMillis.Clear();
+        ServerMillis.Clear();
     }
 
     public async Task<ulong> TermAsync() => (await _members[0].StatusAsync()).RaftTerm;
@@ -121,9 +129,11 @@ internal sealed class LimitsWorkload(ServerCluster cluster, long valueBytes) : I
     {
         int length = Random.Shared.Next(ValueBytesMin, ValueBytesMax);
         ByteString value = UnsafeByteOperations.UnsafeWrap(_noise.AsMemory(Random.Shared.Next(NoiseBytes), length));
-        Task<string> put = _puts[key % _puts.Length].PutAsync(new PutRequest { Key = KeySet.Key(key), Value = value });
-        await ((Task)put).WaitAsync(Deadline).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        string outcome = put.IsCompleted ? await put : "past the deadline";
+        (string outcome, TimeSpan inGenerator, TimeSpan inServer) =
+            await _puts[key % _puts.Length].PutAsync(new PutRequest { Key = KeySet.Key(key), Value = value });
+        GeneratorMillis.Enqueue(inGenerator.TotalMilliseconds);
+        if (outcome != PutConnection.NotSent)
+            ServerMillis.Enqueue(inServer.TotalMilliseconds);
         if (outcome == PutConnection.Applied)
             Interlocked.Increment(ref _applied);
         else

@@ -37,14 +37,20 @@ internal sealed class WithinLimits : IMeasurement
         foreach (ServerProcess member in cluster.Members)
             member.ThrowIfEnded();
         long refused = load.Failures.GetValueOrDefault(PutConnection.Refused);
+        long unsent = load.Failures.GetValueOrDefault(PutConnection.NotSent);
         long resident = cluster.Members.Max(member => member.ResidentBytesMost);
         (double peaks, double bursts) = (rates.Average(rate => rate.Peak), rates.Average(rate => rate.Burst));
         return
         [
             Figure.Below($"resident at most, with {megabytes:N0} MiB of values", resident / Mebibyte, ContainerBytes / Mebibyte, "MiB"),
             Figure.Below("elections", await load.TermAsync() - term, 1, ""),
-            Figure.Below("calls neither answered nor clearly refused within their deadline", load.Failures.Values.Sum() - refused, 1, ""),
+            Figure.Below("calls neither answered nor clearly refused within their deadline", load.Failures.Values.Sum() - refused - unsent, 1, ""),
             new Figure("calls refused", Figure.Text(refused, "")),
+            new Figure("puts that the generator could not send within their deadline", unsent, ""),
+            new Figure("wait of a put in the generator, p99", Timing.Percentile(load.GeneratorMillis, 0.99), "ms"),
+            new Figure("wait of a put in the generator, longest", load.GeneratorMillis.Max(), "ms"),
+            new Figure("wait of a put for the server, p99", Timing.Percentile(load.ServerMillis, 0.99), "ms"),
+            new Figure("wait of a put for the server, longest", load.ServerMillis.Max(), "ms"),
             Figure.Against("puts in bursts of three times the peak; the peak", bursts, peaks, "/s", "at least 0.8 x", bursts >= 0.8 * peaks),
         ];
 
