@@ -63,6 +63,12 @@ internal sealed class LoadOptions(ParseResult parsed)
 
     public string? Disk => Text("--disk");
 
+    public int? RoundTripMillis => Number("--round-trip");
+
+    public int? FlushMillis => Number("--flush");
+
+    public bool FloodsLeader => parsed.GetValue<bool>("--on-leader");
+
     public string? Profile => Text("--profile");
 
     public string? Shop => Text("--shop");
@@ -97,14 +103,16 @@ internal sealed class LoadOptions(ParseResult parsed)
         RootCommand command = new("Measures RaftKv beside its peers, and prints each figure with its target.")
         {
             NamesArgument,
-            Count("--seconds", "Length of a run (20; steady: 30; costs: 2)"),
+            Count("--seconds", "Length of a run (20; steady: 30; costs: 2; overload: 12 to 20)"),
             Count("--runs", "How often a comparison is repeated (3; costs: 5)"),
-            Count("--warm-up", "Seconds of load before a system is measured (2; costs: up to 20); a server that is not native needs about 15"),
+            Count("--warm-up", "Seconds of load before measuring (2; at most: costs 20, postgres 60, overload 4); a non-native server needs 15"),
             Counts("--rates", "Requests a second of the steady load (500)"),
             Counts("--clients", "Callers, each with one request in flight"),
             Count("--size", "Bytes of a value or a proposal (256)"),
             Count("--keys", "How many keys are stored"),
-            Count("--puts", "The puts that fill each store in costs (560000)"),
+            Count("--puts", "The puts that fill each store in costs (560000); the calls of an import in overload (100000)"),
+            Count("--round-trip", "For costs: milliseconds that are added to each round trip between members"),
+            Count("--flush", "For costs: milliseconds that are added to each flush of a member; needs cc"),
             Count("--minutes", "Length of endurance (10, at least 2) and of limits (20)"),
             Count("--megabytes", "Of values in limits (2048), backup-encryption (256), and the other backups (1024)"),
             Counts("--store-sizes", "MiB of keys and values in scale (1024,10240)"),
@@ -118,13 +126,15 @@ internal sealed class LoadOptions(ParseResult parsed)
             new Option<string>("--rows")
             {
                 Description = $"For postgres: some of {string.Join(',', Databases.PostgresComparison.RowNames)}. "
-                    + $"For costs: some of {string.Join(',', Databases.MemberCosts.RowNames)}",
+                    + $"For costs: some of {string.Join(',', Databases.MemberCosts.RowNames)}. "
+                    + $"For overload: some of {string.Join(',', Overload.Overloads.RowNames)}",
             },
+            new Option<bool>("--on-leader") { Description = "For overload: the leader's replica floods, instead of a follower's" },
             new Option<string>("--disk") { Description = "For postgres: only the real disk, or only 5 ms flushes" }
                 .AcceptOnlyFromAmong("real", "slow"),
             new Option<string>("--profile") { Description = "For postgres: a folder for a CPU profile of RaftKv in each row; needs perf" },
             new Option<string>("--shop") { Description = "For starts: samples/Orders as a native program" },
-            new Option<string>("--release") { Description = "For costs, space, startup and *-release: a release's clone, built like this program" },
+            new Option<string>("--release") { Description = "For costs, overload, space, startup and *-release: a release's built clone" },
             new Option<string>("--directory") { Description = "A folder on the disk to be measured (the temporary one)" },
             new Option<bool>("--threads") { Description = "Print the servers' process ids, and a request's time and context switches by thread" },
             new Option<bool>("--write") { Description = "Put the figures into docs/benchmarks.md and README.md" },

@@ -3,13 +3,14 @@ using RaftKv.Load;
 using RaftKv.Load.Applications;
 using RaftKv.Load.Databases;
 using RaftKv.Load.Embedded;
+using RaftKv.Load.Overload;
 using RaftKv.Load.Storage;
 
 // What measurements start this program as.
 if (await MemberProcess.RunAsChildAsync(args) || await ReplicaProcess.RunAsChildAsync(args) || await ObjectMemory.RunAsChildAsync(args)
     || await StoreProcess.RunAsChildAsync(args) || OpeningBenchmark.RunAsChild(args) || MemoryBenchmark.RunAsChild(args)
     || await WritingMember.RunAsChildAsync(args) || await Application.RunAsChildAsync(args) || await ClusterStarts.RunAsChildAsync(args)
-    || await ScaleMember.RunAsChildAsync(args))
+    || await ScaleMember.RunAsChildAsync(args) || await OverloadReplica.RunAsChildAsync(args))
     return 0;
 
 RootCommand command = LoadOptions.Command();

@@ -6,9 +6,15 @@ using System.Net.Sockets;
 namespace RaftKv.Load.Clusters;
 
 /// <summary>Loopback relays that delay each direction by half a round trip. Bytes do not wait for the delay of earlier bytes.</summary>
-internal sealed class DelayedLinks(TimeSpan roundTrip) : IDisposable
+/// <param name="roundTrip">The added latency of both directions together.</param>
+/// <param name="bytesPerSecond">The bandwidth of each direction of each connection, or null for no limit.</param>
+internal sealed class DelayedLinks(TimeSpan roundTrip, int? bytesPerSecond = null) : IDisposable
 {
     private const int ChunksInFlightMax = 4096;
+    private const int LimitedBufferBytes = 256 * 1024;
+
+    // A relay that was scheduled late may catch up by 10 ms, so that a busy machine does not lower the bandwidth.
+    private static readonly long CatchUpTicks = Stopwatch.Frequency / 100;
 
     private readonly ConcurrentBag<Socket> _sockets = [];
 
@@ -59,6 +65,9 @@ internal sealed class DelayedLinks(TimeSpan roundTrip) : IDisposable
     private void Forward(Socket from, Socket to)
     {
         to.NoDelay = true;
+        // The kernel would grow the buffer to several megabytes, and so hide the backlog from the sender.
+        if (bytesPerSecond is not null)
+            from.ReceiveBufferSize = LimitedBufferBytes;
         BlockingCollection<(long ReceivedAt, byte[] Bytes)> chunks = new(ChunksInFlightMax);
         RunUntilClosed(from, () =>
         {
@@ -72,8 +81,21 @@ internal sealed class DelayedLinks(TimeSpan roundTrip) : IDisposable
         try
         {
             byte[] buffer = new byte[64 * 1024];
+            long busyUntil = 0;
             while (from.Receive(buffer) is > 0 and var count)
-                chunks.Add((Stopwatch.GetTimestamp(), buffer[..count]));
+            {
+                if (bytesPerSecond is { } rate)
+                {
+                    long now = Stopwatch.GetTimestamp();
+                    busyUntil = Math.Max(busyUntil, now - CatchUpTicks) + (count * Stopwatch.Frequency / rate);
+                    if (Stopwatch.GetElapsedTime(now, busyUntil) is { TotalMilliseconds: >= 1 } wait)
+                        Thread.Sleep(wait);
+                }
+                if (roundTrip == TimeSpan.Zero)
+                    to.Send(buffer.AsSpan(0, count));
+                else
+                    chunks.Add((Stopwatch.GetTimestamp(), buffer[..count]));
+            }
         }
         finally
         {

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Runtime;
 using System.Text.Json;
 using RaftKv.Released;
 
@@ -79,10 +78,7 @@ internal sealed class Application(int process, ILockBackend backend, Deliveries 
             case ["latencies"]:
                 return deliveries.Latencies();
             case ["usage"]:
-                return
-                [
-                    Environment.CpuUsage.TotalTime.TotalSeconds, JitInfo.GetCompilationTime().TotalSeconds, GC.GetTotalAllocatedBytes(precise: true),
-                ];
+                return Usage.OfThisProcess();
             case ["leads"]:
                 return [backend is IDataBackend { IsLeader: true } ? 1 : 0];
             default:
@@ -90,11 +86,11 @@ internal sealed class Application(int process, ILockBackend backend, Deliveries 
         }
     }
 
-    // Returns the number of calls that ended in time, and the milliseconds of the slowest call.
+    // Returns the number of calls that ended in time, the milliseconds of the slowest call, and the rate including each caller's last call.
     private async Task<double[]> CallAsync(string operation, int callers, TimeSpan length)
     {
         long start = Stopwatch.GetTimestamp();
-        (int Count, double Slowest)[] results = await Task.WhenAll(Enumerable.Range(0, callers).Select(async caller =>
+        (int Count, double Slowest, double Rate)[] results = await Task.WhenAll(Enumerable.Range(0, callers).Select(async caller =>
         {
             double slowest = 0;
             int number = 1 + process + (caller * Deployment.Processes);
@@ -119,9 +115,9 @@ internal sealed class Application(int process, ILockBackend backend, Deliveries 
                 });
                 slowest = Math.Max(slowest, Stopwatch.GetElapsedTime(before).TotalMilliseconds);
                 if (Stopwatch.GetElapsedTime(start) > length)
-                    return (count, slowest);
+                    return (count, slowest, (count + 1) / Stopwatch.GetElapsedTime(start).TotalSeconds);
             }
         }));
-        return [results.Sum(static one => one.Count), results.Max(static one => one.Slowest)];
+        return [results.Sum(static one => one.Count), results.Max(static one => one.Slowest), results.Sum(static one => one.Rate)];
     }
 }

@@ -12,8 +12,6 @@ internal sealed record CostRow(string Name, string What, int Callers, double? Sp
 {
     public const string Drain = "drain";
 
-    // The compilers of all processes together may work for this share of the time.
-    private const double SettledJitShare = 0.05;
     private const int LeadInMillis = 250;
     private const int LeadInSecondsMax = 1;
 
@@ -39,15 +37,19 @@ internal sealed record CostRow(string Name, string What, int Callers, double? Sp
         }
     }
 
-    private async Task SettleAsync(Deployment system, int millis, int secondsMax)
+    /// <summary>Measures systems with slow links or disks in turns. They are not frozen, because they would take seconds to recover.</summary>
+    public async Task MeasureDelayedAsync(Deployment[] systems, int runs, int seconds, int warmUpSecondsMax)
     {
-        for (long start = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(start).TotalSeconds < secondsMax;)
+        await Task.WhenAll(systems.Select(system => SettleAsync(system, millis: 1000, warmUpSecondsMax)));
+        foreach (Deployment system in Enumerable.Repeat(systems, runs).SelectMany(static round => round))
         {
-            Usage used = (await RunAsync(system, millis)).Used;
-            if (used.JitSeconds < SettledJitShare * used.Seconds)
-                return;
+            // A caller completes only a few calls in a run, so leaving out its last call would round the rate too coarsely.
+            Run run = await RunAsync(system, 1000 * seconds);
+            Record(system.Readings, run with { Rate = run.RateWithLastCalls ?? run.Rate });
         }
     }
+
+    private Task SettleAsync(Deployment system, int millis, int secondsMax) => system.WarmUpAsync(() => RunAsync(system, millis), secondsMax);
 
     private void Record(Readings readings, Run run)
     {
@@ -56,7 +58,7 @@ internal sealed record CostRow(string Name, string What, int Callers, double? Sp
         readings.Add($"{What}: allocated", run.Used.AllocatedBytes / 1000 / run.Count, "KB", KilobytesMax is { } max ? Target.AtMost(max) : null);
         if (run.SlowestMillis is { } slowest)
             readings.Add($"{What}: slowest call", slowest, "ms");
-        readings.Add($"{What}: JIT compiler", 100 * run.Used.JitSeconds / run.Used.Seconds, "%", Target.AtMost(100 * SettledJitShare));
+        readings.Add($"{What}: JIT compiler", 100 * run.Used.JitSeconds / run.Used.Seconds, "%", Target.AtMost(100 * Usage.SettledJitShare));
     }
 
     // A handler completes an item in about two milliseconds.
@@ -70,7 +72,9 @@ internal sealed record CostRow(string Name, string What, int Callers, double? Sp
             : await system.SendAsync($"call {Operation} {Callers} {millis}");
         double inTime = results.Sum(static one => one[0]);
         // Each caller's last call ends too late for the rate, but is part of the usage.
-        return new Run(1000 * inTime / millis, inTime + Callers, await system.UsageAsync() - before, results.Max(static one => one[1]));
+        return new Run(
+            1000 * inTime / millis, inTime + Callers, await system.UsageAsync() - before, results.Max(static one => one[1]),
+            results.Sum(static one => one[2]));
     }
 
     private static async Task<Run> DrainAsync(Deployment system, int count)
@@ -84,5 +88,5 @@ internal sealed record CostRow(string Name, string What, int Callers, double? Sp
         return new Run(count / elapsed.TotalSeconds, count, await system.UsageAsync() - before, SlowestMillis: null);
     }
 
-    private sealed record Run(double Rate, double Count, Usage Used, double? SlowestMillis);
+    private sealed record Run(double Rate, double Count, Usage Used, double? SlowestMillis, double? RateWithLastCalls = null);
 }

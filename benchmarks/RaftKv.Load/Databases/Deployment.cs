@@ -18,6 +18,9 @@ internal sealed class Deployment(string system) : IDisposable
 
     public Readings Readings { get; } = new(system);
 
+    /// <summary>The argument that selects which kind of application this program runs as.</summary>
+    public string Command { get; init; } = Application.Command;
+
     /// <summary>The folder of the RaftKv libraries that the applications load.</summary>
     public string Libraries { get; init; } = AppContext.BaseDirectory;
 
@@ -29,24 +32,33 @@ internal sealed class Deployment(string system) : IDisposable
 
     public IEnumerable<int> ProcessIds => _processes.Select(static process => process.Id);
 
+    /// <summary>The current resident memory of the largest process.</summary>
+    public long ResidentBytesMax => _processes.Max(static process =>
+    {
+        process.Refresh();
+        return process.WorkingSet64;
+    });
+
     /// <summary>One process's part of a number of callers, handlers or items.</summary>
     public static int ShareOf(int total, int process) => (total + Processes - 1 - process) / Processes;
 
     public async Task StartAsync(string address, string directory, params KeyValuePair<string, string>[] variables)
     {
         for (int number = 0; number < Processes; number++)
-            _processes.Add(ChildProcess.Start([Application.Command, system, $"{number}", directory, Libraries, .. Settings], variables));
+            _processes.Add(ChildProcess.Start([Command, system, $"{number}", directory, Libraries, .. Settings], variables));
         await SendAsync(address);
     }
 
     /// <summary>Runs a command in all processes at once.</summary>
     public Task<double[][]> SendAsync(string command) => Task.WhenAll(Enumerable.Range(0, Processes).Select(number => SendAsync(number, command)));
 
-    public async Task<double[]> SendAsync(int number, string command)
+    public Task<double[]> SendAsync(int number, string command) => SendAsync<double[]>(number, command);
+
+    public async Task<T> SendAsync<T>(int number, string command)
     {
         await _processes[number].StandardInput.WriteLineAsync(command);
         string? response = await _processes[number].StandardOutput.ReadLineAsync().WaitAsync(WaitLimit);
-        return JsonSerializer.Deserialize<double[]>(response ?? throw new IOException($"Application {number} of {system} has ended."))!;
+        return JsonSerializer.Deserialize<T>(response ?? throw new IOException($"Application {number} of {system} has ended."))!;
     }
 
     /// <summary>Returns the number of a process that is not the leader.</summary>
@@ -58,6 +70,19 @@ internal sealed class Deployment(string system) : IDisposable
         return new Usage(
             Stopwatch.GetElapsedTime(0).TotalSeconds, all.Sum(static one => one[0]) + Servers.Sum(static server => server.ProcessorTime.TotalSeconds),
             all.Sum(static one => one[1]), all.Sum(static one => one[2]));
+    }
+
+    /// <summary>Repeats work until the JIT compilers are nearly idle during it, or until the time is over.</summary>
+    public async Task WarmUpAsync(Func<Task> work, int secondsMax)
+    {
+        for (long start = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(start).TotalSeconds < secondsMax;)
+        {
+            Usage before = await UsageAsync();
+            await work();
+            Usage used = await UsageAsync() - before;
+            if (used.JitSeconds < Usage.SettledJitShare * used.Seconds)
+                return;
+        }
     }
 
     /// <summary>Stops the processes, so that their background work takes no CPU time from the system that is being measured.</summary>

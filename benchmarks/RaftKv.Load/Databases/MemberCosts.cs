@@ -9,6 +9,7 @@ internal sealed class MemberCosts : IMeasurement
 
     private const string Idle = "idle";
     private const string AllCallRows = "calls";
+    private const string AllWriteRows = "writes";
     private const double RateKept = 0.95;
     private const int FillPuts = 560_000;
 
@@ -32,7 +33,9 @@ internal sealed class MemberCosts : IMeasurement
         new("read-64", "read, 64 callers", Callers: 64, RateKept) { Operation = "await-read" },
         new("read-1000", "read, 1,000 callers", Callers: 1000, RateKept) { Operation = "await-read" },
         new("put-1", "put, 1 caller on a follower", Callers: 1, RateKept) { Operation = "await-put" },
+        new("locks-1", "locks, 1 caller on a follower", Callers: 1, RateKept) { Operation = "locks" },
         new("plain-locks", "locks, 64 callers", Callers: 64, RateKept) { Operation = "locks" },
+        new("locks-1000", "locks, 1,000 callers", Callers: 1000, RateKept) { Operation = "locks" },
         new("decorated-locks", "locks behind a decorator, 64 callers", Callers: 64, Speedup: null),
         new("cache", "`IDistributedCache` set and get, 64 callers", Callers: 64, Speedup: null),
         new("put-64", "put, 64 callers", Callers: 64, RateKept) { Operation = "await-put" },
@@ -40,9 +43,12 @@ internal sealed class MemberCosts : IMeasurement
         new("put-1000", "put, 1,000 callers", Callers: 1000, RateKept) { Operation = "await-put" },
     ];
 
-    private readonly Stack<IDisposable> _started = [];
+    private static readonly string[] WriteRows = ["put-1", "put-64", "put-1000", "locks-1", "plain-locks", "locks-1000"];
 
-    public static IEnumerable<string> RowNames => [Idle, .. NamesOf(Rows), AllCallRows, .. NamesOf(CallRows)];
+    private readonly Stack<IDisposable> _started = [];
+    private SlowFlushes? _flushes;
+
+    public static IEnumerable<string> RowNames => [Idle, .. NamesOf(Rows), AllCallRows, AllWriteRows, .. NamesOf(CallRows)];
 
     public string Name => "costs";
 
@@ -53,6 +59,8 @@ internal sealed class MemberCosts : IMeasurement
         string[] names = options.Rows ?? [Idle, .. NamesOf(Rows)];
         if (names.Contains(AllCallRows))
             names = [.. names, .. NamesOf(CallRows)];
+        if (names.Contains(AllWriteRows))
+            names = [.. names, .. WriteRows];
         if (names.Except(RowNames).FirstOrDefault() is { } unknown)
             throw new ArgumentException($"--rows takes some of {string.Join(',', RowNames)}, not '{unknown}'.");
         try
@@ -71,7 +79,10 @@ internal sealed class MemberCosts : IMeasurement
         (int runs, int seconds, long start) = (options.RunsOr(5), options.SecondsOr(2), Stopwatch.GetTimestamp());
         int puts = options.Puts ?? FillPuts;
         Console.WriteLine($"costs: {runs} runs of {seconds} s.");
-        Deployment[] redLock = options.Only == ServerProgram.RaftKvName ? [] : [await StartRedLockAsync(directory)];
+        bool isDelayed = (options.RoundTripMillis ?? options.FlushMillis) is not null;
+        _flushes = options.FlushMillis is null ? null : new SlowFlushes(directory);
+        _flushes?.SetDelay(options.FlushMillis ?? 0);
+        Deployment[] redLock = isDelayed || options.Only == ServerProgram.RaftKvName ? [] : [await StartRedLockAsync(directory)];
         Freeze(redLock);
         Deployment[] unattested = names.Contains(Idle)
             ? await StartMembersAsync(options, directory, puts, RaftKvBackend.NoHandlers, "--RaftKv:AttestationInterval=00:00:00")
@@ -80,9 +91,9 @@ internal sealed class MemberCosts : IMeasurement
         Progress("filling", []);
         IReadOnlyList<Figure> idle = names.Contains(Idle) ? await IdleCosts.MeasureAsync(members, unattested, runs, 60 * seconds) : [];
         Progress(Idle, idle);
-        Freeze([.. members, .. unattested]);
+        Freeze(isDelayed ? unattested : [.. members, .. unattested]);
         Deployment[] handlers = names.Contains(CostRow.Drain) ? await StartMembersAsync(options, directory, puts: 0) : [];
-        Freeze(handlers);
+        Freeze(isDelayed ? [] : handlers);
         foreach (CostRow row in CallRows.Concat(Rows).Where(row => names.Contains(row.Name)))
         {
             Deployment[] systems = row.Name switch
@@ -91,7 +102,8 @@ internal sealed class MemberCosts : IMeasurement
                 CostRow.Drain => handlers,
                 _ => members,
             };
-            await row.MeasureAsync(systems, runs, seconds, options.WarmUpSecondsOr(20));
+            int warmUp = options.WarmUpSecondsOr(20);
+            await (isDelayed ? row.MeasureDelayedAsync(systems, runs, seconds, warmUp) : row.MeasureAsync(systems, runs, seconds, warmUp));
             Progress(row.Name, Compare(systems).Where(figure => figure.What.StartsWith($"{row.What}:", StringComparison.Ordinal)));
         }
         return [.. idle, .. Compare([.. members, .. redLock]), .. Compare(handlers)];
@@ -104,13 +116,22 @@ internal sealed class MemberCosts : IMeasurement
     // Returns a cluster of this build, and one of the release if there is one. They are filled together, so that attestation is equally far in both.
     private async Task<Deployment[]> StartMembersAsync(LoadOptions options, string directory, int puts, params string[] settings)
     {
-        List<Deployment> clusters = [new(Deployment.Embedded) { Settings = settings }];
+        List<Deployment> clusters = [await StartAsync(Deployment.Embedded, AppContext.BaseDirectory)];
         if (options.ReleaseLibraries is { } libraries)
-            clusters.Add(new Deployment(Release) { Settings = settings, Libraries = libraries });
-        foreach (Deployment cluster in clusters)
-            await Own(cluster).StartAsync(Loopback.FreePeers(Deployment.Processes), Path.Combine(directory, $"cluster{_started.Count}"));
+            clusters.Add(await StartAsync(Release, libraries));
         await Task.WhenAll(clusters.Select(cluster => cluster.SendAsync($"put {puts} 1000")));
         return [.. clusters];
+
+        async Task<Deployment> StartAsync(string system, string folder)
+        {
+            string peers = Loopback.FreePeers(Deployment.Processes);
+            string[] relays = options.RoundTripMillis is { } millis
+                ? [RaftKvBackend.MembersSetting(peers, Own(new DelayedLinks(TimeSpan.FromMilliseconds(millis))))]
+                : [];
+            Deployment cluster = Own(new Deployment(system) { Settings = [.. settings, .. relays], Libraries = folder });
+            await cluster.StartAsync(peers, Path.Combine(directory, $"cluster{_started.Count}"), _flushes?.Variables.ToArray() ?? []);
+            return cluster;
+        }
     }
 
     private async Task<Deployment> StartRedLockAsync(string directory)

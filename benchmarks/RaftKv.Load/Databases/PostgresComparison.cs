@@ -4,6 +4,7 @@ namespace RaftKv.Load.Databases;
 internal sealed class PostgresComparison : IMeasurement
 {
     private const int SlowFlushMillis = 5;
+    private const int WarmUpRoundSeconds = 2;
 
     private static readonly Row[] Rows =
     [
@@ -55,7 +56,10 @@ internal sealed class PostgresComparison : IMeasurement
     private static async Task MeasureAsync(LoadOptions options, SlowFlushes flushes, (Row Row, Deployment System)[] steps)
     {
         foreach ((Row row, Deployment system) in steps)
-            await row.Measure(new RowRun(system, new Readings("warm-up"), options.WarmUpSeconds, flushMillis: 0, profilePath: null));
+        {
+            RowRun round = new(system, new Readings("warm-up"), WarmUpRoundSeconds, flushMillis: 0, profilePath: null);
+            await system.WarmUpAsync(() => row.Measure(round), options.WarmUpSecondsOr(60));
+        }
         int[] delays = options.Disk switch { "real" => [0], "slow" => [SlowFlushMillis], _ => [0, SlowFlushMillis] };
         foreach (int flushMillis in delays.SelectMany(delay => Enumerable.Repeat(delay, options.Runs)))
         {

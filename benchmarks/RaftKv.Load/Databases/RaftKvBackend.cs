@@ -1,3 +1,4 @@
+using System.Net;
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.Extensions.Caching.Distributed;
@@ -27,6 +28,12 @@ internal sealed class RaftKvBackend(KeyValueStore store, IDistributedCache cache
 
     public bool IsLeader => store.Status.Leader == store.Status.NodeId;
 
+    public KeyValueStore Store => store;
+
+    /// <summary>The setting for fixed members instead of <c>Peers</c>. With links, the members reach each other through relays.</summary>
+    public static string MembersSetting(string peers, DelayedLinks? links) => "--RaftKv:Members=" + string.Join(
+        ',', peers.Split(',').Select(IPEndPoint.Parse).Select((address, number) => $"{number + 1}={links?.RelayTo(address.Port) ?? address}"));
+
     public static async Task<RaftKvBackend> StartAsync(int process, string peers, string directory, Deliveries deliveries, string[] settings)
     {
         SlowFlushes.ApplyToThisProcess();
@@ -34,7 +41,14 @@ internal sealed class RaftKvBackend(KeyValueStore store, IDistributedCache cache
         builder.Configuration.AddCommandLine(settings);
         builder.Services.AddSingleton(deliveries);
         RaftKvBuilder raftKv = builder.AddRaftKv(options =>
-            (options.Peers, options.Listen, options.DataDirectory) = (peers, peers.Split(',')[process], Path.Combine(directory, $"member{process}")));
+        {
+            options.Listen = peers.Split(',')[process];
+            options.DataDirectory = Path.Combine(directory, $"member{process}");
+            if (builder.Configuration["RaftKv:Members"] is null)
+                options.Peers = peers;
+            else
+                options.NodeId = process + 1;
+        });
         foreach ((string name, int handlers) in settings.Contains(NoHandlers) ? [] : Deliveries.QueuesOf(process))
             raftKv.AddQueueHandler<WorkItem, Handler>(name, WorkJson.Default.WorkItem, new QueueHandlerOptions { ConcurrencyMax = handlers });
         raftKv.AddDistributedCache();

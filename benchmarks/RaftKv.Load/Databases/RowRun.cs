@@ -19,12 +19,14 @@ internal sealed class RowRun(Deployment deployment, Readings readings, int secon
         // A small backlog estimates the rate, so that the measured one lasts about as long as requested.
         double estimate = (await DrainAsync(queue, 30 + (10 * handlers), isProfiled: false)).Rate;
         int count = (int)Math.Clamp(estimate * seconds, 30 * handlers, BacklogMax);
-        (double rate, double enqueueKib, double drainKib) = await DrainAsync(queue, count, isProfiled: true);
-        Add(handlers > 1 ? $"drain with {handlers} handlers" : "drain with 1 handler, on a follower", rate, "items/s", target);
+        (double rate, double enqueueKib, Usage used) = await DrainAsync(queue, count, isProfiled: true);
+        string what = handlers > 1 ? $"drain with {handlers} handlers" : "drain with 1 handler, on a follower";
+        Add(what, rate, "items/s", target);
+        Add($"{what}: JIT compiler", 100 * used.JitSeconds / used.Seconds, "%", Target.AtMost(100 * Usage.SettledJitShare));
         if (handlers == Callers && flushMillis == 0 && readings.Name == Deployment.Embedded)
         {
             Add("allocated to enqueue an item, over all replicas", enqueueKib, "KiB");
-            Add("allocated to deliver and complete an item, over all replicas", drainKib, "KiB");
+            Add("allocated to deliver and complete an item, over all replicas", used.AllocatedBytes / 1024 / count, "KiB");
         }
     }
 
@@ -61,20 +63,18 @@ internal sealed class RowRun(Deployment deployment, Readings readings, int secon
         return results;
     }
 
-    private async Task<(double Rate, double EnqueueKib, double DrainKib)> DrainAsync(string queue, int count, bool isProfiled)
+    private async Task<(double Rate, double EnqueueKib, Usage Used)> DrainAsync(string queue, int count, bool isProfiled)
     {
         await deployment.SendAsync("pause");
-        double empty = await AllocatedKibAsync();
+        Usage empty = await deployment.UsageAsync();
         await deployment.SendAsync($"fill {queue} {count}");
-        double filled = await AllocatedKibAsync();
+        Usage filled = await deployment.UsageAsync();
         using CpuProfile? profile = isProfiled ? StartProfile() : null;
         long start = Stopwatch.GetTimestamp();
         await deployment.SendAsync("resume");
         TimeSpan elapsed = Stopwatch.GetElapsedTime(start, await deployment.WaitForDeliveriesAsync(count));
-        return (count / elapsed.TotalSeconds, (filled - empty) / count, (await AllocatedKibAsync() - filled) / count);
+        return (count / elapsed.TotalSeconds, (filled - empty).AllocatedBytes / 1024 / count, await deployment.UsageAsync() - filled);
     }
-
-    private async Task<double> AllocatedKibAsync() => (await deployment.UsageAsync()).AllocatedBytes / 1024;
 
     private CpuProfile? StartProfile() => profilePath is null ? null : new CpuProfile(profilePath, deployment.ProcessIds);
 

@@ -28,8 +28,8 @@ internal sealed class SlowFlushes
 
         static int flush(long call, int file)
         {
-            struct timespec left = { 0, *millis * 1000000L };
-            while (left.tv_nsec > 0 && nanosleep(&left, &left) != 0) { }
+            struct timespec left = { *millis / 1000, *millis % 1000 * 1000000L };
+            while ((left.tv_sec > 0 || left.tv_nsec > 0) && nanosleep(&left, &left) != 0) { }
             return syscall(call, file);
         }
 
