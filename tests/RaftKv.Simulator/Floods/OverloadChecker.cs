@@ -23,7 +23,6 @@ internal sealed class OverloadChecker(SimulatedApplication app, FloodLedger ledg
     private long _polledAtMicros;
     private long _backlogMicros;
     private bool _hasCheckedHolds;
-    int _t, _ct; long _f; //DBG
 
     private long InFlightBytesMax => InFlightSecondsMax * bytesPerSecond;
 
@@ -56,14 +55,12 @@ internal sealed class OverloadChecker(SimulatedApplication app, FloodLedger ledg
         {
             SimulatedNode node = replica.Node;
             CheckMemory(replica, pending);
-            _t = Math.Max(_t, node.ArmedTimerCount); //DBG
             app.Require(!(node.Driver?.Term > _term), $"Member {node.Id} has seen an election in a flood.");
             app.Require(node.ArmedTimerCount <= timersMax, $"Member {node.Id} has {node.ArmedTimerCount} timers for {pending.Length} calls.");
         }
         app.Require(clientTimerCount <= timersMax, $"The client has {clientTimerCount} timers for {pending.Length} calls.");
         // A direct proposal waits inside the node, where this check cannot see it.
         long inFlightBytes = BytesOf(pending.Where(static call => call is { IsProposed: true, Flood.Kind: not FloodKind.Proposal }));
-        _f = Math.Max(_f, inFlightBytes); _ct = Math.Max(_ct, clientTimerCount); //DBG
         app.Require(
             inFlightBytes <= InFlightBytesMax,
             $"{inFlightBytes} bytes are in flight, but the cluster completes only {bytesPerSecond} in a second.");
@@ -79,8 +76,8 @@ internal sealed class OverloadChecker(SimulatedApplication app, FloodLedger ledg
         foreach (FloodCall call in ledger.Calls.Where(static call => call.Failure is { Error: not (RaftKvError.Busy or RaftKvError.Timeout) }))
             app.Fail($"{call} failed with {call.Failure!.Error}: {call.Failure.Message}");
         long usefulBytes = BytesOf(ledger.Calls.Where(static call => call.Outcome == WriteOutcome.Applied));
-        long capacityBytes = bytesPerSecond * _backlogMicros / FeatureWorkload.Second;
-        if (Environment.GetEnvironmentVariable("FD") != null) Console.WriteLine($"seed {app.Cluster.Options.Seed} rate {bytesPerSecond} timers {_t}/{_ct} flight {_f} useful {usefulBytes / (capacityBytes + 1.0):F2} " + string.Concat(ledger.Calls.GroupBy(c => c.Flood).Select(g => $"\n    {g.Key}: {string.Join(' ', g.CountBy(c => c.IsCanceled ? "cancel" : $"{c.Outcome}{c.Failure?.Error}"))} stored {g.Select(c => c.Id).Intersect(storedIds).Count()}"))); //DBG
+        // The window needs the first second to grow, and the callers of a burst may all give up by then.
+        long capacityBytes = bytesPerSecond * (_backlogMicros - FeatureWorkload.Second) / FeatureWorkload.Second;
         // An object keeps its commands in call order, so it cannot prefer the callers that still have time.
         bool servesLateCallers = ledger.Calls.Any(static call => call is { IsCanceled: true, Flood.Kind: FloodKind.ObjectCommand });
         app.Require(
