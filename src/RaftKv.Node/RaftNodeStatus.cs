@@ -1,3 +1,4 @@
+using RaftKv.Node.Limits;
 using RaftKv.Raft;
 
 namespace RaftKv.Node;
@@ -78,8 +79,8 @@ public sealed class RaftNodeStatus
     /// <inheritdoc cref="RaftStatus.WritesHaveOneCopy"/>
     public bool WritesHaveOneCopy => Raft.WritesHaveOneCopy;
 
-    /// <summary>Whether a leader is known, and hardly any entry is on its way.</summary>
-    internal bool IsClusterIdle => Raft.Leader != NodeId.None && Raft.Last.Index.Value - Applied.Value <= 2;
+    internal ClusterActivity Activity => new(
+        IsIdle: Raft.Leader != NodeId.None && Raft.Last.Index.Value - Applied.Value <= 2, IsLeader: Raft.Role == Role.Leader, Raft.Last.Index.Value);
 
     /// <summary>Returns the status of a member that has stopped since this one was published.</summary>
     internal RaftNodeStatus AsStopped(RaftKvException reason) => new()

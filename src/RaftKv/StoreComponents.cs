@@ -217,7 +217,7 @@ internal sealed class StoreComponents
     private WriteQueues CreateWriteQueues() => new(
         Node.CallTimeout, AdmissionQueue.WindowBytesMaxFor(Memory.NodeBytes), waitingBytesMax: Memory.BudgetBytes / 2,
         new OverloadReporter(Logger, Node.Time, () => $"Node {Node.Status.NodeId}", () => Node.ConcreteNode?.CountRefusedWrite()),
-        () => Node.Status.IsClusterIdle, () => Node.Status.Raft.Last.Index.Value)
+        () => Node.Status.Activity)
     {
         LargeWriteBytesMax = Memory.RequestBytes,
     };

@@ -47,11 +47,8 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     /// <summary>The memory that waiters may use. The default is for an owner that has a limit of its own.</summary>
     public long WaitingBytesMax { get; init; } = long.MaxValue / 2;
 
-    /// <summary>Whether the cluster has a leader, and no other writer loads it. It is called under the queue's lock.</summary>
-    public Func<bool>? IsClusterIdle { get; init; }
-
-    /// <summary>Returns the index of the last entry in the local log. It is called under the queue's lock.</summary>
-    public Func<long>? GetLastLogIndex { get; init; }
+    /// <summary>Called under the queue's lock. It is null in a client, which must assume that the cluster is idle.</summary>
+    public Func<ClusterActivity>? GetActivity { get; init; }
 
     /// <summary>Returns why no write can be served now, or null. A refused waiter reports that instead of overload.</summary>
     public Func<RaftKvException?>? FindOutage { get; init; }
@@ -87,7 +84,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
                 return null;
             if (_inFlightCount == 0)
                 _window.OnFirstWrite(time.GetElapsedTime(_createdAt, now));
-            return CreateTicket(payloadBytes + OverheadBytes, now, now, isProbe: _inFlightCount == 0 && IsClusterIdle?.Invoke() != false);
+            return CreateTicket(payloadBytes + OverheadBytes, now, now, isProbe: _inFlightCount == 0 && GetActivity?.Invoke().IsIdle != false);
         }
     }
 
@@ -137,7 +134,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
             _inFlightBytes -= ticket.Sample.Bytes;
             _inFlightCount--;
             if (ticket.HasResponse)
-                _window.OnCompleted(VerifyProbe(ticket.Sample), time.GetElapsedTime(_createdAt, now));
+                RecordCompletion(ticket.Sample, now);
             else if (time.GetElapsedTime(ticket.StartedAt, now) > timeout * 0.9)
                 _window.OnTimedOut(ticket.Sample, time.GetElapsedTime(_createdAt, now));
             if (!ticket.IsShared && _freeTickets.Count < FreeTicketsMax)
@@ -150,15 +147,21 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
 
     private static long LimitFor(AdmissionWaiter waiter, long limit) => waiter.Kind == AdmissionKind.Release ? limit + (limit / 4) : limit;
 
-    // A follower seems idle while the backlog is in the leader's link. The entries that arrive during its probe reveal the other writers.
-    private AdmissionSample VerifyProbe(in AdmissionSample write) =>
-        write.IsProbe && GetLastLogIndex?.Invoke() > _expectedLogIndex + ForeignEntriesDuringProbeMax ? write with { IsProbe = false } : write;
+    private void RecordCompletion(AdmissionSample write, long now)
+    {
+        ClusterActivity activity = GetActivity?.Invoke() ?? default;
+        // A follower seems idle while the backlog is in the leader's link. The entries that arrive during its probe reveal the other writers.
+        if (activity.LastLogIndex > _expectedLogIndex + ForeignEntriesDuringProbeMax)
+            write = write with { IsProbe = false };
+        _window.IsLeader = activity.IsLeader;
+        _window.OnCompleted(write, time.GetElapsedTime(_createdAt, now));
+    }
 
     private AdmissionTicket CreateTicket(long bytes, long startedAt, long now, bool isProbe)
     {
         _inFlightBytes += bytes;
         _inFlightCount++;
-        _expectedLogIndex = 1 + (isProbe ? GetLastLogIndex?.Invoke() ?? 0 : _expectedLogIndex);
+        _expectedLogIndex = 1 + (isProbe ? GetActivity?.Invoke().LastLogIndex ?? 0 : _expectedLogIndex);
         AdmissionTicket ticket = _freeTickets.TryPop(out AdmissionTicket? freeTicket) ? freeTicket : new AdmissionTicket(this);
         ticket.Reset(startedAt, new AdmissionSample(time.GetElapsedTime(_createdAt, now), bytes, _inFlightBytes, isProbe));
         return ticket;

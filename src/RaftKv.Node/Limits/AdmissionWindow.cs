@@ -40,8 +40,13 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
 
     public long Bytes { get; private set; } = Math.Min(ColdBytes, bytesMax);
 
+    public bool IsLeader { get; set; }
+
     /// <summary>The highest latency among about the last window of writes.</summary>
     public TimeSpan RecentLatency { get; private set; }
+
+    // A follower's write is transmitted to the leader and back, and then its commit index waits behind later entries.
+    private double QueueFactor => IsLeader ? 0.5 : 1.5;
 
     // With group commit, a write also waits for the flush before its own. The third part lets the window grow.
     private TimeSpan PipelineLatency => _unloadedLatency + Min(2 * _unloadedLatency, timeout / 8);
@@ -50,7 +55,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
     public void OnFirstWrite(TimeSpan now)
     {
         if (now - _lastCompletionAt > _delayMax)
-            Resize(Math.Min(_measuredBytes, QueuedBytesTarget));
+            Resize(Math.Min(_measuredBytes, (long)(QueuedBytesTarget * QueueFactor)));
     }
 
     public void OnCompleted(in AdmissionSample write, TimeSpan now)
@@ -110,7 +115,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
     {
         double bytesPerTick = (double)write.InFlightBytes / latency.Ticks;
         double bytesInDelayMax = bytesPerTick * _delayMax.Ticks;
-        double queuedBytes = Math.Clamp(QueuedBytesTarget, bytesInDelayMax / 16, (bytesInDelayMax / 3) + QueuedBytesMin);
+        double queuedBytes = QueueFactor * Math.Clamp(QueuedBytesTarget, bytesInDelayMax / 16, (bytesInDelayMax / 3) + QueuedBytesMin);
         return (long)Math.Min((bytesPerTick * PipelineLatency.Ticks) + queuedBytes, bytesPerTick * timeout.Ticks / 2);
     }
 
@@ -118,6 +123,8 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
     private void UpdateUnloadedLatency(in AdmissionSample write, TimeSpan latency, TimeSpan now)
     {
         bool isLightLoad = write.InFlightBytes <= (_isCold ? ColdBytes : InitialBytes / 2);
+        // Nothing confirms the very first latency.
+        long startBytesMax = _isCold ? QueuedBytesTarget : bytesMax;
         _isCold = false;
         _lowestLatencySinceProbe = Min(latency, _lowestLatencySinceProbe);
         if (write.IsProbe && isLightLoad)
@@ -127,7 +134,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
             _unloadedLatency = latency > _delayMax / 4 ? latency : confirmedLatency;
             _unloadedLatencySeenAt = now;
             _lowestLatencySinceProbe = latency;
-            _startBytes = StartBytesFor(confirmedLatency);
+            _startBytes = Math.Min(StartBytesFor(confirmedLatency), startBytesMax);
             Resize(_measuredBytes);
         }
         else if (latency <= _unloadedLatency || (isLightLoad && now - _unloadedLatencySeenAt > UnloadedLatencyLifetime))

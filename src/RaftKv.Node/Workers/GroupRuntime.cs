@@ -46,8 +46,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         ProposalLimiter = new RequestLimiter(options.PendingProposalsMax, host.MemoryBudget.RequestQuota);
         Admission = new(host.Clock, options.RequestTimeout, AdmissionQueue.WindowBytesMaxFor(host.Options.MemoryBytesMax), host.Overload)
         {
-            IsClusterIdle = () => Status.IsClusterIdle,
-            GetLastLogIndex = () => Status.Raft.Last.Index.Value,
+            GetActivity = () => Status.Activity,
             FindOutage = CreateErrorIfNoLeader,
         };
         _stopTimeout = options.StopTimeout;

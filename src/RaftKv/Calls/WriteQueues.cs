@@ -10,8 +10,7 @@ internal sealed class WriteQueues
     private const int LargeWriteBytesMin = 16 * 1024;
 
     private readonly long _windowBytesMax;
-    private readonly Func<bool>? _isClusterIdle;
-    private readonly Func<long>? _getLastLogIndex;
+    private readonly Func<ClusterActivity>? _getActivity;
     private long _largeWriteBytes;
 
     /// <summary>Creates empty queues.</summary>
@@ -19,17 +18,14 @@ internal sealed class WriteQueues
     /// <param name="windowBytesMax">The largest window.</param>
     /// <param name="waitingBytesMax">The memory for waiting writes.</param>
     /// <param name="reporter">Makes overload visible.</param>
-    /// <param name="isClusterIdle">See <see cref="AdmissionQueue.IsClusterIdle"/>.</param>
-    /// <param name="getLastLogIndex">See <see cref="AdmissionQueue.GetLastLogIndex"/>.</param>
+    /// <param name="getActivity">See <see cref="AdmissionQueue.GetActivity"/>.</param>
     public WriteQueues(
-        CallTimeout timeout, long windowBytesMax, long waitingBytesMax, OverloadReporter reporter, Func<bool>? isClusterIdle = null,
-        Func<long>? getLastLogIndex = null)
+        CallTimeout timeout, long windowBytesMax, long waitingBytesMax, OverloadReporter reporter, Func<ClusterActivity>? getActivity = null)
     {
         Timeout = timeout;
         Reporter = reporter;
         _windowBytesMax = windowBytesMax;
-        _isClusterIdle = isClusterIdle;
-        _getLastLogIndex = getLastLogIndex;
+        _getActivity = getActivity;
         Writes = CreateQueue(waitingBytesMax);
         Grants = CreateQueue(waitingBytesMax / 2);
     }
@@ -53,7 +49,9 @@ internal sealed class WriteQueues
 
     /// <summary>Admits a call that has several steps and owns its data. It then calls <see cref="AdmissionTicket.ShareWithLaterSteps"/>.</summary>
     public ValueTask<AdmissionTicket> AdmitAsync(long payloadBytes, CancellationToken cancellationToken) =>
-        Writes.TryEnter(payloadBytes) is { } ticket ? new(ticket) : WaitAsync(payloadBytes, cancellationToken);
+        Writes.TryEnter(payloadBytes) is { } ticket ? new(ticket)
+        : payloadBytes < LargeWriteBytesMin ? Writes.EnterAsync(payloadBytes, KindOf(canGrowStore: true), cancellationToken)
+        : WaitAsLargeWriteAsync(payloadBytes, cancellationToken);
 
     /// <summary>Counts a write toward <see cref="LargeWriteBytesMax"/>. Returns the argument for <see cref="ReleaseMemory"/>.</summary>
     /// <exception cref="RaftKvException">The limit is reached. The write cannot wait, because it must be copied before its call returns.</exception>
@@ -81,8 +79,7 @@ internal sealed class WriteQueues
     public AdmissionQueue CreateQueue(long waitingBytesMax) => new(Timeout.TimeProvider, Timeout.Duration, _windowBytesMax, Reporter)
     {
         WaitingBytesMax = waitingBytesMax,
-        IsClusterIdle = _isClusterIdle,
-        GetLastLogIndex = _getLastLogIndex,
+        GetActivity = _getActivity,
         FindOutage = Timeout.FindOutage,
     };
 
@@ -96,7 +93,7 @@ internal sealed class WriteQueues
         Grants.Stop();
     }
 
-    private async ValueTask<AdmissionTicket> WaitAsync(long payloadBytes, CancellationToken cancellationToken)
+    private async ValueTask<AdmissionTicket> WaitAsLargeWriteAsync(long payloadBytes, CancellationToken cancellationToken)
     {
         long reservedBytes = ReserveMemory(payloadBytes);
         try

@@ -36,11 +36,11 @@ public sealed class AdmissionQueueTests
     public void Three_flooding_members_each_get_a_share_whichever_begins(double capacity, double stagger, int leader, double shareMin)
     {
         BottleneckModel model = new() { BytesPerSecond = 50_000 * capacity };
-        AdmissionQueue[] writers = [model.AddWriter(), model.AddWriter(), model.AddWriter()];
+        AdmissionQueue[] writers = [.. Enumerable.Range(0, 3).Select(i => model.AddWriter(isLeader: i == leader))];
         foreach ((int i, AdmissionQueue writer) in writers.Index())
         {
             model.At(i * 0.1, () => _ = model.WriteAsync(writer, 10));
-            model.Flood(writer, 50_000, 1.2 * capacity, from: 1 + (i * stagger), until: 10, isFollower: i != leader);
+            model.Flood(writer, 50_000, 1.2 * capacity, from: 1 + (i * stagger), until: 10);
         }
         model.Run();
 
@@ -58,7 +58,7 @@ public sealed class AdmissionQueueTests
     {
         BottleneckModel model = new() { LatencySeconds = latency, FlushSeconds = flush };
         AdmissionQueue writer = model.AddWriter();
-        _ = model.WriteAsync(writer, 10);
+        model.Flood(writer, 10, perSecond: 0.2, from: 0, until: 10);
         for (int i = 0; i < 10 * megabytes; i++)
             model.At(60, () => _ = model.WriteAsync(writer, 100_000));
         model.Run();

@@ -30,11 +30,11 @@ internal sealed class BottleneckModel() : SimulatedScheduler(new SplittableRando
 
     public override long GetTimestamp() => (long)(Seconds * TimestampFrequency);
 
-    public AdmissionQueue AddWriter(long waitingBytesMax = 1L << 40) =>
+    public AdmissionQueue AddWriter(long waitingBytesMax = 1L << 40, bool isLeader = true) =>
         new(this, TimeSpan.FromSeconds(TimeoutSeconds), 28 << 20, new OverloadReporter(NullLogger.Instance, this, static () => "Node 1"))
         {
             WaitingBytesMax = waitingBytesMax,
-            IsClusterIdle = () => _linkFreeAt <= Seconds,
+            GetActivity = () => new ClusterActivity(IsIdle: _linkFreeAt <= Seconds, isLeader, LastLogIndex: 0),
         };
 
     public void At(double seconds, Action work) => _events.Enqueue(work, (seconds, _eventCount++));
@@ -49,14 +49,13 @@ internal sealed class BottleneckModel() : SimulatedScheduler(new SplittableRando
         }
     }
 
-    public void Flood(AdmissionQueue writer, int bytes, double perSecond, double from, double until, double patience = 0, bool isFollower = false)
+    public void Flood(AdmissionQueue writer, int bytes, double perSecond, double from, double until, double patience = 0)
     {
         for (double at = from; at < until; at += 1 / perSecond)
-            At(at, () => _ = WriteAsync(writer, bytes, patience: patience, isFollower: isFollower));
+            At(at, () => _ = WriteAsync(writer, bytes, patience: patience));
     }
 
-    public async Task<Call> WriteAsync(
-        AdmissionQueue writer, int bytes, AdmissionKind kind = AdmissionKind.Ordinary, double patience = 0, bool isFollower = false)
+    public async Task<Call> WriteAsync(AdmissionQueue writer, int bytes, AdmissionKind kind = AdmissionKind.Ordinary, double patience = 0)
     {
         Call call = new(writer, Seconds);
         Calls.Add(call);
@@ -68,7 +67,7 @@ internal sealed class BottleneckModel() : SimulatedScheduler(new SplittableRando
             await WaitUntilAsync(Transmit(bytes) + LatencySeconds).InPlace();
             await WaitUntilAsync(Flush()).InPlace();
             // The commit index reaches a follower behind the entries that were sent meanwhile.
-            await WaitUntilAsync(isFollower ? Transmit(0) : Seconds).InPlace();
+            await WaitUntilAsync(writer.GetActivity!().IsLeader ? Seconds : Transmit(0)).InPlace();
             ticket.HasResponse = true;
             call.IsUseful = Seconds - call.StartedAt < (patience > 0 ? patience : TimeoutSeconds);
         }
