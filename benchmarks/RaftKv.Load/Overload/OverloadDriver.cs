@@ -63,6 +63,9 @@ internal sealed class OverloadDriver(Deployment replicas, ServerCluster? servers
         if (!row.UsesLink)
         {
             Flood import = new(row.Kind, ImportCalls, SmallBytes);
+            // Only a burst runs the code for waiting writes.
+            for (int burst = 0; burst < 3; burst++)
+                await RateAsync([flooder], import with { Count = 1 + (ImportCalls / 10) });
             await WarmUpAsync([flooder], import with { Count = 1 + (ImportCalls / 5), Workers = ImportWorkers, Seconds = 1 });
             return (import, await WorkersRateAsync(flooder, import));
         }

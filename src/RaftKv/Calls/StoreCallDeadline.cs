@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftKv.Node;
 
 namespace RaftKv.Calls;
@@ -15,6 +16,8 @@ internal readonly struct StoreCallDeadline(CallTimeout? timeout, long startTimes
     /// <summary>The time until the deadline. It is negative afterward.</summary>
     public TimeSpan RemainingTime => timeout is null ? TimeSpan.MaxValue : timeout.Duration - timeout.TimeProvider.GetElapsedTime(startTimestamp);
 
+    private TimeSpan TimeLeft => TimeSpan.FromTicks(Math.Max(0, RemainingTime.Ticks));
+
     private bool IsElapsedTimeNegligible =>
         timeout is null || timeout.TimeProvider.GetElapsedTime(startTimestamp) < timeout.Duration * NegligibleElapsedFraction;
 
@@ -27,6 +30,10 @@ internal readonly struct StoreCallDeadline(CallTimeout? timeout, long startTimes
     /// <param name="outcomeOnTimeout">The call's outcome if the deadline passes first.</param>
     public ValueTask<T> WithDeadline<T>(ValueTask<T> stepTask, WriteOutcome outcomeOnTimeout) =>
         stepTask.IsCompleted || IsElapsedTimeNegligible ? stepTask : WaitForResultAsync(stepTask.AsTaskInPlace(), outcomeOnTimeout);
+
+    /// <inheritdoc cref="WithDeadline{T}(ValueTask{T}, WriteOutcome)"/>
+    public ValueTask<T> WithDeadline<T>(Task<T> stepTask, WriteOutcome outcomeOnTimeout) =>
+        stepTask.IsCompleted || IsElapsedTimeNegligible ? new(stepTask) : WaitForResultAsync(stepTask, outcomeOnTimeout);
 
     /// <summary>Proposes a command, and waits for its result at most until the deadline. The payload must stay valid until then.</summary>
     public ValueTask<CommandResult> ProposeAsync(IRaftNode node, ReadOnlyMemory<byte> payload, CancellationToken cancellationToken) =>
@@ -42,23 +49,36 @@ internal readonly struct StoreCallDeadline(CallTimeout? timeout, long startTimes
         return await WithDeadline(node.ProposeAsync(payload, cancellationToken), WriteOutcome.Unknown).InPlace();
     }
 
+    // Under overload, every call with several steps passes here, so this is one pooled method.
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<T> WaitForResultAsync<T>(Task<T> stepTask, WriteOutcome outcomeOnTimeout)
     {
-        await WaitAsync(stepTask, outcomeOnTimeout).InPlace();
-        return await stepTask.InPlace();
+        try
+        {
+            return await stepTask.OrTimedOut(TimeLeft, timeout!.TimeProvider).InPlace();
+        }
+        catch (TimeoutException) when (stepTask.Exception?.InnerException is not TimeoutException)
+        {
+            throw Abandon(stepTask, outcomeOnTimeout);
+        }
     }
 
     private async ValueTask WaitAsync(Task stepTask, WriteOutcome outcomeOnTimeout)
     {
         try
         {
-            await stepTask.OrTimedOut(TimeSpan.FromTicks(Math.Max(0, RemainingTime.Ticks)), timeout!.TimeProvider).InPlace();
+            await stepTask.OrTimedOut(TimeLeft, timeout!.TimeProvider).InPlace();
         }
         catch (TimeoutException)
         {
-            // Observe the abandoned step's failure, so that it raises no UnobservedTaskException.
-            _ = stepTask.ContinueWith(static task => task.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
-            throw timeout!.CreateTimeoutError(outcomeOnTimeout);
+            throw Abandon(stepTask, outcomeOnTimeout);
         }
+    }
+
+    private RaftKvException Abandon(Task stepTask, WriteOutcome outcome)
+    {
+        // Observe the step's failure, so that it raises no UnobservedTaskException.
+        _ = stepTask.ContinueWith(static task => task.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        return timeout!.CreateTimeoutError(outcome);
     }
 }

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using RaftKv.Calls;
 using RaftKv.Commands;
+using RaftKv.Node.Limits;
 using RaftKv.Transactions;
 
 namespace RaftKv.Leases;
@@ -19,13 +20,23 @@ internal sealed class ExpiringWriteRunner(StoreRequestValidator validator, Store
         (OperationCommand command, FieldWriter writer) = (new(operation), _writerPool.Rent());
         CommandCodec.MeasureEncodedSize(command, writer);
         validator.CheckRequestSize(writer.Length);
-        Operation operationCopy = ((OperationCommand)StoreProposer.DecodeCommand(CommandCodec.Encode(command, writer))).Operation;
-        (List<PutOperation> copiedPuts, List<ExpiringPut> expiringPuts) = (new(capacity: 1), new(capacity: 1));
-        CollectExpiringPuts([operation], [operationCopy]);
-        T result = await leasePool.WriteAsync(expiringPuts, SendAsync, cancellationToken, writer.Length).InPlace();
+        ReadOnlyMemory<byte> encoded = CommandCodec.Encode(command, writer);
+        // The call is admitted before it decodes the copy, because the garbage collector must trace every object of a waiter.
+        using AdmissionTicket ticket = await proposer.Queues.AdmitAsync(encoded.Length, cancellationToken).InPlace();
+        ticket.ShareWithLaterSteps();
+        T result = await WriteAsync<T>(operation, encoded, cancellationToken).InPlace();
         // After a failure, the buffer is not reused, because a step that has outlasted the deadline may still read it.
         _writerPool.Return(writer);
         return result;
+    }
+
+    private ValueTask<T> WriteAsync<T>(Operation operation, ReadOnlyMemory<byte> encoded, CancellationToken cancellationToken)
+        where T : OperationResult
+    {
+        Operation operationCopy = ((OperationCommand)StoreProposer.DecodeCommand(encoded)).Operation;
+        (List<PutOperation> copiedPuts, List<ExpiringPut> expiringPuts) = (new(capacity: 1), new(capacity: 1));
+        CollectExpiringPuts([operation], [operationCopy]);
+        return leasePool.WriteAsync(expiringPuts, SendAsync, cancellationToken);
 
         // The copy lacks the times to live, because the log has no encoding for them.
         void CollectExpiringPuts(ReadOnlySpan<Operation> operations, ReadOnlySpan<Operation> copies)

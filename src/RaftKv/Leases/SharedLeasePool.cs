@@ -207,7 +207,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
         Task<bool> renewal = assignedLeases is [var onlyLease] ? TryRenewOneAsync(onlyLease) : TryRenewAllAsync(assignedLeases);
         try
         {
-            return await deadline.WithDeadline(new ValueTask<bool>(renewal.OrCanceled(cancellationToken)), WriteOutcome.Unknown).InPlace();
+            return await deadline.WithDeadline(renewal.OrCanceled(cancellationToken), WriteOutcome.Unknown).InPlace();
         }
         catch (RaftKvException)
         {

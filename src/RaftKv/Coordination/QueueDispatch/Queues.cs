@@ -22,6 +22,7 @@ public sealed class Queues
     private readonly OldestReadyItemFinder _oldestReadyFinder;
     private readonly DueItemFinder _dueItemFinder = new();
     private readonly ConcurrentDictionary<(string Name, object SharingScope), QueueConsumer> _consumers = new();
+    private QueueProducer? _lastProducer;
 
     internal Queues(IKeyValueStore store, TimeProvider timeProvider, LeasePool leasePool, PerSharingScope<StoreProbe> probes)
     {
@@ -122,7 +123,7 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     public ValueTask<string> ScheduleAsync(
         string name, ReadOnlyMemory<byte> value, QueueDueTime? due = null, CancellationToken cancellationToken = default) =>
-        CreateProducer(name).SendAsync(value, due, cancellationToken).ToApplication();
+        ProducerFor(name).SendAsync(value, due, cancellationToken).ToApplication();
 
     /// <summary>Schedules an item as JSON.</summary>
     /// <param name="name">The queue's name.</param>
@@ -147,7 +148,7 @@ public sealed class Queues
     public ValueTask<string> ScheduleAsync(
         OptimisticTransaction transaction, string name, ReadOnlyMemory<byte> value, QueueDueTime? due = null,
         CancellationToken cancellationToken = default) =>
-        CreateProducer(name).AddToTransactionAsync(transaction, value, due, cancellationToken).ToApplication();
+        ProducerFor(name).AddToTransactionAsync(transaction, value, due, cancellationToken).ToApplication();
 
     /// <summary>Schedules an item as JSON when an optimistic transaction commits. This never causes a conflict.</summary>
     /// <param name="transaction">A transaction on the same store.</param>
@@ -172,7 +173,7 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public ValueTask<(string Id, Operation Operation)> PrepareScheduleAsync(
         string name, ReadOnlyMemory<byte> value, QueueDueTime? due = null, CancellationToken cancellationToken = default) =>
-        CreateProducer(name).PrepareAsync(value, due, cancellationToken).ToApplication();
+        ProducerFor(name).PrepareAsync(value, due, cancellationToken).ToApplication();
 
     /// <summary>Creates an operation that schedules an item as JSON, for a <see cref="Transaction"/> with other writes.</summary>
     /// <param name="name">The queue's name.</param>
@@ -358,7 +359,9 @@ public sealed class Queues
     internal QueueConsumer CreateConsumer(string name, QueueHandlerPolicy? policy) =>
         new(_consumerContexts.Current, new QueueKeyLayout(name), policy);
 
-    private QueueProducer CreateProducer(string name) => new(_context, new QueueKeyLayout(name));
+    // The last producer is reused, so that the waiting calls of an import do not each keep the queue's keys.
+    private QueueProducer ProducerFor(string name) =>
+        _lastProducer is { } last && last.QueueName == name ? last : _lastProducer = new(_context, new QueueKeyLayout(name));
 
     private QueueInspector CreateInspector(string name) => new(_context, new QueueKeyLayout(name));
 

@@ -12,6 +12,8 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
     // A claim for a date outlasts the date, so that a consumer of an earlier release is not early if the producer's clock is slightly ahead.
     private static readonly TimeSpan ClockSkewMargin = TimeSpan.FromSeconds(5);
 
+    public string QueueName => keyLayout.QueueName;
+
     public async ValueTask<string> SendAsync(ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
     {
         using GuardedActivity? span = QueueTracing.StartSendSpan(keyLayout.QueueName);
@@ -61,7 +63,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
         return (id, writes is [var singleWrite] ? singleWrite : Operation.Nested(Transaction.Always(writes)));
     }
 
-    private async ValueTask<(string Id, Operation[] Writes)> BuildWritesAsync(
+    private async Task<(string Id, Operation[] Writes)> BuildWritesAsync(
         ReadOnlyMemory<byte> value, QueueDueTime? dueTime, GuardedActivity? span, bool isCommittedLater, CancellationToken cancellationToken)
     {
         TimeSpan delay = dueTime?.Date - context.Now is { Ticks: > 0 } untilDue ? untilDue : dueTime?.Delay ?? TimeSpan.Zero;
