@@ -70,6 +70,8 @@ public sealed class MembershipChangeQuorumGuardTests
         SimulatedNode[] followers = Followers(cluster);
         followers[0].Crash();
         Assert.Equal(WriteOutcome.Unknown, Change(cluster, MembershipChange.Remove(followers[1].Id).Force())?.Outcome);
+        // The two followers could otherwise elect a leader whose log lacks the removal.
+        followers[1].Crash();
         followers[0].Start();
         Write(cluster);
         Assert.False(Members(cluster.Leader!).IsMember(followers[1].Id));
