@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Text.Json;
 using RaftKv.Client;
@@ -8,6 +9,7 @@ using RaftKv.Released;
 namespace RaftKv.Load.Overload;
 
 /// <summary>An application process with an embedded member or a client. It responds to each line of its input with a line of JSON.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "A command from the driver ends the background work.")]
 internal sealed class OverloadReplica(IKeyValueStore store, int process)
 {
     public const string Command = "as-overload-replica";

@@ -20,6 +20,8 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     /// <summary>What a write counts in addition to its payload.</summary>
     public const int OverheadBytes = 512;
 
+    private const int ApplicationCommandOverheadBytes = 2048;
+
     // However large they are, so that one is transmitted while the other is flushed.
     private const int WritesInFlightMin = 2;
     private const int FreeTicketsMax = 1024;
@@ -47,6 +49,9 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     /// <summary>The memory that waiters may use. The default is for an owner that has a limit of its own.</summary>
     public long WaitingBytesMax { get; init; } = long.MaxValue / 2;
 
+    /// <summary>Whether the application applies the writes. Even a small one may then take milliseconds, so the window starts with fewer.</summary>
+    public bool RunsApplicationCommands { get => _window.RunsApplicationCommands; init => _window.RunsApplicationCommands = value; }
+
     /// <summary>Called under the queue's lock. It is null in a client, which must assume that the cluster is idle.</summary>
     public Func<ClusterActivity>? GetActivity { get; init; }
 
@@ -62,7 +67,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     private bool HasRoom => _inFlightBytes < _window.Bytes || _inFlightCount < WritesInFlightMin || _isStopped;
 
     // A write that is sent with less time left would probably end with an unknown outcome.
-    private TimeSpan WaitMax => timeout - TimeSpan.FromTicks(Math.Clamp(2 * _window.RecentLatency.Ticks, timeout.Ticks / 5, timeout.Ticks / 2));
+    private TimeSpan WaitMax => timeout - TimeSpan.FromTicks(Math.Clamp(2 * _window.ExpectedLatency.Ticks, timeout.Ticks / 5, timeout.Ticks / 2));
 
     private Action<object?> CancelCallback => field ??= entry => Cancel((LinkedListNode<AdmissionWaiter>)entry!);
 
@@ -84,7 +89,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
                 return null;
             if (_inFlightCount == 0)
                 _window.OnFirstWrite(time.GetElapsedTime(_createdAt, now));
-            return CreateTicket(payloadBytes + OverheadBytes, now, now, isProbe: _inFlightCount == 0 && GetActivity?.Invoke().IsIdle != false);
+            return CreateTicket(CountedBytesOf(payloadBytes), now, now, isProbe: _inFlightCount == 0 && GetActivity?.Invoke().IsIdle != false);
         }
     }
 
@@ -92,7 +97,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     /// <exception cref="RaftKvException">The write could not finish in time, or the waiters have used up their memory.</exception>
     public ValueTask<AdmissionTicket> EnterAsync(long payloadBytes, AdmissionKind kind, CancellationToken cancellationToken)
     {
-        AdmissionWaiter waiter = new(payloadBytes + OverheadBytes, kind, time.GetTimestamp(), cancellationToken);
+        AdmissionWaiter waiter = new(CountedBytesOf(payloadBytes), kind, time.GetTimestamp(), cancellationToken);
         LinkedListNode<AdmissionWaiter> entry = new(waiter);
         waiter.Registration = cancellationToken.UnsafeRegister(CancelCallback, entry);
         if (!TryAdd(entry))
@@ -146,6 +151,8 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     }
 
     private static long LimitFor(AdmissionWaiter waiter, long limit) => waiter.Kind == AdmissionKind.Release ? limit + (limit / 4) : limit;
+
+    private long CountedBytesOf(long payloadBytes) => payloadBytes + (RunsApplicationCommands ? ApplicationCommandOverheadBytes : OverheadBytes);
 
     private void RecordCompletion(AdmissionSample write, long now)
     {
@@ -273,7 +280,9 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
                 return oldest;
             }
             _lateWaiters.Enqueue(Remove(oldest));
+            // It counts as waiting until it has failed.
             _waitingBytes += oldest.Value.Bytes;
+            reporter.AddWaiting(1);
             if (_lateWaiters.Count == 1)
                 _scheduler.RunApplicationCode(ApplicationCodeKind.Admission, FailLateWaiters);
         }
@@ -295,7 +304,9 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
                 if (!hasMore)
                     _lateWaiters.TrimExcess();
             }
-            waiter.Refuse(FindOutage?.Invoke() ?? reporter.Refuse("Too many writes are pending for this one to finish before its deadline."));
+            RaftKvException reason = FindOutage?.Invoke() ?? reporter.Refuse("Too many writes are pending for this one to finish in time.");
+            reporter.AddWaiting(-1);
+            waiter.Refuse(reason);
         }
     }
 }

@@ -32,6 +32,12 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
     private TimeSpan _unloadedLatencySeenAt;
     private TimeSpan _lowestLatencySinceProbe = TimeSpan.FromDays(1);
     private TimeSpan _lastCompletionAt;
+    private TimeSpan _lastLatency;
+    private TimeSpan _previousRoundLatency;
+    private TimeSpan _roundStartedAt;
+
+    // The highest latency among about the last window of writes.
+    private TimeSpan _recentLatency;
 
     // A latency that a smaller window did not shorten.
     private TimeSpan _toleratedLatency;
@@ -42,8 +48,11 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
 
     public bool IsLeader { get; set; }
 
-    /// <summary>The highest latency among about the last window of writes.</summary>
-    public TimeSpan RecentLatency { get; private set; }
+    /// <inheritdoc cref="AdmissionQueue.RunsApplicationCommands"/>
+    public bool RunsApplicationCommands { get; set; }
+
+    /// <summary>The latency that two round trips in a row have had. One slow round trip, as during an election, predicts nothing.</summary>
+    public TimeSpan ExpectedLatency => Min(_lastLatency, _previousRoundLatency);
 
     // A follower's write is transmitted to the leader and back, and then its commit index waits behind later entries.
     private double QueueFactor => IsLeader ? 0.5 : 1.5;
@@ -61,8 +70,14 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
     public void OnCompleted(in AdmissionSample write, TimeSpan now)
     {
         TimeSpan latency = TimeSpan.FromTicks(Math.Max(1, (now - write.AdmittedAt).Ticks));
+        if (write.AdmittedAt >= _roundStartedAt)
+        {
+            _previousRoundLatency = _lastLatency;
+            _roundStartedAt = now;
+        }
+        _lastLatency = latency;
         _lastCompletionAt = now;
-        RecentLatency = latency > RecentLatency ? latency : RecentLatency - ((RecentLatency - latency) * write.Bytes / write.InFlightBytes);
+        _recentLatency = latency > _recentLatency ? latency : _recentLatency - ((_recentLatency - latency) * write.Bytes / write.InFlightBytes);
         UpdateUnloadedLatency(write, latency, now);
         if (latency <= PipelineLatency + _delayMax)
         {
@@ -70,7 +85,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
             _beforeShrinking = null;
             // Its own latency would overstate the rate of a write that was admitted just before a large batch completed.
             if (GrowthFactorMax * write.InFlightBytes > _measuredBytes)
-                Resize(Math.Max(_measuredBytes, Math.Min(TargetBytes(write, RecentLatency), GrowthFactorMax * write.InFlightBytes)));
+                Resize(Math.Max(_measuredBytes, Math.Min(TargetBytes(write, _recentLatency), GrowthFactorMax * write.InFlightBytes)));
         }
         else if (latency > _toleratedLatency && HasFilledWindow(write))
         {
@@ -123,8 +138,8 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
     private void UpdateUnloadedLatency(in AdmissionSample write, TimeSpan latency, TimeSpan now)
     {
         bool isLightLoad = write.InFlightBytes <= (_isCold ? ColdBytes : InitialBytes / 2);
-        // Nothing confirms the very first latency.
-        long startBytesMax = _isCold ? QueuedBytesTarget : bytesMax;
+        // Nothing confirms the very first latency. It may also be the time that the application's commands took.
+        long startBytesMax = !_isCold ? bytesMax : RunsApplicationCommands ? InitialBytes : QueuedBytesTarget;
         _isCold = false;
         _lowestLatencySinceProbe = Min(latency, _lowestLatencySinceProbe);
         if (write.IsProbe && isLightLoad)

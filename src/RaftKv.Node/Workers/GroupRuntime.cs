@@ -46,6 +46,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         ProposalLimiter = new RequestLimiter(options.PendingProposalsMax, host.MemoryBudget.RequestQuota);
         Admission = new(host.Clock, options.RequestTimeout, AdmissionQueue.WindowBytesMaxFor(host.Options.MemoryBytesMax), host.Overload)
         {
+            RunsApplicationCommands = machine is not IStoreStateMachine,
             GetActivity = () => Status.Activity,
             FindOutage = CreateErrorIfNoLeader,
         };

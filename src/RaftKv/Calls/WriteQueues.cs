@@ -76,8 +76,10 @@ internal sealed class WriteQueues
     }
 
     /// <summary>Creates another queue, for calls that have a bottleneck of their own.</summary>
-    public AdmissionQueue CreateQueue(long waitingBytesMax) => new(Timeout.TimeProvider, Timeout.Duration, _windowBytesMax, Reporter)
+    public AdmissionQueue CreateQueue(long waitingBytesMax, bool runsApplicationCommands = false) => new(
+        Timeout.TimeProvider, Timeout.Duration, _windowBytesMax, Reporter)
     {
+        RunsApplicationCommands = runsApplicationCommands,
         WaitingBytesMax = waitingBytesMax,
         GetActivity = _getActivity,
         FindOutage = Timeout.FindOutage,

@@ -89,6 +89,31 @@ public sealed class AdmissionQueueTests
     }
 
     [Fact]
+    public void Writes_that_have_waited_for_an_election_are_still_sent()
+    {
+        BottleneckModel model = new() { LatencySeconds = 3 };
+        AdmissionQueue writer = model.AddWriter();
+        for (int i = 0; i < 2000; i++)
+            _ = model.WriteAsync(writer, 1000);
+        model.At(1, () => model.LatencySeconds = 0.01);
+        model.Run();
+
+        Assert.Equal(model.Calls.Count, model.Calls.Count(static call => call.IsUseful));
+    }
+
+    [Fact]
+    public void The_first_bursts_of_three_members_do_not_overrun_a_slow_state_machine()
+    {
+        BottleneckModel model = new() { BytesPerSecond = 200, LatencySeconds = 0.3 };
+        for (int member = 0; member < 3; member++)
+            model.Flood(model.AddWriter(isLeader: member == 0, runsApplicationCommands: true), 1, perSecond: 100_000, from: 0, until: 0.015);
+        model.Run();
+
+        Assert.InRange(model.Calls.Count(static call => call.IsUseful), 500, 1000);
+        Assert.DoesNotContain(model.Calls, static call => call is { SentAs: not null, IsUseful: false });
+    }
+
+    [Fact]
     public void The_window_shrinks_when_the_link_narrows()
     {
         BottleneckModel model = new() { BytesPerSecond = 12_500_000 };

@@ -30,9 +30,10 @@ internal sealed class BottleneckModel() : SimulatedScheduler(new SplittableRando
 
     public override long GetTimestamp() => (long)(Seconds * TimestampFrequency);
 
-    public AdmissionQueue AddWriter(long waitingBytesMax = 1L << 40, bool isLeader = true) =>
+    public AdmissionQueue AddWriter(long waitingBytesMax = 1L << 40, bool isLeader = true, bool runsApplicationCommands = false) =>
         new(this, TimeSpan.FromSeconds(TimeoutSeconds), 28 << 20, new OverloadReporter(NullLogger.Instance, this, static () => "Node 1"))
         {
+            RunsApplicationCommands = runsApplicationCommands,
             WaitingBytesMax = waitingBytesMax,
             GetActivity = () => new ClusterActivity(IsIdle: _linkFreeAt <= Seconds, isLeader, LastLogIndex: 0),
         };

@@ -27,7 +27,7 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
     private readonly SortedDictionary<long, SentEntry> _sentEntries = [];
 
     // An object can be slower than the store, so it has a window of its own. The limits above bound the waiters.
-    private readonly AdmissionQueue _admission = host.Proposer.Queues.CreateQueue(waitingBytesMax: int.MaxValue);
+    private readonly AdmissionQueue _admission = host.Proposer.Queues.CreateQueue(waitingBytesMax: int.MaxValue, runsApplicationCommands: true);
     private long _lastEntryId = roster.ReplicaId;
     private int _pendingCallCount;
     private long _pendingBytes;
