@@ -91,7 +91,7 @@ internal sealed class LeaderRole : RaftRoleBase
         if (++_ticksSinceQuorumCheck >= Protocol.Options.ElectionTicks)
         {
             _ticksSinceQuorumCheck = 0;
-            if (!_replicator.CheckQuorumAndResetActivity() && Protocol.Options.CheckQuorum)
+            if (!_replicator.CheckQuorumAndResetActivity() && Protocol.Options.CheckQuorum && !IsSoleVoterAddingWitness())
             {
                 Protocol.TransitionTo(Role.Follower, Protocol.Term, NodeId.None);
                 return;
@@ -300,6 +300,13 @@ internal sealed class LeaderRole : RaftRoleBase
         bool isBacklogFull = Protocol.IsWriteBacklogFull || Protocol.Log.UncommittedBytes >= Protocol.Options.UncommittedBytesMax;
         return isBacklogFull ? ProposeStatus.Busy : ProposeStatus.Appended;
     }
+
+    // No other member can be elected, and the witness votes only once it has the log. If this leader stepped down, nobody would ever send that log.
+    // Test: A_sole_voter_continues_when_its_new_witness_starts_late.
+    private bool IsSoleVoterAddingWitness() =>
+        Protocol.Configuration is { Voters: [var first, var second] } next && (next.IsWitness(first) || next.IsWitness(second))
+        && next.Voters.Contains(Protocol.Self)
+        && Protocol.Configurations.ConfigurationAt(Protocol.CommitIndex) is { IsJoint: false, Voters: [var voter] } && voter == Protocol.Self;
 
     private LogPosition Append(EntryKind kind, ReadOnlyMemory<byte> payload)
     {

@@ -78,6 +78,18 @@ public sealed class MembershipChangeQuorumGuardTests
     }
 
     [Fact]
+    public void A_sole_voter_continues_when_its_new_witness_starts_late()
+    {
+        SimulatedCluster cluster = Settled(1, members: 1);
+        SimulatedNode witness = cluster.AddNode();
+        witness.Crash();
+        Assert.Equal(WriteOutcome.Unknown, Change(cluster, MembershipChange.AddWitness(witness.Id, SimulatedCluster.AddressOf(witness.Id)))?.Outcome);
+        witness.Start();
+        Write(cluster);
+        Assert.True(Members(cluster.Leader!).IsWitness(witness.Id));
+    }
+
+    [Fact]
     public void A_conditional_promotion_succeeds_only_once_the_learner_has_caught_up()
     {
         SimulatedCluster cluster = Settled(1);
