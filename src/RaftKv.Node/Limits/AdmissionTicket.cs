@@ -38,7 +38,7 @@ internal sealed class AdmissionTicket(AdmissionQueue queue) : IDisposable
         _ownerCount = 1;
     }
 
-    /// <summary>Makes the writes of the calling <c>async</c> method use this ticket, also through the application's decorators.</summary>
+    /// <summary>Makes the writes of the calling <c>async</c> method use this ticket.</summary>
     public void ShareWithLaterSteps()
     {
         IsShared = true;

@@ -63,6 +63,17 @@ public sealed class OverloadTests
     }
 
     [Fact]
+    public void Enqueues_that_hang_in_a_decorator_block_no_other_writer()
+    {
+        (StoreWorld world, KeyValueStore store) = Start(new KeyValueStoreOptions());
+        Coordination.Interposed hung = new(store) { Before = static _ => new TaskCompletionSource().Task };
+        Task[] calls = [.. Enumerable.Range(0, Calls).Select(_ => hung.Queues.EnqueueAsync("work", new byte[ValueBytes]).AsTaskInPlace())];
+
+        world.Run(store.PutAsync("key", "value"));
+        Assert.DoesNotContain(calls, static call => call.IsCompleted);
+    }
+
+    [Fact]
     public void Waiters_fail_when_their_member_stops()
     {
         (StoreWorld world, KeyValueStore store) = Start(new KeyValueStoreOptions());

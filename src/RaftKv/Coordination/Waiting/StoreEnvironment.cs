@@ -59,9 +59,9 @@ internal static class StoreEnvironment
     public static ILogger LoggerOf(IKeyValueStore store) =>
         EmbeddedStoreOf(store)?.Logger ?? (UnwrapDecorators(store) as IRemoteStore)?.Logger ?? NullLogger.Instance;
 
-    /// <summary>The admission queues of the member or client. A store of an unknown kind has none.</summary>
-    public static WriteQueues? WriteQueuesOf(IKeyValueStore store) =>
-        EmbeddedStoreOf(store)?.WriteQueues ?? (UnwrapDecorators(store) as IRemoteStore)?.WriteQueues;
+    /// <summary>The queues that admit a call before its first step.</summary>
+    /// <remarks>Null behind a decorator, which may hang or route to another store. Its calls would then fill the window of all writers.</remarks>
+    public static WriteQueues? WriteQueuesOf(IKeyValueStore store) => (store as KeyValueStore)?.WriteQueues ?? (store as IRemoteStore)?.WriteQueues;
 
     /// <summary>The application's clock by which the store expires leases, if one was configured.</summary>
     public static TimeProvider? CustomLeaseClockOf(IKeyValueStore store) => EmbeddedStoreOf(store)?.CustomLeaseClock;
