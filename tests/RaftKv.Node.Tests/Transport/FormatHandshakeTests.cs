@@ -35,8 +35,9 @@ public sealed class FormatHandshakeTests
     {
         await using TcpMember one = new(1);
         await using TcpMember two = new(2) { Formats = Newer };
-        one.Start((2, two.Address));
+        // Member 2 listens first. Otherwise member 1 could log a closed port before the refusal.
         two.Start((1, one.Address));
+        one.Start((2, two.Address));
         await Until.True(() => one.Log.Lines(23).Length > 0, "member 1 has refused");
         Assert.Contains("its build supports log format 1.2 to 2.3, this member's 1.1", one.Log.Lines(23)[0], StringComparison.Ordinal);
         await Until.True(() => one.Log.Lines(21).Length > 0, "member 1 was refused");
