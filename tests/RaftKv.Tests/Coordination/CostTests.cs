@@ -19,7 +19,8 @@ public sealed class CostTests
         ["barrier"] = (3, 5),
         ["reused barrier"] = (7, 10),
         ["barrier for two groups"] = (3, 5),
-        ["barrier for pairs"] = (3, 5),
+        // Participants that wait for admission arrive after the first pairs have passed, so they also read the barrier's marker.
+        ["barrier for pairs"] = (4, 5),
         ["queue"] = (1, 6),
         ["service"] = (1, 4),
         ["counter"] = (0, 1),
