@@ -66,8 +66,8 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
 
     private bool HasRoom => _inFlightBytes < _window.Bytes || _inFlightCount < WritesInFlightMin || _isStopped;
 
-    // A write that is sent with less time left would probably end with an unknown outcome.
-    private TimeSpan WaitMax => timeout - TimeSpan.FromTicks(Math.Clamp(2 * _window.ExpectedLatency.Ticks, timeout.Ticks / 5, timeout.Ticks / 2));
+    /// <summary>How long a write may wait now. If it were sent later, it would probably end with an unknown outcome.</summary>
+    public TimeSpan WaitMax => timeout - TimeSpan.FromTicks(Math.Clamp(2 * _window.ExpectedLatency.Ticks, timeout.Ticks / 5, timeout.Ticks / 2));
 
     private Action<object?> CancelCallback => field ??= entry => Cancel((LinkedListNode<AdmissionWaiter>)entry!);
 

@@ -253,7 +253,8 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
             if ((ticket = host.Proposer.Queues.Writes.TryEnter(batchBytes)) is null)
             {
                 ticket = await host.Proposer.Queues.Writes.EnterAsync(batchBytes, AdmissionKind.Release, CancellationToken.None).InPlace();
-                TakeUnsentCalls(host.RequestTimeout * 0.9).ForEach(call => call.CompleteWith(BusyError()));
+                // A batch can be admitted just after the store's limit, so a call that has waited only for this batch needs some slack.
+                TakeUnsentCalls(host.Proposer.Queues.Writes.WaitMax + (host.RequestTimeout / 25)).ForEach(call => call.CompleteWith(BusyError()));
             }
             ticket.ShareWithLaterSteps();
             if (TakeNextBatch() is { } sentEntry)
