@@ -1,3 +1,4 @@
+using System.Reflection;
 using System.Runtime.CompilerServices;
 using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
@@ -74,12 +75,20 @@ public sealed class AwaitTests
     private static readonly MemberAccessExpressionSyntax[] StoreAccesses = AccessesUnder("src/RaftKv/");
     private static readonly MemberAccessExpressionSyntax[] Accesses = [.. StoreAccesses, .. AccessesUnder("src/RaftKv.Node/")];
 
+    // CA2007 finds most of these too, but it advises ConfigureAwait, which is usually wrong here. Only the compiled code shows what is awaited.
+    [Theory]
+    [InlineData("RaftKv")]
+    [InlineData("RaftKv.Node")]
+    public void No_task_is_awaited_without_choosing_where_to_continue(string assembly) =>
+        Offenders.None(Assembly.Load(assembly).GetTypes().Where(HasPlainAwait).Select(machine =>
+            $"{machine.FullName}: a plain await returns to the caller's context, so write await task.InPlace(), "
+            + "or ConfigureAwait(false) before application code or slow work"));
+
     [Fact]
     public void Async_iterators_never_continue_on_the_completing_thread() =>
         Offenders.None(Accesses.Where(access => access.Name.Identifier.Text == "InPlace" && IsInIterator(access))
             .Select(access => $"{Locate(access)}: use ConfigureAwait(false), because the caller's loop body runs next"));
 
-    [Long]
     [Fact]
     public void Only_async_iterators_and_listed_code_continue_on_the_thread_pool() =>
         RequireListed(Accesses.Where(UsesThreadPool), "await with InPlace(), and start work through the Scheduler", MayUseThreadPool);
@@ -123,7 +132,6 @@ public sealed class AwaitTests
             .Where(function => IsAsync(function) && !function.DescendantNodes().OfType<MemberAccessExpressionSyntax>().Any(ChangesContext)),
         "nothing awaits this method, so begin it with TraceSuppressor.Suppress()", MayKeepCallerContext);
 
-    [Long]
     [Fact]
     public void Only_async_methods_leave_the_context_of_their_caller() => RequireListed(
         AccessesUnder("src/").Where(access => ChangesContext(access) && !IsAsync(FunctionOf(access))),
@@ -150,6 +158,10 @@ public sealed class AwaitTests
             .Select(use => $"{Locate(use)}: {advice}, or add {EnclosingNames(use)[1]} to {list} with a reason")
             .Concat(allowed.Except(uses.SelectMany(EnclosingNames)).Select(name => $"{name}: remove or rename this unused entry in {list}")));
     }
+
+    private static bool HasPlainAwait(Type type) => type.IsAssignableTo(typeof(IAsyncStateMachine))
+        && type.GetFields(BindingFlags.Instance | BindingFlags.NonPublic)
+            .Any(field => field.FieldType.Name is "TaskAwaiter" or "TaskAwaiter`1" or "ValueTaskAwaiter" or "ValueTaskAwaiter`1" or "YieldAwaiter");
 
     private static bool UsesThreadPool(MemberAccessExpressionSyntax access) => access.Name.Identifier.Text switch
     {
