@@ -95,6 +95,8 @@ internal sealed class DamagedCluster : IDisposable
     public void WriteUntilWhole(SimulatedNode node)
     {
         long next = Cluster.NowMicros;
+        // Only a new write shows that the member has heard from the leader, who may yet find that it has lost data.
+        int countBefore = Cluster.History.Count;
         Cluster.RunUntil(() =>
         {
             if (Cluster.NowMicros >= next && Cluster.Leader is { IsWorking: true })
@@ -106,7 +108,7 @@ internal sealed class DamagedCluster : IDisposable
             if (node is { IsUp: true, IsWorking: false })
                 Restart(node);
             return node is { IsWorking: true, Driver.IsRepairing: false } && Count(node) >= Cluster.Nodes.Max(Count)
-                && node.Driver.Status.Configuration.IsVoter(node.Id) && Cluster.Leader is not null;
+                && Count(node) > countBefore && node.Driver.Status.Configuration.IsVoter(node.Id) && IsAdmitted(node);
         }, 100_000_000);
         Cluster.RunUntil(() =>
         {
@@ -132,6 +134,10 @@ internal sealed class DamagedCluster : IDisposable
         node.Exit();
         node.Start();
     }
+
+    // A member that has discarded its log can catch up before the leader demotes it. Its own configuration then still shows its former vote.
+    private bool IsAdmitted(SimulatedNode node) => Cluster.Leader?.Driver?.Status is { } leader && leader.Commit >= leader.ConfigurationIndex
+        && leader.Configuration.IsVoter(node.Id) && leader.Configuration.IncarnationOf(node.Id) == node.Driver!.Incarnation;
 
     private static int Count(SimulatedNode node) => node.Machine is ListMachine machine ? machine.Count : 0;
 

@@ -27,7 +27,8 @@ public sealed class DamagedLogTests
     public void Damage_in_any_kind_of_record_is_repaired_under_writes_and_no_write_is_lost(string kind)
     {
         int damaged = 0;
-        for (ulong seed = 1; seed <= SeedCount; seed++)
+        // Only some schedules leave a record of a rare kind in the log.
+        for (ulong seed = 1; seed <= SeedCount || (damaged == 0 && seed <= 100); seed++)
         {
             using DamagedCluster world = DamagedCluster.WithOneDown(seed, checkpoints: kind is "Release" or "Oldest");
             SimulatedNode member = world.Member;
