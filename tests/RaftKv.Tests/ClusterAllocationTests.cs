@@ -12,6 +12,9 @@ public sealed class ClusterAllocationTests
     private const int Callers = 63;
     private const int Rounds = 8;
 
+    // Single passes differ by up to a fifth, depending on the schedule.
+    private const int Passes = 6;
+
     private static readonly string Value = new('v', 256);
     private static readonly PutOptions Expiring = new() { TimeToLive = TimeSpan.FromHours(1) };
 
@@ -37,8 +40,9 @@ public sealed class ClusterAllocationTests
         // The first pass fills the pools, and grants the leases.
         await Task.WhenAll(Enumerable.Range(0, Callers).Select(RunCallerAsync));
         long before = GC.GetAllocatedBytesForCurrentThread();
-        await Task.WhenAll(Enumerable.Range(0, Callers).Select(RunCallerAsync));
-        Assert.InRange((GC.GetAllocatedBytesForCurrentThread() - before) / (Callers * Rounds), 0, bytesMax);
+        for (int pass = 0; pass < Passes; pass++)
+            await Task.WhenAll(Enumerable.Range(0, Callers).Select(RunCallerAsync));
+        Assert.InRange((GC.GetAllocatedBytesForCurrentThread() - before) / (Passes * Callers * Rounds), 0, bytesMax);
 
         async Task RunCallerAsync(int caller)
         {
