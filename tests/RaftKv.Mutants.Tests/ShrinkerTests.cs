@@ -17,7 +17,8 @@ public sealed class ShrinkerTests
         IReadOnlyList<string> few = ActiveMutant.With(name, () =>
         {
             (_, IReadOnlyList<string> commands, Failure found) = FirstFailure();
-            IReadOnlyList<string> shrunk = ShrunkTrace.Shrink(commands);
+            // The result must not depend on the machine's speed. The number of commands still bounds the work.
+            IReadOnlyList<string> shrunk = ShrunkTrace.Shrink(commands, TimeSpan.MaxValue);
             text = ShrunkTrace.Text($"Mutant {name}", found.Claim, shrunk);
             TestContext.Current.TestOutputHelper?.WriteLine($"{commands.Count} commands shrunk to {shrunk.Count}\n{text}");
             Assert.Equal(found.Claim, Failure.Of(shrunk)?.Claim);

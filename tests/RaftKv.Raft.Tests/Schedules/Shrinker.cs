@@ -11,12 +11,12 @@ namespace RaftKv.Raft.Tests.Schedules;
 /// <param name="timeMax">The time limit.</param>
 internal sealed class Shrinker(Func<IReadOnlyList<string>, Failure?> failure, long commandsMax, TimeSpan timeMax)
 {
-    private readonly long _end = Stopwatch.GetTimestamp() + (long)(timeMax.TotalSeconds * Stopwatch.Frequency);
+    private readonly long _startTimestamp = Stopwatch.GetTimestamp();
     private List<string> _commands = [];
     private string _claim = "";
     private long _commandsRun;
 
-    private bool IsSpent => _commandsRun >= commandsMax || Stopwatch.GetTimestamp() >= _end;
+    private bool IsSpent => _commandsRun >= commandsMax || Stopwatch.GetElapsedTime(_startTimestamp) >= timeMax;
 
     /// <summary>Returns a minimized list whose last command violates the same invariant.</summary>
     /// <exception cref="ArgumentException">The commands do not fail.</exception>

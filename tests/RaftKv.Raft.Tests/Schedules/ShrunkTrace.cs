@@ -9,8 +9,8 @@ internal static class ShrunkTrace
     private static readonly TimeSpan TimeMax = TimeSpan.FromSeconds(30);
 
     /// <summary>Returns the shortest list of commands found that violates the same invariant.</summary>
-    public static IReadOnlyList<string> Shrink(IReadOnlyList<string> commands) =>
-        new Shrinker(Failure.Of, CommandsMax, TimeMax).Shrink(commands);
+    public static IReadOnlyList<string> Shrink(IReadOnlyList<string> commands, TimeSpan? timeMax = null) =>
+        new Shrinker(Failure.Of, CommandsMax, timeMax ?? TimeMax).Shrink(commands);
 
     /// <summary>Returns the text of a trace: a comment with the violated invariant, and then each command with its output.</summary>
     public static string Text(string origin, string claim, IReadOnlyList<string> commands)
