@@ -88,6 +88,8 @@ internal sealed class RestoredCluster : IDisposable
             PreviousBackupEncryptionKey = Environment.Target.EncryptionKeys.KeysForRestore.Previous,
         }, default).EnsureRestoredAsync();
 
+        // Without rejected pieces, one flush would make the whole restore durable, and the second attempt would have nothing to resume.
+        Node.OverloadedUntilMicros = Environment.Cluster.NowMicros + 300_000;
         Task firstRestoreTask = StartRestore();
         Environment.Cluster.RunUntil(() => firstRestoreTask.IsCompleted || Machine.Store.Revision > 1);
         Environment.Cluster.Run(random.Next(5000));
