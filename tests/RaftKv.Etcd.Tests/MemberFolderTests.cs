@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Etcdserverpb;
 using RaftKv.Etcd.Tests.Lives;
 using RaftKv.Etcd.Tests.Recovery;
@@ -259,36 +258,31 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Equal(served, await ServeAsync());
     }
 
-    /// <summary>A flush follows every step that changes a name, so a kill at each flush of a directory is one after each step.</summary>
     [Long]
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_startup_that_is_killed_after_any_step_is_completed_by_the_next_startup(bool isRestored)
     {
-        string strace = await Strace.RequireAsync();
         await BeginAsync(Past.Bootstrapped);
         await BackUpAndGoOnAsync();
         UseFirstLayout();
         if (isRestored)
             await RestoreInPlaceAsync();
-        FolderImage before = new(Data);
         // With its port taken, a start ends by itself once it has come through.
         using System.Net.Sockets.TcpListener taken = new(System.Net.IPAddress.Loopback, 0);
         taken.Start();
-        int step = 0;
-        for (bool isThrough = false; !isThrough && step < 60;)
+        List<FolderImage> images =
+            await WriteStepper.RecordAsync(Data, ["serve", .. Flags, $"--listen-peer-urls=http://{taken.LocalEndpoint}"], exitCode: 1);
+        foreach ((int step, FolderImage killed) in images.Index())
         {
-            before.PutBack();
-            string[] arguments =
-                [.. Strace.Injecting("fsync", $"signal=KILL:when={++step}"), "serve", .. Flags, $"--listen-peer-urls=http://{taken.LocalEndpoint}"];
-            isThrough = (await Programs.RunAsync(new ProcessStartInfo(strace), arguments)).ExitCode == 1;
+            killed.PutBack();
 
             Assert.Equal((step, isRestored ? "backup first" : "backup first mistake"), (step, await ServeAsync()));
             if (isRestored)
                 Assert.Single(Directory.GetFiles(Path.Combine(Data, "superseded"), "store.db", SearchOption.AllDirectories));
         }
-        Assert.InRange(step, 5, 59);
+        Assert.InRange(images.Count, 5, int.MaxValue);
     }
 
     [Theory]

@@ -13,7 +13,7 @@ internal static partial class WriteStepper
     private const string Writes = "/^(pwrite|rename|link|unlink|mkdir|rmdir|creat$|ftruncate|fallocate|fsync)";
 
     /// <summary>Returns each state of a folder, from the first change to the last.</summary>
-    public static async Task<List<FolderImage>> RecordAsync(string folder, string[] arguments)
+    public static async Task<List<FolderImage>> RecordAsync(string folder, string[] arguments, int exitCode = 0)
     {
         ProcessStartInfo start = new(await Strace.RequireAsync(),
         [
@@ -43,7 +43,7 @@ internal static partial class WriteStepper
         {
             process.Kill(entireProcessTree: true);
         }
-        Assert.Equal(0, process.ExitCode);
+        Assert.Equal(exitCode, process.ExitCode);
         return images[1..];
     }
 
