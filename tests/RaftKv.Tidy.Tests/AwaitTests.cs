@@ -25,6 +25,9 @@ public sealed class AwaitTests
         // These call the application's streams, or HTTP.
         "ConnectionProviderAdapter", "CustomConnectionStream", "HttpTunnel", "HttpTunnelDialer", "MachineBackupReader",
 
+        // Nothing waits for these. They run the holder's callbacks, or only observe a failure.
+        "HeldLease.NotifyHolder", "SocketDialer.StartDnsLookup",
+
         // These hand work to the thread pool for all other code.
         "ReusableTaskSource", "ThreadScheduler", "WorkerPool",
     ];
@@ -50,6 +53,9 @@ public sealed class AwaitTests
         // These work for a caller that is still waiting.
         "UpdatePipeline.RunBatchAsync", "UpdatePipeline.RecomputeFromStoredValueAsync", "WaiterRouter.FindFirstRouteAsync",
         "ObjectCommandSender.EnqueueWhenAdmittedAsync",
+
+        // These write their first batch for the caller, and then leave its context.
+        "Counters.WritePendingBatchesAsync", "ObjectCommandSender.RunSendLoopAsync",
 
         // Other background work starts these.
         "BufferedQueueWatcher.RunAsync", "ObjectSnapshotManager.StoreSnapshotAsync",
@@ -90,8 +96,10 @@ public sealed class AwaitTests
             .Select(access => $"{Locate(access)}: use ConfigureAwait(false), because the caller's loop body runs next"));
 
     [Fact]
-    public void Only_async_iterators_and_listed_code_continue_on_the_thread_pool() =>
-        RequireListed(Accesses.Where(UsesThreadPool), "await with InPlace(), and start work through the Scheduler", MayUseThreadPool);
+    public void Only_async_iterators_and_listed_code_continue_on_the_thread_pool() => RequireListed(
+        Accesses.Where(UsesThreadPool),
+        "this needs the thread pool, so await with InPlace() (\"Wait for a task\" in docs/internals/threading.md has the other forms)",
+        MayUseThreadPool);
 
     [Fact]
     public void Only_listed_code_blocks_on_a_task() => RequireListed(StoreAccesses.Where(IsBlocking), "await with InPlace()", MayBlock);
@@ -108,11 +116,11 @@ public sealed class AwaitTests
     public void Only_the_jobs_of_the_runtime_resume_on_a_captured_context() => Forbid(
         Accesses.Where(access => CapturesContext(access) && EnclosingNames(access)[0] is not ("InPlaceAwait" or "ExecutorAwait"))
             .Concat(Named("OnExecutor", "OnExecutorIgnoringFailure").Intersect(StoreAccesses)),
-        "use OnExecutor() in a job of Executor.RunAsync, and InPlace() elsewhere");
+        "use OnExecutor() in a job of Executor.RunAsync, ConfigureAwait(false) in an async iterator, and InPlace() elsewhere");
 
     [Fact]
     public void The_first_of_several_tasks_is_not_compared_by_reference() => Forbid(
-        Named("WhenAny").Where(access => access.Ancestors().Any(outer => outer is BinaryExpressionSyntax { OperatorToken.Text: "==" or "!=" })),
+        Named("WhenAny").Where(access => access.Ancestors().Any(IsEqualityCheck)),
         "use endedTask.Is(task), because the task may be the application's copy");
 
     [Fact]
@@ -122,14 +130,13 @@ public sealed class AwaitTests
     [Fact]
     public void Threads_are_marked_only_through_the_scheduler() => Forbid(
         Named("SetSynchronizationContext", "SendAwaitersToThreadPool")
-            .Concat<SyntaxNode>(NodesUnder<BaseObjectCreationExpressionSyntax>("src/RaftKv/", "src/RaftKv.Node/").Where(CreatesThreadOrMark))
+            .Concat<SyntaxNode>(NodesUnder<BaseObjectCreationExpressionSyntax>("src/RaftKv/", "src/RaftKv.Node/").Where(CreatesMark))
             .Where(node => !node.SyntaxTree.FilePath.StartsWith("src/RaftKv.Node/Threads/", StringComparison.Ordinal)),
-        "write using (clock.MarkAsLibraryThread()), or start a thread with DedicatedThreadContext.StartMarkedThread");
+        "write using (clock.MarkAsLibraryThread()), from the namespace RaftKv.Node.Threads");
 
     [Fact]
     public void Background_work_leaves_the_trace_of_the_caller_that_starts_it() => RequireListed(
-        NodesUnder<InvocationExpressionSyntax>("src/RaftKv/").Where(IsDiscarded).SelectMany(FunctionsCalledBy)
-            .Where(function => IsAsync(function) && !function.DescendantNodes().OfType<MemberAccessExpressionSyntax>().Any(ChangesContext)),
+        BackgroundWorkInCallerContext(NodesUnder<InvocationExpressionSyntax>("src/RaftKv/")),
         "nothing awaits this method, so begin it with TraceSuppressor.Suppress()", MayKeepCallerContext);
 
     [Fact]
@@ -147,6 +154,20 @@ public sealed class AwaitTests
     [InlineData("await _jobRunner.Wait(task)", false)]
     public void The_check_recognizes_blocking_waits(string expression, bool isBlocking) =>
         Assert.Equal(isBlocking, AccessesIn(CSharpSyntaxTree.ParseText($"_ = {expression};")).Any(IsBlocking));
+
+    [Theory]
+    [InlineData("_ = Work()", "await Send()", true)]
+    [InlineData("this.Work()", "await Send()", true)]
+    [InlineData("_ = Work().WhenEnded()", "await Send()", true)]
+    [InlineData("_ = Work()", "await Send(); TraceSuppressor.Suppress()", true)]
+    [InlineData("_ = Work()", "TraceSuppressor.Suppress(); await Send()", false)]
+    [InlineData("await Work()", "await Send()", false)]
+    public void The_check_recognizes_background_work(string call, string body, bool isReported)
+    {
+        SyntaxTree tree = CSharpSyntaxTree.ParseText($"class C {{ async Task Start() {{ {call}; }} async Task Work() {{ {body}; }} }}");
+
+        Assert.Equal(isReported, BackgroundWorkInCallerContext(tree.GetRoot().DescendantNodes().OfType<InvocationExpressionSyntax>()).Any());
+    }
 
     private static void Forbid(IEnumerable<SyntaxNode> uses, string advice) => Offenders.None(uses.Select(use => $"{Locate(use)}: {advice}"));
 
@@ -167,6 +188,8 @@ public sealed class AwaitTests
     {
         "ConfigureAwait" => !CapturesContext(access) && !IsInIterator(access),
         "Run" => access.Expression.ToString() == "Task",
+        "ContinueWith" => !access.Parent!.DescendantTokens().Any(token => token.Text == "ExecuteSynchronously"),
+        "CancelAsync" => access.Parent is InvocationExpressionSyntax { ArgumentList.Arguments.Count: 0 },
         string name => name is "StartNew" or "QueueUserWorkItem" or "UnsafeQueueUserWorkItem",
     };
 
@@ -177,19 +200,33 @@ public sealed class AwaitTests
     private static bool ChangesContext(MemberAccessExpressionSyntax access) => access.Expression is IdentifierNameSyntax && access.ToString()
         is "TraceSuppressor.Suppress" or "TraceSuppressor.UseOwnParent" or "AmbientContext.Clear" or "StoreEnvironment.EnterSharingScope";
 
-    private static bool CreatesThreadOrMark(BaseObjectCreationExpressionSyntax creation) =>
+    private static bool CreatesMark(BaseObjectCreationExpressionSyntax creation) =>
         ((creation as ObjectCreationExpressionSyntax)?.Type ?? (creation.Parent?.Parent?.Parent as VariableDeclarationSyntax)?.Type)
-            ?.GetLastToken().Text is "Thread" or "SynchronizationContextScope";
+            ?.GetLastToken().Text == "SynchronizationContextScope";
 
     private static bool IsDiscarded(SyntaxNode call) =>
         call.Parent is ExpressionStatementSyntax or AssignmentExpressionSyntax { Left: IdentifierNameSyntax { Identifier.Text: "_" } };
 
+    private static bool IsEqualityCheck(SyntaxNode node) => node is BinaryExpressionSyntax { OperatorToken.Text: "==" or "!=" }
+        || (node as InvocationExpressionSyntax)?.Expression.GetLastToken().Text is "Equals" or "ReferenceEquals";
+
+    private static IEnumerable<SyntaxNode> BackgroundWorkInCallerContext(IEnumerable<InvocationExpressionSyntax> calls) =>
+        calls.Where(IsDiscarded).SelectMany(FunctionsCalledBy).Where(function => IsAsync(function)
+            && !function.DescendantNodes().TakeWhile(node => node is not AwaitExpressionSyntax).OfType<MemberAccessExpressionSyntax>()
+                .Any(ChangesContext));
+
     // Without a compilation, only the functions of the same type can be found.
-    private static IEnumerable<SyntaxNode> FunctionsCalledBy(InvocationExpressionSyntax call) =>
-        call.Expression is IdentifierNameSyntax { Identifier.Text: string name } && name.EndsWith("Async", StringComparison.Ordinal)
-            ? call.FirstAncestorOrSelf<TypeDeclarationSyntax>()!.DescendantNodes()
-                .Where(node => ((node as MethodDeclarationSyntax)?.Identifier ?? (node as LocalFunctionStatementSyntax)?.Identifier)?.Text == name)
-            : [];
+    private static IEnumerable<SyntaxNode> FunctionsCalledBy(InvocationExpressionSyntax call) => call.Expression switch
+    {
+        SimpleNameSyntax name => FunctionsNamed(name),
+        MemberAccessExpressionSyntax { Expression: ThisExpressionSyntax } access => FunctionsNamed(access.Name),
+        MemberAccessExpressionSyntax { Expression: InvocationExpressionSyntax inner } => FunctionsCalledBy(inner),
+        _ => [],
+    };
+
+    private static IEnumerable<SyntaxNode> FunctionsNamed(SimpleNameSyntax name) =>
+        name.FirstAncestorOrSelf<TypeDeclarationSyntax>()!.DescendantNodes().Where(node =>
+            ((node as MethodDeclarationSyntax)?.Identifier ?? (node as LocalFunctionStatementSyntax)?.Identifier)?.Text == name.Identifier.Text);
 
     private static bool IsAsync(SyntaxNode? function) => function?.ChildTokens().Any(token => token.IsKind(SyntaxKind.AsyncKeyword)) == true;
 

@@ -36,13 +36,20 @@ public sealed class BoundaryTests
         MethodInfo[] methods =
         [
             .. Assembly.Load(assembly).GetTypes().Where(type => (type.IsVisible || ExposedTypes.Contains(type.Name)) && !type.IsSpecialName)
-                .SelectMany(type => type.GetMethods(Declared)).Where(method => method.IsPublic && IsTask(method.ReturnType)),
+                .SelectMany(CallableMethodsOf).Where(method => IsTask(method.ReturnType)),
         ];
 
         Assert.NotEmpty(methods);
         Offenders.None(methods.SelectMany(method => FindUnguardedSources(method, [])
             .Select(source => $"{NameOf(method)}: the task of {source} can complete on a member's thread. {Advice}")));
     }
+
+    // An explicit implementation of a public interface is private, but the application can call it.
+    private static IEnumerable<MethodInfo> CallableMethodsOf(Type type) => type.GetMethods(Declared).Where(method => method.IsPublic
+        || (!type.IsInterface && type.GetInterfaces().Any(contract => contract.IsVisible && Implements(method, type.GetInterfaceMap(contract)))));
+
+    private static bool Implements(MethodInfo method, InterfaceMapping map) =>
+        Array.IndexOf(map.TargetMethods, method) is >= 0 and var index && map.InterfaceMethods[index].IsPublic;
 
     private static IEnumerable<string> FindUnguardedSources(MethodInfo method, HashSet<MethodInfo> visited)
     {

@@ -25,7 +25,9 @@ internal static class AmbientContext
     private static ExecutionContext CaptureOnNewThread()
     {
         ExecutionContext? context = null;
+#pragma warning disable RS0030 // This thread completes no task.
         Thread thread = new(() => context = ExecutionContext.Capture()) { IsBackground = true };
+#pragma warning restore RS0030
         thread.UnsafeStart();
         Uninterruptible.Join(thread);
         return context!;

@@ -32,6 +32,7 @@ internal sealed class DedicatedThreadContext : LibrarySynchronizationContext
     /// <summary>Sends <c>await</c> continuations to the thread pool until the result is disposed of. The thread keeps its owner.</summary>
     public static SynchronizationContextScope SendAwaitersToThreadPool() => new(MarkerContext);
 
+#pragma warning disable RS0030 // This method replaces the banned constructor.
     /// <summary>Starts a thread that is permanently marked.</summary>
     public static void StartMarkedThread(string threadName, Action threadBody) => new Thread(() =>
     {
@@ -40,6 +41,7 @@ internal sealed class DedicatedThreadContext : LibrarySynchronizationContext
         threadBody();
     })
     { IsBackground = true, Name = threadName }.UnsafeStart();
+#pragma warning restore RS0030
 
     /// <summary>Runs a function on a new thread, without blocking the caller.</summary>
     public static Task<T> RunOnNewThreadAsync<T>(string threadName, Func<T> work)
