@@ -15,3 +15,4 @@ await ReminderUse.RunAsync(Path.Combine(directory, "reminders"));
 await TenantUse.RunAsync(Path.Combine(directory, "tenants"));
 await ArchiveUse.RunAsync(Path.Combine(directory, "archive"));
 await RecoveryUse.RunAsync(Path.Combine(directory, "recovery"));
+await NodeUse.RunAsync(Path.Combine(directory, "node"));

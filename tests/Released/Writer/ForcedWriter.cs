@@ -7,6 +7,7 @@ namespace RaftKv.Released;
 /// <summary>
 /// Writes three survivors, each forced into a new cluster: a store (forced-store), a server (forced-server), and an
 /// <see cref="InMemoryStateMachine"/> with <c>Peers</c> (forced-words). The last two keep their old log, which fills several messages.
+/// Another forced state machine has grown to three voters again, so its new members have recorded the identity that they joined (grown-words).
 /// </summary>
 internal static class ForcedWriter
 {
@@ -18,6 +19,7 @@ internal static class ForcedWriter
         await WriteStoreAsync(Path.Combine(target, "forced-store"));
         await WriteServerAsync(Path.Combine(target, "forced-server"));
         await WriteWordsAsync(Path.Combine(target, "forced-words"));
+        await WriteGrownAsync(Path.Combine(target, "grown-words"));
     }
 
     private static async Task WriteStoreAsync(string directory)
@@ -59,6 +61,21 @@ internal static class ForcedWriter
             await WordCountMachine.CountAsync(nodes[0], new string((char)('a' + i), CommandBytes));
         await File.WriteAllTextAsync(directory + ".txt", machines[0].Describe());
         ClusterRecovery.ForceNewCluster(await LoseQuorumAsync(directory, nodes), RecoveryLayout.ForcedClusterId);
+    }
+
+    private static async Task WriteGrownAsync(string directory)
+    {
+        await WriteWordsAsync(directory);
+        List<RaftNode> nodes = [];
+        foreach (NodeId replica in Layout.Members)
+            nodes.Add(await RaftNode.StartAsync(RecoveryLayout.WordsReplica(directory, replica, isForced: true), new WordCountMachine()));
+        using CancellationTokenSource deadline = new(Layout.RequestTimeout);
+        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(50));
+        while (nodes[0].Members.List().Count(member => member.Kind == MemberKind.Voter) < nodes.Count)
+            await timer.WaitForNextTickAsync(deadline.Token);
+        foreach (RaftNode node in nodes)
+            await node.ReadBarrierAsync();
+        await Task.WhenAll(nodes.Select(node => node.DisposeAsync().AsTask()));
     }
 
     // Returns the survivor's directory.

@@ -21,6 +21,8 @@ await BillingWriter.WriteAsync(target);
 await ReminderWriter.WriteAsync(target);
 await SpaceWriter.WriteEndedLeaseAsync(target);
 await SpaceWriter.WriteSkewedAsync(target);
+await WordCountWriter.WriteBackupAsync(target);
+await WordCountWriter.WriteSeededAsync(target);
 
 // These replicas use the ports of the cluster below, so they stop first.
 KeyValueStore[] replicas =

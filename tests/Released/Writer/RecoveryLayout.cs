@@ -10,6 +10,7 @@ internal static class RecoveryLayout
 {
     public const string SessionClusterId = "sessions";
     public const string ForcedClusterId = "forced";
+    public const string SeedFile = "seed.txt";
 
     public const int SessionPorts = 23820;
     public const int ForcedStorePorts = 23840;

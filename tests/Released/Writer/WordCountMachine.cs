@@ -11,10 +11,12 @@ internal sealed class WordCountMachine : InMemoryStateMachine
     /// <summary>Whether the state came from a checkpoint.</summary>
     public bool IsLoaded { get; private set; }
 
+    public static RaftNodeOptions Options(string directory) =>
+        new() { DataDirectory = directory, ClusterId = "words", RequestTimeout = TimeSpan.FromMinutes(1) };
+
     public static async Task<RaftNode> StartAsync(string directory, WordCountMachine machine)
     {
-        RaftNodeOptions options = new() { DataDirectory = directory, ClusterId = "words", RequestTimeout = TimeSpan.FromMinutes(1) };
-        RaftNode node = await RaftNode.StartAsync(options, machine);
+        RaftNode node = await RaftNode.StartAsync(Options(directory), machine);
         await node.WaitForLeaderAsync();
         await node.ReadBarrierAsync();
         return node;
