@@ -9,7 +9,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Released.Tests;
 
-/// <summary>A member with the last release's libraries and one with today's compare their stores. A slice is sound only if both agree.</summary>
+/// <summary>A member with a release's libraries and one with today's compare their stores. A slice is sound only if both agree.</summary>
 public sealed class MixedAttestationTests
 {
     private const string ClusterId = "mixed-attestation";
@@ -42,10 +42,13 @@ public sealed class MixedAttestationTests
         };
     }
 
-    [Fact, Long]
-    public async Task A_mixed_cluster_attests_a_whole_pass_under_each_leader_without_a_false_alarm()
+    // Beside 8a8ac4fc, this build must store and compare sessions without machine format 10.
+    [Theory, Long]
+    [InlineData("8a8ac4fc")]
+    [InlineData(null)]
+    public async Task A_mixed_cluster_attests_a_whole_pass_under_each_leader_without_a_false_alarm(string? commit)
     {
-        LibraryContext release = MixedObjectTests.Release(null);
+        LibraryContext release = MixedObjectTests.Release(commit);
         ConcurrentQueue<string> outcomes = [];
         using MeterListener listener = Listen(ClusterId, outcomes);
         using TemporaryFolder folder = new();
@@ -80,7 +83,7 @@ public sealed class MixedAttestationTests
 
     private static async Task FillAsync(KeyValueStore store)
     {
-        // In this order, the release pads the session's blocks identically under any batching. Today's build must do the same beside it.
+        // In this order, 8a8ac4fc pads the session's blocks identically under any batching. Today's build must do the same beside it.
         long session = await store.OpenWriteSessionAsync();
         foreach (int slot in (int[])[200, 100, 0])
             await store.WriteOnceAsync(Operation.Put("once", ""), new WriteId(session, slot, 1));

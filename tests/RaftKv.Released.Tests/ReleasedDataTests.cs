@@ -126,6 +126,38 @@ public sealed class ReleasedDataTests
         Assert.Equal(3, await WordCountMachine.CountAsync(node, "größe"));
     }
 
+    [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithMachineBackups), MemberType = typeof(ReleasedFiles))]
+    public async Task The_backup_of_a_state_machine_is_restored_with_its_state_and_accepts_commands(string release)
+    {
+        using ReleasedFiles files = new(release, "words-backup");
+        await using (FileStream backup = File.OpenRead(files.PathOf("words-backup.bin")))
+            ClusterRecovery.Restore(WordCountMachine.Options(files.PathOf("restored")), backup, static _ => new WordCountMachine());
+
+        WordCountMachine machine = new();
+        await using RaftNode node = await WordCountMachine.StartAsync(files.PathOf("restored"), machine);
+
+        Assert.Equal(files.Seen("words-backup"), machine.Describe());
+        Assert.Equal(3, await WordCountMachine.CountAsync(node, "größe"));
+    }
+
+    [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithMachineBackups), MemberType = typeof(ReleasedFiles))]
+    public async Task A_node_that_began_with_a_file_at_position_zero_starts_only_with_that_file(string release)
+    {
+        using ReleasedFiles files = new(release, "seeded-words");
+        string directory = files.PathOf("seeded-words");
+        string seed = Path.Combine(directory, "store", RecoveryLayout.SeedFile);
+        File.Move(seed, files.PathOf("away"));
+
+        RaftKvException refusal = await Assert.ThrowsAnyAsync<RaftKvException>(() => WordCountMachine.StartAsync(directory, new WordCountMachine()));
+        Assert.Contains("initial-state-0", refusal.Message, StringComparison.Ordinal);
+
+        File.Move(files.PathOf("away"), seed);
+        await using RaftNode node = await WordCountMachine.StartAsync(directory, new WordCountMachine());
+        Assert.Equal(1, await WordCountMachine.CountAsync(node, "later"));
+    }
+
     private static async Task OpensWholeAsync(string release, string name, Func<string, KeyValueStoreOptions>? options = null)
     {
         options ??= directory => Layout.Alone(directory);

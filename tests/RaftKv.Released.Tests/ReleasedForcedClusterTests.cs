@@ -92,6 +92,30 @@ public sealed class ReleasedForcedClusterTests
         }
     }
 
+    [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithMachineBackups), MemberType = typeof(ReleasedFiles))]
+    public async Task The_members_that_joined_a_forced_cluster_restart_with_its_data_and_accept_commands(string release)
+    {
+        const string Name = "grown-words";
+        using IDisposable ports = await FixedPorts.ReserveAsync(RecoveryLayout.ForcedWordsPorts);
+        using ReleasedFiles files = new(release, Name);
+        WordCountMachine[] machines = [new(), new(), new()];
+        RaftNode[] nodes = await Task.WhenAll(Layout.Members.Zip(
+            machines, (replica, machine) => RaftNode.StartAsync(RecoveryLayout.WordsReplica(files.PathOf(Name), replica, isForced: true), machine)));
+        try
+        {
+            foreach (RaftNode node in nodes)
+                await node.ReadBarrierAsync();
+
+            Assert.All(machines, machine => Assert.Equal(files.Seen(Name), machine.Describe()));
+            Assert.Equal(1, await WordCountMachine.CountAsync(nodes[2], "later"));
+        }
+        finally
+        {
+            await Task.WhenAll(nodes.Select(node => node.DisposeAsync().AsTask()));
+        }
+    }
+
     // The old cluster had three voters too, so a joiner's list counts only once it has caught up.
     private static Task ThreeVoteAsync(ClusterMembers members, Func<Exception?> fault) => Until.True(
         () =>

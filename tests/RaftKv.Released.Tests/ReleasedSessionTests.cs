@@ -43,7 +43,9 @@ public sealed class ReleasedSessionTests
                     Assert.Equal(storedAlarms, only.Alarms.Current.Select(alarm => alarm.Kind).Distinct());
             }
 
-            await Until.True(() => events.Formats.Any(format => format.Machine >= 10), "format 10 is active");
+            // Later releases wrote their sessions in format 10, so their members have no activation to report.
+            if (release == ReleaseManifest.CommitOf("0.7"))
+                await Until.True(() => events.Formats.Any(format => format.Machine >= 10), "format 10 is active");
             foreach (KeyValueStore member in members)
                 Assert.Equal(files.Seen("sessions"), await Contents.DescribeAsync(member));
             await AgreeAsync(members, outcomes);

@@ -47,10 +47,13 @@ public sealed class GrowthTests : IDisposable
         await cluster.GrowAndLoseFirstMemberAsync();
     }
 
-    [Fact, External]
-    public async Task New_members_join_a_cluster_that_the_last_release_has_forced_and_still_leads()
+    // 8a8ac4fc is the last release whose own new members could fail to join a forced cluster.
+    [Theory, External]
+    [InlineData("8a8ac4fc")]
+    [InlineData(null)]
+    public async Task New_members_join_a_cluster_that_a_release_has_forced_and_still_leads(string? commit)
     {
-        string released = Requires.Release();
+        string released = Requires.Release(commit);
         await using RecoveredServers cluster = new(_folder.Path);
         await cluster.StartReleasedAsync(released);
         await cluster.FillAsync();
