@@ -34,7 +34,8 @@ internal sealed class CallOutcomes
     public Dictionary<string, string> Messages { get; init; } = [];
 
     /// <summary>Makes a call and counts its outcome. It does not rethrow, because an exception costs more CPU time than a put.</summary>
-    public async Task ObserveAsync(Func<Task> call)
+    /// <returns>Whether the call succeeded.</returns>
+    public async Task<bool> ObserveAsync(Func<Task> call)
     {
         long start = Stopwatch.GetTimestamp();
         Task task;
@@ -56,6 +57,7 @@ internal sealed class CallOutcomes
             else
                 CountFailure(task.Exception?.InnerException);
         }
+        return task.IsCompletedSuccessfully;
     }
 
     private void CountSuccess()

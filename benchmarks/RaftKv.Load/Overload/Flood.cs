@@ -15,6 +15,6 @@ internal sealed record Flood(CallKind Kind, int Count, int ValueBytes)
     /// <summary>The time after which a flood with a rate or workers starts no more calls.</summary>
     public int Seconds { get; init; }
 
-    /// <summary>Whether each caller cancels after a second.</summary>
+    /// <summary>Whether each caller cancels after a second. A <see cref="DocumentWorker"/> then runs beside the flood.</summary>
     public bool Cancels { get; init; }
 }

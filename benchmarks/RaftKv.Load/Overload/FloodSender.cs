@@ -18,6 +18,8 @@ internal sealed class FloodSender(IKeyValueStore store, Flood flood)
     private readonly string _name = $"flood-{Stopwatch.GetTimestamp():x}";
     private ReplicatedObject<TypedCommands.Bank>? _bank;
 
+    public DocumentWorker Documents => field ??= new(store, $"{_name}-doc/");
+
     private KeyRange Keys => KeyRange.Prefix($"{_name}/");
 
     /// <summary>Creates what the calls read or change.</summary>
@@ -40,6 +42,7 @@ internal sealed class FloodSender(IKeyValueStore store, Flood flood)
 
     public async Task<CallOutcomes> RunAsync()
     {
+        Task documents = flood.Cancels ? Documents.RunAsync(flood.Seconds) : Task.CompletedTask;
         CallOutcomes outcomes = new();
         long start = Stopwatch.GetTimestamp();
         int last = -1;
@@ -49,6 +52,7 @@ internal sealed class FloodSender(IKeyValueStore store, Flood flood)
             { Workers: > 0 } => Task.WhenAll(Enumerable.Range(0, flood.Workers).Select(_ => WorkAsync())),
             _ => Task.WhenAll(Enumerable.Range(0, flood.Count).Select(SendAsync)),
         });
+        await documents;
         return outcomes;
 
         async Task WorkAsync()

@@ -48,11 +48,12 @@ internal sealed class OverloadDriver(Deployment replicas, ServerCluster? servers
         await replicas.SendAsync("stop");
         BackgroundWork.Report[] reports = await SendAsync<BackgroundWork.Report>(All, "release");
         long stored = (await SendAsync<long>(flooders, "stored")).Sum();
+        DocumentWorker.Report[] documents = row.Cancels ? await SendAsync<DocumentWorker.Report>(flooders, "documents") : [];
         long elections = await TermAsync() - term;
         // The code gets faster for minutes, so a comparison with only the earlier workers would flatter the import.
-        if (!row.UsesLink && row.Kind != CallKind.Range)
+        if (row.IsImport)
             capacity = (capacity + await WorkersRateAsync(flooders[0], flood)) / 2;
-        return new OverloadResult(flood, capacity, outcomes, reports, stored, elections, peakBytes, used);
+        return new OverloadResult(flood, capacity, outcomes, reports, documents, stored, elections, peakBytes, used);
     }
 
     // Returns the row's flood, and the rate of the same calls from callers that wait.
@@ -76,7 +77,7 @@ internal sealed class OverloadDriver(Deployment replicas, ServerCluster? servers
             await WarmUpAsync(All, puts with { ValueBytes = SmallBytes, Seconds = 1 });
             _linkCapacity = Math.Max(await RateAsync([flooder], puts), await RateAsync([leader], puts));
         }
-        int seconds = options.SecondsOr(row.Seconds);
+        int seconds = Math.Max(options.SecondsOr(row.Seconds), row.Cancels ? OverloadResult.SettlingSeconds + 1 : 1);
         int rate = row.Multiple > 0 ? (int)(row.Multiple * _linkCapacity.Value) : row.PerSecond;
         return (new Flood(row.Kind, rate * seconds, LargeBytes) { PerSecond = rate, Seconds = seconds, Cancels = row.Cancels }, _linkCapacity.Value);
     }

@@ -63,6 +63,8 @@ internal sealed class OverloadReplica(IKeyValueStore store, int process)
                 break;
             case ["stored"]:
                 return await _sender!.CountStoredAsync();
+            case ["documents"]:
+                return await _sender!.Documents.CheckAsync();
             case ["acquire", var row]:
                 _work = new BackgroundWork(store, row, process);
                 await _work.AcquireAsync();

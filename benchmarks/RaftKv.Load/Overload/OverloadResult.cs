@@ -8,13 +8,24 @@ namespace RaftKv.Load.Overload;
 /// <param name="capacity">The rate of the same writes from callers that wait.</param>
 /// <param name="calls">The outcomes on each flooding replica, with the leader first.</param>
 /// <param name="reports">What each replica observed of its other work.</param>
+/// <param name="documents">What the worker on each flooding replica observed, if callers cancel.</param>
 /// <param name="stored">The writes that took effect.</param>
 /// <param name="elections">The increase of the term.</param>
 /// <param name="peakBytes">The largest resident memory of one process.</param>
 /// <param name="used">What the application processes used during the flood.</param>
 internal sealed class OverloadResult(
-    Flood flood, double capacity, CallOutcomes[] calls, BackgroundWork.Report[] reports, long stored, long elections, long peakBytes, Usage used)
+    Flood flood, double capacity, CallOutcomes[] calls, BackgroundWork.Report[] reports, DocumentWorker.Report[] documents, long stored,
+    long elections, long peakBytes, Usage used)
 {
+    /// <summary>The first seconds, which do not count if callers cancel. A short backlog may keep its order at those callers' expense.</summary>
+    public const int SettlingSeconds = 6;
+
+    public double UsefulRate => flood.PerSecond > 0
+        ? calls.Sum(SucceededWhileSending) / (flood.Seconds - SkippedSeconds)
+        : calls[0].SucceededBeforeFailure / (calls[0].FirstFailureSeconds ?? Seconds);
+
+    private int SkippedSeconds => flood.Cancels ? SettlingSeconds : 0;
+
     private bool Writes => flood.Kind != CallKind.Range;
 
     private int Sent => flood.Count * calls.Length;
@@ -42,23 +53,25 @@ internal sealed class OverloadResult(
 
     private IEnumerable<double> Shares => calls.Select(one => SucceededWhileSending(one) / Math.Max(1, calls.Sum(SucceededWhileSending)));
 
-    private double UsefulRate => flood.PerSecond > 0
-        ? calls.Sum(SucceededWhileSending) / flood.Seconds
-        : calls[0].SucceededBeforeFailure / (calls[0].FirstFailureSeconds ?? Seconds);
-
     public IEnumerable<string> Lines()
     {
         yield return $"{Sent:N0} calls in {Seconds:0.0} s: {Succeeded:N0} succeeded, {Busy:N0} Busy and NotApplied, {Unknown:N0} Unknown, "
             + $"{calls.Sum(static one => one.Canceled):N0} canceled, {Other:N0} other errors" + (Writes ? $"; {stored:N0} stored" : "");
         if (Writes)
         {
-            yield return $"useful rate {UsefulRate:N0}/s = {UsefulRate / capacity:0.00} of {capacity:N0}/s; "
-                + $"until the last call ended {Succeeded / Seconds / capacity:0.00}"
+            yield return $"useful rate {UsefulRate:N0}/s = {UsefulRate / capacity:0.00} of {capacity:N0}/s"
+                + (flood.Cancels ? $" after the first {SkippedSeconds} s" : "")
+                + $"; until the last call ended {Succeeded / Seconds / capacity:0.00}"
                 + (calls.Min(static one => one.FirstFailureSeconds) is { } first ? $"; first failure after {first:0.00} s" : "")
                 + (calls.Length > 1 ? $"; shares, leader first: {string.Join(' ', Shares.Select(static share => $"{share:0.00}"))}" : "");
         }
         foreach (CallOutcomes one in calls)
             yield return $"succeeded in each second: {string.Join(' ', one.SucceededBySecond)}; slowest call {one.SlowestMillis:N0} ms";
+        foreach ((int written, int missing, CallOutcomes worker) in documents)
+        {
+            yield return $"documents: {missing} of {written} missing; {worker.Failed} of {worker.Failed + worker.Succeeded} calls failed, "
+                + $"slowest call {worker.SlowestMillis:N0} ms";
+        }
         yield return $"holds lost {HoldsLost} of {reports.Length * BackgroundWork.HoldCount}, overlap of holders {OverlapSeconds:0.###} s, "
             + $"failed waits {FailedWaits}, elections {elections}";
         int smallCalls = FailedSmallCalls + reports.Sum(static one => one.Puts.Succeeded + one.Gets.Succeeded);
@@ -67,6 +80,7 @@ internal sealed class OverloadResult(
         yield return $"peak memory {peakBytes >> 20:N0} MiB; the applications used {used.CpuSeconds / used.Seconds:0.0} processors, "
             + $"JIT compiler {100 * used.JitSeconds / used.Seconds:0}%";
         foreach (string message in Messages("flood", calls).Concat(Messages("wait", reports.Select(static one => one.Waits)))
+            .Concat(Messages("document", documents.Select(static one => one.Calls)))
             .Concat(Messages("small call", reports.SelectMany(static one => (CallOutcomes[])[one.Puts, one.Gets]))))
             yield return message;
     }
@@ -74,16 +88,19 @@ internal sealed class OverloadResult(
     /// <summary>Summarizes the row, and lists the targets that it missed.</summary>
     public Figure ToFigure(string label)
     {
-        double usefulMin = flood switch { { PerSecond: 0 } => 0.7, { Cancels: true } => 0.8, _ => 0.9 };
+        double usefulMin = flood.Cancels ? 0.8 : 0.9;
         (string Text, bool IsMet)[] targets =
         [
-            ($"at least {usefulMin} x", !Writes || UsefulRate >= usefulMin * capacity),
+            ($"at least {usefulMin} x", flood.PerSecond == 0 || UsefulRate >= usefulMin * capacity),
             // A capacity that was measured too low would make any rate pass.
             ("waiting callers fill the link", flood.PerSecond == 0 || capacity * flood.ValueBytes >= 0.9 * Overloads.LinkBytesPerSecond),
             ("at most 1% Unknown", Unknown <= 0.01 * Sent),
             ("no other error", Other == 0),
             ("stored writes match the outcomes", !Writes || (stored >= Succeeded && stored <= Sent - Busy)),
             ("a fifth for each replica", calls.Length == 1 || Shares.Min() >= 0.2),
+            ("no missing document", documents.All(static one => one.Missing == 0)),
+            // A worker whose calls all fail would have no missing document.
+            ("a written document", documents.All(static one => one.Written > 0)),
             ("no lost hold", HoldsLost == 0),
             ("no overlap", OverlapSeconds == 0),
             ("no election", elections == 0),
@@ -100,5 +117,5 @@ internal sealed class OverloadResult(
         .SelectMany(static one => one.Messages).DistinctBy(static message => message.Key)
         .Select(message => $"{source}, {message.Key}: {message.Value}");
 
-    private double SucceededWhileSending(CallOutcomes one) => one.SucceededBySecond.Take(flood.Seconds).Sum();
+    private double SucceededWhileSending(CallOutcomes one) => one.SucceededBySecond.Take(SkippedSeconds..flood.Seconds).Sum();
 }

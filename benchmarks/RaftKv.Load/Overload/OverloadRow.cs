@@ -9,11 +9,14 @@ namespace RaftKv.Load.Overload;
 /// <param name="Cancels">Whether each caller cancels after a second.</param>
 /// <param name="AllFlood">Whether all replicas flood, instead of one.</param>
 /// <param name="UsesClient">Whether the replicas are clients of three servers.</param>
+/// <param name="RequestTimeout">The timeout of embedded members, or null for the default.</param>
 internal sealed record OverloadRow(
     string Name, CallKind Kind = CallKind.Put, int Seconds = 0, int PerSecond = 0, int Multiple = 0, bool Cancels = false, bool AllFlood = false,
-    bool UsesClient = false)
+    bool UsesClient = false, TimeSpan? RequestTimeout = null)
 {
     public bool UsesLink => Seconds > 0;
+
+    public bool IsImport => !UsesLink && Kind != CallKind.Range;
 
     /// <summary>The name for <c>--rows</c> that selects this row and similar ones.</summary>
     public string Group => this switch

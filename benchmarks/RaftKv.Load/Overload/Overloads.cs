@@ -10,6 +10,7 @@ internal sealed class Overloads : IMeasurement
 
     // Longer than the time to live of a hold, so that delayed renewals lose it.
     private const int MultipleSeconds = 12;
+    private const double ImportShareOfReleaseMin = 0.9;
 
     private static readonly OverloadRow[] Rows =
     [
@@ -24,6 +25,7 @@ internal sealed class Overloads : IMeasurement
         new("spike", Seconds: 20, PerSecond: 500),
         new("spike-cancel", Seconds: 20, PerSecond: 500, Cancels: true),
         new("spike-all", Seconds: 15, PerSecond: 400, AllFlood: true),
+        new("spike-60s", Seconds: 20, PerSecond: 500, RequestTimeout: TimeSpan.FromSeconds(60)),
         .. from multiple in (int[])[2, 5, 10]
            from cancels in (bool[])[false, true]
            select new OverloadRow($"x{multiple}{(cancels ? "-cancel" : "")}", Seconds: MultipleSeconds, Multiple: multiple, Cancels: cancels),
@@ -44,9 +46,10 @@ internal sealed class Overloads : IMeasurement
             throw new ArgumentException($"--rows takes some of {string.Join(',', RowNames)}, not '{unknown}'.");
         List<Figure> figures = [];
         foreach (OverloadRow[] rows in Rows.Where(row => names.Contains(row.Name) || names.Contains(row.Group))
-            .GroupBy(static row => (row.UsesClient, row.UsesLink), static (_, group) => group.ToArray()))
+            .GroupBy(static row => (row.UsesClient, row.UsesLink, row.RequestTimeout), static (_, group) => group.ToArray()))
         {
-            foreach (Subject subject in SubjectsOf(rows[0], options))
+            Subject[] subjects = [.. SubjectsOf(rows[0], options)];
+            foreach (Subject subject in subjects)
             {
                 // Rows share a cluster, to save its warm-up. If a row fails, the remaining rows get a new cluster.
                 for (Queue<OverloadRow> pending = new(rows); pending.Count > 0;)
@@ -64,9 +67,18 @@ internal sealed class Overloads : IMeasurement
                     Directory.Delete(folder, recursive: true);
                 }
             }
+            if (subjects is [var own, var other])
+                figures.AddRange(CompareImports(own, other));
         }
         return figures;
     }
+
+    private static IEnumerable<Figure> CompareImports(Subject own, Subject release) =>
+        from today in own.ImportRates
+        join released in release.ImportRates on today.Key equals released.Key
+        select Figure.Against(
+            $"{today.Key}: useful writes; the release's", today.Value, released.Value, "/s", $"at least {ImportShareOfReleaseMin} x",
+            today.Value >= ImportShareOfReleaseMin * released.Value);
 
     private static IEnumerable<Subject> SubjectsOf(OverloadRow row, LoadOptions options)
     {
@@ -87,11 +99,12 @@ internal sealed class Overloads : IMeasurement
         string address = servers is null
             ? Loopback.FreePeers(Deployment.Processes)
             : string.Join(',', servers.Members.Select(static member => member.Address));
+        string[] timeoutSetting = pending.Peek().RequestTimeout is { } timeout ? [$"--RaftKv:RequestTimeout={timeout}"] : [];
         using Deployment replicas = new(Deployment.Embedded)
         {
             Command = OverloadReplica.Command,
             Libraries = subject.Libraries,
-            Settings = servers is null ? [RaftKvBackend.NoHandlers, RaftKvBackend.MembersSetting(address, links)] : [],
+            Settings = servers is null ? [RaftKvBackend.NoHandlers, RaftKvBackend.MembersSetting(address, links), .. timeoutSetting] : [],
         };
         await replicas.StartAsync(address, directory);
         OverloadDriver driver = new(replicas, servers, options);
@@ -101,11 +114,16 @@ internal sealed class Overloads : IMeasurement
             string label = row.Name + subject.Suffix;
             Console.WriteLine(string.Join("\n  ", result.Lines().Prepend($"{label}, {clock.Elapsed.TotalSeconds:0} s")));
             clock.Restart();
+            if (row.IsImport)
+                subject.ImportRates.Add(row.Name, result.UsefulRate);
             Figure figure = result.ToFigure(label);
             figures.Add(subject.Suffix.Length == 0 ? figure : figure with { Target = "", Passes = null });
         }
     }
 
     // The suffix marks the rows of a system that is measured only for comparison.
-    private sealed record Subject(string Suffix, string Libraries, ServerProgram? Server);
+    private sealed record Subject(string Suffix, string Libraries, ServerProgram? Server)
+    {
+        public Dictionary<string, double> ImportRates { get; } = [];
+    }
 }
