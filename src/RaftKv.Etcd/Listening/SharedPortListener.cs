@@ -53,6 +53,7 @@ internal sealed class SharedPortListener(EndPoint address, ConnectionLimit conne
         using CancellationTokenSource unbound = new();
         while (await listener.AcceptAsync().ConfigureAwait(false) is { } connection)
         {
+            ClientKeepaliveConfigurator.Enable(connection);
             ConnectionContext? evictedConnection = connectionLimit.AddAndPickConnectionToClose(connection, this);
             _ = RouteByProtocolAsync(connection, unbound.Token);
             // This closes the socket immediately. The connection's RouteByProtocolAsync then disposes of it.
