@@ -25,6 +25,24 @@ public sealed class ConnectionProviderTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Theory]
+    [InlineData("./member-#.sock")]
+    [InlineData("/run/raftkv/a-directory-whose-name-is-longer-than-any-label-of-a-host-name/member-#")]
+    [InlineData("member..#")]
+    [InlineData("/run/member-#")]
+    [Long]
+    public async Task Members_with_a_secret_connect_whether_or_not_their_addresses_are_host_names(string host)
+    {
+        await using Cluster cluster = await Cluster.StartAsync(host: host);
+
+        await Until.True(() => cluster.Stores[0].Leader is not null || cluster.Log.Lines.Any(IsNameError), "the members have connected");
+
+        Assert.DoesNotContain(cluster.Log.Lines, IsNameError);
+        await cluster.Stores[0].PutAsync("k", "v", cancellationToken: Token);
+
+        static bool IsNameError(string line) => line.Contains("IDN", StringComparison.Ordinal);
+    }
+
+    [Theory]
     [InlineData(Fault.StreamThrows, "its stream failed: the cable is cut")]
     [InlineData(Fault.StreamHangs, "nothing was received from it")]
     [InlineData(Fault.StreamBlocks, "nothing was received from it")]
@@ -102,7 +120,7 @@ public sealed class ConnectionProviderTests
 
         public LineLogger Log { get; } = new();
 
-        public static async Task<Cluster> StartAsync(Fault ofFirst = Fault.None)
+        public static async Task<Cluster> StartAsync(Fault ofFirst = Fault.None, string host = "member-#")
         {
             Requires.Tls();
             Cluster cluster = new();
@@ -114,7 +132,8 @@ public sealed class ConnectionProviderTests
                 {
                     Storage = new MemoryDirectory(),
                     NodeId = new NodeId(id),
-                    Members = MemberEndPoint.ParseMembers("1=member-1:1,2=member-2:2,3=member-3:3"),
+                    Members = Enumerable.Range(1, 3).ToDictionary(
+                        member => new NodeId(member), EndPoint (member) => new DnsEndPoint(host.Replace('#', (char)('0' + member)), member)),
                     Connections = cluster.Providers[id - 1],
                     SharedSecret = "a secret of all replicas",
                     RequestTimeout = Until.WaitLimit,

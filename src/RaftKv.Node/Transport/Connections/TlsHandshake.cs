@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Formats.Asn1;
+using System.Globalization;
 using System.Net;
 using System.Net.Security;
 using System.Security.Authentication;
@@ -66,7 +67,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     public HandshakeRefusal? SecureOutbound(PeerConnection connection, NodeId peer, EndPoint address)
     {
         // A proxy may route by the server name (SNI). The validation callbacks ignore a mismatch with it.
-        string serverName = (address as DnsEndPoint)?.Host.TrimEnd('.') ?? "";
+        string serverName = (address as DnsEndPoint)?.Host.TrimEnd('.') is { } host && IsValidServerName(host) ? host : "";
         if (options.Certificates is not { } certificateSource)
             return TryHandshake(connection, () => SelfSignedTlsHandshake.AuthenticateAsClient(connection, serverName, _defaultProtocols));
         if (TryLoadCertificates(
@@ -106,6 +107,19 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
                 : $"its certificate names {certificateUrisText}, not a member of {clusterUri}";
         }
         return $"its certificate names {certificateUrisText}, not {TransportCertificates.UriOf(clusterId, member)}";
+    }
+
+    // The address of an IConnectionProvider can be any text, such as a path, and SslStream throws if it cannot encode the name.
+    private static bool IsValidServerName(string host)
+    {
+        try
+        {
+            return new IdnMapping().GetAscii(host).All(static character => char.IsAsciiLetterOrDigit(character) || character is '.' or '-' or '_');
+        }
+        catch (ArgumentException)
+        {
+            return false;
+        }
     }
 
     private static SslProtocols ProtocolsOrDefault(TlsPolicy policy) => policy.Protocols == SslProtocols.None ? _defaultProtocols : policy.Protocols;
