@@ -100,6 +100,22 @@ public sealed class TlsTests
     }
 
     [Theory]
+    [InlineData("*.peers.test", "*.Peers.test", "ready to serve")]
+    [InlineData("*.peers.test", "a.peers.test", "ready to serve")]
+    [InlineData("a.peers.test", "*.peers.test,a.peers.test", "ready to serve")]
+    [InlineData("a.peers.test", "*.peers.test", "its certificate is not for *.peers.test")]
+    public async Task An_allowed_host_name_with_a_wildcard_matches_only_the_identical_name(string host, string allowed, string output)
+    {
+        using CertificateFolder files = new();
+        files.Issue("caller", host);
+        TestServer[] two = TestServer.BeginTwo(
+            [.. files.ServerFlags, "--peer-skip-client-san-verification", $"--peer-cert-allowed-hostname={allowed}"],
+            [.. files.ServerFlags, $"--peer-client-cert-file={files["caller.crt"]}", $"--peer-client-key-file={files["caller.key"]}"]);
+        await using TestServer check = two[0], caller = two[1];
+        await check.ReportsAsync(output);
+    }
+
+    [Theory]
     [InlineData("mesh", "mesh", "", "cn=peer,mesh", "ready to serve")]
     [InlineData("mesh", "mesh", "", "hostname=localhost", "ready to serve")]
     [InlineData("peer", "mesh", "", "", "--peer-cert-allowed-cn or --peer-cert-allowed-hostname must allow it, but neither is set")]

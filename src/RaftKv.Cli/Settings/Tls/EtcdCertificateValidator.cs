@@ -139,8 +139,12 @@ internal sealed class EtcdCertificateValidator
         ? name.EndsWith(pattern[1..], StringComparison.OrdinalIgnoreCase)
         : name.Equals(pattern, StringComparison.OrdinalIgnoreCase);
 
+    // As in etcd, a value that is not a host name, such as *.etcd.svc, matches only the identical name. MatchesHostname would throw.
     private static bool MatchesHost(X509Certificate2 certificate, string host) =>
-        certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false);
+        IPAddress.TryParse(host, out _) || Uri.CheckHostName(host) == UriHostNameType.Dns
+            ? certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false)
+            : certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().SelectMany(names => names.EnumerateDnsNames())
+                .Any(name => Ascii.EqualsIgnoreCase(name, host));
 
     private static bool CheckIgnoringDnsErrors(Func<bool> check)
     {
