@@ -48,6 +48,8 @@ internal sealed class HostRuntime : IHostMetricsSource
         ILogger logger = GuardedLogger.Create(options.LoggerFactory, NodeLog.LoggerCategory);
         (Log, EnvelopePool) = (log, options.TestHooks?.EnvelopePool ?? new EnvelopePool());
         MemoryBudget = new MemoryBudget(options.MemoryBytesMax, options.PayloadBytesMax);
+        JoinedClusters = new JoinedClusterMarkers(directory.Root);
+        long createdAt = IdentityFile.LastWriteUnixSeconds(directory.Root);
         Executor CreateExecutor(ExecutorKind kind) => Scheduler.CreateExecutor(kind, $"{options.ClusterId}/{options.NodeId}", FaultAllGroups);
         _loopThread = CreateExecutor(ExecutorKind.Loop);
         Loop = new NodeEventLoop(_loopThread, Scheduler, MemoryBudget.ReceivedMessageQuota, MemoryBudget.EntryLimiter);
@@ -63,15 +65,22 @@ internal sealed class HostRuntime : IHostMetricsSource
         LogReadLimiter = new LogReadLimiter(MemoryBudget.LogReadQuota, options.PayloadBytesMax, WorkThreads, Scheduler.ProcessorCount);
         ListenEndPoint = listener?.LocalEndPoint as IPEndPoint;
         Peers = new PeerRegistry(options.NodeId, options.Members);
-        JoinedClusters = new JoinedClusterMarkers(directory.Root);
-        long createdAt = IdentityFile.LastWriteUnixSeconds(directory.Root);
         _conflictReporter = new ClusterConflictReporter(options.NodeId, options.ClusterId, logger, _clock, () => GetDataAgeAndRevision(createdAt));
         IdentityTracker = new ClusterIdentityTracker(options.NodeId, options.ClusterId, Scheduler.NextRandom() | 1, _conflictReporter)
         {
             IsLeader = () => FindGroup(default)?.Status is { StopReason: null, Raft.Role: Role.Leader },
         };
-        Discovery = options.UsesDiscovery ? new DiscoveryWorker(options, directory.Root, listener, Services, _conflictReporter) : null;
-        Transport = OpenTransport(options, listener, additionalListeners);
+        try
+        {
+            Discovery = options.UsesDiscovery ? new DiscoveryWorker(options, directory.Root, listener, Services, _conflictReporter) : null;
+            Transport = OpenTransport(options, listener, additionalListeners);
+        }
+        catch
+        {
+            // A meter stays registered in the process until it is disposed, and the caller gets no host to close.
+            Metrics.Dispose();
+            throw;
+        }
         StateMachineReadThreads = CreateExecutor(ExecutorKind.Read);
         _logWriteThread = CreateExecutor(ExecutorKind.Log);
         CatchUpThrottle throttle = new(options.CatchUpBytesPerSecond, _clock);
