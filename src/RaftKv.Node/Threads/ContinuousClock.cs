@@ -8,7 +8,8 @@ namespace RaftKv.Node;
 /// </summary>
 /// <remarks>
 /// It uses <c>CLOCK_BOOTTIME</c> on Linux, <c>CLOCK_MONOTONIC_RAW</c> on macOS and the performance counter on Windows. The time of day and timers are
-/// those of <see cref="TimeProvider.System"/>. A timer that is due during sleep fires afterwards.
+/// those of <see cref="TimeProvider.System"/>. A timer that is due during sleep fires afterwards. A 32-bit process also gets the
+/// timestamps of <see cref="TimeProvider.System"/>.
 /// </remarks>
 public sealed partial class ContinuousClock : TimeProvider
 {
@@ -18,17 +19,23 @@ public sealed partial class ContinuousClock : TimeProvider
     private const int LinuxBootTimeClockId = 7;
     private const int MacMonotonicRawClockId = 4;
 
-    private readonly int? _clockId = OperatingSystem.IsLinux() ? LinuxBootTimeClockId : OperatingSystem.IsMacOS() ? MacMonotonicRawClockId : null;
+    private readonly int? _clockId;
 
-    private ContinuousClock()
+    internal ContinuousClock(bool is64BitProcess)
     {
+        // A client can run in a 32-bit process, where the layout of a timespec depends on the C library.
+        if (!is64BitProcess)
+            return;
+        _clockId = OperatingSystem.IsLinux() ? LinuxBootTimeClockId : OperatingSystem.IsMacOS() ? MacMonotonicRawClockId : null;
         // If the system lacks this clock, fall back to the runtime's.
         if (_clockId is { } clockId && GetTime(clockId, out _) != 0)
             _clockId = null;
     }
 
     /// <summary>The only instance.</summary>
-    public static ContinuousClock Instance { get; } = new();
+    public static ContinuousClock Instance { get; } = new(Environment.Is64BitProcess);
+
+    internal bool UsesNativeClock => _clockId is not null;
 
     /// <inheritdoc/>
     public override long TimestampFrequency => _clockId is null ? System.TimestampFrequency : NanosecondsPerSecond;
