@@ -42,6 +42,23 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} applies writes slower than they come. Give it more CPU or memory."
+      - alert: RaftKvOverloaded
+        # Writes also fail and wait without a leader, which has its own alert.
+        expr: |
+          (
+            rate(etcd_server_proposals_failed_total{job=~".*raftkv.*"}[2m]) > 1
+            or avg_over_time(etcd_server_proposals_pending{job=~".*raftkv.*"}[2m]) > 1000
+          ) unless on (job, instance) etcd_server_has_leader == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} keeps refusing or queuing writes. Limit the clients' concurrency, or give it more CPU or a faster disk."
+      - alert: RaftKvAlarm
+        expr: max by (job, alarm_type) (etcd_debugging_server_alarms{job=~".*raftkv.*"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }} has the alarm {{ $labels.alarm_type }}. Run raftkv doctor for the cause and the next step."
       - alert: RaftKvQuotaNearlyUsed
         expr: etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*raftkv.*"} / (etcd_server_quota_backend_bytes > 0) > 0.8
         for: 10m
@@ -54,6 +71,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} uses over 80% of its file descriptors. Look for clients that leak connections, or raise the limit."
+      - alert: RaftKvBackupFailing
+        expr: max by (job) (raftkv_backup_failing{job=~".*raftkv.*"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The backups of {{ $labels.job }} fail or cannot be restored. The leader's log says why."
       # For the default --backup-interval. Raise it for one of over five minutes.
       - alert: RaftKvBackupOld
         expr: min by (job) (raftkv_backup_age_seconds{job=~".*raftkv.*"}) > 900

@@ -45,6 +45,9 @@ public sealed partial class MonitoringTests
         (await http.PostAsync(new Uri($"{server.Url}/v3/kv/put"), put)).EnsureSuccessStatusCode();
         string metrics = await http.GetStringAsync(new Uri($"{server.Url}/metrics"));
         HashSet<string> served = [.. metrics.Split('\n').Select(line => line.Split(' ', '{')[0])];
+        // As in etcd, this gauge has no series before the first alarm.
+        if (metrics.Contains("# TYPE etcd_debugging_server_alarms gauge", StringComparison.Ordinal))
+            served.Add("etcd_debugging_server_alarms");
         string[] named = [.. Metric().Matches(await File.ReadAllTextAsync(Chart.PathOf(file))).Select(match => match.Value)];
 
         Assert.NotEmpty(named);
