@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
 using RaftKv.Hosting.Health;
+using RaftKv.Hosting.Protection;
 using RaftKv.Hosting.Running;
 using RaftKv.Hosting.Settings;
 
@@ -42,5 +43,17 @@ public static class HealthExtensions
         ReadinessHealthCheck CreateReadinessCheck(IServiceProvider provider) =>
             new(builder.GetStore(provider), provider.GetServices<SettingsCatchUpTracker>().Where(tracker => tracker.StoreKey == key),
                 [.. provider.GetServices<ObjectReadinessProbe>().Where(probe => probe.StoreKey == key)]);
+    }
+
+    /// <summary>
+    /// Adds the check <c>raftkv-key-ring</c>, with the tag <c>ready</c>. It is unhealthy until this replica has loaded the keys of
+    /// <see cref="IntegrationExtensions.PersistKeysToRaftKv"/>, from an embedded store or through a client. A later outage does not affect it.
+    /// </summary>
+    /// <param name="checks">The application's health checks.</param>
+    public static IHealthChecksBuilder AddRaftKvKeyRing(this IHealthChecksBuilder checks)
+    {
+        ArgumentNullException.ThrowIfNull(checks);
+        return checks.Add(new HealthCheckRegistration(
+            "raftkv-key-ring", static provider => new KeyRingHealthCheck(provider.GetService<KeyRingLoader>()), null, ["ready"]));
     }
 }

@@ -117,7 +117,8 @@ public static class IntegrationExtensions
     /// <remarks>
     /// The keys are marked with a <see cref="ConfidentialPrefix"/>. Anyone with access to the store's files or backups can read them, unless you
     /// encrypt them, for example with <c>ProtectKeysWithCertificate</c>. A web application loads the keys in the background when it starts.
-    /// Until then, requests other than health probes wait for a limited time.
+    /// Until then, requests wait for a limited time, except for Kubernetes probes and the paths of <c>MapHealthChecks</c>. To keep users away
+    /// meanwhile, add <see cref="HealthExtensions.AddRaftKvKeyRing"/>.
     /// </remarks>
     public static IDataProtectionBuilder PersistKeysToRaftKv(
         this IDataProtectionBuilder protection, string? key = null, string prefix = "data-protection/")
@@ -129,7 +130,9 @@ public static class IntegrationExtensions
         protection.Services.AddOptions<KeyManagementOptions>().Configure<IServiceProvider>((options, provider) =>
             options.XmlRepository = new DataProtectionKeyRepository(
                 storeBuilder.GetStoreOrClient(provider), prefix, TimeProvider.System, NeedsThreadPool(storeBuilder, provider)));
-        protection.Services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, KeyRingLoader>());
+        protection.Services.TryAddSingleton<KeyRingLoader>();
+        protection.Services.TryAddEnumerable(
+            ServiceDescriptor.Singleton<IStartupFilter, KeyRingLoader>(static provider => provider.GetRequiredService<KeyRingLoader>()));
         KeyRingPreloadSuppressor.DisablePreload(protection.Services);
         return protection;
     }

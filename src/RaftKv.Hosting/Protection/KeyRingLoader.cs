@@ -31,14 +31,25 @@ internal sealed class KeyRingLoader(IServiceProvider services) : IStartupFilter
 
     // Null once requests need no special treatment, or if the application has replaced the repository.
     private volatile KeyRingReader? _reader;
+    private volatile string? _notLoadedReason = "The store has not responded yet.";
+    private bool _isLoading;
+
+    /// <summary>Why the key ring is not loaded. Null once it is, or if the application has replaced the repository.</summary>
+    public string? NotLoadedReason => _notLoadedReason;
 
     public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => application =>
     {
         application.Use((context, rest) => _reader is { } reader ? ServeAsync(context, rest, reader) : rest(context));
         next(application);
-        if (!DocumentGenerationDetector.IsGenerating)
-            _ = LoadAsync(services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? CancellationToken.None);
+        StartLoading();
     };
+
+    /// <summary>Starts to load the key ring, unless it is loaded or being loaded.</summary>
+    public void StartLoading()
+    {
+        if (_notLoadedReason is not null && !DocumentGenerationDetector.IsGenerating && !Interlocked.Exchange(ref _isLoading, true))
+            _ = LoadAsync(services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? CancellationToken.None);
+    }
 
     private async Task ServeAsync(HttpContext context, RequestDelegate next, KeyRingReader reader)
     {
@@ -63,27 +74,32 @@ internal sealed class KeyRingLoader(IServiceProvider services) : IStartupFilter
     {
         TraceSuppressor.Suppress();
         GuardedLogger<KeyValueStore> logger = new(services);
+        KeyRingReader? reader = null;
         try
         {
-            if (services.GetRequiredService<IOptions<KeyManagementOptions>>().Value.XmlRepository is not DataProtectionKeyRepository repository)
-                return;
-            _reader = repository.Reader;
-            while (!await TryLoadAsync(repository.Reader, stopping).ConfigureAwait(false))
+            if (services.GetRequiredService<IOptions<KeyManagementOptions>>().Value.XmlRepository is DataProtectionKeyRepository repository)
             {
-                _firstAttempt.TrySetResult();
-                await Task.Delay(RetryDelay, TimeProvider.System, stopping).ConfigureAwait(false);
+                _reader = reader = repository.Reader;
+                while (!await TryLoadAsync(reader, stopping).ConfigureAwait(false))
+                {
+                    _firstAttempt.TrySetResult();
+                    await Task.Delay(RetryDelay, TimeProvider.System, stopping).ConfigureAwait(false);
+                }
             }
+            _notLoadedReason = null;
         }
         catch (Exception failure)
         {
-            if (!stopping.IsCancellationRequested && !TransientFailureClassifier.IsStoreClosed(failure))
+            if (!stopping.IsCancellationRequested && !TransientFailureClassifier.IsStoreClosed(failure) && failure.Message != _notLoadedReason)
                 HostingLog.KeyRingNotLoaded(logger, failure.Message);
+            _notLoadedReason = failure.Message;
         }
         finally
         {
-            _reader?.EndPreloading();
+            reader?.EndPreloading();
             _completion.TrySetResult();
             _firstAttempt.TrySetResult();
+            Volatile.Write(ref _isLoading, false);
         }
     }
 
@@ -100,6 +116,7 @@ internal sealed class KeyRingLoader(IServiceProvider services) : IStartupFilter
         }
         catch (RaftKvException failure) when (TransientFailureClassifier.IsOutage(failure) && failure.Error != RaftKvError.NoSpace)
         {
+            _notLoadedReason = failure.Message;
             return false;
         }
     }

@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Hosting.Tests.Logins;
@@ -102,7 +103,8 @@ public sealed class KeyRingTests
                 app.MapGet("/ping", () => "Healthy").ShortCircuit();
             },
         };
-        await shop.StartAsync(0);
+        // These probes run every check, and the recipe's readiness check fails without the keys.
+        await shop.StartAsync(0, static services => services.PostConfigure<HealthCheckServiceOptions>(static checks => checks.Registrations.Clear()));
         HttpClient probe = shop.OpenBrowser();
         probe.DefaultRequestHeaders.Add("User-Agent", agent);
         // A request that waits for the keys continues only after more than a minute.

@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
+using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Hosting.Tests.Logins;
 
@@ -24,6 +25,29 @@ public sealed class SessionRecipeTests
         Assert.Equal("v", cache.GetString("k"));
 
         Assert.Equal(warnings, shop.Log.Warnings.Count(static line => line.EventId == 395));
+    }
+
+    [Fact]
+    public async Task A_new_replica_with_a_client_is_ready_only_once_it_has_the_keys_and_stays_ready_in_an_outage()
+    {
+        TaskCompletionSource available = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using Shop shop = new(Link.Client, 1) { ServerPause = available.Task };
+        await shop.StartAsync(0);
+        HttpClient probe = shop.OpenBrowser();
+
+        Assert.False(await IsReadyAsync());
+        available.SetResult();
+        await Until.True(IsReadyAsync, "the replica is ready");
+        Assert.Equal("apple;", await shop.AddToCartAsync(await shop.LogInAsync(0), 0, "apple"));
+        shop.ServerPause = new TaskCompletionSource().Task;
+        Assert.True(await IsReadyAsync());
+        shop.ServerPause = Task.CompletedTask;
+
+        async Task<bool> IsReadyAsync()
+        {
+            using HttpResponseMessage response = await probe.GetAsync(shop.Url(0, "/ready"));
+            return response.IsSuccessStatusCode;
+        }
     }
 
     [Fact]

@@ -123,7 +123,9 @@ internal sealed class Shop(Link link, int size) : IAsyncDisposable
             await next(http);
         }));
         services.AddRaftKvClient(options => (options.EndPoints, options.RequestTimeout) = (port.Url, RequestTimeout));
-        // The recipe's health checks are for members.
-        services.PostConfigure<HealthCheckServiceOptions>(static checks => checks.Registrations.Clear());
+        // With a client, the recipe omits the checks of a member.
+        services.PostConfigure<HealthCheckServiceOptions>(static checks => checks.Registrations
+            .Where(static check => check.Name is "raftkv-live" or "raftkv-ready" or "raftkv-quorum").ToList()
+            .ForEach(check => checks.Registrations.Remove(check)));
     }
 }
