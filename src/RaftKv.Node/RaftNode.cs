@@ -231,12 +231,15 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     /// </param>
     /// <returns>Completes when the voter role has been handed over or cannot be, and at the latest when the grace period ends.</returns>
     /// <exception cref="ArgumentOutOfRangeException"><paramref name="gracePeriod"/> is negative.</exception>
-    public Task PrepareStopAsync(TimeSpan gracePeriod)
+    public Task PrepareStopAsync(TimeSpan gracePeriod) => DrainAsync(gracePeriod, defersHandover: false).ToApplication();
+
+    /// <summary>Implements <see cref="PrepareStopAsync"/>. If the handover is deferred, a leader keeps its roles until that is called.</summary>
+    internal Task DrainAsync(TimeSpan gracePeriod, bool defersHandover)
     {
         if (gracePeriod == Timeout.InfiniteTimeSpan)
             gracePeriod = TimeSpan.MaxValue;
         ArgumentOutOfRangeException.ThrowIfLessThan(gracePeriod, TimeSpan.Zero);
-        return _runtime.DrainAsync((long)Math.Ceiling(gracePeriod / _options.TickInterval)).ToApplication();
+        return _runtime.DrainAsync((long)Math.Ceiling(gracePeriod / _options.TickInterval), defersHandover);
     }
 
     /// <summary>

@@ -10,7 +10,7 @@ internal sealed class MemberStopCoordinator(DriverContext context, DriverCompone
     private readonly DriverState _state = context.State;
     private readonly Queue<ApplicationDrainedInput> _closeWaiters = new();
     private long? _gracefulStopDeadlineTick;
-    private long? _drainStartTick;
+    private long? _handoverStartTick;
     private long _gracePeriodEndTick;
 
     /// <summary>Why the member stopped, or null while it runs.</summary>
@@ -20,25 +20,30 @@ internal sealed class MemberStopCoordinator(DriverContext context, DriverCompone
     public bool IsStopRequested => _gracefulStopDeadlineTick is not null;
 
     /// <summary>Whether the application has begun to shut down.</summary>
-    public bool IsDraining => _drainStartTick is not null;
+    public bool IsDraining { get; private set; }
 
     /// <summary>
     /// Whether a draining member has handed over its leadership and voter role as far as possible, so that no other member needs to connect to it any
     /// more.
     /// </summary>
-    public bool HasHandedOverRoles => _drainStartTick is { } drainStartTick
+    public bool HasHandedOverRoles => _handoverStartTick is { } handoverStartTick
         && (_state.CurrentTick >= _gracePeriodEndTick || components.ActiveRepair is not null
         || (!AwaitsReplacementVoter
             && (components.Autopilot.IsHandOverDone || _requests.CatchUpTracker.IsLeaderElectionOverdue
-                || _state.CurrentTick - drainStartTick >= context.Options.StopTicks)));
+                || _state.CurrentTick - handoverStartTick >= context.Options.StopTicks)));
 
     /// <inheritdoc cref="ApplicationDrainStartedInput"/>
-    public void OnDrainStarted(long graceTicks)
+    public void OnDrainStarted(long graceTicks, bool defersHandover)
     {
-        if (IsDraining)
+        if (!IsDraining)
+        {
+            IsDraining = true;
+            _gracePeriodEndTick = _state.CurrentTick + graceTicks;
+            components.ShutdownCoordinator.OnDrainStarted(graceTicks);
+        }
+        if (_handoverStartTick is not null || (defersHandover && _state.Role == Role.Leader))
             return;
-        (_drainStartTick, _gracePeriodEndTick) = (_state.CurrentTick, _state.CurrentTick + graceTicks);
-        components.ShutdownCoordinator.OnDrainStarted(graceTicks);
+        _handoverStartTick = _state.CurrentTick;
         if (components.ActiveRepair is null)
             components.Autopilot.OnDraining();
     }

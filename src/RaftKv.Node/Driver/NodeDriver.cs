@@ -154,7 +154,7 @@ public sealed class NodeDriver
         else if (input is FaultInput fault)
             Stop(fault.Reason);
         else if (input is ApplicationDrainStartedInput drainStarted)
-            _stopCoordinator.OnDrainStarted(drainStarted.GraceTicks);
+            _stopCoordinator.OnDrainStarted(drainStarted.GraceTicks, drainStarted.DefersHandover);
         else if (input is ApplicationDrainedInput drainCompleted)
             _stopCoordinator.OnDrained(drainCompleted);
         else if (input is ShutdownTimeoutInput)

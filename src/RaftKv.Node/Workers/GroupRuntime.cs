@@ -192,10 +192,10 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     public Task<OutgoingSnapshotReader?> OpenBackupSnapshotAsync() => _machineRunner.OpenBackupSnapshotAsync();
 
     /// <inheritdoc cref="RaftNode.PrepareStopAsync"/>
-    public Task DrainAsync(long graceTicks)
+    public Task DrainAsync(long graceTicks, bool defersHandover)
     {
         if (!_driverRunner.WhenRolesHandedOver.IsCompleted)
-            Post(new ApplicationDrainStartedInput(graceTicks));
+            Post(new ApplicationDrainStartedInput(graceTicks) { DefersHandover = defersHandover });
         return _driverRunner.WhenRolesHandedOver;
     }
 

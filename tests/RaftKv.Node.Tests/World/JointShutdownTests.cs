@@ -30,6 +30,26 @@ public sealed class JointShutdownTests
         cluster.RunUntil(() => cluster.Nodes.All(node => !node.IsWorking), Second / 10);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_leader_that_defers_its_handover_keeps_its_term_and_its_quorum_until_it_hands_over(bool stopAll)
+    {
+        SimulatedCluster cluster = Settled(1);
+        SimulatedNode leader = cluster.Leader!;
+        SimulatedNode[] others = [.. cluster.Nodes.Where(node => stopAll && node != leader)];
+        leader.PostInput(new ApplicationDrainStartedInput(GraceTicks) { DefersHandover = true });
+        Drain(others);
+        Stop(others);
+        cluster.Run(3 * Second);
+
+        WriteAt(cluster, leader);
+        Assert.Same(leader, cluster.Leader);
+        Assert.False(leader.Driver!.HasHandedOverRoles);
+        Drain(leader);
+        cluster.RunUntil(() => cluster.Leader != leader, Second / 10);
+    }
+
     [Fact]
     public void Followers_stay_until_the_leader_has_saved_its_last_backup()
     {

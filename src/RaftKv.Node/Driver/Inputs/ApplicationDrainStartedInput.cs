@@ -7,4 +7,7 @@ namespace RaftKv.Node.Driver;
 internal sealed class ApplicationDrainStartedInput(long graceTicks) : NodeInput
 {
     public long GraceTicks => graceTicks;
+
+    /// <summary>Whether a leader keeps its roles until this input is repeated without this flag, or a stop is requested.</summary>
+    public bool DefersHandover { get; init; }
 }
