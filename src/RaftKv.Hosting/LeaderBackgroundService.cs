@@ -13,7 +13,8 @@ namespace RaftKv.Hosting;
 /// shutdown, and after <see cref="TimeToLive"/> if the leader crashes, is paused or loses contact with the cluster. While the cluster is unavailable,
 /// the service waits. If <see cref="LeadAsync"/> throws because the cluster is unavailable, or after its leadership has ended, the exception is
 /// logged and the replica campaigns again. If it throws because a replicated object has a fault on this replica, the replica leaves the election
-/// until the object runs again. Any other exception releases the leadership, and is then handled as in any <see cref="BackgroundService"/>. A timer
+/// until the object runs again. Any other exception releases the leadership, and is then handled as in any <see cref="BackgroundService"/>. By
+/// default, the application exits with code 1. The next leader may fail in the same way, so catch the failures of the services that you call. A timer
 /// starts again with each leader, so for periodic work use an <see cref="IScheduledJob"/>.
 /// </remarks>
 /// <param name="store">The store that runs the election.</param>
@@ -89,6 +90,11 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
             catch (Exception failure) when (IsTransient(failure))
             {
                 HostingLog.TurnEnded(gate.Logger, GetType().Name, failure.Message);
+            }
+            catch (Exception) when (!stoppingToken.IsCancellationRequested)
+            {
+                gate.SetExitCodeIfFailureStopsHost();
+                throw;
             }
             await PauseAsync().ConfigureAwait(false);
         }

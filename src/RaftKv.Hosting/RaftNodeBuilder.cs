@@ -40,8 +40,13 @@ public sealed class RaftNodeBuilder
     /// command, and compare it in <c>Apply</c> with the term of the command's position.
     /// <para>
     /// A job that returns does not run again in that term. If it throws because the cluster is unavailable, or after its token was canceled, the
-    /// exception is logged, and the job starts again when this member leads, after at least a second. Any other exception is handled as in a
-    /// <see cref="BackgroundService"/>. The setting <c>RaftKv:SuspendBackgroundWork</c> suspends the job.
+    /// exception is logged, and the job starts again when this member leads, after at least a second. Any other exception stops the
+    /// application with exit code 1. The next leader may fail in the same way, so catch the failures of the services that you call. With
+    /// <see cref="BackgroundServiceExceptionBehavior.Ignore"/>, the job runs again instead, after a delay that grows from a second to a minute.
+    /// </para>
+    /// <para>
+    /// At shutdown, the member keeps its leadership until its jobs have ended, for up to three seconds. The setting
+    /// <c>RaftKv:SuspendBackgroundWork</c> suspends the job.
     /// </para>
     /// </remarks>
     public RaftNodeBuilder AddLeaderJob(Func<IServiceProvider, Term, CancellationToken, Task> job)

@@ -52,7 +52,12 @@ internal sealed class PeerHttpUpgradeMiddleware(IServiceProvider services) : ISt
     }
 
     /// <summary>Completes when the members have handed over their votes and leadership.</summary>
-    public Task PrepareStopAsync(TimeSpan gracePeriod) => Task.WhenAll(_members.Select(member => member.PrepareStopAsync(gracePeriod)));
+    /// <remarks>It skips a member that waits for its leader jobs, because they must not delay the draining of requests.</remarks>
+    public Task PrepareStopAsync(TimeSpan gracePeriod) => Task.WhenAll(_members.Select(member =>
+    {
+        Task handoverTask = member.PrepareStopAsync(gracePeriod);
+        return member.IsHandoverDelayed ? Task.CompletedTask : handoverTask;
+    }));
 
     /// <inheritdoc cref="HttpRequestDrainer.DrainAsync"/>
     public Task DrainAsync() => _drainer.DrainAsync();

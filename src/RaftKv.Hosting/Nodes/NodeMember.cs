@@ -8,7 +8,8 @@ namespace RaftKv.Hosting.Nodes;
 
 /// <summary>Owns the node and the state machine of <c>AddRaftNode</c>, from before they are opened until they are closed.</summary>
 [SuppressMessage("Usage", "CA2213", Justification = "The token source has no timer, and StopAsync closes the node.")]
-internal sealed class NodeMember(RaftKvOptions hostingOptions, RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> createMachine)
+internal sealed class NodeMember(
+    RaftKvOptions hostingOptions, RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> createMachine, LeaderJobCoordinator leaderJobs)
     : IHostedMember, IAsyncDisposable
 {
     private const string DisputeMessage =
@@ -31,6 +32,10 @@ internal sealed class NodeMember(RaftKvOptions hostingOptions, RaftNodeOptions o
     public RaftKvOptions HostingOptions => hostingOptions;
 
     public RaftNodeOptions Options => options;
+
+    public LeaderJobCoordinator LeaderJobs => leaderJobs;
+
+    public bool IsHandoverDelayed => leaderJobs.DelaysHandover;
 
     /// <summary>The node, or null until it is open.</summary>
     public RaftNode? Node => _node;
@@ -90,7 +95,7 @@ internal sealed class NodeMember(RaftKvOptions hostingOptions, RaftNodeOptions o
 
     public Task PrepareStopAsync(TimeSpan gracePeriod)
     {
-        Task handoverTask = _node?.PrepareStopAsync(gracePeriod) ?? Task.CompletedTask;
+        Task handoverTask = leaderJobs.PrepareStopAsync(_node, gracePeriod);
         _isDraining = true;
         return handoverTask;
     }

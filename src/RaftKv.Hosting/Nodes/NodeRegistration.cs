@@ -46,9 +46,10 @@ internal static class NodeRegistration
     {
         HostedNodeOptions options = provider.GetRequiredService<IOptionsMonitor<HostedNodeOptions>>().CurrentValue;
         RaftKvOptions sharedOptions = NodeOptionsConverter.ToSharedOptions(options);
+        LeaderJobCoordinator jobs = new(options.TimeProvider, new GuardedLogger<RaftNode>(provider));
         return MemberDirectorySelector.CreateMember(
             provider, sharedOptions,
-            convertedOptions => new NodeMember(sharedOptions, NodeOptionsConverter.ToNodeOptions(options, convertedOptions), createMachine),
+            convertedOptions => new NodeMember(sharedOptions, NodeOptionsConverter.ToNodeOptions(options, convertedOptions), createMachine, jobs),
             static member => member.Completion);
     }
 }

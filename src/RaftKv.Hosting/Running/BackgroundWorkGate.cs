@@ -17,15 +17,23 @@ internal sealed record BackgroundWorkGate(bool IsSuspended, ILogger Logger, Canc
 {
     private const string SuspendSettingName = nameof(RaftKvOptions.SuspendBackgroundWork);
 
+    /// <summary>Whether the host stops if a background service throws. False if the host is unknown.</summary>
+    public bool FailureStopsHost { get; private init; }
+
     /// <exception cref="RaftKvException">The setting is invalid.</exception>
     public static BackgroundWorkGate Of(IServiceProvider provider, string? storeKey)
     {
         ValidateConfiguration(provider);
+        IHostApplicationLifetime? lifetime = provider.GetService<IHostApplicationLifetime>();
         return new(
             IsSuspendedInConfiguration(provider) || provider.GetService<IOptionsMonitor<RaftKvOptions>>() is { } options
                 && provider.GetKeyedService<KeyValueStore>(storeKey) is not null && options.Get(storeKey).SuspendBackgroundWork,
             new GuardedLogger<KeyValueStore>(provider),
-            provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default);
+            lifetime?.ApplicationStopping ?? default)
+        {
+            FailureStopsHost = lifetime is not null && provider.GetService<IOptions<HostOptions>>()?.Value.BackgroundServiceExceptionBehavior
+                == BackgroundServiceExceptionBehavior.StopHost,
+        };
     }
 
     /// <summary>Returns the gate for a service that receives only the store. No setting applies if the application created the store.</summary>
@@ -43,6 +51,13 @@ internal sealed record BackgroundWorkGate(bool IsSuspended, ILogger Logger, Canc
         if (IsSuspended)
             HostingLog.Suspended(Logger, workName);
         return !IsSuspended;
+    }
+
+    /// <summary>Call it before a service throws. The host would exit with 0, and a process supervisor would then not restart it.</summary>
+    public void SetExitCodeIfFailureStopsHost()
+    {
+        if (FailureStopsHost && !StoppingToken.IsCancellationRequested && Environment.ExitCode == 0)
+            Environment.ExitCode = 1;
     }
 
     /// <summary>Reads the top-level setting. It also covers clients and keyed stores, so that a restore drill cannot miss one.</summary>

@@ -78,4 +78,17 @@ internal static partial class HostingLog
 
     [LoggerMessage(423, LogLevel.Warning, "A leader job of term {Term} was interrupted, and starts again when this member leads")]
     public static partial void LeaderJobInterrupted(ILogger logger, Term term, Exception failure);
+
+    [LoggerMessage(424, LogLevel.Error, "A leader job of term {Term} failed. If this member still leads, the job runs again in {Seconds} s")]
+    public static partial void LeaderJobFailed(ILogger logger, Term term, double seconds, Exception failure);
+
+    [LoggerMessage(425, LogLevel.Warning,
+        "This member leads in term {Term}, but SuspendBackgroundWork is set, so the leader jobs run on no replica. To run them, remove the setting "
+        + "or transfer the leadership")]
+    public static partial void LeaderJobsSuspended(ILogger logger, Term term);
+
+    [LoggerMessage(426, LogLevel.Warning,
+        "A leader job is still running {Seconds} s after the shutdown began, so the next leader's job can overlap it. Make the job end sooner when "
+        + "its token is canceled")]
+    public static partial void LeaderJobOverdue(ILogger logger, double seconds);
 }

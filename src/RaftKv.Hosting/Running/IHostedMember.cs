@@ -18,6 +18,9 @@ internal interface IHostedMember
     /// <summary>Describes a disagreement in the cluster that only an operator can resolve. Null if there is none.</summary>
     string? Conflict { get; }
 
+    /// <summary>Whether <see cref="PrepareStopAsync"/> is waiting for the application's leader jobs.</summary>
+    bool IsHandoverDelayed { get; }
+
     /// <summary>Opens the member, unless it is open. A failed attempt can be repeated.</summary>
     /// <exception cref="RaftKvException">The member cannot be opened, or was closed.</exception>
     Task OpenAsync();

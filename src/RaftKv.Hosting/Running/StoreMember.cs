@@ -16,6 +16,8 @@ internal sealed class StoreMember(KeyValueStore store) : IHostedMember
 
     public string? Conflict => store.Status.Conflict;
 
+    public bool IsHandoverDelayed => false;
+
     public Task OpenAsync() => store.StartAsync();
 
     public async Task ConfirmQuorumAsync(CancellationToken cancellationToken) =>

@@ -20,6 +20,8 @@ internal sealed class TallyCluster(bool usesHttpPort) : IAsyncDisposable
 
     public Action<RaftNodeBuilder>? AddFeatures { get; init; }
 
+    public IConfiguration? Settings { get; init; }
+
     public IEnumerable<WebApplication> Replicas => _replicas.Values;
 
     public WebApplication this[int index] => _replicas[index];
@@ -37,6 +39,8 @@ internal sealed class TallyCluster(bool usesHttpPort) : IAsyncDisposable
             ["RaftKv:Peers"] = peers, ["RaftKv:SharedSecret"] = "the secret of the stores",
             ["RaftKv:RequestTimeout"] = TestHost.RequestTime, ["RaftKv:LogSegmentBytes"] = "65536",
         });
+        if (Settings is not null)
+            builder.Configuration.AddConfiguration(Settings);
         RaftNodeBuilder node =
             builder.AddRaftNode((_, _) => CreateMachine(index), static options => options.AttestationInterval = TimeSpan.FromMilliseconds(500));
         if (usesHttpPort)
