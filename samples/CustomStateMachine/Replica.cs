@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using RaftKv.Hosting;
@@ -15,7 +16,8 @@ internal static class Replica
         // CheckpointBytes is far below the default, so that this short run writes checkpoints.
         builder.AddRaftNode((_, _) => new LedgerMachine { CheckpointBytes = 10_000 }).AddLeaderJob(EndDaysAsync);
         IHost host = builder.Build();
-        if (builder.Configuration["restore"] is { Length: > 0 } path)
+        // builder.Configuration would also read an environment variable named RESTORE.
+        if (new ConfigurationBuilder().AddCommandLine(args).Build()["restore"] is { Length: > 0 } path)
         {
             using FileStream backup = File.OpenRead(path);
             ClusterRecovery.Restore(GetLedger(host.Services).Options, backup, _ => new LedgerMachine());

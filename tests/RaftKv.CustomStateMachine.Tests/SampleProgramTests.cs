@@ -6,6 +6,21 @@ namespace RaftKv.CustomStateMachine.Tests;
 /// <summary>The sample as a user runs it.</summary>
 public sealed class SampleProgramTests
 {
+    [Fact]
+    public void A_replica_restores_only_if_an_argument_says_so()
+    {
+        Environment.SetEnvironmentVariable("RESTORE", "absent.backup");
+        try
+        {
+            Assert.Null(Record.Exception(static () => Replica.Build(["--RaftNode:InMemory=true"]).Dispose()));
+            Assert.Throws<FileNotFoundException>(static () => Replica.Build(["--RaftNode:InMemory=true", "--restore=absent.backup"]));
+        }
+        finally
+        {
+            Environment.SetEnvironmentVariable("RESTORE", null);
+        }
+    }
+
     [Long]
     [Fact]
     public async Task The_sample_program_exits_with_matching_audits()

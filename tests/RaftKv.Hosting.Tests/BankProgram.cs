@@ -64,12 +64,12 @@ internal static partial class BankProgram
         Shown().Match(File.ReadAllText(Path.Combine(PackageFeed.Root, "docs", "using", "own-state.md"))).Groups[1].Value;
 
     /// <summary>Writes a program into a new folder, and returns the file to run.</summary>
-    public static string Build(string text, string folder)
+    public static string Build(string text, string folder, string surroundings = Surroundings)
     {
         Directory.CreateDirectory(folder);
         CSharpCompilation compilation = CSharpCompilation.Create(
             "Bank",
-            [CSharpSyntaxTree.ParseText(text), CSharpSyntaxTree.ParseText(Surroundings)],
+            [CSharpSyntaxTree.ParseText(text), CSharpSyntaxTree.ParseText(surroundings)],
             References,
             new CSharpCompilationOptions(OutputKind.ConsoleApplication, nullableContextOptions: NullableContextOptions.Enable));
         Type json = Assembly.LoadFrom(PathOf("System.Text.Json.SourceGeneration"))

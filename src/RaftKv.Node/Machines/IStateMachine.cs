@@ -44,6 +44,10 @@ public interface IStateMachine
     /// <summary>Applies commands in order. The changes need not be durable, because the log has the commands.</summary>
     /// <param name="commands">At least one command, in log order. Valid until the call returns.</param>
     /// <param name="results">Receives the results. Valid until the call returns.</param>
+    /// <remarks>
+    /// Builds that run together must treat each command identically, so a new command needs a new <see cref="Command.Format"/>. See "Add a command
+    /// in a rolling update" in docs/using/hosting-a-state-machine.md.
+    /// </remarks>
     void Apply(ReadOnlySpan<Command> commands, ICommandResults results);
 
     /// <summary>

@@ -122,6 +122,10 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
     /// <summary>Applies a command. The same commands must produce the same state on every member, so do not use clocks or random numbers.</summary>
     /// <param name="command">The proposed bytes. Reject invalid ones with a result, because an exception would stop every member.</param>
     /// <returns>The result for the proposer, or <c>default</c> for none. It is not copied, so do not change the bytes afterwards.</returns>
+    /// <remarks>
+    /// Builds that run together must treat each command identically, so a new command needs a new <see cref="Format"/>. See "Add a command
+    /// in a rolling update" in docs/using/hosting-a-state-machine.md.
+    /// </remarks>
     protected abstract ReadOnlyMemory<byte> Apply(ReadOnlySpan<byte> command);
 
     /// <summary>Writes the whole state, without changing it. Commands wait meanwhile, but <see cref="Read"/> does not.</summary>
