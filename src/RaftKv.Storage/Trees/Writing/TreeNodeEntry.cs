@@ -139,12 +139,18 @@ internal readonly unsafe struct TreeNodeEntry
         if ((left._keyPrefixLength | right._keyPrefixLength) == 0)
             return left.InlineKeySuffix.CommonPrefixLength(right.InlineKeySuffix);
         int shorterLength = Math.Min(left.InlineKeyLength, right.InlineKeyLength);
-        int start = left._keyPrefix == right._keyPrefix ? Math.Min(shorterLength, Math.Min(left._keyPrefixLength, right._keyPrefixLength)) : 0;
-        for (int i = start; i < shorterLength; i++)
+        for (int length = 0; length < shorterLength;)
         {
-            if (left.KeyByteAt(i) != right.KeyByteAt(i))
-                return i;
+            ReadOnlySpan<byte> leftBytes = left.ContiguousKeyBytesFrom(length);
+            ReadOnlySpan<byte> rightBytes = right.ContiguousKeyBytesFrom(length);
+            int equalCount = leftBytes.CommonPrefixLength(rightBytes);
+            length += equalCount;
+            if (equalCount < Math.Min(leftBytes.Length, rightBytes.Length))
+                return length;
         }
         return shorterLength;
     }
+
+    private ReadOnlySpan<byte> ContiguousKeyBytesFrom(int index) =>
+        index < _keyPrefixLength ? new(_keyPrefix + index, _keyPrefixLength - index) : InlineKeySuffix[(index - _keyPrefixLength)..];
 }
