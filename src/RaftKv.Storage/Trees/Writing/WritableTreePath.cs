@@ -61,6 +61,17 @@ internal sealed unsafe class WritableTreePath(NodePageBuilder builder)
         return page;
     }
 
+    /// <summary>Whether a descent for a key would end in this path's leaf.</summary>
+    public bool LeadsTo(ReadOnlySpan<byte> key)
+    {
+        for (int depth = 0; depth < LeafDepth; depth++)
+        {
+            if (PageAt(depth).FindChildIndex(key, File) != _childIndexes[depth])
+                return false;
+        }
+        return true;
+    }
+
     /// <summary>Returns the separator before the next leaf, or empty if this is the last leaf.</summary>
     public byte[] GetNextLeafSeparator()
     {
