@@ -101,6 +101,13 @@ internal sealed class BufferedVersionWriter(TreeStore store, MvccOptions options
         RemoveKeys(transaction, MvccTreeId.OlderBufferedKeys, startKey, endKey);
     }
 
+    /// <summary>Removes one key from both lists of waiting keys.</summary>
+    public void RemoveKey(TreeTransaction transaction, ReadOnlySpan<byte> key)
+    {
+        store.Writer.Delete(transaction, MvccTreeId.BufferedKeys, key);
+        store.Writer.Delete(transaction, MvccTreeId.OlderBufferedKeys, key);
+    }
+
     /// <summary>Removes a range of keys from one of the two lists of waiting keys.</summary>
     public void RemoveKeys(TreeTransaction transaction, int treeId, ReadOnlySpan<byte> startKey, ReadOnlySpan<byte> endKey)
     {
