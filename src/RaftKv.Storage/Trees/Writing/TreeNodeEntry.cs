@@ -131,7 +131,12 @@ internal readonly unsafe struct TreeNodeEntry
         return key;
     }
 
-    public byte KeyByteAt(int index) => index < _keyPrefixLength ? _keyPrefix[index] : _keySuffix[index - _keyPrefixLength];
+    /// <summary>Whether the key's inline part starts with some bytes.</summary>
+    public bool StartsWith(ReadOnlySpan<byte> bytes)
+    {
+        fixed (byte* start = bytes)
+            return CommonPrefixLength(this, FromBytes(start, bytes.Length, null, null, 0, 0)) == bytes.Length;
+    }
 
     /// <summary>Returns the length of the common prefix of two keys' inline parts.</summary>
     public static int CommonPrefixLength(in TreeNodeEntry left, in TreeNodeEntry right)
