@@ -52,6 +52,9 @@ internal static class HistoryKeyCodec
     public static (long Revision, int SubRevision) ReadRevisionSuffix(ReadOnlySpan<byte> suffix)
         => (BinaryPrimitives.ReadInt64BigEndian(suffix), BinaryPrimitives.ReadInt32BigEndian(suffix[8..]));
 
+    /// <summary>Returns the revision from the end of a history key.</summary>
+    public static long RevisionOf(ReadOnlySpan<byte> historyKey) => BinaryPrimitives.ReadInt64BigEndian(historyKey[^RevisionSuffixBytes..]);
+
     /// <summary>Whether bytes from an untrusted source are a key of the history tree.</summary>
     public static bool IsValid(ReadOnlySpan<byte> historyKey)
     {
