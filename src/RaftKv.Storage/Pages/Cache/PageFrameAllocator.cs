@@ -7,12 +7,15 @@ namespace RaftKv.Storage.Pages;
 /// <remarks>
 /// Running accesses may still read an unlinked frame, so some frames are evicted in advance. Dirty frames are never evicted. The budget, which
 /// includes the page table, is never exceeded. When no frame is free, an access (see PageReader) waits for older accesses to end, and the oldest
-/// access can use reserved frames.
+/// accesses can use reserved frames.
 /// </remarks>
 internal sealed unsafe class PageFrameAllocator : IDisposable
 {
     private const int EvictionBatchSize = 64;
+    private const int SpareFramesPerReaderSlot = 8;
+    private const int SpareFramesMaxDivisor = 32;
     private const int SpinsBeforeSleep = 256;
+    private const int WaiterSleepMillisecondsMax = 100;
     private const int ScanFramesDivisor = 32;
     private const int FramesPerScanMax = 256;
 
@@ -27,6 +30,7 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     private readonly PageFramePool _framePool;
     private readonly int _spareFramesMin;
     private readonly int _framesPerEviction;
+    private readonly List<FrameWaiter> _waiters = [];
     private uint _evictionClockHand;
     private int _evictionsToSkip;
     private bool _disposed;
@@ -62,26 +66,70 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     /// </remarks>
     public long Take(ReaderSlot readerSlot)
     {
-        long? startedAt = null;
-        for (SpinWait spinner = default; ; spinner = SpinOnce(spinner))
+        FrameWaiter waiter;
+        using (Uninterruptible.Enter(_lock))
         {
-            using (Uninterruptible.Enter(_lock))
-            {
-                if (TryTake(readerSlot, out long frameAddress))
-                    return frameAddress;
-            }
-            // Measure the time instead of counting sleeps, because the shortest sleep on Windows takes 15.6 ms.
-            startedAt ??= TimeProvider.System.GetTimestamp();
-            if (TimeProvider.System.GetElapsedTime(startedAt.Value) >= FreeFrameWaitMax)
-                throw CreateCacheFullError("was held by operations that take more than half a minute");
+            if (TryTake(readerSlot, out long frameAddress))
+                return frameAddress;
+            waiter = new FrameWaiter(readerSlot);
+            _waiters.Add(waiter);
+        }
+        try
+        {
+            return WaitForFrame(waiter);
+        }
+        finally
+        {
+            RemoveWaiter(waiter);
         }
     }
 
-    private static SpinWait SpinOnce(SpinWait spinner)
+    // The end of an access signals nobody, so the first waiter polls for all. If each did, they would take the processors from the older accesses.
+    private long WaitForFrame(FrameWaiter waiter)
     {
-        Uninterruptible.Run(SpinsBeforeSleep, threshold => spinner.SpinOnce(threshold));
-        return spinner;
+        // Measure the time instead of counting sleeps, because the shortest sleep on Windows takes 15.6 ms.
+        long startedAt = TimeProvider.System.GetTimestamp();
+        for (SpinWait spinner = default; ;)
+        {
+            FrameWaiter? readyWaiter;
+            bool isPoller;
+            using (Uninterruptible.Enter(_lock))
+            {
+                if (TryTake(waiter.ReaderSlot, out long frameAddress))
+                    return frameAddress;
+                readyWaiter = FindReadyWaiter();
+                isPoller = _waiters[0] == waiter;
+            }
+            readyWaiter?.Wake();
+            if (TimeProvider.System.GetElapsedTime(startedAt) >= FreeFrameWaitMax)
+                throw CreateCacheFullError("was held by operations that take more than half a minute");
+            if (isPoller && spinner.Count < SpinsBeforeSleep)
+                Uninterruptible.Run(SpinsBeforeSleep, threshold => spinner.SpinOnce(threshold));
+            else
+                waiter.WaitUntilWoken(isPoller ? 1 : WaiterSleepMillisecondsMax);
+        }
     }
+
+    // Passes on the wake-up and the polling. Waiters are woken outside the lock, because they need it first.
+    private void RemoveWaiter(FrameWaiter waiter)
+    {
+        FrameWaiter? nextPoller;
+        FrameWaiter? readyWaiter;
+        using (Uninterruptible.Enter(_lock))
+        {
+            nextPoller = _waiters[0] == waiter && _waiters.Count > 1 ? _waiters[1] : null;
+            _waiters.Remove(waiter);
+            readyWaiter = FindReadyWaiter();
+        }
+        readyWaiter?.Wake();
+        if (nextPoller != readyWaiter)
+            nextPoller?.Wake();
+    }
+
+    private FrameWaiter? FindReadyWaiter() => _waiters.Find(waiter => !waiter.IsWoken && MayTake(waiter.ReaderSlot));
+
+    private bool MayTake(ReaderSlot readerSlot) =>
+        _framePool.AvailableFrameCount > 0 || _framePool.MayShareReserve(readerSlot) || _readers.IsOldestAccess(readerSlot);
 
     /// <summary>Takes a frame if that is possible without waiting.</summary>
     public bool TryTake(ReaderSlot readerSlot, out long frameAddress)
@@ -91,7 +139,7 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
         if (_framePool.AvailableFrameCount > 1)
             _ = _framePool.TryGrowPageTable();
         frameAddress = 0;
-        if (_framePool.AvailableFrameCount <= 0 && !_readers.IsOldestAccess(readerSlot))
+        if (!MayTake(readerSlot))
             return false;
         return _framePool.TryTake(out frameAddress) ? true : throw CreateCacheFullError(CacheInUseMessage);
     }
@@ -136,7 +184,10 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     // Evicts frames in advance, because an evicted frame is reusable only after the current accesses end.
     private void EvictInAdvance()
     {
-        if (_framePool.AvailableFrameCount >= _spareFramesMin)
+        // With more readers than processors, an access lasts until its thread runs again. The spare frames serve the other readers until then.
+        long spareFrames = Math.Max(
+            _spareFramesMin, Math.Min((long)_readers.SlotCount * SpareFramesPerReaderSlot, _framePool.FrameBudget / SpareFramesMaxDivisor));
+        if (_framePool.AvailableFrameCount >= spareFrames)
         {
             // Prefer retired frames to new memory, so that a small store stays small.
             if (!_framePool.HasFreedFrame)
@@ -144,7 +195,7 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
             return;
         }
         // If nothing is evictable, back off. Otherwise the clock hand would make a full turn for every frame.
-        if (_framePool.FreeOrRetiredFrameCount < 2 * _spareFramesMin && --_evictionsToSkip < 0)
+        if (_framePool.FreeOrRetiredFrameCount < 2 * spareFrames && --_evictionsToSkip < 0)
         {
             _evictionsToSkip = EvictBatch() > 0 ? 0 : EvictionBatchSize;
             _readers.AdvanceEpoch();     // so that new accesses do not delay the reuse of these frames

@@ -62,6 +62,11 @@ internal sealed unsafe class PageFramePool : IDisposable
     /// <summary>Bytes of native memory in use.</summary>
     public long NativeMemoryBytes => _slabs.CommittedBytes + _table.RootBytes;
 
+    /// <summary>Whether an access may take a reserved frame although it is not the oldest, because retired frames wait for its end too.</summary>
+    /// <remarks>Otherwise all preempted readers would have to finish one by one, in the order of their age.</remarks>
+    public bool MayShareReserve(ReaderSlot readerSlot) => -AvailableFrameCount < (_framesMax - FrameBudget - ReserveFramesMin) / 2
+        && _retiredMemory.TryPeek(out RetiredMemory oldest) && readerSlot.AccessEpoch <= oldest.Epoch;
+
     /// <summary>Takes an uninitialized frame, from the reserve if necessary. Returns false if there is none.</summary>
     public bool TryTake(out long frameAddress)
     {
@@ -104,6 +109,8 @@ internal sealed unsafe class PageFramePool : IDisposable
         if (_retiredMemory.Peek().Epoch == _readers.ReclamationEpoch)
             _readers.AdvanceEpoch();
         long oldestEpoch = _readers.OldestAccessEpoch();
+        if (_retiredMemory.Peek().Epoch >= oldestEpoch)
+            return;
         _readers.ListPinnedFrames(_pinnedFrames);       // read this second: a reader publishes its held frame before it ends its access
         for (int i = _retiredMemory.Count; i > 0 && _retiredMemory.Peek().Epoch < oldestEpoch; i--)
         {
