@@ -49,7 +49,7 @@ internal sealed class SortedRangeReader(VersionReader versionReader, RangeQuery 
             if ((keyBytes - (ExcessItemsBeforeTrimMin * MvccStore.KeyBytesMax)) / 2 > _bytesMax)
                 return TruncatedResult(RangeKeyCounter.CountAtRevision(versionReader, interval, revision));
         }
-        List<KeyValue> topItems = SortAndTake(items, _limit);
+        List<KeyValue> topItems = isSortedByKey ? items : SortAndTake(items, _limit);
         if (topItems.Sum(item => ItemBytesWithoutValue(item) + (query.KeysOnly ? 0 : item.ValueLength)) > _bytesMax)
             return TruncatedResult(keysInRange);
         bool hasMore = matchCount > _limit;
