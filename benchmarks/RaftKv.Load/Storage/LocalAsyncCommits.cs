@@ -21,7 +21,7 @@ internal sealed class LocalAsyncCommits : IMeasurement
     public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
         using LocalStore store = LocalStore.Open(Path.Combine(directory, "local"), new LocalStoreOptions { CacheBytes = CacheBytes });
-        using SqlitePeer sqlite = new(directory, CacheBytes);
+        using SqlitePeer sqlite = new(directory, CacheBytes, isExclusive: true);
         using SemaphoreSlim connection = new(1);
         (Readings Readings, Func<int, Task> Commit)[] sides = [(new("RaftKv"), CommitLocallyAsync), (new(PeerKind.SqliteName), CommitToSqliteAsync)];
         // Run 0 warms up.

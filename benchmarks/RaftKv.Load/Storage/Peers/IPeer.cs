@@ -19,9 +19,9 @@ internal interface IPeer : IDisposable
     /// <summary>Reads keys; returns how many were found. Any thread.</summary>
     long PointReads(ReadOnlySpan<int> numbers, Workload workload);
 
-    /// <summary>Reads ranges of a hundred entries; returns the bytes seen.</summary>
+    /// <summary>Copies ranges of a hundred entries; returns the bytes copied.</summary>
     long Ranges(ReadOnlySpan<int> numbers, Workload workload);
 
-    /// <summary>Walks everything; returns the bytes seen.</summary>
+    /// <summary>Copies every entry; returns the bytes copied.</summary>
     long Scan();
 }

@@ -75,7 +75,7 @@ internal sealed unsafe class LmdbPeer : IPeer
             int result = Lmdb.mdb_cursor_get(cursor, &k, &v, Lmdb.SetRange);
             for (int i = 0; i < 100 && result == 0; i++)
             {
-                bytes += (long)(k.Size + v.Size) + (*(byte*)v.Data & 0);
+                bytes += ScannedEntry.Copy(new(k.Data, (int)k.Size), new(v.Data, (int)v.Size));
                 result = Lmdb.mdb_cursor_get(cursor, &k, &v, Lmdb.Next);
             }
         }
@@ -94,7 +94,7 @@ internal sealed unsafe class LmdbPeer : IPeer
         int result = Lmdb.mdb_cursor_get(cursor, &k, &v, Lmdb.First);
         while (result == 0)
         {
-            bytes += (long)(k.Size + v.Size) + (*(byte*)v.Data & 0);
+            bytes += ScannedEntry.Copy(new(k.Data, (int)k.Size), new(v.Data, (int)v.Size));
             result = Lmdb.mdb_cursor_get(cursor, &k, &v, Lmdb.Next);
         }
         Lmdb.mdb_cursor_close(cursor);

@@ -48,7 +48,7 @@ internal sealed class MvccPeer(string directory, long cacheBytes = LoggedPeer.Ca
         for (int i = 0; i < countMax && found; i++)
         {
             ReadOnlySpan<byte> value = cursor.Value;
-            bytes += cursor.Key.Length + value.Length + (value[0] & 0);
+            bytes += ScannedEntry.Copy(cursor.Key, value);
             found = cursor.MoveNext();
         }
         return bytes;

@@ -5,7 +5,9 @@ namespace RaftKv.Load.Storage.Peers;
 /// <summary>A store that can be measured: its name and how to open it in a directory.</summary>
 /// <param name="Id">How it is called on the command line.</param>
 /// <param name="Name">How it is called in tables.</param>
-/// <param name="Open">Opens it in a directory, with a cache of the given bytes. Null gives a cache that holds all the data.</param>
+/// <param name="Open">
+/// Opens it in a directory, for one thread and with a cache of the given bytes. Null gives a cache that holds all the data, and allows more threads.
+/// </param>
 internal sealed record PeerKind(string Id, string Name, Func<string, long?, IPeer> Open)
 {
     public const string Tree = "RaftKv tree";
@@ -18,7 +20,7 @@ internal sealed record PeerKind(string Id, string Name, Func<string, long?, IPee
     private static readonly (PeerKind Kind, string Library, string Package)[] Foreign =
     [
         (new PeerKind("lmdb", LmdbName, (directory, _) => new LmdbPeer(directory)), Lmdb.Library, "liblmdb0"),
-        (new PeerKind("sqlite", SqliteName, (directory, cache) => new SqlitePeer(directory, cache ?? ForeignCacheBytes)),
+        (new PeerKind("sqlite", SqliteName, (directory, cache) => new SqlitePeer(directory, cache ?? ForeignCacheBytes, isExclusive: cache > 0)),
             Sqlite.Library, "libsqlite3-0"),
         (new PeerKind("rocksdb", "RocksDB", (directory, cache) => new RocksPeer(directory, cache ?? ForeignCacheBytes)),
             Rocks.Library, "librocksdb7.8"),

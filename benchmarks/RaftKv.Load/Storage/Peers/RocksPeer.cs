@@ -107,9 +107,9 @@ internal sealed unsafe class RocksPeer : IPeer
         long bytes = 0;
         for (int i = 0; i < entriesMax && Rocks.rocksdb_iter_valid(iterator) != 0; i++)
         {
-            Rocks.rocksdb_iter_key(iterator, out nuint keyBytes);
+            byte* key = Rocks.rocksdb_iter_key(iterator, out nuint keyBytes);
             byte* value = Rocks.rocksdb_iter_value(iterator, out nuint valueBytes);
-            bytes += (long)(keyBytes + valueBytes) + (*value & 0);
+            bytes += ScannedEntry.Copy(new(key, (int)keyBytes), new(value, (int)valueBytes));
             Rocks.rocksdb_iter_next(iterator);
         }
         return bytes;

@@ -5,9 +5,12 @@ internal sealed class SqliteConnection : IDisposable
 {
     private readonly nint _connection;
 
-    public SqliteConnection(string path, long cacheBytes)
+    public SqliteConnection(string path, long cacheBytes, bool isExclusive)
     {
         Sqlite.Check(Sqlite.sqlite3_open_v2(path, out _connection, Sqlite.ReadWriteCreateWithoutMutex, 0));
+        // This comes first, so that the index of the log is in private memory.
+        if (isExclusive)
+            Execute("PRAGMA locking_mode=EXCLUSIVE");
         Execute("PRAGMA journal_mode=WAL");
         Execute("PRAGMA synchronous=FULL");
         Execute($"PRAGMA cache_size=-{cacheBytes / 1024}");

@@ -3,18 +3,21 @@ using System.Collections.Concurrent;
 namespace RaftKv.Load.Storage.Peers;
 
 /// <summary>SQLite with its log in WAL mode, every commit flushed, a table without row ids and the given cache per connection.</summary>
+/// <remarks>Exclusive locking saves the file locks, but allows only one connection, and so only one thread at a time.</remarks>
 internal sealed unsafe class SqlitePeer : IPeer
 {
     private readonly string _path;
     private readonly long _cacheBytes;
+    private readonly bool _isExclusive;
     private readonly SqliteConnection _writer;
     private readonly ConcurrentBag<SqliteConnection> _readers = [];
 
-    public SqlitePeer(string directory, long cacheBytes)
+    public SqlitePeer(string directory, long cacheBytes, bool isExclusive)
     {
+        _isExclusive = isExclusive;
         _cacheBytes = cacheBytes;
         _path = Path.Combine(directory, "entries.db");
-        _writer = new SqliteConnection(_path, cacheBytes);
+        _writer = new SqliteConnection(_path, cacheBytes, isExclusive);
     }
 
     public void Load(ReadOnlySpan<int> numbers, Workload workload)
@@ -94,7 +97,8 @@ internal sealed unsafe class SqlitePeer : IPeer
     // One transaction serves all reads of a call, as one snapshot does for the other stores. Otherwise each read would take a file lock.
     private SqliteConnection BeginRead()
     {
-        SqliteConnection connection = _readers.TryTake(out SqliteConnection? reader) ? reader : new SqliteConnection(_path, _cacheBytes);
+        SqliteConnection connection = _isExclusive ? _writer
+            : _readers.TryTake(out SqliteConnection? reader) ? reader : new SqliteConnection(_path, _cacheBytes, isExclusive: false);
         connection.Execute("BEGIN");
         return connection;
     }
@@ -102,20 +106,21 @@ internal sealed unsafe class SqlitePeer : IPeer
     private void EndRead(SqliteConnection connection)
     {
         connection.Execute("COMMIT");
-        _readers.Add(connection);
+        if (!_isExclusive)
+            _readers.Add(connection);
     }
 
     private static long Walk(nint statement)
     {
         long bytes = 0;
         while (Sqlite.sqlite3_step(statement) == Sqlite.HasRow)
-        {
-            bytes += Sqlite.sqlite3_column_bytes(statement, 0) + Sqlite.sqlite3_column_bytes(statement, 1);
-            bytes += *Sqlite.sqlite3_column_blob(statement, 1) & 0;
-        }
+            bytes += ScannedEntry.Copy(Column(statement, 0), Column(statement, 1));
         Sqlite.Check(Sqlite.sqlite3_reset(statement));
         return bytes;
     }
+
+    private static ReadOnlySpan<byte> Column(nint statement, int column) =>
+        new(Sqlite.sqlite3_column_blob(statement, column), Sqlite.sqlite3_column_bytes(statement, column));
 
     // The bytes stay where they are until the statement has run, so SQLite need not copy them: destructor 0.
     private static void Bind(nint statement, int index, byte* data, int bytes)

@@ -44,7 +44,7 @@ internal sealed class TreePeer(string directory) : LoggedPeer(directory)
         for (int i = 0; i < countMax && found; i++)
         {
             ReadOnlySpan<byte> value = cursor.Value;
-            bytes += cursor.Key.Length + value.Length + (value[0] & 0);
+            bytes += ScannedEntry.Copy(cursor.Key, value);
             found = cursor.MoveNext();
         }
         return bytes;
