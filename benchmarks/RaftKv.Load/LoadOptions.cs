@@ -104,7 +104,7 @@ internal sealed class LoadOptions(ParseResult parsed)
         {
             NamesArgument,
             Count("--seconds", "Length of a run (20; steady: 30; costs: 2; overload: 12 to 20)"),
-            Count("--runs", "How often a comparison is repeated (3; costs: 5)"),
+            Count("--runs", "How often a comparison is repeated (3; costs: 5; engine: 15)"),
             Count("--warm-up", "Seconds of load before measuring (2; at most: costs 20, postgres 60, overload 4); a non-native server needs 15"),
             Counts("--rates", "Requests a second of the steady load (500)"),
             Counts("--clients", "Callers, each with one request in flight"),
@@ -114,7 +114,7 @@ internal sealed class LoadOptions(ParseResult parsed)
             Count("--round-trip", "For costs: milliseconds that are added to each round trip between members"),
             Count("--flush", "For costs: milliseconds that are added to each flush of a member; needs cc"),
             Count("--minutes", "Length of endurance (10, at least 2) and of limits (20)"),
-            Count("--megabytes", "Of values in limits (2048), backup-encryption (256), and the other backups (1024)"),
+            Count("--megabytes", "Of values in limits (2048), readers (512), backup-encryption (256), and the other backups (1024)"),
             Counts("--store-sizes", "MiB of keys and values in scale (1024,10240)"),
             Count("--groups", "Groups of three members (1000)"),
             Count("--replicas", "Processes that find each other (20, at least 5)"),
@@ -126,6 +126,7 @@ internal sealed class LoadOptions(ParseResult parsed)
             new Option<string>("--rows")
             {
                 Description = $"For postgres: some of {string.Join(',', Databases.PostgresComparison.RowNames)}. "
+                    + $"For engine: some of {string.Join(',', Storage.EngineCosts.RowNames)}. "
                     + $"For costs: some of {string.Join(',', Databases.MemberCosts.RowNames)}. "
                     + $"For overload: some of {string.Join(',', Overload.Overloads.RowNames)}",
             },
@@ -134,7 +135,7 @@ internal sealed class LoadOptions(ParseResult parsed)
                 .AcceptOnlyFromAmong("real", "slow"),
             new Option<string>("--profile") { Description = "For postgres: a folder for a CPU profile of RaftKv in each row; needs perf" },
             new Option<string>("--shop") { Description = "For starts: samples/Orders as a native program" },
-            new Option<string>("--release") { Description = "For costs, overload, space, startup and *-release: a release's built clone" },
+            new Option<string>("--release") { Description = "A release's built clone, to measure beside this build; see benchmarks/README.md" },
             new Option<string>("--directory") { Description = "A folder on the disk to be measured (the temporary one)" },
             new Option<bool>("--threads") { Description = "Print the servers' process ids, and a request's time and context switches by thread" },
             new Option<bool>("--write") { Description = "Put the figures into docs/benchmarks.md and README.md" },

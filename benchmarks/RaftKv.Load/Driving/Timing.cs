@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime;
 
 namespace RaftKv.Load.Driving;
 
@@ -10,6 +11,27 @@ internal static class Timing
         long started = Stopwatch.GetTimestamp();
         action();
         return Stopwatch.GetElapsedTime(started).TotalMilliseconds;
+    }
+
+    /// <summary>The CPU time of the whole process during an action.</summary>
+    public static double CpuMicroseconds(Action action)
+    {
+        TimeSpan before = Environment.CpuUsage.TotalTime;
+        action();
+        return (Environment.CpuUsage.TotalTime - before).TotalMicroseconds;
+    }
+
+    /// <summary>Repeats an action until the JIT compiler, whose work counts as CPU time, has been nearly idle for 0.3 s, or for about 6 s.</summary>
+    public static void RepeatUntilCompiled(Action action)
+    {
+        for (int round = 0; round < 20; round++)
+        {
+            TimeSpan compilationTime = JitInfo.GetCompilationTime();
+            for (Stopwatch watch = Stopwatch.StartNew(); watch.ElapsedMilliseconds < 300;)
+                action();
+            if (round > 0 && (JitInfo.GetCompilationTime() - compilationTime).TotalMilliseconds < 5)
+                return;
+        }
     }
 
     /// <summary>The best of three rounds, as an amount per second.</summary>

@@ -31,7 +31,7 @@ internal sealed class LocalBesideRelease : IMeasurement
             foreach ((Readings readings, LibraryContext library) in run % 2 == 0 ? sides : Enumerable.Reverse(sides))
             {
                 foreach ((string what, double value, string unit) in MeasureWith(library, options.Keys ?? 400_000))
-                    readings.Add(what, value, unit, Target.RatioAtLeast(0.9));
+                    readings.Add(what, value, unit, Target.RatioAtLeast(0.95));
             }
         }
         return Task.FromResult(sides[0].Readings.Beside(sides[1].Readings));
