@@ -19,6 +19,7 @@ public sealed class RaftCore
     private readonly Protocol _protocol;
     private readonly CompletionMonitor? _completionMonitor;
     private readonly RequestIdMonitor? _requestIdMonitor;
+    private readonly LostEntriesMonitor? _lostEntriesMonitor;
 
     /// <summary>Starts a member from a summary of its persisted state, which the core must trust. Prefer <see cref="Create"/>.</summary>
     /// <param name="options">The member's settings.</param>
@@ -42,6 +43,7 @@ public sealed class RaftCore
     {
         _completionMonitor = new CompletionMonitor(_protocol, Warn);
         _requestIdMonitor = new RequestIdMonitor(Warn);
+        _lostEntriesMonitor = new LostEntriesMonitor(_protocol, Warn);
     }
 
     /// <summary>Whether <see cref="TakeReady"/> would return work.</summary>
@@ -135,7 +137,10 @@ public sealed class RaftCore
     {
         ArgumentNullException.ThrowIfNull(message);
         message.ThrowIfReturnedToPool();
-        return _runner.Receive(message);
+        ReceiveStatus status = _runner.Receive(message);
+        if (_lostEntriesMonitor is not null && message is Heartbeat heartbeat)
+            _lostEntriesMonitor.OnHeartbeat(heartbeat, status);
+        return status;
     }
 
     /// <summary>Proposes one command.</summary>

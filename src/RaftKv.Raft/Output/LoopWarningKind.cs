@@ -20,4 +20,7 @@ public enum LoopWarningKind : byte
 
     /// <summary>A forwarded proposal has the ID of an earlier one with another payload. The leader may drop it as a duplicate.</summary>
     RequestIdReused = 5,
+
+    /// <summary>The log lacks entries that this member has acknowledged. The member needs an empty disk and a new incarnation.</summary>
+    AcknowledgedEntriesLost = 6,
 }

@@ -69,6 +69,28 @@ public sealed class LoopMistakeTests
         Assert.Equal((Role.Leader, core.Status.Last.Index), (core.Role, core.Status.Applied));
     }
 
+    [Theory]
+    [InlineData(7, 1, 1)]
+    [InlineData(7, 400, 1)]
+    [InlineData(0, 400, 1)]
+    [InlineData(0, 50, 0)]
+    [InlineData(6, 400, 0)]
+    public void Lost_entries_are_named_once_unless_the_member_awaits_readmission(long recordedDisk, int heartbeats, int expectedWarnings)
+    {
+        Configuration members = new(Pair.Voters, incarnations: recordedDisk == 0 ? [] : [new MemberIncarnation(Options.Self, recordedDisk)]);
+        RaftCore core = RaftCore.Create(Options, TermTwo, default, members, [], default);
+        List<LoopWarning> warnings = [];
+
+        for (int round = 1; round <= heartbeats; round++)
+        {
+            Assert.Equal(ReceiveStatus.IndexPastEnd, core.Receive(new Heartbeat { Header = FromLeader, Commit = new LogIndex(5), Round = round }));
+            warnings.AddRange(Run(core, 1));
+        }
+
+        Assert.Equal(expectedWarnings, warnings.Count);
+        Assert.All(warnings, static warning => Assert.Contains("new incarnation", warning.Message, StringComparison.Ordinal));
+    }
+
     [Fact]
     public void A_core_from_the_constructor_emits_no_warning() => Assert.Empty(
         Run(new RaftCore(Options, new RaftRestore { Configuration = Alone }, new SplittableRandom(1)), 400, LoopWarningKind.PersistOverdue, []));
