@@ -110,7 +110,7 @@ public sealed class CommandApplier(
         if (entry.Kind != EntryKind.Command || entry.Payload.IsEmpty)
             return;
         if (!(spoken ?? LogFormatRange.First).Covers(_format))
-            throw NodeErrorFactory.FormatNotSupported(self, _format, spoken ?? LogFormatRange.First);
+            throw NodeErrorFactory.EntryFormatNotSupported(self, _format, spoken ?? LogFormatRange.First);
         if (CommandEnvelopeCodec.TryReadDigestRequest(entry.Payload, out ReadOnlyMemory<byte> sliceStart))
         {
             RequestSliceDigest(entry.Position, sliceStart);

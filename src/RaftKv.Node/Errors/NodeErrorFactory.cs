@@ -56,6 +56,15 @@ internal static class NodeErrorFactory
             WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotSpoken };
     }
 
+    /// <summary>As <see cref="FormatNotSupported"/>, for an entry or a snapshot that may be older than the group's active format.</summary>
+    public static RaftKvException EntryFormatNotSupported(NodeId node, LogFormat format, LogFormatRange supportedFormats) =>
+        format.Machine >= supportedFormats.Min.Machine ? FormatNotSupported(node, format, supportedFormats) : new(
+            $"Member {node} must read log entries or a snapshot of format {format}, but this build supports {supportedFormats}. Activating a newer "
+            + $"format does not convert older entries. Restart the member with a build that has FormatMin {format.Machine}. Raise FormatMin only "
+            + "after every member has written a checkpoint in the newer format, and has released the log before it. The data directory needs no "
+            + "change.",
+            WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotSpoken };
+
     /// <summary>No other member has the missing entries, or too many members were damaged at once.</summary>
     public static RaftKvException IrreparableLog(string lossDescription) => new(
         $"The log is damaged and lacks {lossDescription}. No other member can repair it, or too few members are intact. Nothing was deleted. "

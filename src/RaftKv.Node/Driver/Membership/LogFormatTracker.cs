@@ -16,12 +16,14 @@ internal sealed class LogFormatTracker
 {
     private readonly NodeId _self;
     private readonly LogFormatRange _supportedFormats;
+    private readonly Configuration _configurationAtStart;
     private IReadOnlyDictionary<NodeId, LogFormatRange>? _peerFormats;
     private (LogIndex Index, LogFormat Format)? _uncommittedFormat;
 
     public LogFormatTracker(RaftStatus initialStatus, RaftCore core)
     {
         (_self, _supportedFormats) = (initialStatus.Self, initialStatus.Formats);
+        _configurationAtStart = initialStatus.Configuration;
         ActiveFormat = core.ConfigurationAt(initialStatus.Commit).Format;
         if (initialStatus.Configuration.Format != ActiveFormat)
             _uncommittedFormat = (initialStatus.ConfigurationIndex, initialStatus.Configuration.Format);
@@ -34,8 +36,14 @@ internal sealed class LogFormatTracker
     public LogFormat NewestSupportedFormat => _supportedFormats.Max;
 
     /// <summary>Returns an error if this build does not support a configuration's format; otherwise null.</summary>
-    public RaftKvException? FindUnsupportedFormatError(Configuration configuration) =>
-        FindUnsupportedFormatError(configuration, _supportedFormats, _self);
+    public RaftKvException? FindUnsupportedFormatError(Configuration configuration)
+    {
+        RaftKvException? error = FindUnsupportedFormatError(configuration, _supportedFormats, _self);
+        // A member that catches up also receives formats that the group has left behind.
+        return error is null || ReferenceEquals(configuration, _configurationAtStart)
+            ? error
+            : NodeErrorFactory.EntryFormatNotSupported(_self, configuration.Format, _supportedFormats);
+    }
 
     /// <summary>Returns an error if the given range does not cover a configuration's format; otherwise null.</summary>
     public static RaftKvException? FindUnsupportedFormatError(Configuration configuration, LogFormatRange supportedFormats, NodeId self)
