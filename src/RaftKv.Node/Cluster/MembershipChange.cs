@@ -44,6 +44,10 @@ public sealed class MembershipChange
         new(MemberChangeKind.AddLearner, node, MemberEndPoint.Format(address));
 
     /// <summary>Adds a witness: a voter that stores no data and never becomes the leader.</summary>
+    /// <remarks>
+    /// The witness of a sole voter gets its vote only when it has caught up, so start it first. The change completes once it votes. Until then,
+    /// writes continue and you can remove it.
+    /// </remarks>
     /// <param name="node">The new member's ID. Never reuse the ID of a former member.</param>
     /// <param name="address">The member's address, as an <see cref="IPEndPoint"/> or a <see cref="DnsEndPoint"/>.</param>
     public static MembershipChange AddWitness(NodeId node, EndPoint address) =>
@@ -184,7 +188,7 @@ public sealed class MembershipChange
             MemberChangeKind.Remove => !configuration.IsMember(_node),
             MemberChangeKind.Join => configuration.IsVoter(_node) || configuration.Joining.Contains(_node),
             MemberChangeKind.AddLearner => configuration.IsLearner(_node) && (_address is not null || !configuration.Joining.Contains(_node)),
-            MemberChangeKind.AddWitness => configuration.IsWitness(_node),
+            MemberChangeKind.AddWitness => configuration.IsWitness(_node) && configuration.IsVoter(_node),
             _ => configuration.IsMember(_node),
         };
     }
@@ -215,9 +219,24 @@ public sealed class MembershipChange
         return null;
     }
 
-    internal MemberChange[] ToMemberChanges()
+    /// <summary>Whether the change's witness has been added, and the leader will promote it once it has caught up.</summary>
+    internal bool AwaitsWitness(Configuration configuration) =>
+        MayJoinAsWitness && configuration.IsWitness(_node) && configuration.IsLearner(_node) && configuration.AddressOf(_node) == _address;
+
+    internal string DescribeTimeout(Configuration configuration) =>
+        IsLeadershipTransfer ? "Leadership was not transferred before the deadline."
+        : AwaitsWitness(configuration)
+            ? $"Witness {_node} was added, but has not caught up before the deadline, so it does not vote yet. Check its address {_address}, and "
+                + "start it or remove it."
+            : "The membership was not changed before the deadline.";
+
+    private bool MayJoinAsWitness => _kind == MemberChangeKind.AddWitness && !IsForced;
+
+    internal MemberChange[] ToMemberChanges(Configuration configuration)
     {
-        MemberChange memberChange = new(_kind, _node, _address);
+        // Every quorum of two voters needs the new one. If it never responded, not even its removal could be committed.
+        MemberChangeKind kind = MayJoinAsWitness && configuration.Voters.Length == 1 ? MemberChangeKind.JoinAsWitness : _kind;
+        MemberChange memberChange = new(kind, _node, _address);
         return _replacedNode == NodeId.None ? [memberChange] : [memberChange, new MemberChange(MemberChangeKind.Remove, _replacedNode)];
     }
 

@@ -94,12 +94,16 @@ public static class Changer
                 return ChangeError.InvalidAddress;
             if (change.Kind == MemberChangeKind.Readdress && !draft.IsMember(change.Node))
                 return ChangeError.UnknownMember;
-            if (draft.IsWitness(change.Node)
-                && change.Kind is not (MemberChangeKind.Remove or MemberChangeKind.AddWitness or MemberChangeKind.Readdress))
+            bool addsWitness = change.Kind is MemberChangeKind.AddWitness or MemberChangeKind.JoinAsWitness;
+            if (draft.IsWitness(change.Node) && !addsWitness && change.Kind is not (MemberChangeKind.Remove or MemberChangeKind.Readdress))
                 return ChangeError.WitnessHoldsNoData;
-            if (change.Kind == MemberChangeKind.AddWitness && current.IsMember(change.Node) && !current.IsWitness(change.Node))
+            if (addsWitness && current.IsMember(change.Node) && !current.IsWitness(change.Node))
                 return ChangeError.HoldsData;
-            draft.Apply(change);
+            // An outgoing witness would become an ordinary learner, although it has no data.
+            if (change.Kind == MemberChangeKind.JoinAsWitness && current.IsVoter(change.Node))
+                draft.Apply(change with { Kind = MemberChangeKind.AddWitness });
+            else
+                draft.Apply(change);
         }
         return draft.VoterCount > 0 && draft.HasNonWitnessVoter ? ChangeError.None : ChangeError.NoVoterLeft;
     }

@@ -62,6 +62,10 @@ internal sealed class MutableConfiguration
                 if (_learners.Contains(change.Node))
                     _joiningMembers.Add(change.Node);
                 break;
+            case MemberChangeKind.JoinAsWitness:
+                Apply(change with { Kind = MemberChangeKind.Join });
+                _witnesses.Add(change.Node);
+                break;
             case MemberChangeKind.Remove:
                 Remove(change.Node);
                 break;

@@ -119,7 +119,9 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
         long stableTicks = UpdateStableTicks(peer.Peer, eligibleTicks, uptimeTicks, nowTick);
         if (stableTicks >= StableAfterTicks)
             _crashedMembers.Remove(peer.Peer);
-        return new MemberHealth(peer.Peer, MemberKindResolver.Of(peer.Peer, configuration))
+        // A witness that is still joining has no vote either.
+        MemberKind kind = configuration.Joining.Contains(peer.Peer) ? MemberKind.Joining : MemberKindResolver.Of(peer.Peer, configuration);
+        return new MemberHealth(peer.Peer, kind)
         {
             IsLeader = peer.Peer == options.Self,
             UnreachableTicks = peer.SilentTicks,

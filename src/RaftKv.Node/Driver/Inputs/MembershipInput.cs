@@ -13,6 +13,9 @@ public abstract class MembershipInput(MembershipChange change) : RequestInput
     /// <summary>Whether an entry was appended for the request, so that the change may take effect even if the request fails.</summary>
     internal bool WasAppended { get; set; }
 
+    /// <summary>Whether the change's witness has been a member without a vote.</summary>
+    internal bool HasAwaitedWitness { get; set; }
+
     /// <summary>The tick at which the leader began to check which voters respond, and the commit index at that time. Null until then.</summary>
     internal (long Tick, Raft.LogIndex Commit)? QuorumCheckStart { get; set; }
 

@@ -27,7 +27,8 @@ internal sealed class MembershipChangeQuorumGuard(DriverContext context)
             return false;
         if (request.Change.IsForced
             || Changer.EnterJoint(
-                configuration, autoLeave: true, request.Change.ToMemberChanges(), out Configuration nextConfiguration) != ChangeError.None
+                configuration, autoLeave: true, request.Change.ToMemberChanges(configuration),
+                out Configuration nextConfiguration) != ChangeError.None
             || nextConfiguration.Voters.SequenceEqual(configuration.Voters))
         {
             return true;

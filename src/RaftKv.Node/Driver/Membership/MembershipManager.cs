@@ -164,7 +164,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         while (_requestDeadlines.PeekExpired(nowTick) is MembershipInput request)
         {
             WriteOutcome outcome = request.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
-            FailRequest(request, RaftKvError.Timeout, "The membership was not changed before the deadline.", outcome, core.Leader);
+            FailRequest(request, RaftKvError.Timeout, request.Change.DescribeTimeout(Configuration), outcome, core.Leader);
         }
         _pendingChanges.RemoveAll(static request => request.IsCompleted);
         // Check pending requests on every tick, because the end of a leadership transfer and the voters' responses do not change
@@ -212,6 +212,16 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
             if (IsConfigurationCommitted(core.Commit))
                 CompleteRequest(request);
         }
+        else if (request.Change.AwaitsWitness(Configuration))
+        {
+            request.WasAppended = true;
+            request.HasAwaitedWitness = true;
+        }
+        else if (request.HasAwaitedWitness && Configuration.AddressOf(request.Change.Node) != request.Change.Address)
+        {
+            // Proposing the change again would undo the removal.
+            RejectRequest(request, $"Witness {request.Change.Node} was removed or moved before it could vote.", core);
+        }
         else if (core.Role == Role.Leader)
             ProposeChange(request, core);
         else if (!request.WasAppended)
@@ -248,8 +258,9 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         }
         if (!request.Change.IsFormatActivation && !MayProposeNow(request, core))
             return;
-        ChangeResult result =
-            request.Change.IsFormatActivation ? core.RaiseFormat() : core.ChangeMembership(request.Change.ToMemberChanges(), request.Change.Mode);
+        ChangeResult result = request.Change.IsFormatActivation
+            ? core.RaiseFormat()
+            : core.ChangeMembership(request.Change.ToMemberChanges(Configuration), request.Change.Mode);
         request.WasAppended |= result.Status == ChangeStatus.Appended;
         if (result.Status == ChangeStatus.Refused)
             RejectRequest(request, DescribeChangeError(result.Error), core);
@@ -257,7 +268,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
 
     private string? RefuseEmptyMember(MembershipChange change)
     {
-        bool addsMemberWithData = change.ToMemberChanges().Any(step =>
+        bool addsMemberWithData = change.ToMemberChanges(Configuration).Any(step =>
             step.Kind is MemberChangeKind.Join or MemberChangeKind.AddLearner or MemberChangeKind.AddVoter && !Configuration.IsMember(step.Node));
         return addsMemberWithData ? _options.Integrity.RefuseEmptyMember?.Invoke() : null;
     }

@@ -73,8 +73,7 @@ internal sealed class MembershipChangeRouter(IHostedGroup group, IHostTransport 
         }
         catch (OperationCanceledException)
         {
-            string message = change.IsLeadershipTransfer ? "Leadership was not transferred" : "The membership was not changed";
-            return CreateError(RaftKvError.Timeout, $"{message} before the deadline.", WriteOutcome.Unknown, null);
+            return CreateError(RaftKvError.Timeout, change.DescribeTimeout(group.Status.Raft.Configuration), WriteOutcome.Unknown, null);
         }
         catch (RaftKvException e)
         {
