@@ -187,6 +187,7 @@ public sealed class NodeHost : IAsyncDisposable
             RaftNode node = new(_options, runtime);
             RegisterGroup(group, node);
             runtime.Start();
+            await runtime.ConfirmStartAsync(cancellationToken).InPlace();
             _ = ReleaseWhenStoppedAsync(group, node);
             return node;
         }

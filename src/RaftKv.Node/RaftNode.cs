@@ -104,6 +104,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
             "RaftKv opening", () => OpenSingleGroupHost(options, openMachine)).InPlace();
         runtime.Host.Start();
         runtime.Start();
+        await runtime.ConfirmStartAsync(cancellationToken).InPlace();
         return new RaftNode(runtime.Host.Options, runtime);
     }
 

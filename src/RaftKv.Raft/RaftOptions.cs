@@ -149,6 +149,16 @@ public sealed class RaftOptions
     /// <value>Default null, which sends the log.</value>
     public Func<NodeId, bool>? NeedsInitialSnapshot { get; init; }
 
+    /// <summary>
+    /// Decides whether this member may campaign under a configuration that records no disk for it. It must not block or call the core.
+    /// </summary>
+    /// <value>Default null, which allows it, as the initial members of a new group need.</value>
+    /// <remarks>
+    /// Return false on a member that has joined with an empty disk, also after a restart. The oldest entries and snapshots may list its ID as an
+    /// initial voter, so it could otherwise lead a second group while it catches up.
+    /// </remarks>
+    public Func<Membership.Configuration, bool>? MayCampaignUnrecorded { get; init; }
+
     /// <summary>The bound on one proposal's payload.</summary>
     /// <value>Bytes; default 16 MiB; at least 1; larger ones are <see cref="ProposeStatus.TooLarge"/>.</value>
     public int EntryBytesMax { get; init; } = 16 << 20;

@@ -163,7 +163,13 @@ public static class StoreRecovery
     /// </exception>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public static void Found(
-        KeyValueStoreOptions options, IReadOnlyCollection<NodeId> learners, Func<StoreLoad, (LogPosition Known, Term Term)> fill)
+        KeyValueStoreOptions options, IReadOnlyCollection<NodeId> learners, Func<StoreLoad, (LogPosition Known, Term Term)> fill) =>
+        FoundFromLoad(options, learners, fill, getRestoredRevision: null);
+
+    /// <summary>As <see cref="Found"/>. With a revision, the data is a snapshot, from which all members must start.</summary>
+    internal static void FoundFromLoad(
+        KeyValueStoreOptions options, IReadOnlyCollection<NodeId> learners, Func<StoreLoad, (LogPosition Known, Term Term)> fill,
+        Func<long>? getRestoredRevision)
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(fill);
@@ -181,6 +187,7 @@ public static class StoreRecovery
         {
             Learners = learners,
             Follows = () => formerLog!,
+            GetRestoredRevision = getRestoredRevision,
         };
         ClusterRecovery.Found(options.ToNodeOptions(machineFormat), [group]);
     }

@@ -4,6 +4,7 @@ using RaftKv.Raft.Tests.Schedules;
 using RaftKv.Simulator;
 using RaftKv.Testing;
 using RaftKv.Testing.Backups;
+using RaftKv.Testing.Recovery;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.Stores;
 using RaftKv.Tests.Damage;
@@ -59,6 +60,8 @@ public sealed class MutantTests
         : mutant.Name.StartsWith("Attestation", StringComparison.Ordinal) ? () => ExpensiveHistoryStory.Run(seed)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? () => Upgrades.Run(seed).Failure
         : mutant.Name.StartsWith("PartialRestore", StringComparison.Ordinal) ? () => PartialRestoreStory.Run(seed)
+        : mutant.Name.StartsWith("Growth", StringComparison.Ordinal) ? () => GrowthStory.Run(seed)
+        : mutant.Name.StartsWith("Origin", StringComparison.Ordinal) ? () => MistakenRestoreStory.Run(seed)
         : mutant.Name.StartsWith("MachineBackup", StringComparison.Ordinal) ? () => MachineBackupWorkload.Simulation.Run(seed).Failure
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? () => OutcomeStory.Run(seed)
         : mutant.Name.StartsWith("LocalCrash", StringComparison.Ordinal) ? () => LocalStoreStory.Run(seed, exploresCrashStates: true)

@@ -85,7 +85,7 @@ public static class EtcdTakeover
         if (options is { Storage: null, DataDirectory: { Length: > 0 } directory })
             StorageExceptionTranslator.Run(() => ForeignDataDirectoryGuard.ThrowIfServerData(directory, allowsEtcdData: false));
         long revision = 0;
-        StoreRecovery.Found(options, [], storeLoad =>
+        StoreRecovery.FoundFromLoad(options, [], getRestoredRevision: () => revision, fill: storeLoad =>
         {
             new EtcdDatabaseImporter(snapshot.Database, storeLoad).Import(null, revisionBump);
             RestoredStateCleaner.RemoveOldClusterState(storeLoad.Batch);

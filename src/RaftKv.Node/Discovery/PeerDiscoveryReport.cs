@@ -62,6 +62,9 @@ internal sealed record PeerDiscoveryReport
     /// <inheritdoc cref="Driver.DriverAutopilotOptions.PodOrdinal"/>
     public int? PodOrdinal { get; init; }
 
+    /// <summary>The node's committed voters, or null. It is sent only together with <see cref="DiscoveryInfo"/>.</summary>
+    public HistoryNotice? History { get; init; }
+
     /// <summary>Whether a configuration has this node, with this incarnation, as a voter.</summary>
     public bool IsVoterIn(Configuration configuration) => configuration.IsVoter(Node) && configuration.IncarnationOf(Node) == Incarnation;
 }

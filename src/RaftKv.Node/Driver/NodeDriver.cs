@@ -27,6 +27,7 @@ public sealed class NodeDriver
     private readonly RepairCoordinator _repairCoordinator;
     private readonly RaftReadyDispatcher _readyDispatcher;
     private readonly ReadinessTracker _readiness;
+    private readonly HistoryCoordinator? _history;
 
     // Null if the transport retains messages after Send returns.
     private readonly InFlightReadyTracker? _inFlightReadies;
@@ -47,9 +48,11 @@ public sealed class NodeDriver
         _repairCoordinator = new RepairCoordinator(_context, _components, _stopCoordinator);
         _readiness = new ReadinessTracker(_context, _components, _stopCoordinator);
         _inFlightReadies = transport.KeepsMessages ? null : new InFlightReadyTracker(core);
-        _readyDispatcher = new RaftReadyDispatcher(_context, _components, _inFlightReadies, _stopCoordinator);
+        _history = options.Integrity.History is { } history ? new HistoryCoordinator(_context, _components, _stopCoordinator, history) : null;
+        _readyDispatcher = new RaftReadyDispatcher(_context, _components, _inFlightReadies, _stopCoordinator, _history);
         options.MembersChanged?.Invoke(initialStatus.Configuration);
-        if (!_stopCoordinator.StopIfFormatUnsupported(initialStatus.Configuration) && !_repairCoordinator.StartIfNeeded(initialStatus.Configuration))
+        if (!_stopCoordinator.StopIfFormatUnsupported(initialStatus.Configuration) && !_repairCoordinator.StartIfNeeded(initialStatus.Configuration)
+            && !IsWaitingForPeers)
             CampaignIfSoleVoter(initialStatus);
     }
 
@@ -78,7 +81,12 @@ public sealed class NodeDriver
     /// Whether the log repair or state rebuild has finished. This driver then does nothing more, and a new driver with a new session continues from
     /// the repaired log and state.
     /// </summary>
-    public bool IsMended => _repairCoordinator.IsFinished && StopReason is null;
+    public bool IsMended => (_repairCoordinator.IsFinished || _history is { NeedsNewDriver: true }) && StopReason is null;
+
+    /// <inheritdoc cref="HistoryCoordinator.QuestionsList"/>
+    internal bool QuestionsList => _history is { QuestionsList: true };
+
+    private bool IsWaitingForPeers => _history is { IsWaiting: true };
 
     /// <summary>Why the member is not ready, or null if it is. A ready member has caught up and has its intended role.</summary>
     public string? NotReadyReason => _readiness.GetNotReadyReason();
@@ -159,6 +167,8 @@ public sealed class NodeDriver
             _stopCoordinator.OnDrained(drainCompleted);
         else if (input is ShutdownTimeoutInput)
             _components.ShutdownCoordinator.EndGracePeriod();
+        else if (_history?.Intercept(input) == true)
+            return;
         else if (_components.ActiveRepair is { } repair)
             _repairCoordinator.HandleInputDuringRepair(input, repair);
         else if (_components.DivergenceDetector.IsStateDivergedOrCorrupt && input is RequestInput or StateOpenedInput)
@@ -174,7 +184,9 @@ public sealed class NodeDriver
     {
         if (StopReason is null)
             _stopCoordinator.AdvanceClusterShutdown();
-        if (StopReason is not null || _components.SnapshotCoordinator.IsInstalling || _components.ActiveRepair is not null)
+        if (StopReason is null && _history?.TryEndWait() == true)
+            CampaignIfSoleVoter(_core.Status);
+        if (StopReason is not null || _components.SnapshotCoordinator.IsInstalling || _components.ActiveRepair is not null || IsWaitingForPeers)
             return;
         _inFlightReadies?.ReturnCompletedToCore();
         do
@@ -285,6 +297,10 @@ public sealed class NodeDriver
                 break;
             case StateFetchedInput fetchedSnapshot when _stopCoordinator.StopIfFormatUnsupported(fetchedSnapshot.Description.Configuration):
                 break;
+            case StateFetchedInput fetchedSnapshot when _core.ShouldInstallSnapshot(fetchedSnapshot.Description.Position):
+                _history?.Origins.BeforeSnapshotInstall();
+                _components.SnapshotCoordinator.Handle(input);
+                break;
             default:
                 _components.SnapshotCoordinator.Handle(input);
                 break;
@@ -298,6 +314,8 @@ public sealed class NodeDriver
             _components.SnapshotCoordinator.ReceiveWhileInstalling(message);
             return;
         }
+        if (_history?.MayReceive(message) == false)
+            return;
         _components.Membership.OnMessageFrom(message.From);
         _components.Requests.CatchUpTracker.OnMessage(message);
         bool mayLackLeaseReads = _context.Options.Connections.MayLackLeaseReads?.Invoke(message.From) == true;
@@ -361,6 +379,7 @@ public sealed class NodeDriver
 
     private void HandleSnapshotInstalled()
     {
+        _history?.Origins.OnSnapshotInstalled();
         _components.SnapshotCoordinator.CompleteInstall();
         _components.DivergenceDetector.OnStateReplaced();
         _components.Requests.OnSnapshotInstalled();

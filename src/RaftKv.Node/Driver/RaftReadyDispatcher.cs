@@ -7,7 +7,8 @@ namespace RaftKv.Node.Driver;
 /// Dispatches the work of a <see cref="Ready"/> to the log, the transport and the state machine, and its results to the pending requests.
 /// </summary>
 internal sealed class RaftReadyDispatcher(
-    DriverContext context, DriverComponents components, InFlightReadyTracker? inFlightReadies, MemberStopCoordinator stopCoordinator)
+    DriverContext context, DriverComponents components, InFlightReadyTracker? inFlightReadies, MemberStopCoordinator stopCoordinator,
+    HistoryCoordinator? history)
 {
     private readonly RaftEventDispatcher _eventDispatcher = new(context, components, stopCoordinator);
 
@@ -15,10 +16,13 @@ internal sealed class RaftReadyDispatcher(
     {
         if (StopIfFormatUnsupported(ready))
             return;
-        ReportReceivedConfigurations(ready);
+        ReportConfigurations(ready);
         // The leader sends appends in parallel with its own write (thesis 10.2.1). Votes and acknowledgements wait for the write.
         foreach (Message message in ready.SendNow.Span)
-            context.Transport.Send(message);
+        {
+            if (history?.MayExchangeWith(message.To) != false)
+                context.Transport.Send(message);
+        }
         bool isSentToLog = ready.Persist is not null || ready.SendAfterPersist.Length > 0;
         if (isSentToLog)
             context.LogSink.Persist(ready);
@@ -44,11 +48,14 @@ internal sealed class RaftReadyDispatcher(
         inFlightReadies?.Add(ready, isSentToLog);
     }
 
-    private void ReportReceivedConfigurations(Ready ready)
+    private void ReportConfigurations(Ready ready)
     {
         foreach (RaftEvent raftEvent in ready.Events.Span)
         {
-            if (raftEvent is ConfigurationChanged change && context.Core.Role != Role.Leader)
+            if (raftEvent is not ConfigurationChanged change)
+                continue;
+            history?.BeforeStoring(change.Configuration);
+            if (context.Core.Role != Role.Leader)
                 context.Options.Connections.BeforeStoringConfiguration?.Invoke(context.Core.Leader, change.Configuration);
         }
     }

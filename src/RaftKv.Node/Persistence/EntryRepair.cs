@@ -30,6 +30,9 @@ public sealed class EntryRepair
     /// <summary>Whether <see cref="TrySkipCoveredEntries"/> has moved the log's base.</summary>
     internal bool HasSkippedEntries { get; private set; }
 
+    /// <summary>Whether a peer has proved that the damaged log's list of members is outdated. Each start needs its own proof.</summary>
+    internal bool IsListOutdated { get; set; }
+
     /// <summary>
     /// Checks whether the damage can be repaired. First resolves any installation that a crash interrupted. A sole member, or one whose log does not
     /// support repair, tries to release the entries that its state machine already has.
@@ -45,6 +48,7 @@ public sealed class EntryRepair
     internal StartPlan PrepareRepair(NodeId self, LogPosition machine)
     {
         _stateReplacement.ResolveUntrustedState(machine);
+        IsListOutdated &= !Damage.IsNone;
         if (Damage.IsNone)
             return new StartPlan(StartAction.Resume);
         Configuration configuration = _groupLog.LatestReadableConfiguration(_groupLog.LastConfigurationIndex);
@@ -53,7 +57,7 @@ public sealed class EntryRepair
             CheckpointHasEntries: IncludesAllHoles(machine),
             AcceptsEntries: _groupLog.Log.CanRepair,
             IsSoleMember: configuration.Members() is [var soleMember] && soleMember == self,
-            OthersHaveQuorum: HasQuorumWithout(configuration, [self]));
+            OthersHaveQuorum: IsListOutdated || HasQuorumWithout(configuration, [self]));
         StartPlan plan = StartPolicy.PlanLogDamage(facts);
         if (plan.Reason == StartReason.CheckpointHasEntries && !TryRelease(machine))
             plan = StartPolicy.PlanLogDamage(facts with { CheckpointHasEntries = false });

@@ -120,6 +120,6 @@ public sealed class GroupDamage
             [.. log.Recovery.Damage.Take(LocationsListedMax).Select(damage => damage.Describe())];
         if (log.Recovery.Damage.Count > LocationsListedMax)
             locations.Add($"and {log.Recovery.Damage.Count - LocationsListedMax} more");
-        return $"{string.Join(", ", lossDescriptions)} of group {walGroupId} ({string.Join("; ", locations)})";
+        return $"{string.Join(", ", lossDescriptions)} of group {walGroupId}" + (locations.Count > 0 ? $" ({string.Join("; ", locations)})" : "");
     }
 }

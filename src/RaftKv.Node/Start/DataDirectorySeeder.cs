@@ -52,11 +52,13 @@ internal static class DataDirectorySeeder
                 NewClusterLogWriter logWriter = new EntryStore(log, group.Group, configuration).NewClusterWriter;
                 LogPosition position = group.PlaceState(stateFolder);
                 InitialStateMarker.CreateIfNeeded(root, group.Group, position);
+                OriginMarkers.Create(root, group.Group, OriginOf(root, group, position));
                 logWriter.StartLogAfter(position);
                 if (group.Follows?.Invoke() is { } importedLog)
                     logWriter.AppendImportedLog(importedLog);
             }
         }
+        OriginMarkers.CreateDefault(root);
         MarkerFile.Create(root, SeededMarkerFileName);
         NodeIdentity identity = directory.GetOrCreateIdentity(options);
         LostLogGuard.RecordLogCreated(root);
@@ -99,8 +101,14 @@ internal static class DataDirectorySeeder
     /// <summary>Whether a directory's creation has failed or was interrupted. A member would start there without its state.</summary>
     public static bool IsUnfinished(IStorageDirectory root) => root.Exists(IncompleteMarkerFileName) && !root.Exists(IdentityFile.FileName);
 
+    private static GroupOrigin OriginOf(IStorageDirectory root, FoundedGroup group, LogPosition position) =>
+        group is { Follows: not null, GetRestoredRevision: null } ? GroupOrigin.Takeover
+        : position.Index == LogIndex.Zero && !root.Exists(InitialStateMarker.FileName(group.Group)) ? GroupOrigin.Empty
+        : GroupOrigin.OfState(position, group.GetRestoredRevision?.Invoke());
+
     private static bool IsCreatedBySeeding(string fileName) =>
-        fileName == SeededMarkerFileName || fileName.StartsWith(InitialStateMarker.Prefix, StringComparison.Ordinal);
+        fileName == SeededMarkerFileName || fileName.StartsWith(InitialStateMarker.Prefix, StringComparison.Ordinal)
+        || fileName.StartsWith(OriginMarkers.Prefix, StringComparison.Ordinal);
 
     // Deletes only what an interrupted call has left, and writes the marker for this call.
     private static void PrepareDirectory(DataDirectory directory, IStorageDirectory logFolder, IReadOnlyCollection<FoundedGroup> groups)
@@ -113,7 +121,7 @@ internal static class DataDirectorySeeder
             DataDirectory.DeleteAllFiles(logFolder);
             foreach (GroupId group in ReadGroupsFromMarker(root))
                 directory.DeleteStateMachineFiles(group, includesSubfolders);
-            root.DeleteMatchingDurably(static name => name == SeededMarkerFileName);
+            root.DeleteMatchingDurably(IsCreatedBySeeding);
         }
         if (logFolder.List().Count > 0 || groups.Any(group => directory.HasStateMachineFiles(group.Group, includesSubfolders)))
             throw NotEmptyError(root);

@@ -42,6 +42,13 @@ internal sealed class JoinedClusterMarkers
             root.DeleteMatchingDurably(IsMarker);
     }
 
+    /// <summary>Whether this member has received a list in which it votes without a recorded disk, as in a cluster's first list.</summary>
+    public bool HasReceivedFirstList(GroupId group) => _root.Exists(FirstListFileNameOf(group));
+
+    /// <summary>Called before such a list is stored.</summary>
+    /// <exception cref="Storage.StorageException">The file cannot be created. The configuration must then not be stored.</exception>
+    public void RecordReceivedFirstList(GroupId group) => MarkerFile.Create(_root, FirstListFileNameOf(group));
+
     /// <summary>Returns the identity that applies instead of a configuration's own, or null if none does. 0 is an unknown identity.</summary>
     /// <param name="group">The group.</param>
     /// <param name="configuration">One of its configurations.</param>
@@ -77,6 +84,9 @@ internal sealed class JoinedClusterMarkers
 
     // A configuration that records this disk was written by a cluster that this member belongs to, not by a former one.
     private static bool IsRecordedIn(Configuration configuration, MemberIncarnation self) => configuration.Incarnations.Contains(self);
+
+    // With this prefix, an earlier release deletes the file too when it forces a new cluster.
+    private static string FirstListFileNameOf(GroupId group) => $"{Prefix}empty-{group}";
 
     private static bool IsMarker(string name) => name.StartsWith(Prefix, StringComparison.Ordinal);
 

@@ -17,6 +17,15 @@ internal static class MarkerFile
         directory.Flush();
     }
 
+    /// <summary>Durably deletes the file, if it exists.</summary>
+    public static void Delete(IStorageDirectory directory, string name)
+    {
+        if (!directory.Exists(name))
+            return;
+        directory.Delete(name);
+        directory.Flush();
+    }
+
     /// <summary>As <see cref="Create"/>, but leaves the file to the next start if the disk is full, because a member must start there too.</summary>
     public static bool TryCreate(IStorageDirectory directory, string name)
     {

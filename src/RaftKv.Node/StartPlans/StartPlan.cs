@@ -7,6 +7,7 @@ internal enum StartAction
     Resume,
     Bootstrap,
     ListenFirst,
+    AskPeers,
     Join,
     Discover,
     Repair,

@@ -151,6 +151,12 @@ internal static class StartPolicy
         _ => RepairIf(facts is { IsSoleMember: false, OthersHaveQuorum: true }, LostWrites),
     };
 
+    /// <summary>
+    /// A refusal of stage 7 may rest on a list of members that the damage has made too small. It stands unless a peer has a newer committed list.
+    /// </summary>
+    public static StartPlan AskBeforeRefusing(StartPlan plan, bool canAskPeers) =>
+        plan is { IsRefusal: true, Reason: LostWrites } && canAskPeers ? plan with { Action = AskPeers } : plan;
+
     /// <summary>Stage 8: does the state fit the log?</summary>
     /// <remarks>
     /// The state is store/store.db for a key-value store, store/checkpoint for a state machine in memory, or else the application's own files.

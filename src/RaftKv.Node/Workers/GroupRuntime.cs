@@ -3,6 +3,7 @@ using RaftKv.Node.Limits;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -151,13 +152,18 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
             _joinTask = _host.WorkThreads.RunAsync(() => _joinWorker.RunAsync(_stopCancellation.Token));
         _host.Discovery?.Start(new DiscoveryDependencies(
             this, _host.Transport, () => _driverFactory.LastDriverIncarnation, () => _host.IdentityTracker.HasCommittedIdentity(Id), Post,
-            _driverFactory.FindIdentityOverride, _stopCancellation.Token));
+            _driverFactory.FindIdentityOverride, () => Driver.QuestionsList, _stopCancellation.Token));
 
         // Tick at once, so that the core's initial work, such as a sole voter's election, does not wait for the timer.
         Post(TickInput.Instance);
         if (_host.Fault is { } fault)
             Post(new FaultInput(fault));
     }
+
+    /// <summary>After <see cref="Start"/>, waits for the peers if the start depends on their lists. Closes the group if that fails.</summary>
+    /// <exception cref="RaftKvException">The start is refused.</exception>
+    public Task ConfirmStartAsync(CancellationToken cancellationToken) =>
+        _driverFactory.History is { PendingRefusal: not null } history ? AwaitProofAsync(history, cancellationToken) : Task.CompletedTask;
 
     public void Post(NodeInput input)
     {
@@ -230,6 +236,18 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         await _disposeTask.InPlace();
         if (wasAlreadyClosing)
             await closeStateMachine().InPlace();
+    }
+
+    private async Task AwaitProofAsync(GroupHistory history, CancellationToken cancellationToken)
+    {
+        // The caller goes on to open a store, which must not delay the loop.
+        await DedicatedThreadContext.RunOnNewThreadAsync("RaftKv opening", () =>
+            Task.WaitAny(history.WhenListIsOutdated.OrCanceled(cancellationToken), _driverRunner.WhenStopped)).InPlace();
+        if (history.WhenListIsOutdated.IsCompleted)
+            return;
+        await DisposeAsync().InPlace();
+        cancellationToken.ThrowIfCancellationRequested();
+        throw _driverRunner.StopReason!;
     }
 
     private async Task PostWhenAdmittedAsync(AwaitableProposal proposal, int payloadBytes, CancellationToken cancellationToken)

@@ -49,6 +49,8 @@ internal sealed class HostRuntime : IHostMetricsSource
         (Log, EnvelopePool) = (log, options.TestHooks?.EnvelopePool ?? new EnvelopePool());
         MemoryBudget = new MemoryBudget(options.MemoryBytesMax, options.PayloadBytesMax);
         JoinedClusters = new JoinedClusterMarkers(directory.Root);
+        Origins = new OriginMarkers(directory.Root);
+        PeerHistories = new PeerHistoryTable(Origins);
         long createdAt = IdentityFile.LastWriteUnixSeconds(directory.Root);
         Executor CreateExecutor(ExecutorKind kind) => Scheduler.CreateExecutor(kind, $"{options.ClusterId}/{options.NodeId}", FaultAllGroups);
         _loopThread = CreateExecutor(ExecutorKind.Loop);
@@ -69,6 +71,7 @@ internal sealed class HostRuntime : IHostMetricsSource
         IdentityTracker = new ClusterIdentityTracker(options.NodeId, options.ClusterId, Scheduler.NextRandom() | 1, _conflictReporter)
         {
             IsLeader = () => FindGroup(default)?.Status is { StopReason: null, Raft.Role: Role.Leader },
+            PeerHistories = PeerHistories,
         };
         try
         {
@@ -131,6 +134,10 @@ internal sealed class HostRuntime : IHostMetricsSource
     public ClusterIdentityTracker IdentityTracker { get; }
 
     public JoinedClusterMarkers JoinedClusters { get; }
+
+    public OriginMarkers Origins { get; }
+
+    public PeerHistoryTable PeerHistories { get; }
 
     public MemoryBudget MemoryBudget { get; }
 
@@ -230,6 +237,9 @@ internal sealed class HostRuntime : IHostMetricsSource
 
     /// <inheritdoc cref="RaftNode.Conflict"/>
     public string? ClusterConflictMessage => _conflictReporter.CurrentConflict;
+
+    /// <inheritdoc cref="ClusterConflictReporter.ReportSecondLeader"/>
+    public void ReportSecondLeader(GroupId group, NodeId member) => _conflictReporter.ReportSecondLeader(group, member);
 
     /// <summary>Returns a group that runs on this host, or null.</summary>
     public IHostedGroup? FindGroup(GroupId group) => _groups.GetValueOrDefault(group);

@@ -52,7 +52,9 @@ internal static class MemberStarter
     {
         EntryStore log = new(host.Log, id, Configuration.Empty);
         PersistedMembership? recorded = log.MembershipInLog;
-        GroupFacts facts = StartFactReader.ReadGroup(log, recorded, members, options, host.Incarnation, out NodeId[] unknownMembers) with
+        // A list that was received from another member does not show how this member began.
+        PersistedMembership? ownMembers = host.JoinedClusters.HasReceivedFirstList(id) ? null : recorded;
+        GroupFacts facts = StartFactReader.ReadGroup(log, ownMembers, members, options, host.Incarnation, out NodeId[] unknownMembers) with
         {
             CanBeDialed = ownsHost && !host.Transport.IsStandalone && options.Listen is not { Port: 0 },
             IsSecondCluster = ownsHost && SecondClusterMarker.Exists(host.RootDirectory),
@@ -117,6 +119,8 @@ internal static class MemberStarter
         long openId = options.TestHooks?.LogOpenId ?? Scheduler.FromTimeProvider(options.TimeProvider).NextRandom();
         (WriteAheadLog log, Exception? unreadable) = directory.OpenLog(logOptions, StartFactReader.CountOtherMembers(options, identity), openId);
         openedResources.Push(log);
+        if (log.Groups.Count == 0 && !directory.Root.Exists(LostLogGuard.MarkerFileName))
+            OriginMarkers.CreateDefault(directory.Root);
         LostLogGuard.RecordLogCreated(directory.Root);
         HostRuntime host = new(options, directory, identity.DeriveRaftIncarnation(log.Identity), log, listener, additionalListeners)
         {

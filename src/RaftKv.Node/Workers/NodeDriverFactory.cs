@@ -16,12 +16,16 @@ internal sealed class NodeDriverFactory(
 
     private readonly SplittableRandom _random = new((ulong)host.Scheduler.NextRandom());
     private Configuration _lastStoredConfiguration = Configuration.Empty;
+    private Configuration? _ownFirstList;
 
     /// <summary>Whether this member belonged to the group, according to its own log, when the last driver was created.</summary>
     public bool WasMemberAtDriverCreation { get; private set; }
 
     /// <summary>What the last driver created does about its log and its state.</summary>
     public StartPlan RecoveryPlan { get; private set; }
+
+    /// <summary>The history of the last driver created.</summary>
+    public GroupHistory History { get; private set; } = null!;
 
     /// <summary>The incarnation of the last driver created.</summary>
     public long LastDriverIncarnation { get; private set; }
@@ -45,6 +49,8 @@ internal sealed class NodeDriverFactory(
         machineRunner.Applier.Begin(sessionId, restoredState);
         long incarnation = entryStore.Incarnation(host.Incarnation);
         LastDriverIncarnation = incarnation;
+        History.ExamineList(restoredState, isIntact);
+        _ownFirstList = FindOwnFirstList(restoredState);
         InitialStateGuard? initialStateGuard = CreateInitialStateGuard(restoredState);
         RaftCore core = new(CreateCoreOptions(sessionId, incarnation, initialStateGuard), restoredState, _random);
         _lastStoredConfiguration = core.Status.Configuration;
@@ -82,7 +88,7 @@ internal sealed class NodeDriverFactory(
             GivesState = machineRunner.SupportsSnapshots,
             LogBytesKeptMax = options.LogBytesKeptMax,
             ReleaseEntriesMin = options.ReleaseEntriesMin,
-            Connections = CreateConnectionOptions(),
+            Connections = CreateConnectionOptions(core),
             Autopilot = CreateAutopilotOptions(),
             Integrity = CreateIntegrityOptions(initialStateGuard),
             DiskSpace = CreateDiskSpaceOptions(),
@@ -114,6 +120,10 @@ internal sealed class NodeDriverFactory(
     {
         StartPlan plan = entryStore.PrepareStart(
             options.NodeId, machineRunner.DurablePosition, machineRunner.InitialPosition, machineRunner.SupportsSnapshots);
+        History = new GroupHistory(id, host, entryStore);
+        plan = StartPolicy.AskBeforeRefusing(plan, History.MayLackVoters);
+        if (plan.Action == StartAction.AskPeers)
+            History.PendingRefusal = entryStore.CreateRefusal(plan.Reason, machineRunner.InitialPosition);
         if (plan.IsRefusal)
             throw entryStore.CreateRefusal(plan.Reason, machineRunner.InitialPosition);
         if (plan.Reason == StartReason.LostState)
@@ -152,11 +162,33 @@ internal sealed class NodeDriverFactory(
         MemberIncarnation self = new(options.NodeId, LastDriverIncarnation);
         long clusterIdentity = host.IdentityTracker.IdentityAccordingTo(sender, id);
         // Most logs begin in a format without identities. Such a configuration matters only if the next one seems to remove this member.
-        if (configuration.Format.Library >= ConfigurationCodec.IdentityFormat)
+        // With Peers, a member that is removed while it has only such a configuration also needs the identity to be added again.
+        if (configuration.Format.Library >= ConfigurationCodec.IdentityFormat || options.UsesDiscovery)
             host.JoinedClusters.RecordIfDifferent(id, configuration, self, clusterIdentity);
         if (_lastStoredConfiguration.IsMember(self.Node) && !configuration.IsMember(self.Node))
             host.JoinedClusters.RecordIfDifferent(id, _lastStoredConfiguration, self, clusterIdentity);
         _lastStoredConfiguration = configuration;
+    }
+
+    // Returns the list with which this directory was bootstrapped, seeded or forced, while that is still in effect. A log that begins without a list
+    // has received all of its lists, except the one of a forced cluster.
+    private Configuration? FindOwnFirstList(RaftRestore restoredState)
+    {
+        Configuration list = restoredState.ConfigurationAt(restoredState.HardState.Commit);
+        bool wasReceived = (restoredState.Configuration.Voters.IsEmpty && list.Voters.Length > 1) || host.JoinedClusters.HasReceivedFirstList(id);
+        return IsUnrecordedVoter(list) && !wasReceived ? list : null;
+    }
+
+    private bool IsUnrecordedVoter(Configuration list) => list.IsVoter(options.NodeId) && list.IncarnationOf(options.NodeId) == 0;
+
+    // The other initial members may change the list before they have recorded this member's disk, but they cannot leave it alone.
+    private bool IsOwnFirstList(Configuration list) => _ownFirstList is { } own && (own.Voters.Length == 1 || list.Voters.Length > 1);
+
+    // Creates a file only where the log will not show that the list was received.
+    private void RecordReceivedFirstList(Configuration list, RaftCore core)
+    {
+        if (IsUnrecordedVoter(list) && !IsOwnFirstList(list) && (list.Voters.Length == 1 || core.Status.Last.Index == LogIndex.Zero))
+            host.JoinedClusters.RecordReceivedFirstList(id);
     }
 
     private bool IsInherited(Configuration configuration) => FindIdentityOverride(configuration) is not null;
@@ -165,13 +197,17 @@ internal sealed class NodeDriverFactory(
     private long ToUnreachableTimeoutTicks(TimeSpan timeout) =>
         Math.Max((long)Math.Ceiling(timeout / options.TickInterval), 2L * options.ElectionTicks);
 
-    private DriverConnectionOptions CreateConnectionOptions() => new()
+    private DriverConnectionOptions CreateConnectionOptions(RaftCore core) => new()
     {
         IsStandalone = host.Transport.IsStandalone,
         TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
         IsAwaitingHasDataReport = host.IdentityTracker.IsHandshakePending,
         MayLackLeaseReads = options.LeaseReads ? host.Transport.MayLackLeaseReads : null,
-        BeforeStoringConfiguration = RecordJoinedCluster,
+        BeforeStoringConfiguration = (sender, configuration) =>
+        {
+            RecordJoinedCluster(sender, configuration);
+            RecordReceivedFirstList(configuration, core);
+        },
         IsInherited = IsInherited,
     };
 
@@ -183,6 +219,7 @@ internal sealed class NodeDriverFactory(
 
     private DriverIntegrityOptions CreateIntegrityOptions(InitialStateGuard? initialStateGuard) => new()
     {
+        History = History,
         RefuseEmptyMember = initialStateGuard is null ? null : initialStateGuard.RefuseEmptyMember,
         FirstSliceStart = Store?.Integrity.NextSliceStart ?? default,
         GetStateDamage = () => machineRunner.StateCorruptionError,
@@ -212,6 +249,7 @@ internal sealed class NodeDriverFactory(
         Session = sessionId,
         Incarnation = incarnation,
         GroupIdentity = host.Scheduler.NextRandom() | 1,
+        MayCampaignUnrecorded = IsOwnFirstList,
         ElectionTicks = options.ElectionTicks,
         HeartbeatTicks = options.HeartbeatTicks,
         ElectionDelayTicks = options.ElectionDelayTicks,

@@ -147,7 +147,14 @@ internal sealed class Protocol
     /// </summary>
     public bool MayCampaign =>
         (Configuration.IsVoter(Self) || Configurations.ConfigurationAt(CommitIndex).IsVoter(Self) || RecentlyRefusedLaggingCandidate)
-        && !Configuration.IsWitness(Self) && !IsDiskStuck && !IsAwaitingAdmission && Log.LastIndex >= CandidateLastIndexMin;
+        && !Configuration.IsWitness(Self) && !IsDiskStuck && !IsAwaitingAdmission && Log.LastIndex >= CandidateLastIndexMin
+        && !MayBeListedForOtherDisk;
+
+    // Whether the voter with this member's ID may be an earlier disk. A lagging candidate that needs this member shows that the configuration is
+    // still in use, and no other member might be able to win. Search: growth_lost_disk.
+    private bool MayBeListedForOtherDisk =>
+        Configuration.IsVoter(Self) && Configuration.IncarnationOf(Self) == 0 && Options.MayCampaignUnrecorded?.Invoke(Configuration) == false
+        && (Configuration.Voters.Length == 1 || !RecentlyRefusedLaggingCandidate);
 
     /// <summary>The index that a log must reach before this member campaigns with it or votes for it.</summary>
     public LogIndex CandidateLastIndexMin { get; private set; }

@@ -222,7 +222,8 @@ public sealed class KeyValueWorkload : Workload
         long lastRevision = TrustedMembers().Select(static node => MachineOf(node).Store.Revision).Append(_highestSeenRevision).Max();
         SplittableRandom recoveryRandom = Cluster.Random.Fork("forced clusters");
         _survivors.ForEach(survivor => ForcedClusterChecker.Verify(survivor, lastRevision, recoveryRandom));
-        return [];
+        ulong seed = Cluster.Options.Seed;
+        return _survivors.Count > 0 && (GrowthStory.Run(seed) ?? MistakenRestoreStory.Run(seed)) is { } failure ? [failure] : [];
     }
 
     /// <inheritdoc/>

@@ -18,6 +18,9 @@ internal sealed class ClusterInvariantChecker
 
     public DisruptiveElectionChecker ElectionChecker { get; } = new();
 
+    /// <summary>A member that is not checked, because its disk has lost flushed data and it cannot find out before it reaches a peer.</summary>
+    public NodeId ExcusedMember { get; set; }
+
     /// <inheritdoc cref="SimulatedCluster.ActiveCheckers"/>
     public HashSet<Type> ActiveCheckers { get; } = [];
 
@@ -39,6 +42,8 @@ internal sealed class ClusterInvariantChecker
     /// <summary>State Machine Safety: no two members apply different commands at one index.</summary>
     public void CheckStateMachineSafety(NodeId member, in Command command)
     {
+        if (member == ExcusedMember)
+            return;
         int index = (int)command.Position.Index.Value;
         if (index >= _appliedCommands.Count)
             CollectionsMarshal.SetCount(_appliedCommands, index + 1);
@@ -85,7 +90,7 @@ internal sealed class ClusterInvariantChecker
     {
         foreach (SimulatedNode node in nodes)
         {
-            if (node.Core is not { } core)
+            if (node.Core is not { } core || node.Id == ExcusedMember)
                 continue;
             if (core.Role == Role.Leader)
                 CheckOneLeaderPerTerm(node.Id, core.Term);

@@ -22,17 +22,21 @@ internal sealed class SimulatedHandshake(SimulatedCluster cluster, SimulatedNode
         if (peerId.Value > cluster.Nodes.Count || cluster.Node(peerId) is not { IdentityTracker: { } peerTracker } peer)
             return true;
         ClusterIdentityTracker ownTracker = process.IdentityTracker;
+        bool isInformed = _informedPeers.GetValueOrDefault(peerId) == peer.BootNumber;
+        _informedPeers[peerId] = peer.BootNumber;
+        if (!isInformed)
+        {
+            peerTracker.RecordHistorySupport(node.Id, ownTracker.GetOwnIdentityToSend(peerId));
+            ownTracker.RecordHistorySupport(peerId, peerTracker.GetOwnIdentityToSend(node.Id));
+        }
         if (cluster.Options.ForcedClusterId is not null)
         {
             MemberIdentityInfo hello = ownTracker.GetOwnIdentityToSend(peerId);
             return peerTracker.FindClusterMismatch(node.Id, hello) is null
                 && ownTracker.FindClusterMismatch(peerId, peerTracker.GetOwnIdentityToSend(node.Id)) is null;
         }
-        if (_informedPeers.GetValueOrDefault(peerId) != peer.BootNumber)
-        {
+        if (!isInformed)
             peerTracker.RecordStatement(node.Id, ownTracker.GetOwnIdentityToSend(peerId));
-            _informedPeers[peerId] = peer.BootNumber;
-        }
         return true;
     }
 }

@@ -185,7 +185,14 @@ internal sealed class SimulatedProcess
             ? new ValueTask<ISnapshotReader?>(source.Open(group, atLeast))
             : new ValueTask<ISnapshotReader?>(((HostSnapshotSource)_transportSetup.Snapshots).OpenAsync(group, atLeast)),
         WriteOutcome.NotApplied,
-        onOpened,
+        reader =>
+        {
+            // The result arrives in a later event. A reader must not outlive its process.
+            if (HasEnded)
+                onFailed();
+            else
+                onOpened(reader);
+        },
         _ => onFailed());
 
     /// <summary>Runs work now, or when a paused process resumes. The work is dropped if the process ends first.</summary>

@@ -4,7 +4,8 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Raft.Tests.Harness;
 
 /// <summary>
-/// The test notation for configuration changes: v voter, l learner, r remove, w witness, j join, a readdress. An address follows @.
+/// The test notation for configuration changes: v voter, l learner, r remove, w witness, j join, k join as a witness, a readdress.
+/// An address follows @.
 /// </summary>
 internal static class ChangeText
 {
@@ -22,6 +23,7 @@ internal static class ChangeText
         'l' => MemberChangeKind.AddLearner,
         'w' => MemberChangeKind.AddWitness,
         'j' => MemberChangeKind.Join,
+        'k' => MemberChangeKind.JoinAsWitness,
         'r' => MemberChangeKind.Remove,
         'a' => MemberChangeKind.Readdress,
         _ => throw new FormatException(word),

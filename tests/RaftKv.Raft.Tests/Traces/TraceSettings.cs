@@ -39,6 +39,8 @@ internal sealed class TraceSettings(TraceArguments arguments)
         Self = id,
         Session = run,
         Incarnation = incarnation,
+        // The last two digits count the disks that the member has lost.
+        MayCampaignUnrecorded = incarnation % 100 != 0 && arguments.Is("joiners", false) ? static _ => false : null,
         Formats = new LogFormatRange(LogFormat.First, Upgrades ? NewestOf(run) : new LogFormat(Library, 1)),
         GroupIdentity = arguments.Is("identities", false) ? 1000 * id.Value + run : 0,
         RaisesFormat = arguments.Is("raises", true),

@@ -3,6 +3,9 @@ namespace RaftKv.Node.Driver;
 /// <summary>How a driver learns whether the state machine's state is complete and undamaged.</summary>
 internal sealed class DriverIntegrityOptions
 {
+    /// <summary>Null if the driver does not compare its history with its peers'.</summary>
+    public IGroupHistory? History { get; init; }
+
     /// <inheritdoc cref="IStoreIntegrity.NextSliceStart"/>
     public ReadOnlyMemory<byte> FirstSliceStart { get; init; }
 

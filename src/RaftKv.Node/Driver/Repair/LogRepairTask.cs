@@ -51,7 +51,7 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
         {
             StopReason = NodeErrorFactory.RemovedFromCluster(_options.Self);
         }
-        else if (IsIrreparable && !EntryRepair.HasQuorumWithout(configuration, [_options.Self]))
+        else if (IsIrreparable && !MayHaveQuorumWithout([_options.Self]))
         {
             StopReason = NodeErrorFactory.IrreparableLog(_damage.Places);
         }
@@ -130,6 +130,9 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
             RequestEntries(useNextPeer: false);
     }
 
+    private bool MayHaveQuorumWithout(IReadOnlyCollection<NodeId> members) =>
+        _options.Integrity.History is { IsListOutdated: true } || EntryRepair.HasQuorumWithout(configuration, members);
+
     private bool IsIrreparable => _damage.IsDoubtful || _peersWithoutEntries.Count == _peers.Length || (HasStableLeader && HasTimedOut);
 
     private bool HasTimedOut => TicksSinceStart - _lastProgressTick >= NoProgressElectionTimeouts * _options.ElectionTicks;
@@ -163,7 +166,7 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
                 && lastContactTick - firstReportTick >= StableLeaderElectionTimeouts * _options.ElectionTicks)
                 membersWithLostLogs.Add(node);
         }
-        if (!EntryRepair.HasQuorumWithout(configuration, membersWithLostLogs))
+        if (!MayHaveQuorumWithout(membersWithLostLogs))
             StopReason = NodeErrorFactory.IrreparableLog(_damage.Places);
     }
 

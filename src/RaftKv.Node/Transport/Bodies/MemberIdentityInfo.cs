@@ -18,6 +18,11 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
     private const int FixedFieldsBytes = sizeof(long) + 1;
     private const int BytesPerGroup = 3 * sizeof(long);
 
+    /// <summary>
+    /// The digest of the sender's origins, in 8 bytes after the groups. Null if its build does not respond to a <see cref="HistoryNotice"/>.
+    /// </summary>
+    public long? OriginsDigest { get; init; }
+
     /// <summary>Adds a frame with an updated statement.</summary>
     public static void AddFrame(OutgoingFrameBuffer frames, MemberIdentityInfo info)
     {
@@ -28,7 +33,8 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
         frames.EndFrame(FrameKind.IdentityUpdate);
     }
 
-    public static int EncodedSize(MemberIdentityInfo? info) => info is null ? 0 : FixedFieldsBytes + info.Groups.Count * BytesPerGroup;
+    public static int EncodedSize(MemberIdentityInfo? info) =>
+        info is null ? 0 : FixedFieldsBytes + info.Groups.Count * BytesPerGroup + (info.OriginsDigest is null ? 0 : sizeof(long));
 
     public static void Encode(Span<byte> destination, MemberIdentityInfo? info)
     {
@@ -44,6 +50,8 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
             BinaryPrimitives.WriteInt64LittleEndian(destination[16..], groupInfo.Incarnation);
             destination = destination[BytesPerGroup..];
         }
+        if (info.OriginsDigest is { } digest)
+            BinaryPrimitives.WriteInt64LittleEndian(destination, digest);
     }
 
     /// <summary>Reads the statement that follows the formats, or null if there is none. Returns false if it is truncated.</summary>
@@ -63,7 +71,11 @@ internal sealed record MemberIdentityInfo(long ProcessInstanceId, IReadOnlyList<
                 BinaryPrimitives.ReadInt64LittleEndian(encodedGroup[8..]),
                 BinaryPrimitives.ReadInt64LittleEndian(encodedGroup[16..]));
         }
-        info = new MemberIdentityInfo(BinaryPrimitives.ReadInt64LittleEndian(source), groups);
+        ReadOnlySpan<byte> trailer = source[(FixedFieldsBytes + groups.Length * BytesPerGroup)..];
+        info = new MemberIdentityInfo(BinaryPrimitives.ReadInt64LittleEndian(source), groups)
+        {
+            OriginsDigest = BinaryPrimitives.TryReadInt64LittleEndian(trailer, out long digest) ? digest : null,
+        };
         return true;
     }
 }

@@ -27,6 +27,8 @@ internal sealed class DatagramHandshake(CustomTransportOptions options, Listenin
         foreach ((NodeId node, DatagramPeer peer) in _peers)
         {
             peer.EndRound(connectedPeers.ContainsKey(node));
+            if (peer.IgnoresRequests)
+                options.IdentityTracker.RecordHistorySupport(node, identityInfo: null);
             SendHello(node, peer);
         }
     }
@@ -69,6 +71,7 @@ internal sealed class DatagramHandshake(CustomTransportOptions options, Listenin
         {
             return;
         }
+        options.IdentityTracker.RecordHistorySupport(from, identity);
         // An empty non-member is accepted, because only a membership notice can tell it that the cluster exists.
         peer.OnGreeting(greeting.Id, options.IdentityTracker.FindClusterMismatch(from, identity, allowsEmptyNonMember: true));
         options.IdentityTracker.RecordHello(identity);

@@ -192,6 +192,8 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             _queue.Clear();
             if (_lastHandshakeRefusal is { IsPortClosed: true } && InboundConnections.AllowsEarlyElection)
                 _receiver.PeerGone(_peer);
+            if (_lastHandshakeRefusal is { IsPortClosed: true })
+                _options.IdentityTracker?.RecordClosedPort(_peer);
             RecordOutage(reason);
             _receiver.PeerUnreachable(_peer);
             // The time that the attempt took counts toward the backoff.
@@ -257,6 +259,7 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
             using PeerConnection ownedConnection = connection;
             using CancellationTokenRegistration registration =
                 _stopCancellation.Token.UnsafeRegister(static state => ((PeerConnection)state!).Close(NotNeededCloseReason), connection);
+            _options.IdentityTracker?.RecordHistorySupport(_peer, connection.PeerIdentity);
             _options.ConnectionLog.PeerConnected(_peer, PeerAddress);
             _unreachableReason = null;
             _backoff.Reset();

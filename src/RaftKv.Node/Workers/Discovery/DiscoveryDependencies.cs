@@ -11,7 +11,8 @@ namespace RaftKv.Node.Workers;
 /// <param name="HasCommittedIdentity">Returns whether the group's identity is known to be committed.</param>
 /// <param name="PostInput">Posts an input to the driver.</param>
 /// <param name="FindIdentityOverride">See <see cref="Discovery.IPeerFinderHost.FindIdentityOverride"/>.</param>
+/// <param name="QuestionsList">Whether the driver wants to know the committed voters of other nodes.</param>
 /// <param name="StoppingToken">Cancelled when the node begins to stop.</param>
 internal sealed record DiscoveryDependencies(
     IHostedGroup Group, IHostTransport Transport, Func<long> GetIncarnation, Func<bool> HasCommittedIdentity, Action<NodeInput> PostInput,
-    Func<Configuration, long?> FindIdentityOverride, CancellationToken StoppingToken);
+    Func<Configuration, long?> FindIdentityOverride, Func<bool> QuestionsList, CancellationToken StoppingToken);

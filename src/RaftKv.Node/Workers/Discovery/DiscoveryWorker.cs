@@ -115,7 +115,11 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
     public PeerDiscoveryReport? RespondToProbe(PeerDiscoveryReport request, string ownAddress)
     {
         PeerDiscoveryReport? response = null;
-        RunFinderUnderLock(finder => response = finder.RespondToProbe(request, ownAddress));
+        RunFinderUnderLock(finder =>
+        {
+            response = finder.RespondToProbe(request, ownAddress) with { History = DescribeHistory() };
+            CompareHistories(response, request);
+        });
         return response;
     }
 
@@ -125,12 +129,13 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
         _network!.StartLookup((addresses, failure) => RunFinderUnderLock(finder => finder.OnLookupCompleted(addresses, failure)));
 
     void IPeerFinderHost.SendProbe(string address, PeerDiscoveryReport request) =>
-        _network!.StartProbe(address, request, (response, localAddressOrFailure) => RunFinderUnderLock(finder =>
+        _network!.StartProbe(address, request with { History = DescribeHistory() }, (response, localAddressOrFailure) => RunFinderUnderLock(finder =>
         {
             if (response is null)
                 finder.OnProbeFailed(address, localAddressOrFailure);
             else
                 finder.OnProbeResponse(address, response, localAddressOrFailure);
+            CompareHistories(request, response);
         }));
 
     void IPeerFinderHost.PersistProposalBinding(PeerDiscoveryReport report) => BootstrapProposalFile.Write(_directory, report);
@@ -164,6 +169,27 @@ internal sealed class DiscoveryWorker : IPeerFinderHost, IDiscoveryProbeHandler
 
     void IPeerFinderHost.ReportDuplicateNodeId(PeerDiscoveryReport other) =>
         _conflictReporter.ReportDuplicateMemberId($"the other one is at {other.AdvertisedAddress}", wasFoundByProbe: true);
+
+    private HistoryNotice? DescribeHistory()
+    {
+        if (Group.Status is not { IsRepairing: false, IsRebuilding: false, StopReason: null, Raft: var raft }
+            || raft.Commit < raft.ConfigurationIndex)
+            return null;
+        bool leadsAlone = raft.Role == Role.Leader && _dependencies!.QuestionsList();
+        return new HistoryNotice(HistoryNoticeKind.Probe, raft.Term, raft.Leader) { AloneSince = leadsAlone ? raft.ConfigurationIndex : default }
+            .WithCommitted(raft.Commit, raft.Configuration);
+    }
+
+    // Two leaders may never connect, because neither accepts the other as a new peer or at a new address. But they probe each other.
+    private void CompareHistories(PeerDiscoveryReport own, PeerDiscoveryReport? peer)
+    {
+        if (peer?.History is not { } history || peer.Node == own.Node)
+            return;
+        if (peer.DiscoveryInfo is { IsDiscovered: true } && DescribeHistory()?.Refutes(peer.Node, history) == true)
+            _conflictReporter.ReportSecondLeader(Group.Id, peer.Node);
+        if (own.DiscoveryInfo is { IsDiscovered: true } && _dependencies!.QuestionsList())
+            _host.WorkThreads.Enqueue(() => _dependencies.PostInput(new ReportHeardInput(peer.Node, history.Encode())));
+    }
 
     // An exception means that the binding could not be written, or a bug. It stops the node but not the process.
     private void RunFinderUnderLock(Action<PeerFinder> action)

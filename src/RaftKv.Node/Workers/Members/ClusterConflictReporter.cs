@@ -66,6 +66,15 @@ internal sealed class ClusterConflictReporter(
             NodeLog.Conflict);
     }
 
+    /// <summary>Reports that a member has led alone, although its group has other voters. Both sides use the same text.</summary>
+    public void ReportSecondLeader(GroupId group, NodeId member)
+    {
+        string report = $"member {member} has led group {group} as its only voter, but the cluster {clusterId} has other voters; that member's disk "
+            + "has lost flushed data or is an older copy, and the cluster lacks the writes that it has accepted since; stop it, move its data "
+            + "directory aside and keep it, and start it with an empty one while the others have a quorum";
+        Publish((report, IsProbed: false, IsIntact: true), report, NodeLog.ClustersMet);
+    }
+
     /// <summary>Reports that another process uses this member's ID.</summary>
     /// <param name="otherProcessDetails">What is known about the other process, as part of a sentence.</param>
     /// <param name="wasFoundByProbe">Whether a probe found it.</param>

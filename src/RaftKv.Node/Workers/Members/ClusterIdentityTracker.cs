@@ -48,6 +48,9 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
     /// </summary>
     public Action OnClaimedByOtherCluster { set => _onClaimedByOtherCluster = value; }
 
+    /// <summary>The origins of this host and its peers. Without it, statements have no digest.</summary>
+    public PeerHistoryTable? PeerHistories { private get; init; }
+
     public string? ExistingClusterMessage
     {
         get
@@ -162,6 +165,13 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
         }
     }
 
+    public void RecordHistorySupport(NodeId member, MemberIdentityInfo? identityInfo) => PeerHistories?.Record(member, identityInfo?.OriginsDigest);
+
+    public void RecordClosedPort(NodeId member) => PeerHistories?.SetAbsent(member, isAbsent: true);
+
+    /// <summary>Sends the peers a statement with the new digest.</summary>
+    public void OnOriginChanged() => OnIdentityChanged();
+
     public void RecordHello(MemberIdentityInfo? identityInfo)
     {
         if (identityInfo?.Groups.Any(reportedGroup => reportedGroup.Group == default) == true)
@@ -204,7 +214,10 @@ internal sealed class ClusterIdentityTracker(NodeId self, string clusterId, long
                     .Select(pair => new GroupIdentityInfo(pair.Key, pair.Value.Identity, pair.Value.Incarnation)),
             ];
             // Omit the extra rows if there are no groups, because a statement without rows means that the directory is empty.
-            return new MemberIdentityInfo(processInstanceId, groups.Length == 0 ? [] : [.. groups, .. extraRows]);
+            return new MemberIdentityInfo(processInstanceId, groups.Length == 0 ? [] : [.. groups, .. extraRows])
+            {
+                OriginsDigest = PeerHistories?.OwnDigest,
+            };
         }
     }
 

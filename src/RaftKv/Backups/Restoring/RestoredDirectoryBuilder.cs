@@ -25,7 +25,7 @@ internal static class RestoredDirectoryBuilder
         (long revision, bool needsCleanupOnFailure) = (0, false);
         try
         {
-            ClusterRecovery.Found(options.ToNodeOptions(), directory =>
+            FoundedGroup group = new(default, [], directory =>
             {
                 // ClusterRecovery.Found has checked that the directory holds no data, so it is safe to clean it up after a failure from here on.
                 needsCleanupOnFailure = true;
@@ -33,6 +33,7 @@ internal static class RestoredDirectoryBuilder
                 (revision, needsCleanupOnFailure) = (store.Revision, false);
                 return new LogPosition(new Term(store.Applied.Term), new LogIndex(store.Applied.Index));
             });
+            ClusterRecovery.Found(options.ToNodeOptions(), [group with { GetRestoredRevision = () => revision }]);
             return revision;
         }
         catch (Exception failure) when (needsCleanupOnFailure && root is not null && keepsMarker?.Invoke(failure) != true)

@@ -1,0 +1,16 @@
+namespace RaftKv.Node;
+
+/// <summary>What a peer's handshake says about the need for a <see cref="HistoryNotice"/>.</summary>
+internal enum HistorySupport
+{
+    /// <summary>There has been no handshake yet.</summary>
+    Unknown,
+
+    /// <summary>The peer runs an earlier release, and never responds to a query.</summary>
+    None,
+
+    /// <summary>The peer responds, and has recorded the same origin as this host for every group.</summary>
+    SameOrigins,
+
+    OtherOrigins,
+}

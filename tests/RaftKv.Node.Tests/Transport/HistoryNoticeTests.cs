@@ -1,0 +1,46 @@
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Tests.Transport;
+
+/// <summary>Source: docs/internals/wire.md, "Histories".</summary>
+public sealed class HistoryNoticeTests
+{
+    private const string Encoded = "05" + "0100000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000" + "0500000000000000"
+        + "0600000000000000" + "05656D707479" + "0100" + "0700000000000000";
+
+    private static readonly HistoryNotice Notice = new(HistoryNoticeKind.Response, new Term(1), new NodeId(2))
+    {
+        Session = 3,
+        CommittedIndex = new LogIndex(4),
+        Identity = 5,
+        AloneSince = new LogIndex(6),
+        Origin = GroupOrigin.Empty,
+        Voters = [new NodeId(7)],
+    };
+
+    [Fact]
+    public void A_notice_has_the_documented_bytes_and_may_be_extended()
+    {
+        Assert.Equal(Encoded, Convert.ToHexString(Notice.Encode()));
+        Assert.Equal(Notice.Encode(), HistoryNotice.Decode([.. Notice.Encode(), 9])!.Encode());
+    }
+
+    [Fact]
+    public void A_truncated_notice_and_an_origin_that_is_no_file_name_are_dropped()
+    {
+        byte[] bytes = Notice.Encode();
+
+        Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.Null(HistoryNotice.Decode(bytes.AsSpan(0, length))));
+        Assert.Null(HistoryNotice.Decode((Notice with { Origin = new GroupOrigin("a/b") }).Encode()));
+    }
+
+    [Theory]
+    [InlineData("090000000000000000", null)]
+    [InlineData("090000000000000000" + "0700000000000000", 7L)]
+    public void A_statement_of_an_earlier_release_has_no_digest(string encoded, long? digest)
+    {
+        Assert.True(MemberIdentityInfo.TryDecode(Convert.FromHexString(encoded), out MemberIdentityInfo? statement));
+        Assert.Equal(digest, statement!.OriginsDigest);
+    }
+}
