@@ -282,7 +282,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         bool mayBeDuplicate = false;
         try
         {
-            using AdmittedCall call = await _admission.AdmitWriteAsync(0, canGrowStore: false, cancellationToken).InPlace();
+            using AdmittedCall call = await _admission.AdmitWriteAsync(0, canGrowStore: false, keys: default, cancellationToken).InPlace();
             await _callRunner.RunAsync(
                 CallRetryKind.RetryableWrite,
                 attempt =>
@@ -331,7 +331,9 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
 
     private async ValueTask<SessionResult> DeclarePrefixAndPutAsync(PutRequest request, PutOptions? options, CancellationToken cancellationToken)
     {
-        using AdmittedCall call = await _admission.AdmitWriteAsync(request.CalculateSize(), canGrowStore: true, cancellationToken).InPlace();
+        AmbientContext.ResumeFlow();
+        using AdmittedCall call =
+            await _admission.AdmitWriteAsync(request.CalculateSize(), canGrowStore: true, RequestKeyLister.Of(request), cancellationToken).InPlace();
         call.Ticket.ShareWithLaterSteps();
         await _cachePrefixDeclarer.DeclarePrefixIfNeededAsync(request, options, call).ConfigureAwait(false);
         return await _ttlWriter.PutAsync(request, options, cancellationToken).ConfigureAwait(false);

@@ -58,7 +58,7 @@ internal sealed class RemoteLeaseClient(RetryingCallRunner callRunner, ClientAdm
 
     public async ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default)
     {
-        using AdmittedCall call = await admission.AdmitWriteAsync(0, canGrowStore: false, cancellationToken).InPlace();
+        using AdmittedCall call = await admission.AdmitWriteAsync(0, canGrowStore: false, keys: default, cancellationToken).InPlace();
         await callRunner.RunAsync(CallRetryKind.RetryableWrite, attempt => RevokeAsync(attempt, id, call), call).ConfigureAwait(false);
     }
 

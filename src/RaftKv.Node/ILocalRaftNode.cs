@@ -12,6 +12,9 @@ internal interface ILocalRaftNode : IRaftNode
     /// <inheritdoc cref="GroupRuntime.IsConfiguredInitialMember"/>
     bool IsConfiguredInitialMember { get; }
 
+    /// <inheritdoc cref="HostServices.AppliedBytes"/>
+    long AppliedBytes { get; }
+
     /// <summary>Proposes a command that the caller's own queue has admitted, with the ticket's deadline.</summary>
     /// <param name="payload">The command. It is copied before the call returns.</param>
     /// <param name="ticket">The node is an additional owner until the proposal ends.</param>

@@ -307,6 +307,8 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
 
     bool IRaftNode.IsShortOfSpace => _runtime.DiskSpace.RejectsOrStallsWrites;
 
+    long ILocalRaftNode.AppliedBytes => _runtime.Host.Services.AppliedBytes.Read();
+
     ValueTask<CommandResult> ILocalRaftNode.ProposeAdmittedAsync(
         ReadOnlyMemory<byte> payload, AdmissionTicket ticket, bool completesOnCommit, CancellationToken cancellationToken) =>
         StartProposal(payload, ticket, completesOnCommit, cancellationToken);

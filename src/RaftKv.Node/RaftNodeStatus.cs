@@ -1,4 +1,3 @@
-using RaftKv.Node.Limits;
 using RaftKv.Raft;
 
 namespace RaftKv.Node;
@@ -78,9 +77,6 @@ public sealed class RaftNodeStatus
 
     /// <inheritdoc cref="RaftStatus.WritesHaveOneCopy"/>
     public bool WritesHaveOneCopy => Raft.WritesHaveOneCopy;
-
-    internal ClusterActivity Activity => new(
-        IsIdle: Raft.Leader != NodeId.None && Raft.Last.Index.Value - Applied.Value <= 2, IsLeader: Raft.Role == Role.Leader, Raft.Last.Index.Value);
 
     /// <summary>Returns the status of a member that has stopped since this one was published.</summary>
     internal RaftNodeStatus AsStopped(RaftKvException reason) => new()

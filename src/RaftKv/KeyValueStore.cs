@@ -744,7 +744,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private async ValueTask<PutResult> DeclareCacheAndPutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
     {
-        using AdmissionTicket ticket = await WriteQueues.AdmitAsync(key.Length + value.Length, token).InPlace();
+        LazyWriteKeys keys = options is { Lease: not 0 } ? default : CommandKeyLister.OfRange(KeyRange.SingleWithoutCopy(key));
+        using AdmissionTicket ticket = await WriteQueues.AdmitAsync(key.Length + value.Length, keys, token).InPlace();
         ticket.ShareWithLaterSteps();
         try
         {

@@ -44,7 +44,9 @@ internal sealed class StoreComponents
         HistoryLimitPolicy historyLimitPolicy = new(node, Reader, options, () => node.ConcreteNode is { IsConfiguredInitialMember: true });
         StoreSpaceMonitor spaceMonitor = new(node, machine, options.StoreBytesMax);
         _admissionController = new WriteAdmissionController(node, machine, spaceMonitor, historyLimitPolicy.CanDropHistoryForWrites);
-        Proposer = new StoreProposer(node, Validator, _admissionController, CreateWriteQueues());
+        FormatActivationWaiter formats = new(node);
+        WriteGates gates = new(node, _admissionController, formats);
+        Proposer = new StoreProposer(node, Validator, _admissionController, CreateWriteQueues(), formats, gates);
         Alarms = new StoreAlarms(node, machine, Proposer);
         HistoryMonitor = new HistorySizeMonitor(node, Reader, historyLimitPolicy, Logger);
         Records = new StoreRecords(Reader, Proposer);
@@ -62,7 +64,7 @@ internal sealed class StoreComponents
         Leases = new StoreLeaseService(node, machine, Reader, Proposer, CustomLeaseClock);
         SharedLeasePool leasePool = new(Leases, CustomLeaseClock ?? node.Time, node.DrawNumber) { Queues = Proposer.Queues };
         ExpiringWrites = new ExpiringWriteRunner(Validator, Proposer, leasePool);
-        Proposer.BeforeProposal = Leases.SweepGate.WaitIfReadsKeysAsync;
+        gates.SweepGate = Leases.SweepGate;
         Watches = new WatchHub(Reader, machine.RevisionSignal, Memory, node.Time, machine.WaiterTaskOptions);
         (machine.RevisionSignal.OnStoreReplaced, machine.RevisionSignal.OnClosed) = (Watches.OnStoreReplaced, Watches.OnStoreClosed);
         machine.Compacting += Watches.CacheChangesBeforeCompaction;
@@ -193,8 +195,12 @@ internal sealed class StoreComponents
             await deadline.WithDeadline(Records.ChangeAsync([ruleChange], cancellationToken), WriteOutcome.Unknown).InPlace();
     }
 
-    /// <inheritdoc cref="ObjectReplicaScheduler.SnapshotBeforeStopAsync"/>
-    public Task SnapshotObjectsAsync() => ObjectScheduler.SnapshotBeforeStopAsync(_options.StopTimeout / 4);
+    /// <summary>Lets the objects finish their pending commands, and then store their snapshots. Each step has a time limit.</summary>
+    public async Task SnapshotObjectsAsync()
+    {
+        await ObjectScheduler.DrainAsync(_options.StopTimeout / 2).InPlace();
+        await ObjectScheduler.SnapshotBeforeStopAsync(_options.StopTimeout / 4).InPlace();
+    }
 
     /// <inheritdoc cref="KeyValueStore.PrepareStopAsync"/>
     public Task PrepareStopAsync(TimeSpan gracePeriod)
@@ -217,7 +223,7 @@ internal sealed class StoreComponents
     private WriteQueues CreateWriteQueues() => new(
         Node.CallTimeout, AdmissionQueue.WindowBytesMaxFor(Memory.NodeBytes), waitingBytesMax: Memory.BudgetBytes / 2,
         new OverloadReporter(Logger, Node.Time, () => $"Node {Node.Status.NodeId}", () => Node.ConcreteNode?.CountRefusedWrite()),
-        () => Node.Status.Activity)
+        () => Node.ConcreteNode?.AppliedBytes ?? 0, Node)
     {
         LargeWriteBytesMax = Memory.RequestBytes,
     };

@@ -163,6 +163,24 @@ public sealed class OverloadTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_server_counts_its_waiters_as_pending_proposals_and_its_refusals_as_failed_ones()
+    {
+        using HttpClient http = new();
+        Uri metrics = new($"{_server.Url}/metrics");
+        _ = _server.Store.PutAsync("backlog", "").AsTask();
+        Task put = _client.PutAsync("late", "").AsTask();
+        await _server.UntilWaitingAsync(2);
+        Assert.Matches("\netcd_server_proposals_pending [2-9]\n", await http.GetStringAsync(metrics));
+
+        _time.Advance(Until.WaitLimit * 0.85);
+        _server.Time.Advance(Until.WaitLimit * 0.7);
+        await AssertNotAppliedAsync(RaftKvError.Busy, put);
+
+        for (int scrape = 0; scrape < 2; scrape++)
+            Assert.Contains("\netcd_server_proposals_failed_total 1\n", await http.GetStringAsync(metrics), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_write_that_has_waited_in_the_client_is_not_resent_sooner_than_others()
     {
         await ConnectAsync($"{_server.Url},{_server.Url.Replace("127.0.0.1", "localhost", StringComparison.Ordinal)}");

@@ -111,12 +111,13 @@ internal sealed class RetryingCallRunner(
                 throw CreateClientClosedError(mayHaveBeenApplied, disposedError);
             }
             cancellationToken.ThrowIfCancellationRequested();
+            RetryDecision decision = RpcErrorClassifier.Classify(error);
+            ticket?.HasResponse = showsLoad && IsServed(error, decision);
             if (RpcErrorClassifier.IsCompacted(error) || RpcErrorClassifier.IsFutureRevision(error))
                 throw error;
             // Report an invalid request only if no earlier attempt may have been applied. Another member, with other limits, may have accepted one.
             if (!mayHaveBeenApplied && RpcErrorClassifier.AsInvalidRequest(error) is { } invalidRequestError)
                 throw invalidRequestError;
-            RetryDecision decision = RpcErrorClassifier.Classify(error);
             if (kind < CallRetryKind.RetryableWrite || error is UnsentException)
                 decision = decision with { Outcome = WriteOutcome.NotApplied };
             mayHaveBeenApplied = decision.LeavesOutcomeUnknown(mayHaveBeenApplied);
@@ -135,6 +136,11 @@ internal sealed class RetryingCallRunner(
             queuedUntil = wasRefused ? time.GetTimestamp() : queuedUntil;
         }
     }
+
+    // An error such as a missing lease shows the cluster's speed as well as a success does.
+    private static bool IsServed(RpcException error, RetryDecision decision) =>
+        error is not UnsentException
+        && decision.Error is not (RaftKvError.Busy or RaftKvError.Timeout or RaftKvError.Stopped or RaftKvError.NoLeader);
 
     // Returns the current timestamp. The call's earlier steps may have used up its time.
     private long BeginAdmittedCall(long startedAt)

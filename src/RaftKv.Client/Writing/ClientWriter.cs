@@ -50,14 +50,14 @@ internal sealed class ClientWriter(
     public async ValueTask<SessionResult> WriteAsync(SessionWrite write, CancellationToken cancellationToken)
     {
         write.UsesReserve = ReservedSpaceAccessScope.CurrentReason != ReservedSpaceAccessReason.None;
-        using AdmittedCall call =
-            await admission.AdmitWriteAsync(write.CalculateSize(), write.Put is not null || HasPut(write.Txn), cancellationToken).InPlace();
+        using AdmittedCall call = await admission.AdmitWriteAsync(
+            write.CalculateSize(), write.Put is not null || HasPut(write.Txn), RequestKeyLister.Of(write), cancellationToken).InPlace();
         if (!WasSessionRefusedRecently)
         {
             SessionWriteRetryState retryState = new(this, write, call);
             try
             {
-                return await callRunner.RunAsync(CallRetryKind.RetryableWrite, retryState.SendAsync, call).ConfigureAwait(false);
+                return RecordLoad(await callRunner.RunAsync(CallRetryKind.RetryableWrite, retryState.SendAsync, call).ConfigureAwait(false), call);
             }
             catch (NoSessionException)
             {
@@ -68,7 +68,14 @@ internal sealed class ClientWriter(
                 retryState.ReleaseSessionSlot();
             }
         }
-        return await WriteWithoutSessionAsync(write, call).ConfigureAwait(false);
+        return RecordLoad(await WriteWithoutSessionAsync(write, call).ConfigureAwait(false), call);
+    }
+
+    private SessionResult RecordLoad(SessionResult result, AdmittedCall call)
+    {
+        if ((result.Put?.Header ?? result.Txn?.Header ?? result.DeleteRange?.Header) is { } header)
+            admission.ClusterLoad.OnResponse(header.Revision, call.Ticket.Sample.Bytes);
+        return result;
     }
 
     private static bool HasPut(TxnRequest? transaction) => transaction is not null

@@ -15,7 +15,7 @@ internal sealed class LeaseBackedTtlWriter(ClientWriter writer, SharedLeasePool 
         return leasePool.WriteAsync(
             [ExpiringPut.Of(request.Key.Span, timeToLive)],
             leaseIds => writer.WriteAsync(new SessionWrite { Put = new PutRequest(request) { Lease = leaseIds[0] } }, cancellationToken),
-            cancellationToken, request.CalculateSize());
+            cancellationToken, request.CalculateSize(), RequestKeyLister.Of(request));
     }
 
     public ValueTask<SessionResult> TransactAsync(TxnRequest request, Transaction transaction, CancellationToken cancellationToken)
@@ -37,7 +37,7 @@ internal sealed class LeaseBackedTtlWriter(ClientWriter writer, SharedLeasePool 
                     putRequest.Lease = leaseId;
                 return writer.WriteAsync(new SessionWrite { Txn = requestCopy }, cancellationToken);
             },
-            cancellationToken, request.CalculateSize());
+            cancellationToken, request.CalculateSize(), RequestKeyLister.Of(request));
     }
 
     private static IEnumerable<(PutOperation Given, PutRequest Sent)> FindPutsWithTtl(Transaction transaction, TxnRequest request) =>

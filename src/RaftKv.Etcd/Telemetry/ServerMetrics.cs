@@ -90,10 +90,21 @@ internal sealed class ServerMetrics : IDisposable
         AddGauge("etcd_server_is_learner", "Whether the member is a learner.", _ => _members.NeedsManualPromotion ? 1 : 0);
         AddGauge("etcd_server_proposals_committed_total", "The last entry that is committed.", status => status.Committed.Value);
         AddGauge("etcd_server_proposals_applied_total", "The last entry that was applied.", status => status.Applied.Value);
-        Gauge pendingWrites = _factory.CreateGauge("etcd_server_proposals_pending", "Pending writes.");
-        _handlersByInstrument["raftkv.proposals.pending"] = (value, _, _) => pendingWrites.Set(value);
-        Counter failedWrites = _factory.CreateCounter("etcd_server_proposals_failed_total", "Writes that failed.");
+        Gauge pendingWrites = _factory.CreateGauge("etcd_server_proposals_pending", "Writes that are in flight or wait for admission.");
+        _handlersByInstrument["raftkv.proposals.pending"] = (value, _, _) => pendingWrites.Set(value + _store.WriteQueues.Reporter.WaitingCount);
+        Counter failedWrites = _factory.CreateCounter("etcd_server_proposals_failed_total", "Writes that failed or were refused.");
         _handlersByInstrument["raftkv.proposals"] = (value, outcome, _) => failedWrites.Inc(outcome == "applied" ? 0 : value);
+        long countedRefusals = 0;
+        _metricUpdaters.Add(_ =>
+        {
+            // Scrapes can run concurrently.
+            lock (_metricUpdaters)
+            {
+                long refusals = _store.WriteQueues.Reporter.RefusedCount;
+                failedWrites.Inc(refusals - countedRefusals);
+                countedRefusals = refusals;
+            }
+        });
         Counter failedReads = _factory.CreateCounter("etcd_server_read_indexes_failed_total", "Linearizable reads that failed.");
         _handlersByInstrument["raftkv.reads"] = (value, outcome, _) => failedReads.Inc(outcome == "confirmed" ? 0 : value);
         Counter slowReads = _factory.CreateCounter("etcd_server_slow_read_indexes_total", "Linearizable reads that waited half a second or more.");

@@ -8,7 +8,7 @@ namespace RaftKv.Node.Limits;
 /// or refused with a known outcome. See docs/internals/admission.md. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A call tries <see cref="TryEnter"/>. If that fails, it copies its data and awaits <see cref="EnterAsync"/> in place. Waiters continue one after
+/// A call tries <see cref="TryEnter"/>. If that fails, it copies its data and awaits <c>EnterAsync</c> in place. Waiters continue one after
 /// another on a thread of their own, so that they keep their order, and delay neither Raft's loop nor any timer.
 /// </remarks>
 /// <param name="time">The clock.</param>
@@ -27,21 +27,33 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     private const int FreeTicketsMax = 1024;
     private const int ReleaseBytesMax = 4096;
     private const int ReleasesInFlightMin = 16;
-    private const int ForeignEntriesDuringProbeMax = 1;
+
+    private static readonly TimeSpan LastingBacklogMin = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan DrainPollInterval = TimeSpan.FromMilliseconds(5);
+
+    // If the timer has not run for this long, the process was paused.
+    private static readonly TimeSpan ProcessPauseMin = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly Scheduler _scheduler = Scheduler.FromTimeProvider(time);
     private readonly AdmissionWindow _window = new(timeout, windowBytesMax);
     private readonly AdmissionOrder _order = new(time);
     private readonly LinkedList<AdmissionWaiter> _waiters = new();
+
+    // Writes that were admitted before, and then held. They go first.
+    private readonly LinkedList<AdmissionWaiter> _resumedWaiters = new();
     private readonly Queue<AdmissionWaiter> _lateWaiters = new();
     private readonly Stack<AdmissionTicket> _freeTickets = new();
     private readonly long _createdAt = time.GetTimestamp();
     private long _inFlightBytes;
     private int _inFlightCount;
+
+    // The window when it last had room. After shrinking, the writes in flight exceed it for a while, which must not exclude releases.
+    private long _filledWindowBytes;
     private long _waitingBytes;
     private long _backlogStartedAt;
-    private long _expectedLogIndex;
+    private long _timerRanAt;
+    private int _heldCount;
     private ITimer? _timer;
     private bool _isDispatching;
     private bool _isStopped;
@@ -52,14 +64,20 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     /// <summary>Whether the application applies the writes. Even a small one may then take milliseconds, so the window starts with fewer.</summary>
     public bool RunsApplicationCommands { get => _window.RunsApplicationCommands; init => _window.RunsApplicationCommands = value; }
 
-    /// <summary>Called under the queue's lock. It is null in a client, which must assume that the cluster is idle.</summary>
-    public Func<ClusterActivity>? GetActivity { get; init; }
+    /// <summary>Reads an <see cref="AppliedBytesCounter"/>. It is called under the queue's lock.</summary>
+    public Func<long>? GetClusterBytes { get; init; }
+
+    /// <summary>Returns whether the writer is on the leader. It is called under the queue's lock.</summary>
+    public Func<bool>? IsLeader { get => _window.IsLeader; init => _window.IsLeader = value; }
+
+    /// <summary>Whether a pause of the process extends the waiters' deadlines, as it does for a member's proposals, which count ticks.</summary>
+    public bool IgnoresPauses { get; init; }
 
     /// <summary>Returns why no write can be served now, or null. A refused waiter reports that instead of overload.</summary>
     public Func<RaftKvException?>? FindOutage { get; init; }
 
-    /// <summary>The approximate number of waiters.</summary>
-    public int WaitingCount => _waiters.Count;
+    /// <summary>The approximate number of waiters, without the held writes.</summary>
+    public int WaitingCount => _waiters.Count + _resumedWaiters.Count;
 
     // The owner may have stopped because the application's clock throws.
     private long Now => _isStopped ? _createdAt : time.GetTimestamp();
@@ -67,12 +85,14 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     private bool HasRoom => _inFlightBytes < _window.Bytes || _inFlightCount < WritesInFlightMin || _isStopped;
 
     /// <summary>How long a write may wait now. If it were sent later, it would probably end with an unknown outcome.</summary>
-    public TimeSpan WaitMax => timeout - TimeSpan.FromTicks(Math.Clamp(2 * _window.ExpectedLatency.Ticks, timeout.Ticks / 5, timeout.Ticks / 2));
+    public TimeSpan WaitMax => timeout - TimeSpan.FromTicks(Math.Min((timeout.Ticks / 5) + _window.LowestLatency.Ticks, timeout.Ticks / 2));
 
     private Action<object?> CancelCallback => field ??= entry => Cancel((LinkedListNode<AdmissionWaiter>)entry!);
 
     /// <summary>Returns the largest window for a node with the given <c>MemoryBytesMax</c>. It fits into the node's unwritten entries.</summary>
     public static long WindowBytesMaxFor(long memoryBytesMax) => Math.Max(memoryBytesMax / 16, (memoryBytesMax / 8) - (4 * 1024 * 1024));
+
+    public static int OverheadBytesOf(bool isApplicationCommand) => isApplicationCommand ? ApplicationCommandOverheadBytes : OverheadBytes;
 
     /// <summary>Returns the time until the deadline of a call. It is negative afterward.</summary>
     public TimeSpan RemainingTimeOf(long startedAt) => timeout - time.GetElapsedTime(startedAt);
@@ -84,44 +104,58 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
             return sharedTicket;
         long now = time.GetTimestamp();
         using (Uninterruptible.Enter(_lock))
-        {
-            if (_waiters.Count > 0 || _isDispatching || !HasRoom)
-                return null;
-            if (_inFlightCount == 0)
-                _window.OnFirstWrite(time.GetElapsedTime(_createdAt, now));
-            return CreateTicket(CountedBytesOf(payloadBytes), now, now, isProbe: _inFlightCount == 0 && GetActivity?.Invoke().IsIdle != false);
-        }
+            return WaitingCount > 0 || _isDispatching || !HasRoom ? null : CreateTicket(CountedBytesOf(payloadBytes), now, now);
     }
 
     /// <summary>Waits until a write is admitted.</summary>
     /// <exception cref="RaftKvException">The write could not finish in time, or the waiters have used up their memory.</exception>
-    public ValueTask<AdmissionTicket> EnterAsync(long payloadBytes, AdmissionKind kind, CancellationToken cancellationToken)
+    public ValueTask<AdmissionTicket> EnterAsync(in AdmissionRequest request, CancellationToken cancellationToken) =>
+        WaitAsync(_waiters, request, time.GetTimestamp(), cancellationToken);
+
+    /// <summary>Waits until a write with unknown keys is admitted. It neither overtakes nor is overtaken.</summary>
+    public ValueTask<AdmissionTicket> EnterAsync(long payloadBytes, AdmissionKind kind, CancellationToken cancellationToken) =>
+        EnterAsync(new AdmissionRequest(payloadBytes, kind, Keys: default, cancellationToken), cancellationToken);
+
+    /// <summary>Takes an admitted write out of its window, and counts it as a waiter until the result is disposed of.</summary>
+    /// <exception cref="RaftKvException">The waiters have used up their memory.</exception>
+    public HeldWrite Hold(AdmissionTicket ticket, long payloadBytes)
     {
-        AdmissionWaiter waiter = new(CountedBytesOf(payloadBytes), kind, time.GetTimestamp(), cancellationToken);
-        LinkedListNode<AdmissionWaiter> entry = new(waiter);
-        waiter.Registration = cancellationToken.UnsafeRegister(CancelCallback, entry);
-        if (!TryAdd(entry))
-            waiter.Refuse(FindOutage?.Invoke() ?? reporter.Refuse($"Waiting writes have reached their memory limit of {WaitingBytesMax} bytes."));
-        else if (cancellationToken.IsCancellationRequested)
-            Cancel(entry);
-        return waiter.Task;
+        // Releases can exceed the limit by a quarter, and one of them may have been admitted.
+        if (Volatile.Read(ref _waitingBytes) + payloadBytes > WaitingBytesMax + (WaitingBytesMax / 4))
+            throw CreateMemoryRefusal();
+        AddHeld(1, payloadBytes);
+        ticket.LeaveWindow();
+        return new HeldWrite(this, payloadBytes, ticket.StartedAt);
+    }
+
+    /// <summary>Completes in place when the current waiters have left, before any later waiter continues.</summary>
+    public async ValueTask WaitForEarlierWaitersAsync(CancellationToken cancellationToken)
+    {
+        if (WaitingCount > 0 || Volatile.Read(ref _isDispatching))
+            (await EnterAsync(0, AdmissionKind.Marker, cancellationToken).InPlace()).Dispose();
     }
 
     /// <summary>Waits for a limited time until the current waiters have left, so that an orderly stop still sends them.</summary>
     public async Task DrainAsync(TimeSpan duration)
     {
-        if (duration <= TimeSpan.Zero || (WaitingCount == 0 && !Volatile.Read(ref _isDispatching)))
+        if (duration <= TimeSpan.Zero || (Volatile.Read(ref _heldCount) == 0 && WaitingCount == 0 && !Volatile.Read(ref _isDispatching)))
             return;
         using CancellationTokenSource limit = new(duration, time);
         try
         {
-            (await EnterAsync(0, AdmissionKind.Release, limit.Token).InPlace()).Dispose();
+            await WaitForEarlierWaitersAsync(limit.Token).InPlace();
+            while (Volatile.Read(ref _heldCount) > 0 && !_isStopped && FindOutage?.Invoke() is null)
+                await InPlaceTask.Delay(DrainPollInterval, time).OrCanceled(limit.Token).InPlace();
+            await WaitForEarlierWaitersAsync(limit.Token).InPlace();
         }
-        catch (Exception e) when (e is OperationCanceledException or RaftKvException)
+        catch (OperationCanceledException)
         {
             // The stop fails the remaining waiters.
         }
     }
+
+    /// <summary>Counts a refused write, and creates its error.</summary>
+    public RaftKvException Refuse(string reason) => FindOutage?.Invoke() is { } outage ? reporter.Refuse(outage) : reporter.Refuse(reason);
 
     /// <summary>Admits all writes from now on. Call it when the owner has stopped, so that each fails with the owner's reason.</summary>
     public void Stop()
@@ -131,20 +165,24 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     }
 
     /// <summary>Frees a ticket's part of the window. Only the ticket calls this.</summary>
-    public void Leave(AdmissionTicket ticket)
+    public void Leave(AdmissionTicket ticket, bool hasEnded)
     {
         long now = Now;
         using (Uninterruptible.Enter(_lock))
         {
-            _inFlightBytes -= ticket.Sample.Bytes;
-            _inFlightCount--;
-            if (ticket.HasResponse)
-                RecordCompletion(ticket.Sample, now);
-            else if (time.GetElapsedTime(ticket.StartedAt, now) > timeout * 0.9)
-                _window.OnTimedOut(ticket.Sample, time.GetElapsedTime(_createdAt, now));
-            if (!ticket.IsShared && _freeTickets.Count < FreeTicketsMax)
+            if (ticket.IsInWindow)
+            {
+                ticket.IsInWindow = false;
+                _inFlightBytes -= ticket.Sample.Bytes;
+                _inFlightCount--;
+                if (hasEnded && ticket.HasResponse)
+                    _window.OnCompleted(ticket.Sample, GetClusterBytes?.Invoke() ?? 0, IsLastingBacklog(now), time.GetElapsedTime(_createdAt, now));
+                else if (hasEnded && time.GetElapsedTime(ticket.StartedAt, now) > timeout * 0.9)
+                    _window.OnTimedOut(ticket.Sample, time.GetElapsedTime(_createdAt, now));
+            }
+            if (hasEnded && !ticket.IsShared && _freeTickets.Count < FreeTicketsMax)
                 _freeTickets.Push(ticket);
-            if (_waiters.Count == 0 || _isDispatching || !HasRoom)
+            if (WaitingCount == 0 || _isDispatching || !HasRoom)
                 return;
         }
         StartDispatching();
@@ -152,38 +190,61 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
 
     private static long LimitFor(AdmissionWaiter waiter, long limit) => waiter.Kind == AdmissionKind.Release ? limit + (limit / 4) : limit;
 
-    private long CountedBytesOf(long payloadBytes) => payloadBytes + (RunsApplicationCommands ? ApplicationCommandOverheadBytes : OverheadBytes);
+    private long CountedBytesOf(long payloadBytes) => payloadBytes + OverheadBytesOf(RunsApplicationCommands);
 
-    private void RecordCompletion(AdmissionSample write, long now)
-    {
-        ClusterActivity activity = GetActivity?.Invoke() ?? default;
-        // A follower seems idle while the backlog is in the leader's link. The entries that arrive during its probe reveal the other writers.
-        if (activity.LastLogIndex > _expectedLogIndex + ForeignEntriesDuringProbeMax)
-            write = write with { IsProbe = false };
-        _window.IsLeader = activity.IsLeader;
-        _window.OnCompleted(write, time.GetElapsedTime(_createdAt, now));
-    }
+    private RaftKvException CreateMemoryRefusal() => Refuse($"Waiting writes have reached their memory limit of {WaitingBytesMax} bytes.");
 
-    private AdmissionTicket CreateTicket(long bytes, long startedAt, long now, bool isProbe)
+    private bool IsLastingBacklog(long now) =>
+        WaitingCount > 0 && time.GetElapsedTime(_backlogStartedAt, now) >= (timeout < LastingBacklogMin ? timeout : LastingBacklogMin);
+
+    private AdmissionTicket CreateTicket(long bytes, long startedAt, long now)
     {
+        if (HasRoom)
+            _filledWindowBytes = _window.Bytes;
         _inFlightBytes += bytes;
         _inFlightCount++;
-        _expectedLogIndex = 1 + (isProbe ? GetActivity?.Invoke().LastLogIndex ?? 0 : _expectedLogIndex);
         AdmissionTicket ticket = _freeTickets.TryPop(out AdmissionTicket? freeTicket) ? freeTicket : new AdmissionTicket(this);
-        ticket.Reset(startedAt, new AdmissionSample(time.GetElapsedTime(_createdAt, now), bytes, _inFlightBytes, isProbe));
+        ticket.Reset(startedAt, _window.OnAdmitted(
+            bytes, _inFlightBytes, GetClusterBytes?.Invoke() ?? 0, time.GetElapsedTime(startedAt, now), time.GetElapsedTime(_createdAt, now)));
         return ticket;
     }
 
-    private bool TryAdd(LinkedListNode<AdmissionWaiter> entry)
+    private void AddHeld(int count, long payloadBytes)
     {
         using (Uninterruptible.Enter(_lock))
         {
-            if (_waitingBytes + entry.Value.Bytes > LimitFor(entry.Value, WaitingBytesMax))
+            _heldCount += count;
+            _waitingBytes += count * CountedBytesOf(payloadBytes);
+            reporter.AddWaiting(count);
+        }
+    }
+
+    private ValueTask<AdmissionTicket> WaitAsync(
+        LinkedList<AdmissionWaiter> list, in AdmissionRequest request, long startedAt, CancellationToken cancellationToken)
+    {
+        AdmissionWaiter waiter = new(request, CountedBytesOf(request.PayloadBytes), cancellationToken) { StartedAt = startedAt };
+        LinkedListNode<AdmissionWaiter> entry = new(waiter);
+        waiter.Registration = cancellationToken.UnsafeRegister(CancelCallback, entry);
+        if (!TryAdd(list, entry))
+            waiter.Refuse(CreateMemoryRefusal());
+        else if (cancellationToken.IsCancellationRequested)
+            Cancel(entry);
+        return waiter.Task;
+    }
+
+    private bool TryAdd(LinkedList<AdmissionWaiter> list, LinkedListNode<AdmissionWaiter> entry)
+    {
+        using (Uninterruptible.Enter(_lock))
+        {
+            bool needsMemory = list == _waiters && entry.Value.Kind != AdmissionKind.Marker;
+            if (needsMemory && _waitingBytes + entry.Value.Bytes > LimitFor(entry.Value, WaitingBytesMax))
                 return false;
-            _timer ??= CreateTimer();
-            if (_waiters.Count == 0)
-                _backlogStartedAt = entry.Value.StartedAt;
-            _waiters.AddLast(entry);
+            if (WaitingCount == 0)
+            {
+                _backlogStartedAt = _timerRanAt = Now;
+                _timer = CreateTimer();
+            }
+            list.AddLast(entry);
             _waitingBytes += entry.Value.Bytes;
             reporter.AddWaiting(1);
             if (_isDispatching || !HasRoom)
@@ -198,15 +259,38 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     {
         TimeSpan interval = TimeSpan.FromMilliseconds(Math.Clamp(timeout.TotalMilliseconds / 50, 1, 100));
         using AmbientContext.Scope ambient = AmbientContext.EnterEmpty();
-        return time.CreateTimer(static queue => ((AdmissionQueue)queue!).StartDispatching(), this, interval, interval);
+        return time.CreateTimer(static queue => ((AdmissionQueue)queue!).OnTimer(), this, interval, interval);
+    }
+
+    private void OnTimer()
+    {
+        using (Uninterruptible.Enter(_lock))
+        {
+            long now = Now;
+            SkipPause(now);
+            _timerRanAt = now;
+        }
+        StartDispatching();
+    }
+
+    private void SkipPause(long now)
+    {
+        if (!IgnoresPauses || time.GetElapsedTime(_timerRanAt, now) < ProcessPauseMin)
+            return;
+        long pause = now - _timerRanAt;
+        foreach (AdmissionWaiter waiter in _resumedWaiters.Concat(_waiters))
+            waiter.StartedAt = Math.Min(now, waiter.StartedAt + pause);
+        _backlogStartedAt += pause;
+        _timerRanAt = now;
     }
 
     private AdmissionWaiter Remove(LinkedListNode<AdmissionWaiter> entry)
     {
-        _waiters.Remove(entry);
+        _order.OnLeaving(entry);
+        entry.List!.Remove(entry);
         _waitingBytes -= entry.Value.Bytes;
         reporter.AddWaiting(-1);
-        if (_waiters.Count == 0)
+        if (WaitingCount == 0)
             Interlocked.Exchange(ref _timer, null)?.Dispose();
         return entry.Value;
     }
@@ -219,8 +303,8 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
         {
             if (entry.List is null)
                 return;
+            isLastingBacklog = IsLastingBacklog(now);
             _order.OnCanceled(Remove(entry), now);
-            isLastingBacklog = time.GetElapsedTime(_backlogStartedAt, now) > timeout;
         }
         // Callers that give up early are never refused.
         if (isLastingBacklog && FindOutage?.Invoke() is null)
@@ -233,7 +317,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     {
         using (Uninterruptible.Enter(_lock))
         {
-            if (_isDispatching || _waiters.Count == 0)
+            if (_isDispatching || WaitingCount == 0)
                 return;
             _isDispatching = true;
         }
@@ -261,21 +345,36 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
         long now = Now;
         using (Uninterruptible.Enter(_lock))
         {
-            LinkedListNode<AdmissionWaiter>? next =
-                RefuseLateWaiters(now) ?? (_waiters.Count > 0 && HasRoom ? _order.ChooseNext(_waiters, now) : null);
+            SkipPause(now);
+            LinkedListNode<AdmissionWaiter>? next = ChooseNext(now);
             _isDispatching = next is not null;
-            return next is null ? null : (Remove(next), CreateTicket(next.Value.Bytes, next.Value.StartedAt, now, isProbe: false));
+            return next is null ? null : (Remove(next), CreateTicket(next.Value.Bytes, next.Value.StartedAt, now));
         }
     }
 
-    // Stops at a late release that may exceed the window, and returns it.
-    private LinkedListNode<AdmissionWaiter>? RefuseLateWaiters(long now)
+    private LinkedListNode<AdmissionWaiter>? ChooseNext(long now)
     {
-        while (_waiters.First is { } oldest && time.GetElapsedTime(oldest.Value.StartedAt, now) > WaitMax && !_isStopped)
+        // Overload has not delayed a resumed write, so it is sent even if it is late.
+        if (HasRoom && _resumedWaiters.First is { } resumed)
+            return resumed;
+        if ((RefuseLateWaiters(_resumedWaiters, now) ?? RefuseLateWaiters(_waiters, now)) is { } late)
+            return late;
+        if (_resumedWaiters.Count == 0 && _waiters.First is { Value.Kind: AdmissionKind.Marker } marker)
+            return marker;
+        return _waiters.Count > 0 && HasRoom ? _order.ChooseNext(_waiters, IsLastingBacklog(now), WaitMax, now) : null;
+    }
+
+    // Stops at a late waiter that may exceed the window, and returns it.
+    private LinkedListNode<AdmissionWaiter>? RefuseLateWaiters(LinkedList<AdmissionWaiter> list, long now)
+    {
+        while (list.First is { } oldest && time.GetElapsedTime(oldest.Value.StartedAt, now) > WaitMax && !_isStopped)
         {
+            if (oldest.Value.Kind == AdmissionKind.Marker)
+                return oldest;
             // The count is for large writes, of which one can exceed the window by more than a quarter.
             if (oldest.Value is { Kind: AdmissionKind.Release, Bytes: <= ReleaseBytesMax }
-                && (_inFlightBytes < LimitFor(oldest.Value, _window.Bytes) || _inFlightCount < ReleasesInFlightMin))
+                && (_inFlightBytes < LimitFor(oldest.Value, Math.Max(_window.Bytes, _filledWindowBytes))
+                    || _inFlightCount < ReleasesInFlightMin))
             {
                 return oldest;
             }
@@ -304,9 +403,19 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
                 if (!hasMore)
                     _lateWaiters.TrimExcess();
             }
-            RaftKvException reason = FindOutage?.Invoke() ?? reporter.Refuse("Too many writes are pending for this one to finish in time.");
+            RaftKvException reason = Refuse("Too many writes are pending for this one to finish in time.");
             reporter.AddWaiting(-1);
             waiter.Refuse(reason);
         }
+    }
+
+    /// <summary>An admitted write that waits for something else; see <see cref="Hold"/>.</summary>
+    internal readonly struct HeldWrite(AdmissionQueue queue, long payloadBytes, long startedAt) : IDisposable
+    {
+        /// <summary>Admits the write again, with its original deadline, and ahead of the writes that were never admitted.</summary>
+        public ValueTask<AdmissionTicket> ResumeAsync(AdmissionKind kind, CancellationToken token) =>
+            queue.WaitAsync(queue._resumedWaiters, new AdmissionRequest(payloadBytes, kind, Keys: default, token), startedAt, token);
+
+        public void Dispose() => queue.AddHeld(-1, payloadBytes);
     }
 }

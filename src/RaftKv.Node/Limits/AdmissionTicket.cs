@@ -24,6 +24,9 @@ internal sealed class AdmissionTicket(AdmissionQueue queue) : IDisposable
     /// <summary>Whether an execution context may still refer to this object, so that it must not be reused.</summary>
     public bool IsShared { get; private set; }
 
+    /// <summary>Whether the ticket still has its part of the window. The queue's lock guards it.</summary>
+    public bool IsInWindow { get; set; }
+
     private AdmissionQueue Queue => queue;
 
     /// <summary>Becomes an owner of the ticket that the current call has from a queue. Returns null if it has none.</summary>
@@ -35,10 +38,12 @@ internal sealed class AdmissionTicket(AdmissionQueue queue) : IDisposable
         StartedAt = startedAt;
         Sample = sample;
         HasResponse = false;
+        IsInWindow = true;
         _ownerCount = 1;
     }
 
     /// <summary>Makes the writes of the calling <c>async</c> method use this ticket.</summary>
+    /// <remarks>That method must call <see cref="AmbientContext.ResumeFlow"/> before its first <c>await</c>.</remarks>
     public void ShareWithLaterSteps()
     {
         IsShared = true;
@@ -56,9 +61,12 @@ internal sealed class AdmissionTicket(AdmissionQueue queue) : IDisposable
         return false;
     }
 
+    /// <summary>Frees the part of the window before the call ends.</summary>
+    public void LeaveWindow() => queue.Leave(this, hasEnded: false);
+
     public void Dispose()
     {
         if (Interlocked.Decrement(ref _ownerCount) == 0)
-            queue.Leave(this);
+            queue.Leave(this, hasEnded: true);
     }
 }

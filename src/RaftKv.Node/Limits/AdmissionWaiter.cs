@@ -1,15 +1,21 @@
 namespace RaftKv.Node.Limits;
 
 /// <summary>A write that waits in an <see cref="AdmissionQueue"/>. Whoever removes it from the queue completes it.</summary>
-internal sealed class AdmissionWaiter(long bytes, AdmissionKind kind, long startedAt, CancellationToken token) : ReusableTaskSource<AdmissionTicket>
+internal sealed class AdmissionWaiter(AdmissionRequest request, long bytes, CancellationToken token) : ReusableTaskSource<AdmissionTicket>
 {
     public long Bytes => bytes;
 
-    public AdmissionKind Kind => kind;
+    public AdmissionRequest Request => request;
 
-    public long StartedAt => startedAt;
+    public AdmissionKind Kind => request.Kind;
 
-    public bool MayOvertake => kind == AdmissionKind.Ordinary && token.CanBeCanceled;
+    /// <summary>The timestamp from which the call's deadline runs.</summary>
+    public long StartedAt { get; set; }
+
+    public bool MayOvertake => Kind == AdmissionKind.Ordinary && request.CallerToken.CanBeCanceled;
+
+    /// <summary>Null until <see cref="AdmissionOrder"/> has needed the waiter's keys.</summary>
+    public WriteConflictGraph.Write? Conflicts { get; set; }
 
     public CancellationTokenRegistration Registration { get; set; }
 

@@ -2,171 +2,209 @@ namespace RaftKv.Node.Limits;
 
 /// <summary>Decides how many bytes of writes may be in flight, from the latencies of completed writes. Not thread-safe.</summary>
 /// <remarks>
-/// Writes complete in order, so the bytes in flight at a write's admission, divided by its latency, are a rate that the cluster has reached. The
-/// window is that rate times the unloaded latency, plus a short queue. docs/internals/admission.md gives the reasons for each rule.
+/// The window grows until writes queue for half a second, and then shrinks. If that does not help, the delay was no queue of this writer, and the
+/// window returns. docs/internals/admission.md has an example.
 /// </remarks>
 /// <param name="timeout">The request timeout.</param>
 /// <param name="bytesMax">The largest window.</param>
 internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
 {
+    /// <summary>What a high latency alone can justify for large writes, or for the application's commands.</summary>
     public const long InitialBytes = 128 * 1024;
 
-    // The window until the first write completes. On a narrow link, the time to transfer more would pass for unloaded latency.
-    private const long ColdBytes = 16 * 1024;
-    private const long BytesMin = 8 * 1024;
-    private const int GrowthFactorMax = 4;
+    // The first window. It is also added at each growth, so that a small window gains on the large window of another writer.
+    private const long StepBytes = 16 * 1024;
+
+    // The largest window that no recent write has justified.
+    private const long UnprovenBytesMax = 1024 * 1024;
+    private const long AssumedBytesPerSecond = 1_000_000;
 
     // Writers that each queue the same number of bytes at a bottleneck get similar shares of it.
-    private const long QueuedBytesTarget = 1024 * 1024;
-    private const long QueuedBytesMin = 32 * 1024;
+    private const long OverloadQueueBytes = 1536 * 1024;
 
-    private static readonly TimeSpan UnloadedLatencyLifetime = TimeSpan.FromSeconds(30);
+    // The others pass the queue up to three times: to the leader, back from it, and for the commit index.
+    private const long LeaderOverloadQueueBytes = OverloadQueueBytes / 3;
+
+    // A full window never rests, because only shrinking can reveal that the base latency has risen gradually.
+    private const double GrowthFactorMin = 1.15;
+    private const double ToleratedGrowthFactor = 2;
+    private const double IdleGrowthFactor = 4;
+    private const double ShrinkFactorMax = 0.4;
+    private const double QueueDelayLimitFactor = 5.0 / 3;
+    private const double BaseLatencyDecayPerSecond = 0.03;
+    private const int MinorShareDivisor = 16;
+
+    // A very fast write may have met only caches and buffers.
+    private static readonly TimeSpan CredibleLatencyMin = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
 
     // Renewals and heartbeats wait behind the writes in flight, so a long request timeout must not lengthen the queue.
-    private readonly TimeSpan _delayMax = TimeSpan.FromTicks(Math.Min(timeout.Ticks / 5, TimeSpan.TicksPerSecond));
-
-    private bool _isCold = true;
-    private long _measuredBytes;
-    private long _startBytes = InitialBytes;
-    private TimeSpan _unloadedLatency = TimeSpan.FromDays(1);
-    private TimeSpan _unloadedLatencySeenAt;
-    private TimeSpan _lowestLatencySinceProbe = TimeSpan.FromDays(1);
-    private TimeSpan _lastCompletionAt;
-    private TimeSpan _lastLatency;
-    private TimeSpan _previousRoundLatency;
-    private TimeSpan _roundStartedAt;
-
-    // The highest latency among about the last window of writes.
-    private TimeSpan _recentLatency;
-
-    // A latency that a smaller window did not shorten.
-    private TimeSpan _toleratedLatency;
+    private readonly TimeSpan _queueDelay = Min(timeout / 8, TimeSpan.FromMilliseconds(300));
+    private readonly TimeSpan _burstWaitMax = Min(0.4 * timeout, TimeSpan.FromSeconds(2));
+    private readonly CompletionStatistics _statistics = new();
+    private readonly BaseLatencyEstimator _base = new();
     private TimeSpan _shrunkAt = TimeSpan.MinValue;
-    private (long Bytes, TimeSpan Latency)? _beforeShrinking;
+    private (long Bytes, long LoadBytes, TimeSpan Latency)? _beforeShrinking;
 
-    public long Bytes { get; private set; } = Math.Min(ColdBytes, bytesMax);
+    // A latency that the other writers accept. Unlike the base latency, it allows no queue on top, or writers would outbid each other.
+    private TimeSpan _toleratedLatency;
 
-    public bool IsLeader { get; set; }
+    public long Bytes { get; private set => field = Math.Min(value, bytesMax); } = Math.Min(StepBytes, bytesMax);
 
     /// <inheritdoc cref="AdmissionQueue.RunsApplicationCommands"/>
     public bool RunsApplicationCommands { get; set; }
 
-    /// <summary>The latency that two round trips in a row have had. One slow round trip, as during an election, predicts nothing.</summary>
-    public TimeSpan ExpectedLatency => Min(_lastLatency, _previousRoundLatency);
+    /// <inheritdoc cref="AdmissionQueue.IsLeader"/>
+    public Func<bool>? IsLeader { get; set; }
 
-    // A follower's write is transmitted to the leader and back, and then its commit index waits behind later entries.
-    private double QueueFactor => IsLeader ? 0.5 : 1.5;
+    /// <inheritdoc cref="CompletionStatistics.LowestLatency"/>
+    public TimeSpan LowestLatency => _statistics.LowestLatency;
 
-    // With group commit, a write also waits for the flush before its own. The third part lets the window grow.
-    private TimeSpan PipelineLatency => _unloadedLatency + Min(2 * _unloadedLatency, timeout / 8);
-
-    /// <summary>Forgets a large window after a pause, because the next writes may meet another bottleneck.</summary>
-    public void OnFirstWrite(TimeSpan now)
+    public AdmissionSample OnAdmitted(long bytes, long inFlightBytes, long clusterBytes, TimeSpan wait, TimeSpan now)
     {
-        if (now - _lastCompletionAt > _delayMax)
-            Resize(Math.Min(_measuredBytes, (long)(QueuedBytesTarget * QueueFactor)));
+        // The writes after a pause may meet another bottleneck.
+        if (inFlightBytes == bytes && now - _statistics.LastCompletedAt > PauseMin)
+        {
+            Bytes = Math.Min(Bytes, UnprovenBytesMax);
+            _beforeShrinking = null;
+        }
+        return new AdmissionSample(now, wait, bytes, inFlightBytes, _statistics.CompletedBytes, clusterBytes, _statistics.IdleTime);
     }
 
-    public void OnCompleted(in AdmissionSample write, TimeSpan now)
+    public void OnCompleted(in AdmissionSample write, long clusterBytes, bool isLastingBacklog, TimeSpan now)
     {
-        TimeSpan latency = TimeSpan.FromTicks(Math.Max(1, (now - write.AdmittedAt).Ticks));
-        if (write.AdmittedAt >= _roundStartedAt)
-        {
-            _previousRoundLatency = _lastLatency;
-            _roundStartedAt = now;
-        }
-        _lastLatency = latency;
-        _lastCompletionAt = now;
-        _recentLatency = latency > _recentLatency ? latency : _recentLatency - ((_recentLatency - latency) * write.Bytes / write.InFlightBytes);
-        UpdateUnloadedLatency(write, latency, now);
-        if (latency <= PipelineLatency + _delayMax)
-        {
+        Flight flight = Measure(write, clusterBytes, now);
+        UndoUselessShrinking(write, flight, isLastingBacklog);
+        _statistics.AddGap(flight.Latency, _base.Latency, now);
+
+        // With group commit, a write also waits for the flush before its own.
+        TimeSpan idleTime = Min(_statistics.IdleTime - write.IdleTime, 2 * _base.Latency);
+        TimeSpan pipelineLatency = Min(Max(_base.Latency, idleTime), (timeout / 2) - _queueDelay);
+        TimeSpan queueDelay = isLastingBacklog ? OverloadQueueDelay(flight) : _queueDelay;
+        TimeSpan limit = pipelineLatency + (QueueDelayLimitFactor * queueDelay);
+        if (_statistics.HighestLatency < limit)
             _toleratedLatency = TimeSpan.Zero;
-            _beforeShrinking = null;
-            // Its own latency would overstate the rate of a write that was admitted just before a large batch completed.
-            if (GrowthFactorMax * write.InFlightBytes > _measuredBytes)
-                Resize(Math.Max(_measuredBytes, Math.Min(TargetBytes(write, _recentLatency), GrowthFactorMax * write.InFlightBytes)));
-        }
-        else if (latency > _toleratedLatency && HasFilledWindow(write))
-        {
-            OnSlowWrite(write, latency, now);
-        }
+        // Another writer's flood must not starve this one. A follower passes that writer's queue twice.
+        if (flight.OwnBytes < flight.LoadBytes / MinorShareDivisor)
+            limit += 2 * _queueDelay;
+
+        // A deep cut shows sooner whether shrinking helps, but with a short queue it would leave the link idle.
+        double shrinkFactorMax = queueDelay < _queueDelay ? 1 : ShrinkFactorMax;
+        if (flight.Latency > Max(limit, _toleratedLatency))
+            Shrink(write, Math.Min(shrinkFactorMax, (pipelineLatency + queueDelay) / flight.Latency), flight.LoadBytes, now);
+        else if (write.AdmittedAt >= _shrunkAt)
+            Grow(write, flight, pipelineLatency, queueDelay, idleTime);
     }
 
     public void OnTimedOut(in AdmissionSample write, TimeSpan now)
     {
-        if (!HasFilledWindow(write))
-            return;
+        Shrink(write, _queueDelay / Max(_queueDelay, now - write.AdmittedAt), loadBytes: 0, now);
         _beforeShrinking = null;
-        Shrink(write, timeout, now);
     }
 
     private static TimeSpan Min(TimeSpan left, TimeSpan right) => left < right ? left : right;
 
-    // Other writes say nothing about the current size.
-    private bool HasFilledWindow(in AdmissionSample write) => write.AdmittedAt >= _shrunkAt && write.InFlightBytes >= Bytes / 2;
+    private static TimeSpan Max(TimeSpan left, TimeSpan right) => left > right ? left : right;
 
-    private void OnSlowWrite(in AdmissionSample write, TimeSpan latency, TimeSpan now)
+    private Flight Measure(in AdmissionSample write, long clusterBytes, TimeSpan now)
     {
-        if (_beforeShrinking is { } before && latency < timeout / 2 && (latency - before.Latency).Duration() < before.Latency / 5)
+        TimeSpan latency = Max(now - write.AdmittedAt, TimeSpan.FromTicks(1));
+        _statistics.AddLatency(write, latency, now);
+        long ownBytes = _statistics.CompletedBytes - write.CompletedBytes;
+        long loadBytes = Math.Max(ownBytes, clusterBytes - write.ClusterBytes);
+        // Under a backlog, no write is fast enough to show that the base latency has fallen. A small error is harmless.
+        if (write.Wait > TimeSpan.Zero && _base.Latency > _queueDelay)
+            _base.Latency *= Math.Exp(-BaseLatencyDecayPerSecond * Min(latency, now - _statistics.LastCompletedAt).TotalSeconds);
+        _base.Add(latency, write.Bytes, loadBytes, loadBytes / _statistics.HighestLatency.TotalSeconds, now);
+        return new Flight(latency, ownBytes, loadBytes);
+    }
+
+    // In a lasting backlog, a long queue only delays the other writers. With one base latency of queue, a shrunk window still fills the link.
+    private TimeSpan OverloadQueueDelay(Flight flight)
+    {
+        long queueBytes = flight.LoadBytes > 1.1 * flight.OwnBytes && IsLeader?.Invoke() == true ? LeaderOverloadQueueBytes : OverloadQueueBytes;
+        return Min(_queueDelay, Max(Max(_queueDelay / 5, _base.Latency), flight.Latency * queueBytes / flight.OwnBytes));
+    }
+
+    private void Grow(in AdmissionSample write, Flight flight, TimeSpan pipelineLatency, TimeSpan queueDelay, TimeSpan idleTime)
+    {
+        // Its own latency would overstate the rate of a write that was admitted just before a large batch completed.
+        TimeSpan latency = Max(_statistics.HighestLatency, CredibleLatencyMin);
+        // The gaps between a few very large writes may be their own transmissions.
+        bool isMostlyIdle = idleTime >= 0.8 * latency && (write.Bytes < 2 * InitialBytes || flight.OwnBytes >= 4 * write.Bytes);
+        // At a high latency, a burst has few round trips before its deadline. That growth can overshoot, so it ends when the backlog is old.
+        double factorMin = isMostlyIdle && write.Wait < _burstWaitMax ? IdleGrowthFactor
+            : flight.Latency <= _toleratedLatency && flight.IsShared ? ToleratedGrowthFactor
+            : GrowthFactorMin;
+        // A client's write can pass earlier ones, and then proves nothing about their bytes.
+        long provenBytes = Math.Min(flight.OwnBytes, write.InFlightBytes);
+        long bytes = StepBytes + (long)(provenBytes * Math.Max(factorMin, (pipelineLatency + queueDelay) / latency));
+        // Each writer may have measured the whole capacity while the others were quiet. That size is void once they queue together.
+        bool hasMetSharedQueue = flight.IsShared && flight.OwnBytes > flight.LoadBytes / MinorShareDivisor
+            && flight.Latency > Max(pipelineLatency + (queueDelay / 4), _toleratedLatency);
+        Bytes = Math.Max(bytes, hasMetSharedQueue ? write.InFlightBytes : Bytes);
+        if (write.Wait == TimeSpan.Zero)
+            Bytes = Math.Max(Bytes, StartBytes(flight));
+    }
+
+    // A high latency of few bytes is that of a slow flush or a long distance, unless the application's own code has caused it.
+    private long StartBytes(Flight flight) => Math.Min(
+        (long)(_base.Latency.TotalSeconds * AssumedBytesPerSecond),
+        RunsApplicationCommands || flight.LoadBytes > StepBytes ? InitialBytes : UnprovenBytesMax);
+
+    private void Shrink(in AdmissionSample write, double factor, long loadBytes, TimeSpan now)
+    {
+        // A write in a nearly empty window says nothing about the window's size.
+        if (write.InFlightBytes < Bytes / 2)
+            return;
+        if (write.AdmittedAt >= _shrunkAt)
         {
-            _toleratedLatency = latency * 1.25;
-            _beforeShrinking = null;
-            Resize(before.Bytes);
+            _beforeShrinking ??= (Bytes, loadBytes, _statistics.HighestLatency);
+            _shrunkAt = now;
+            _toleratedLatency = TimeSpan.Zero;
+        }
+        Bytes = Math.Min(Bytes, (long)(write.InFlightBytes * factor));
+    }
+
+    private void UndoUselessShrinking(in AdmissionSample write, Flight flight, bool isLastingBacklog)
+    {
+        if (_beforeShrinking is not { } before)
+            return;
+        if (write.AdmittedAt < _shrunkAt)
+        {
+            _beforeShrinking = (before.Bytes, Math.Max(before.LoadBytes, flight.LoadBytes), Max(before.Latency, flight.Latency));
             return;
         }
-        _beforeShrinking = (Bytes, latency);
-        Shrink(write, latency, now);
-    }
-
-    private void Shrink(in AdmissionSample write, TimeSpan latency, TimeSpan now)
-    {
-        _shrunkAt = now;
-        _startBytes = BytesMin;
-        Resize(Math.Min(Bytes / 2, TargetBytes(write, latency)));
-    }
-
-    private long TargetBytes(in AdmissionSample write, TimeSpan latency)
-    {
-        double bytesPerTick = (double)write.InFlightBytes / latency.Ticks;
-        double bytesInDelayMax = bytesPerTick * _delayMax.Ticks;
-        double queuedBytes = QueueFactor * Math.Clamp(QueuedBytesTarget, bytesInDelayMax / 16, (bytesInDelayMax / 3) + QueuedBytesMin);
-        return (long)Math.Min((bytesPerTick * PipelineLatency.Ticks) + queuedBytes, bytesPerTick * timeout.Ticks / 2);
-    }
-
-    // A latency under load must not count as unloaded, or competing writers would lengthen each other's queues step by step.
-    private void UpdateUnloadedLatency(in AdmissionSample write, TimeSpan latency, TimeSpan now)
-    {
-        bool isLightLoad = write.InFlightBytes <= (_isCold ? ColdBytes : InitialBytes / 2);
-        // Nothing confirms the very first latency. It may also be the time that the application's commands took.
-        long startBytesMax = !_isCold ? bytesMax : RunsApplicationCommands ? InitialBytes : QueuedBytesTarget;
-        _isCold = false;
-        _lowestLatencySinceProbe = Min(latency, _lowestLatencySinceProbe);
-        if (write.IsProbe && isLightLoad)
+        // Only the end of a batch shows its whole load.
+        if (write.InFlightBytes < Bytes / 2)
+            return;
+        double latencyRatio = flight.Latency / before.Latency;
+        if (latencyRatio >= 0.7 && flight.LoadBytes <= Math.Min(1, latencyRatio) * before.LoadBytes / 2)
         {
-            // One probe may have met a flood that had just begun, but that explains only a short delay.
-            TimeSpan confirmedLatency = _lowestLatencySinceProbe;
-            _unloadedLatency = latency > _delayMax / 4 ? latency : confirmedLatency;
-            _unloadedLatencySeenAt = now;
-            _lowestLatencySinceProbe = latency;
-            _startBytes = Math.Min(StartBytesFor(confirmedLatency), startBytesMax);
-            Resize(_measuredBytes);
+            // The load has halved, so it has not caused the latency.
+            _base.Latency = flight.Latency;
+            Bytes = (long)(before.Bytes * Math.Min((flight.Latency + _queueDelay) / before.Latency, 2));
         }
-        else if (latency <= _unloadedLatency || (isLightLoad && now - _unloadedLatencySeenAt > UnloadedLatencyLifetime))
+        else if (latencyRatio is >= 0.9 and <= 1.25 && flight.OwnBytes <= flight.LoadBytes / 6 && !isLastingBacklog)
         {
-            _unloadedLatency = latency;
-            _unloadedLatencySeenAt = now;
-            _startBytes = Math.Min(_startBytes, StartBytesFor(latency));
-            Resize(_measuredBytes);
+            // The other writers keep their load, because they know a base latency that this writer has had no chance to measure.
+            // In a lasting backlog, many flooding writers would tolerate each other's queues step by step.
+            _toleratedLatency = Min(1.1 * Max(flight.Latency, before.Latency), timeout / 2);
+            Bytes = Math.Max(Bytes, before.Bytes);
         }
+        else if (latencyRatio >= 0.7 || flight.Latency > _base.Latency + (QueueDelayLimitFactor * _queueDelay))
+        {
+            return;
+        }
+        _beforeShrinking = null;
     }
 
-    // A burst must reach the largest window within half the timeout, if the window doubles once in three latencies.
-    private long StartBytesFor(TimeSpan latency) => Math.Max(InitialBytes, (long)(bytesMax * double.Exp2(-(timeout / latency) / 6)));
-
-    private void Resize(long measuredBytes)
+    /// <summary>What happened while a write was in flight.</summary>
+    /// <param name="Latency">How long that was.</param>
+    /// <param name="OwnBytes">What this writer completed, including the write.</param>
+    /// <param name="LoadBytes">What all writers completed.</param>
+    private readonly record struct Flight(TimeSpan Latency, long OwnBytes, long LoadBytes)
     {
-        _measuredBytes = measuredBytes;
-        Bytes = Math.Min(_isCold ? ColdBytes : Math.Max(measuredBytes, _startBytes), bytesMax);
+        public bool IsShared => LoadBytes > 1.5 * OwnBytes;
     }
 }

@@ -14,21 +14,33 @@ internal sealed partial class OverloadReporter(ILogger logger, TimeProvider time
 
     private readonly OptionalTimestamp _warnedAt = new();
     private int _waitingCount;
+    private long _refusedCount;
     private bool _isWarning;
 
     public int WaitingCount => Volatile.Read(ref _waitingCount);
+
+    /// <summary>How many writes were refused before they were sent, for any reason.</summary>
+    public long RefusedCount => Volatile.Read(ref _refusedCount);
 
     public void AddWaiting(int count) => Interlocked.Add(ref _waitingCount, count);
 
     /// <summary>Reports a refused write, and creates its error.</summary>
     public RaftKvException Refuse(string reason)
     {
+        Interlocked.Increment(ref _refusedCount);
         countRefusal?.Invoke();
         Warn();
         return new RaftKvException($"{reason} Nothing was changed. Try again later, or start fewer writes at a time.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Busy,
         };
+    }
+
+    /// <summary>Counts a write that was refused because of an outage, which is no overload.</summary>
+    public RaftKvException Refuse(RaftKvException outage)
+    {
+        Interlocked.Increment(ref _refusedCount);
+        return outage;
     }
 
     public void Warn()

@@ -12,6 +12,14 @@ internal static class AmbientContext
     /// <remarks>Call it only from an <c>async</c> method, or on a thread of the library. Otherwise it also affects that method's caller.</remarks>
     public static void Clear() => ExecutionContext.Restore(Empty);
 
+    /// <summary>Lets the context reach the later steps of the calling <c>async</c> method, even if its caller has suppressed the flow.</summary>
+    /// <remarks>The flow stays suppressed for that caller, because an <c>async</c> method restores its caller's context.</remarks>
+    public static void ResumeFlow()
+    {
+        if (ExecutionContext.IsFlowSuppressed())
+            ExecutionContext.RestoreFlow();
+    }
+
     /// <summary>Switches to the empty context until the result is disposed of.</summary>
     public static Scope EnterEmpty() => new(Empty);
 

@@ -48,7 +48,9 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         Admission = new(host.Clock, options.RequestTimeout, AdmissionQueue.WindowBytesMaxFor(host.Options.MemoryBytesMax), host.Overload)
         {
             RunsApplicationCommands = machine is not IStoreStateMachine,
-            GetActivity = () => Status.Activity,
+            GetClusterBytes = host.Services.AppliedBytes.Read,
+            IsLeader = () => Status.Raft.Role == Role.Leader,
+            IgnoresPauses = true,
             FindOutage = CreateErrorIfNoLeader,
         };
         _stopTimeout = options.StopTimeout;
@@ -254,7 +256,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     {
         try
         {
-            proposal.Admit(await Admission.EnterAsync(payloadBytes, AdmissionKind.Ordinary, cancellationToken).InPlace(), _host.Options.TickInterval);
+            proposal.Admit(await Admission.EnterAsync(payloadBytes, AdmissionKind.Ordered, cancellationToken).InPlace(), _host.Options.TickInterval);
         }
         catch (Exception refusal)
         {

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using RaftKv.Node.Limits;
 using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
 using RaftKv.Raft;
@@ -23,6 +24,9 @@ internal sealed record HostServices(
     ILogger Logger)
 {
     public Scheduler Scheduler { get; } = Scheduler.FromTimeProvider(Clock);
+
+    /// <summary>Counts the entries of all groups, because they share the links and the log.</summary>
+    public AppliedBytesCounter AppliedBytes { get; } = new();
 
     /// <summary>Logs a shortage of disk space with its reason, or the end of the shortage if the reason is null.</summary>
     public void LogDiskSpaceChange(string? shortageReason)

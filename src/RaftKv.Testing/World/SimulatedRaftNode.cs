@@ -32,6 +32,8 @@ internal sealed class SimulatedRaftNode(
 
     public bool IsConfiguredInitialMember => Inner.IsConfiguredInitialMember;
 
+    public long AppliedBytes => Inner.AppliedBytes;
+
     bool IRaftNode.IsShortOfSpace => Inner.IsShortOfSpace;
 
     private ILocalRaftNode Inner => innerNode;

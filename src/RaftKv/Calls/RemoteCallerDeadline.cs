@@ -14,28 +14,26 @@ internal sealed class RemoteCallerDeadline(DateTime deadline, TimeProvider time)
 
     private TimeSpan WaitMax => (deadline - time.GetUtcNow().UtcDateTime) * WaitFractionMax;
 
-    /// <summary>Like <see cref="AdmissionQueue.EnterAsync"/>. A release waits as long as its client does, because others may depend on it.</summary>
-    public static ValueTask<AdmissionTicket> EnterAsync(
-        WriteQueues queues, AdmissionQueue queue, long payloadBytes, AdmissionKind kind, CancellationToken cancellationToken) =>
-        kind != AdmissionKind.Release && _current.Value is { } caller && caller.WaitMax < queues.Timeout.Duration
-            ? caller.EnterInTimeAsync(queues, queue, payloadBytes, kind, cancellationToken)
-            : queue.EnterAsync(payloadBytes, kind, cancellationToken);
+    /// <summary>Waits until a write is admitted. A release waits as long as its client does, because others may depend on it.</summary>
+    public static ValueTask<AdmissionTicket> EnterAsync(WriteQueues queues, AdmissionQueue queue, in AdmissionRequest request) =>
+        request.Kind != AdmissionKind.Release && _current.Value is { } caller && caller.WaitMax < queues.Timeout.Duration
+            ? caller.EnterInTimeAsync(queue, request, request.CallerToken)
+            : queue.EnterAsync(request, request.CallerToken);
 
     /// <summary>Applies this deadline to the writes of the calling <c>async</c> method.</summary>
     public void ApplyToCurrentCall() => _current.Value = this;
 
-    private async ValueTask<AdmissionTicket> EnterInTimeAsync(
-        WriteQueues queues, AdmissionQueue queue, long payloadBytes, AdmissionKind kind, CancellationToken cancellationToken)
+    private async ValueTask<AdmissionTicket> EnterInTimeAsync(AdmissionQueue queue, AdmissionRequest request, CancellationToken cancellationToken)
     {
         using CancellationTokenSource limit = new(TimeSpan.FromTicks(Math.Max(0, WaitMax.Ticks)), time);
         using CancellationTokenSource linkedSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, limit.Token);
         try
         {
-            return await queue.EnterAsync(payloadBytes, kind, linkedSource.Token).InPlace();
+            return await queue.EnterAsync(request, linkedSource.Token).InPlace();
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            throw queue.FindOutage?.Invoke() ?? queues.Reporter.Refuse("The write could not finish before its client's deadline.");
+            throw queue.Refuse("The write could not finish before its client's deadline.");
         }
     }
 }

@@ -14,23 +14,15 @@ namespace RaftKv.Calls;
 /// Proposes commands and returns their results. Transient failures are retried until the deadline. A retried write is applied only once, because the
 /// state machine recognizes its <see cref="WriteDeduplicationStamp"/>.
 /// </summary>
-internal sealed class StoreProposer(IStoreNode node, StoreRequestValidator validator, WriteAdmissionController admission, WriteQueues queues)
+internal sealed class StoreProposer(
+    LazyRaftNode node, StoreRequestValidator validator, WriteAdmissionController admission, WriteQueues queues, FormatActivationWaiter formats,
+    WriteGates gates)
 {
-    // How long to wait for a format. A new cluster activates its newest format only after its members have contacted each other.
-    private static readonly TimeSpan _formatActivationWaitMax = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan _formatPollInterval = TimeSpan.FromMilliseconds(20);
-
     private static readonly TimeSpan _retryPauseMin = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan _retryPauseMax = TimeSpan.FromMilliseconds(500);
 
     private readonly WriteSession _session = new(node.DrawNumber);
     private readonly FieldWriterPool _writerPool = new();
-    private volatile bool _hasFormatWaitExpired;
-
-    /// <summary>
-    /// Runs before each proposal, and may delay it. It is set after construction, because the component that provides it depends on this proposer.
-    /// </summary>
-    public Func<StoreCommand, CancellationToken, ValueTask>? BeforeProposal { get; set; }
 
     public WriteQueues Queues => queues;
 
@@ -110,6 +102,7 @@ internal sealed class StoreProposer(IStoreNode node, StoreRequestValidator valid
         validator.CheckRequestSize(writer.Length);
         long reservedBytes = queues.ReserveMemory(writer.Length);
         AdmissionTicket? ticket = null;
+        IDisposable? placeAtGates = null;
         WriteDeduplicationStamp stamp = default;
         try
         {
@@ -119,20 +112,21 @@ internal sealed class StoreProposer(IStoreNode node, StoreRequestValidator valid
                 operationToValidate = null;
                 ticket = await admissionTask.InPlace();
                 writer = _writerPool.Rent();
-                hasSpace = admission.TryAdmit(command = DecodeCommand(copy));
+                hasSpace = admission.TryAdmit(command ??= DecodeCommand(copy));
             }
-            StoreCallDeadline deadline = queues.Timeout.DeadlineOf(ticket);
+            if (FindGatedWrite(ref command, writer, hasSpace, hasCallerStamp) is { } gatedWrite)
+                (ticket, placeAtGates) = await gates.HoldAsync(gatedWrite, ticket, QueueOf(command), cancellationToken).InPlace();
             for (int attempt = 0; ; attempt++)
             {
                 ReadOnlyMemory<byte> payload = StampAndEncode(command, writer, callerStamp, ref stamp);
                 if (hasCallerStamp && stamp.SessionId == 0)
                     return convertResult(new StoreResult { Status = StoreCommandStatus.SessionEvicted, Revision = 0, CompactedRevision = 0 });
-                await PrepareProposalAsync(command, payload.Span[0], hasSpace, deadline, cancellationToken).InPlace();
+                ThrowIfLate(ticket);
                 StoreResult result;
                 bool mayHaveRun = false;
                 try
                 {
-                    result = DecodeResult(await node.ProposeAdmittedAsync(payload, ticket, completesOnCommit: false, cancellationToken).InPlace());
+                    result = DecodeResult(await SendAsync(payload, stamp, ticket, placeAtGates, cancellationToken).InPlace());
                 }
                 catch (RaftKvException failure) when (CanRetry(failure, stamp.SessionId != 0))
                 {
@@ -140,12 +134,11 @@ internal sealed class StoreProposer(IStoreNode node, StoreRequestValidator valid
                 }
                 if (!hasCallerStamp)
                     ReleaseSlotAfterResponse(ref stamp, hasResult: result.Status != StoreCommandStatus.SessionEvicted, isRetry: attempt > 0);
-                if (IsFinalResult(result, payload, hasCallerStamp, mayHaveRun, deadline))
+                if (IsFinalResult(result, payload, hasCallerStamp, mayHaveRun, ticket))
                 {
                     command.OnCompleted();
                     return convertResult(result);
                 }
-
                 // Retry from a copy of the payload, because the caller may already have reused the command's buffers.
                 command = DecodeCommand(payload.ToArray());
             }
@@ -156,6 +149,7 @@ internal sealed class StoreProposer(IStoreNode node, StoreRequestValidator valid
             queues.ReleaseMemory(reservedBytes);
             if (stamp.SessionId != 0 && !hasCallerStamp)
                 _session.ReleaseSlot(stamp, hasResult: false);
+            placeAtGates?.Dispose();
             ticket?.Dispose();
         }
     }
@@ -166,29 +160,52 @@ internal sealed class StoreProposer(IStoreNode node, StoreRequestValidator valid
     private AdmissionTicket? TryEnter(StoreCommand command, long bytes) =>
         (command is GrantLeaseCommand ? AdmissionTicket.TryJoinCurrent(queues.Writes) : null) ?? QueueOf(command).TryEnter(bytes);
 
-    // Clears the command, so that a waiter holds only its copy, and not also the caller's buffers.
+    // Clears the command, so that a waiter holds only its copy, and not also the caller's buffers. A grant has no buffers.
     private ValueTask<AdmissionTicket> CopyAndEnterAsync(
         ref StoreCommand? command, FieldWriter measuredWriter, out ReadOnlyMemory<byte> copy, CancellationToken cancellationToken)
     {
         copy = CommandCodec.Encode(command!, measuredWriter);
-        ValueTask<AdmissionTicket> admissionTask =
-            RemoteCallerDeadline.EnterAsync(queues, QueueOf(command!), copy.Length, WriteQueues.KindOf(command!.CanGrowStore), cancellationToken);
+        AdmissionRequest request =
+            new(copy.Length, WriteQueues.KindOf(command!.CanGrowStore), CommandKeyLister.OfEncoded(measuredWriter), cancellationToken);
+        ValueTask<AdmissionTicket> admissionTask = RemoteCallerDeadline.EnterAsync(queues, QueueOf(command), request);
         command.OnCompleted();
-        command = null;
+        command = command as GrantLeaseCommand;
         return admissionTask;
     }
 
-    private async ValueTask PrepareProposalAsync(
-        StoreCommand command, int format, bool hasSpace, StoreCallDeadline deadline, CancellationToken cancellationToken)
+    // Returns null if the command can be proposed now. Otherwise replaces it with a copy, because the caller may reuse its buffers.
+    private GatedWrite? FindGatedWrite(ref StoreCommand command, FieldWriter writer, bool hasSpace, bool hasCallerStamp)
     {
-        if (!hasSpace)
-            await admission.WaitForSpaceAsync(command, deadline.RemainingTime, cancellationToken).InPlace();
-        if (format > node.Status.ActiveFormat.Machine)
-            await deadline.WithDeadline(WaitForActiveFormatAsync(format, cancellationToken)).InPlace();
-        if (BeforeProposal is { } beforeProposal)
-            await deadline.WithDeadline(beforeProposal(command, cancellationToken)).InPlace();
-        if (deadline.RemainingTime <= TimeSpan.Zero)
+        int format = hasCallerStamp ? MachineFormat.FirstWithSessions : MachineFormat.First;
+        if (!formats.IsActive(MachineFormat.Newest))
+        {
+            writer.Reset();
+            CommandCodec.MeasureEncodedSize(command, writer);
+            format = Math.Max(format, CommandCodec.Encode(command, writer).Span[0]);
+        }
+        if (hasSpace && !gates.IsClosedFor(command, format) && !gates.HoldsEarlierWriteFor(command))
+            return null;
+        ReadOnlyMemory<byte> copy = CommandCodec.Encode(command);
+        command.OnCompleted();
+        command = command as GrantLeaseCommand ?? DecodeCommand(copy);
+        return new GatedWrite(command, copy.Length, format, hasSpace);
+    }
+
+    private void ThrowIfLate(AdmissionTicket ticket)
+    {
+        if (ticket.RemainingTime <= TimeSpan.Zero)
             throw queues.Timeout.CreateTimeoutError(WriteOutcome.NotApplied);
+    }
+
+    // The node keeps the order of its proposals, so later writes may follow as soon as it has this one.
+    private ValueTask<CommandResult> SendAsync(
+        ReadOnlyMemory<byte> payload, in WriteDeduplicationStamp stamp, AdmissionTicket ticket, IDisposable? placeAtGates, CancellationToken token)
+    {
+        ValueTask<CommandResult> proposal = node.ProposeAdmittedAsync(payload, ticket, completesOnCommit: false, token);
+        if (stamp.CreatesSession)
+            _session.OnCreationProposed(stamp.SessionId);
+        placeAtGates?.Dispose();
+        return proposal;
     }
 
     private void ReleaseSlotAfterResponse(ref WriteDeduplicationStamp stamp, bool hasResult, bool isRetry)
@@ -201,7 +218,7 @@ internal sealed class StoreProposer(IStoreNode node, StoreRequestValidator valid
     }
 
     // Returns false if the command changed nothing and produced no usable response. It must then be proposed again as a new write.
-    private bool IsFinalResult(in StoreResult result, ReadOnlyMemory<byte> payload, bool hasCallerStamp, bool mayHaveRun, StoreCallDeadline deadline)
+    private bool IsFinalResult(in StoreResult result, ReadOnlyMemory<byte> payload, bool hasCallerStamp, bool mayHaveRun, AdmissionTicket ticket)
     {
         bool isSessionEvicted = result.Status == StoreCommandStatus.SessionEvicted;
         if (isSessionEvicted && mayHaveRun)
@@ -218,7 +235,7 @@ internal sealed class StoreProposer(IStoreNode node, StoreRequestValidator valid
         }
         if (hasCallerStamp || !(isSessionEvicted || result is { Status: StoreCommandStatus.AppliedWithoutResponse, Effect: WriteEffect.Unchanged }))
             return true;
-        if (deadline.RemainingTime <= TimeSpan.Zero)
+        if (ticket.RemainingTime <= TimeSpan.Zero)
             throw NotAppliedError(RaftKvError.Busy, "The cluster was too busy to run the write before the deadline; nothing was changed.");
         return false;
     }
@@ -233,43 +250,33 @@ internal sealed class StoreProposer(IStoreNode node, StoreRequestValidator valid
     /// </summary>
     public async ValueTask ProposeIgnoringResultAsync(StoreCommand command)
     {
-        ReadOnlyMemory<byte> payload = CommandCodec.Encode(command);
-        using AdmissionTicket ticket = queues.Writes.TryEnter(payload.Length)
-            ?? await queues.Writes.EnterAsync(payload.Length, AdmissionKind.Release, CancellationToken.None).InPlace();
-        await node.ProposeAdmittedAsync(payload, ticket, completesOnCommit: true, CancellationToken.None).InPlace();
-    }
-
-    /// <summary>Waits briefly until a state machine format is active. A format is inactive only just after bootstrap and during upgrades.</summary>
-    /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotActive"/>: the format did not become active.</exception>
-    public async ValueTask WaitForActiveFormatAsync(int format, CancellationToken cancellationToken)
-    {
-        if (format <= node.Status.ActiveFormat.Machine)
-            return;
-        StoreCallDeadline deadline = queues.Timeout.StartDeadline();
-        await node.ReadBarrierAsync(cancellationToken).InPlace();
-        (TimeSpan waitedTime, long appliedIndex) = (TimeSpan.Zero, node.Status.Applied.Value);
-        while (format > node.Status.ActiveFormat.Machine)
+        FieldWriter writer = new();
+        CommandCodec.MeasureEncodedSize(command, writer);
+        ReadOnlyMemory<byte> payload = CommandCodec.Encode(command, writer);
+        AdmissionTicket ticket = queues.Writes.TryEnter(writer.Length)
+            ?? await queues.Writes.EnterAsync(new(writer.Length, AdmissionKind.Release, CommandKeyLister.OfEncoded(writer), default), default)
+                .InPlace();
+        try
         {
-            // A request timeout may be shorter than the wait. The caller should still learn that the format is the cause.
-            if (_hasFormatWaitExpired || waitedTime > _formatActivationWaitMax
-                || (deadline.RemainingTime <= _formatPollInterval && waitedTime > queues.Timeout.Duration / 2))
+            IDisposable? placeAtGates = null;
+            if (gates.HoldsEarlierWriteFor(command))
             {
-                _hasFormatWaitExpired = true;
-                string message = $"This operation needs format {format} of the store, but format {node.Status.ActiveFormat.Machine} is active. "
-                    + "Upgrade all members, and activate the new format.";
-                throw new RaftKvException(message, WriteOutcome.NotApplied, node.Leader) { Error = RaftKvError.FormatNotActive };
+                GatedWrite gatedWrite = new(command, payload.Length, MachineFormat.First, HasSpace: true);
+                (ticket, placeAtGates) = await gates.HoldAsync(gatedWrite, ticket, queues.Writes, CancellationToken.None).InPlace();
             }
-            await deadline.WithDeadline(PauseAsync(_formatPollInterval, cancellationToken)).InPlace();
-            // If the node has stopped, the barrier throws the reason.
-            if (node.Stopped.IsCompleted)
-                await node.ReadBarrierAsync(cancellationToken).InPlace();
-            // Count only time in which the format could have become active: neither a stall of the process, nor the wait for a slow flush.
-            RaftNodeStatus status = node.Status;
-            if (status.Applied.Value > appliedIndex || status.Applied == status.Raft.Last.Index)
-                waitedTime += _formatPollInterval;
-            appliedIndex = status.Applied.Value;
+            ValueTask<CommandResult> proposal;
+            using (placeAtGates)
+                proposal = node.ProposeAdmittedAsync(payload, ticket, completesOnCommit: true, CancellationToken.None);
+            await proposal.InPlace();
+        }
+        finally
+        {
+            ticket.Dispose();
         }
     }
+
+    /// <inheritdoc cref="FormatActivationWaiter.WaitAsync"/>
+    public ValueTask WaitForActiveFormatAsync(int format, CancellationToken cancellationToken) => formats.WaitAsync(format, cancellationToken);
 
     /// <summary>Returns the result if the command was applied. Otherwise throws the exception for its status.</summary>
     public static StoreResult EnsureApplied(StoreResult result) => result.Status switch
@@ -329,7 +336,7 @@ internal sealed class StoreProposer(IStoreNode node, StoreRequestValidator valid
             TimeSpan pause = backoff.NextDelay();
             if (ticket.RemainingTime <= pause || !CanRetry(failure, hasSession))
                 throw mayHaveRun && failure.Outcome == WriteOutcome.NotApplied ? UnknownOutcomeError(failure.Message, failure) : failure;
-            await PauseAsync(pause, cancellationToken).InPlace();
+            await node.PauseAsync(pause, cancellationToken).InPlace();
             if (ticket.RemainingTime <= TimeSpan.Zero)
                 continue;
 
@@ -349,10 +356,6 @@ internal sealed class StoreProposer(IStoreNode node, StoreRequestValidator valid
             }
         }
     }
-
-    // Ends early if the member stops.
-    private async ValueTask PauseAsync(TimeSpan duration, CancellationToken cancellationToken) =>
-        await InPlaceTask.WhenAny(InPlaceTask.Delay(duration, node.Time), node.Stopped).OrCanceled(cancellationToken).InPlace();
 
     // Other errors are permanent, or need another member. A write with an unknown outcome is safe to retry only with a session stamp.
     private static bool CanRetry(RaftKvException failure, bool hasSession) =>

@@ -54,11 +54,12 @@ internal sealed class WriteAdmissionController(
         return true;
     }
 
-    /// <summary>Waits while a compaction or a checkpoint makes room.</summary>
+    /// <summary>Waits while a compaction or a checkpoint makes room. It polls only after the earlier writes have had their turn.</summary>
     /// <exception cref="RaftKvException">There is still no room. The command was not proposed.</exception>
-    public async ValueTask WaitForSpaceAsync(StoreCommand command, TimeSpan timeout, CancellationToken cancellationToken)
+    public async ValueTask WaitForSpaceAsync(StoreCommand command, ValueTask turn, TimeSpan timeout, CancellationToken cancellationToken)
     {
         (long startTimestamp, long revision) = (node.Time.GetTimestamp(), machine.RevisionSignal.Revision);
+        await turn.InPlace();
         while (node.Time.GetElapsedTime(startTimestamp) is var waitedTime && waitedTime + PollInterval < timeout
             && ShouldWaitForSpace(command, revision, waitedTime))
             await InPlaceTask.WhenAny(InPlaceTask.Delay(PollInterval, node.Time), node.Stopped).OrCanceled(cancellationToken).InPlace();

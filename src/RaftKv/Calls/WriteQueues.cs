@@ -1,5 +1,7 @@
 using RaftKv.Commands;
+using RaftKv.Node;
 using RaftKv.Node.Limits;
+using RaftKv.Raft;
 
 namespace RaftKv.Calls;
 
@@ -10,7 +12,9 @@ internal sealed class WriteQueues
     private const int LargeWriteBytesMin = 16 * 1024;
 
     private readonly long _windowBytesMax;
-    private readonly Func<ClusterActivity>? _getActivity;
+    private readonly Func<long> _getClusterBytes;
+    private readonly IRaftNode? _member;
+    private volatile bool _isStopped;
     private long _largeWriteBytes;
 
     /// <summary>Creates empty queues.</summary>
@@ -18,14 +22,16 @@ internal sealed class WriteQueues
     /// <param name="windowBytesMax">The largest window.</param>
     /// <param name="waitingBytesMax">The memory for waiting writes.</param>
     /// <param name="reporter">Makes overload visible.</param>
-    /// <param name="getActivity">See <see cref="AdmissionQueue.GetActivity"/>.</param>
+    /// <param name="getClusterBytes">See <see cref="AdmissionQueue.GetClusterBytes"/>.</param>
+    /// <param name="member">The store's node, or null for a client.</param>
     public WriteQueues(
-        CallTimeout timeout, long windowBytesMax, long waitingBytesMax, OverloadReporter reporter, Func<ClusterActivity>? getActivity = null)
+        CallTimeout timeout, long windowBytesMax, long waitingBytesMax, OverloadReporter reporter, Func<long> getClusterBytes, IRaftNode? member)
     {
         Timeout = timeout;
         Reporter = reporter;
         _windowBytesMax = windowBytesMax;
-        _getActivity = getActivity;
+        _getClusterBytes = getClusterBytes;
+        _member = member;
         Writes = CreateQueue(waitingBytesMax);
         Grants = CreateQueue(waitingBytesMax / 2);
     }
@@ -48,10 +54,15 @@ internal sealed class WriteQueues
         canGrowStore && ReservedSpaceAccessScope.CurrentReason == ReservedSpaceAccessReason.None ? AdmissionKind.Ordinary : AdmissionKind.Release;
 
     /// <summary>Admits a call that has several steps and owns its data. It then calls <see cref="AdmissionTicket.ShareWithLaterSteps"/>.</summary>
-    public ValueTask<AdmissionTicket> AdmitAsync(long payloadBytes, CancellationToken cancellationToken) =>
-        Writes.TryEnter(payloadBytes) is { } ticket ? new(ticket)
-        : payloadBytes < LargeWriteBytesMin ? Writes.EnterAsync(payloadBytes, KindOf(canGrowStore: true), cancellationToken)
-        : WaitAsLargeWriteAsync(payloadBytes, cancellationToken);
+    /// <remarks>Call it from an <c>async</c> method, before its first <c>await</c>.</remarks>
+    public ValueTask<AdmissionTicket> AdmitAsync(long payloadBytes, LazyWriteKeys keys, CancellationToken cancellationToken)
+    {
+        AmbientContext.ResumeFlow();
+        if (Writes.TryEnter(payloadBytes) is { } ticket)
+            return new(ticket);
+        AdmissionRequest request = new(payloadBytes, KindOf(canGrowStore: true), keys, cancellationToken);
+        return payloadBytes < LargeWriteBytesMin ? Writes.EnterAsync(request, cancellationToken) : WaitAsLargeWriteAsync(request);
+    }
 
     /// <summary>Counts a write toward <see cref="LargeWriteBytesMax"/>. Returns the argument for <see cref="ReleaseMemory"/>.</summary>
     /// <exception cref="RaftKvException">The limit is reached. The write cannot wait, because it must be copied before its call returns.</exception>
@@ -76,14 +87,23 @@ internal sealed class WriteQueues
     }
 
     /// <summary>Creates another queue, for calls that have a bottleneck of their own.</summary>
-    public AdmissionQueue CreateQueue(long waitingBytesMax, bool runsApplicationCommands = false) => new(
-        Timeout.TimeProvider, Timeout.Duration, _windowBytesMax, Reporter)
+    /// <param name="waitingBytesMax">The memory for its waiters.</param>
+    /// <param name="appliedCommands">For the queue of an object, counts the commands of all its replicas.</param>
+    public AdmissionQueue CreateQueue(long waitingBytesMax, AppliedBytesCounter? appliedCommands = null)
     {
-        RunsApplicationCommands = runsApplicationCommands,
-        WaitingBytesMax = waitingBytesMax,
-        GetActivity = _getActivity,
-        FindOutage = Timeout.FindOutage,
-    };
+        AdmissionQueue queue = new(Timeout.TimeProvider, Timeout.Duration, _windowBytesMax, Reporter)
+        {
+            RunsApplicationCommands = appliedCommands is not null,
+            WaitingBytesMax = waitingBytesMax,
+            GetClusterBytes = appliedCommands is null ? _getClusterBytes : appliedCommands.Read,
+            IsLeader = () => _member?.Status.Raft.Role == Role.Leader,
+            IgnoresPauses = _member is not null,
+            FindOutage = Timeout.FindOutage,
+        };
+        if (_isStopped)
+            queue.Stop();
+        return queue;
+    }
 
     /// <inheritdoc cref="AdmissionQueue.DrainAsync"/>
     public Task DrainAsync(TimeSpan duration) => Task.WhenAll(Writes.DrainAsync(duration), Grants.DrainAsync(duration));
@@ -91,16 +111,17 @@ internal sealed class WriteQueues
     /// <inheritdoc cref="AdmissionQueue.Stop"/>
     public void Stop()
     {
+        _isStopped = true;
         Writes.Stop();
         Grants.Stop();
     }
 
-    private async ValueTask<AdmissionTicket> WaitAsLargeWriteAsync(long payloadBytes, CancellationToken cancellationToken)
+    private async ValueTask<AdmissionTicket> WaitAsLargeWriteAsync(AdmissionRequest request)
     {
-        long reservedBytes = ReserveMemory(payloadBytes);
+        long reservedBytes = ReserveMemory(request.PayloadBytes);
         try
         {
-            return await Writes.EnterAsync(payloadBytes, KindOf(canGrowStore: true), cancellationToken).InPlace();
+            return await Writes.EnterAsync(request, request.CallerToken).InPlace();
         }
         finally
         {

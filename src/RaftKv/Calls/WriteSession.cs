@@ -22,15 +22,19 @@ internal sealed class WriteSession(Func<long> generateRandomId)
     private enum SessionCreationState : byte
     {
         Unused,
+        Proposing,
         Creating,
         Created,
     }
 
-    /// <summary>Assigns a slot and a sequence number to a write. Returns null if all slots are in use.</summary>
+    /// <summary>Assigns a slot and a sequence number to a write. Returns null if the write must be sent without a session.</summary>
     public WriteDeduplicationStamp? AcquireSlot()
     {
         using (Uninterruptible.Enter(_lock))
         {
+            // Another thread is about to propose the session's creation. A write that passed it would be retried after its caller's next writes.
+            if (_creationState == SessionCreationState.Proposing)
+                return null;
             if (!_freeSlots.TryPop(out int slot))
             {
                 if (_sequenceBySlot.Count == WriteDeduplicationStamp.InFlightWritesMax)
@@ -40,8 +44,18 @@ internal sealed class WriteSession(Func<long> generateRandomId)
             }
             bool createsSession = _creationState == SessionCreationState.Unused;
             if (createsSession)
-                _creationState = SessionCreationState.Creating;
+                _creationState = SessionCreationState.Proposing;
             return new WriteDeduplicationStamp(_id, slot, ++_sequenceBySlot[slot], createsSession);
+        }
+    }
+
+    /// <summary>Notes that the node has the write that creates a session.</summary>
+    public void OnCreationProposed(long sessionId)
+    {
+        using (Uninterruptible.Enter(_lock))
+        {
+            if (_id == sessionId && _creationState == SessionCreationState.Proposing)
+                _creationState = SessionCreationState.Creating;
         }
     }
 
@@ -63,7 +77,7 @@ internal sealed class WriteSession(Func<long> generateRandomId)
     /// <param name="isRetry">Whether the write has been rejected before.</param>
     /// <remarks>
     /// A write can overtake the one that creates the session, and its retry then usually succeeds. A second rejection means that the creating write
-    /// is waiting, for example for space or for expired keys to be deleted. Other writes must not wait for it, so they get a new session.
+    /// is delayed, for example because its message to the leader was lost. Other writes must not wait for it, so they get a new session.
     /// </remarks>
     public void ReplaceUnknownSession(long unknownSessionId, bool isRetry)
     {

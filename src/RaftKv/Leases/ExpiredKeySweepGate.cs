@@ -43,6 +43,9 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
         Volatile.Write(ref _lastTickAt, node.Time.GetTimestamp());
     }
 
+    /// <summary>Whether <see cref="WaitIfReadsKeysAsync"/> would wait now.</summary>
+    public bool Delays(StoreCommand command) => FindKeyReadingOperation(command) is not null && !IsOpen;
+
     /// <summary>Makes a command wait if its result or effect can depend on an expired key.</summary>
     public ValueTask WaitIfReadsKeysAsync(StoreCommand command, CancellationToken cancellationToken) =>
         FindKeyReadingOperation(command) is { } operation && !IsOpen

@@ -22,7 +22,8 @@ internal sealed class ExpiringWriteRunner(StoreRequestValidator validator, Store
         validator.CheckRequestSize(writer.Length);
         ReadOnlyMemory<byte> encoded = CommandCodec.Encode(command, writer);
         // The call is admitted before it decodes the copy, because the garbage collector must trace every object of a waiter.
-        using AdmissionTicket ticket = await proposer.Queues.AdmitAsync(encoded.Length, cancellationToken).InPlace();
+        using AdmissionTicket ticket =
+            await proposer.Queues.AdmitAsync(encoded.Length, CommandKeyLister.OfEncoded(writer), cancellationToken).InPlace();
         ticket.ShareWithLaterSteps();
         T result = await WriteAsync<T>(operation, encoded, cancellationToken).InPlace();
         // After a failure, the buffer is not reused, because a step that has outlasted the deadline may still read it.

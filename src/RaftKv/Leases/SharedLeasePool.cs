@@ -54,11 +54,13 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
     /// <param name="write">Sends the write, given a lease for each of those puts. It is called again only if it has changed nothing.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <param name="payloadBytes">The size of the write, for its admission.</param>
+    /// <param name="keys">The keys of the write, for its admission.</param>
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     public async ValueTask<T> WriteAsync<T>(
-        IReadOnlyList<ExpiringPut> puts, Func<long[], ValueTask<T>> write, CancellationToken cancellationToken, long payloadBytes = 0)
+        IReadOnlyList<ExpiringPut> puts, Func<long[], ValueTask<T>> write, CancellationToken cancellationToken, long payloadBytes = 0,
+        LazyWriteKeys keys = default)
     {
-        using AdmissionTicket? ticket = Queues is null ? null : await Queues.AdmitAsync(payloadBytes, cancellationToken).InPlace();
+        using AdmissionTicket? ticket = Queues is null ? null : await Queues.AdmitAsync(payloadBytes, keys, cancellationToken).InPlace();
         ticket?.ShareWithLaterSteps();
         StoreCallDeadline deadline = Queues?.Timeout.DeadlineOf(ticket!) ?? default;
         for (int attempt = 1; ; attempt++)

@@ -20,9 +20,12 @@ public sealed class AdmissionQueueTests
         model.Flood(model.AddWriter(), bytes, 2 * capacity, from: 0, until: 15, patience);
         model.Run();
 
-        Assert.InRange(model.Calls.Count(static call => call is { IsUseful: true, EndedAt: < 15 }) / (15 * capacity), patience > 0 ? 0.8 : 0.9, 1);
+        // Nothing overtakes in the first five seconds of a backlog.
+        double from = patience > 0 ? 6 : 0;
+        int usefulCount = model.Calls.Count(call => call is { IsUseful: true, EndedAt: < 15 } && call.EndedAt >= from);
+        Assert.InRange(usefulCount / ((15 - from) * capacity), patience > 0 ? 0.8 : 0.9, 1.01);
         Assert.InRange(model.Calls.Max(static call => call.EndedAt - call.StartedAt), 0, BottleneckModel.TimeoutSeconds);
-        Assert.InRange(model.LinkDelaySecondsMax, 0, BottleneckModel.TimeoutSeconds / 2);
+        Assert.InRange(model.LinkDelaySecondsMax, 0, 1);
         Assert.All(model.Calls.Where(static call => call.SentAs is null), call => Assert.True(patience > 0
             ? call.Failure is OperationCanceledException
             : call.Failure is RaftKvException { Error: RaftKvError.Busy, Outcome: WriteOutcome.NotApplied }));
@@ -40,20 +43,20 @@ public sealed class AdmissionQueueTests
         foreach ((int i, AdmissionQueue writer) in writers.Index())
         {
             model.At(i * 0.1, () => _ = model.WriteAsync(writer, 10));
-            model.Flood(writer, 50_000, 1.2 * capacity, from: 1 + (i * stagger), until: 10);
+            model.Flood(writer, 50_000, 1.2 * capacity, from: 1 + (i * stagger), until: 17);
         }
         model.Run();
 
         Assert.All(writers, writer => Assert.InRange(
-            model.Calls.Count(call => call.Writer == writer && call is { IsUseful: true, EndedAt: > 5 and < 10 }) / (5 * capacity), shareMin, 1));
+            model.Calls.Count(call => call.Writer == writer && call is { IsUseful: true, EndedAt: > 12 and < 17 }) / (5 * capacity), shareMin, 1));
     }
 
     [Theory]
     [InlineData(0.002, 0, 2000)]
     [InlineData(0.15, 0, 400)]
     [InlineData(0.3, 0, 200)]
-    [InlineData(0.002, 0.3, 120)]
-    [InlineData(0.002, 1, 30)]
+    [InlineData(0.002, 0.25, 120)]
+    [InlineData(0.002, 1, 4)]
     public void A_burst_from_idle_succeeds_if_the_largest_window_would_complete_it_in_half_the_timeout(double latency, double flush, int megabytes)
     {
         BottleneckModel model = new() { LatencySeconds = latency, FlushSeconds = flush };
@@ -117,12 +120,12 @@ public sealed class AdmissionQueueTests
     public void The_window_shrinks_when_the_link_narrows()
     {
         BottleneckModel model = new() { BytesPerSecond = 12_500_000 };
-        model.Flood(model.AddWriter(), 50_000, 300, from: 0, until: 15);
-        model.At(3, () => model.BytesPerSecond /= 25);
+        model.Flood(model.AddWriter(), 50_000, 300, from: 0, until: 22);
+        model.At(10, () => model.BytesPerSecond /= 25);
         model.Run();
 
-        Assert.DoesNotContain(model.Calls, static call => call is { StartedAt: > 6, SentAs: not null, IsUseful: false });
-        Assert.InRange(model.Calls.Count(static call => call is { EndedAt: > 10 and < 15, IsUseful: true }), 45, 51);
+        Assert.DoesNotContain(model.Calls, static call => call is { StartedAt: > 13, SentAs: not null, IsUseful: false });
+        Assert.InRange(model.Calls.Count(static call => call is { EndedAt: > 17 and < 22, IsUseful: true }), 45, 51);
     }
 
     [Theory]
@@ -143,6 +146,76 @@ public sealed class AdmissionQueueTests
             Assert.DoesNotContain(model.Calls, call => call.StartedAt < release.StartedAt && call.SentAs > release.SentAs));
 
         async Task ReleaseAsync() => releases.Add(await model.WriteAsync(writer, 100, AdmissionKind.Release, patience: 5).InPlace());
+    }
+
+    [Theory]
+    [InlineData(1, 1e6, 0.002)]
+    [InlineData(1, 12.5e6, 0.3)]
+    [InlineData(3, 12.5e6, 0.002)]
+    [InlineData(3, 12.5e6, 0.1)]
+    [InlineData(16, 12.5e6, 0.002)]
+    public void Floods_delay_the_link_by_less_than_a_second_also_with_a_long_timeout(int writerCount, double bytesPerSecond, double latency)
+    {
+        BottleneckModel model = new() { BytesPerSecond = bytesPerSecond, LatencySeconds = latency, RequestTimeoutSeconds = 60 };
+        for (int i = 0; i < writerCount; i++)
+            model.Flood(model.AddWriter(), 50_000, 3 * bytesPerSecond / 50_000 / writerCount, from: i, until: 40);
+        model.Run();
+
+        Assert.InRange(model.LinkDelaySecondsMax, 0, 1);
+    }
+
+    [Theory]
+    [InlineData(0.15, 0)]
+    [InlineData(0.6, 0)]
+    [InlineData(0.22, 5)]
+    [InlineData(0.35, 5)]
+    [InlineData(0.6, 5)]
+    public void The_steady_loads_of_three_members_outlast_slower_flushes(double flush, double rampSeconds)
+    {
+        BottleneckModel model = new() { FlushSeconds = 0.005 };
+        for (int member = 0; member < 3; member++)
+            model.Flood(model.AddWriter(), 15_000, 70, from: member * 0.004, until: 20);
+        foreach (double share in Enumerable.Range(1, 50).Select(static step => step / 50.0))
+            model.At(2 + (share * rampSeconds), () => model.FlushSeconds = share * flush);
+        model.Run();
+
+        Assert.Equal(model.Calls.Count, model.Calls.Count(static call => call.IsUseful));
+        Assert.InRange(model.Calls.Where(static call => call.StartedAt > 12).Average(static call => call.EndedAt - call.StartedAt), 0, 2 * flush);
+    }
+
+    [Fact]
+    public void A_follower_with_a_light_load_is_served_while_the_leader_floods()
+    {
+        BottleneckModel model = new() { BytesPerSecond = 12_500_000 };
+        AdmissionQueue follower = model.AddWriter(isLeader: false);
+        model.Flood(follower, 2000, 200, from: 0, until: 15);
+        model.Flood(model.AddWriter(), 50_000, 1000, from: 1, until: 15);
+        model.Run();
+
+        Assert.DoesNotContain(model.Calls, call => call.Writer == follower && !call.IsUseful);
+    }
+
+    [Fact]
+    public void A_write_that_passes_earlier_ones_does_not_grow_the_window_by_their_bytes()
+    {
+        AdmissionWindow window = new(TimeSpan.FromSeconds(10), bytesMax: 1 << 30);
+        AdmissionSample last = window.OnAdmitted(12_000, inFlightBytes: 240_000, clusterBytes: 0, TimeSpan.Zero, TimeSpan.Zero);
+
+        window.OnCompleted(last, clusterBytes: 12_000, isLastingBacklog: false, TimeSpan.FromMilliseconds(50));
+
+        Assert.InRange(window.Bytes, 12_000, 240_000);
+    }
+
+    [Fact]
+    public void Nothing_overtakes_in_a_short_backlog_although_many_callers_give_up()
+    {
+        BottleneckModel model = new() { BytesPerSecond = 2_500_000 };
+        model.Flood(model.AddWriter(), 50_000, 250, from: 0, until: 3.9, patience: 1);
+        model.Run();
+
+        long?[] sent = [.. model.Calls.Select(static call => call.SentAs).Where(static order => order is not null)];
+        Assert.InRange(sent.Length, 200, model.Calls.Count / 2);
+        Assert.Equal(sent.Order(), sent);
     }
 
     [Fact]

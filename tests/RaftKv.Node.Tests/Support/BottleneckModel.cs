@@ -11,9 +11,12 @@ internal sealed class BottleneckModel() : SimulatedScheduler(new SplittableRando
     public const double TimeoutSeconds = 5;
 
     private readonly PriorityQueue<Action, (double Seconds, long Order)> _events = new();
+    private readonly AppliedBytesCounter _appliedBytes = new();
     private long _eventCount;
     private double _linkFreeAt;
     private double _lastFlushEndsAt;
+
+    public double RequestTimeoutSeconds { get; init; } = TimeoutSeconds;
 
     public double Seconds { get; private set; }
 
@@ -30,13 +33,17 @@ internal sealed class BottleneckModel() : SimulatedScheduler(new SplittableRando
 
     public override long GetTimestamp() => (long)(Seconds * TimestampFrequency);
 
-    public AdmissionQueue AddWriter(long waitingBytesMax = 1L << 40, bool isLeader = true, bool runsApplicationCommands = false) =>
-        new(this, TimeSpan.FromSeconds(TimeoutSeconds), 28 << 20, new OverloadReporter(NullLogger.Instance, this, static () => "Node 1"))
+    public AdmissionQueue AddWriter(long waitingBytesMax = 1L << 40, bool isLeader = true, bool runsApplicationCommands = false)
+    {
+        OverloadReporter reporter = new(NullLogger.Instance, this, static () => "Node 1");
+        return new(this, TimeSpan.FromSeconds(RequestTimeoutSeconds), 28 << 20, reporter)
         {
             RunsApplicationCommands = runsApplicationCommands,
             WaitingBytesMax = waitingBytesMax,
-            GetActivity = () => new ClusterActivity(IsIdle: _linkFreeAt <= Seconds, isLeader, LastLogIndex: 0),
+            GetClusterBytes = _appliedBytes.Read,
+            IsLeader = () => isLeader,
         };
+    }
 
     public void At(double seconds, Action work) => _events.Enqueue(work, (seconds, _eventCount++));
 
@@ -63,14 +70,16 @@ internal sealed class BottleneckModel() : SimulatedScheduler(new SplittableRando
         using CancellationTokenSource? impatience = patience > 0 ? new(TimeSpan.FromSeconds(patience), this) : null;
         try
         {
-            using AdmissionTicket ticket = writer.TryEnter(bytes) ?? await writer.EnterAsync(bytes, kind, impatience?.Token ?? default).InPlace();
+            AdmissionRequest request = new(bytes, kind, new LazyWriteKeys(call, static _ => new WriteKeys()), impatience?.Token ?? default);
+            using AdmissionTicket ticket = writer.TryEnter(bytes) ?? await writer.EnterAsync(request, request.CallerToken).InPlace();
             call.SentAs = _eventCount;
             await WaitUntilAsync(Transmit(bytes) + LatencySeconds).InPlace();
             await WaitUntilAsync(Flush()).InPlace();
+            _appliedBytes.Add(1, bytes, writer.RunsApplicationCommands);
             // The commit index reaches a follower behind the entries that were sent meanwhile.
-            await WaitUntilAsync(writer.GetActivity!().IsLeader ? Seconds : Transmit(0)).InPlace();
+            await WaitUntilAsync(writer.IsLeader!() ? Seconds : Transmit(0)).InPlace();
             ticket.HasResponse = true;
-            call.IsUseful = Seconds - call.StartedAt < (patience > 0 ? patience : TimeoutSeconds);
+            call.IsUseful = Seconds - call.StartedAt < (patience > 0 ? patience : RequestTimeoutSeconds);
         }
         catch (Exception failure) when (failure is RaftKvException or OperationCanceledException)
         {

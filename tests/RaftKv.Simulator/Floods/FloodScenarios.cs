@@ -62,6 +62,7 @@ internal static class FloodScenarios
             if (random.Fork("first").Chance(0.5))
                 steps.Add(new(StartMicros - (member * Second / 5), $"do first{member} {member} app floods send {first}"));
             steps.Add(new(StartMicros, $"do large{member} {member} app floods send {large}"));
+            steps.Add(new(StartMicros - (2 * Second), $"do worker{member} {member} app floods replace 20"));
             Flood small = DrawSmallCalls(random, random.Range(300, 1200) / floodedCount);
             steps.Add(new(StartMicros + random.Next(Second), $"do small{member} {member} app floods send {small}"));
         }
@@ -86,6 +87,7 @@ internal static class FloodScenarios
             long atMicros = plan.DrawTime();
             plan.Add(atMicros, $"send {DrawLargeCalls(random, random.Range(500_000, 1_500_000), random.Chance(0.5) ? 0 : random.Next(1000))}");
             plan.Add(atMicros, $"send {DrawSmallCalls(random, random.Range(20, 150))}");
+            plan.Add(atMicros, "replace 4");
         }
     }
 

@@ -55,6 +55,7 @@ internal sealed class FloodWorkload : FeatureWorkload
     {
         ["send", _, _, _, _, _] => SendAsync(replica, Flood.Parse(words[1..])),
         ["hold", var millis] => HoldAsync(replica, _app.Now + (1000 * long.Parse(millis, CultureInfo.InvariantCulture))),
+        ["replace", var count] => ReplaceDocumentsAsync(replica, int.Parse(count, CultureInfo.InvariantCulture)),
         _ => throw UnknownAction(words),
     };
 
@@ -102,6 +103,25 @@ internal sealed class FloodWorkload : FeatureWorkload
             });
             _overloadChecker?.CheckHolder(replica, [handle, item!, terms.Current], isServed);
         }
+    }
+
+    private async Task ReplaceDocumentsAsync(Replica replica, int count)
+    {
+        for (int number = 0; number < count; number++)
+        {
+            _app.Workload.FailRunOnError(ReplaceDocumentAsync(replica, $"~flooded/{replica.Node.Id}/document{number}/"));
+            await replica.DelayAsync(ProbeIntervalMillis + number);
+        }
+    }
+
+    // Starts a deletion and a put together. The put has a token of its own, so only its key keeps it behind the deletion.
+    private async Task ReplaceDocumentAsync(Replica replica, string prefix)
+    {
+        using CancellationTokenSource source = new();
+        Task<DeleteResult> delete = replica.Store.DeleteAsync(KeyRange.Prefix(prefix)).AsTask();
+        Task<PutResult> put = replica.Store.PutAsync(prefix + "body", "", source.Token).AsTask();
+        if (await _app.TryAsync(replica, () => Task.WhenAll(delete, put)))
+            _overloadChecker?.CheckReplacement(prefix, await delete, await put);
     }
 
     // The IDs of one flood's keys or commands are in the order in which they were applied.

@@ -15,6 +15,7 @@ internal sealed class OverloadChecker(SimulatedApplication app, FloodLedger ledg
     private const int TimersPerAdmittedCallMax = 2;
     private const int LargeWriteBytesMin = 16 * 1024;
     private const int InFlightSecondsMax = 2;
+    private const int LastingFloodMillisMin = 10_000;
     private const double UnknownShareMax = 0.01;
     private const double UsefulShareMin = 0.3;
 
@@ -39,6 +40,9 @@ internal sealed class OverloadChecker(SimulatedApplication app, FloodLedger ledg
             app.Require(hold.IsHeld, $"Member {replica.Node.Id} has lost its {hold.GetType().Name} in a flood.");
         app.Require(isServed || _floodedReplicas.Contains(replica), $"A small call failed on member {replica.Node.Id}, which has no flood.");
     }
+
+    public void CheckReplacement(string prefix, DeleteResult delete, PutResult put) =>
+        app.Require(put.Revision > delete.Revision, $"A put has passed the earlier deletion of {prefix}.");
 
     public void Poll(int clientTimerCount)
     {
@@ -78,8 +82,11 @@ internal sealed class OverloadChecker(SimulatedApplication app, FloodLedger ledg
         long usefulBytes = BytesOf(ledger.Calls.Where(static call => call.Outcome == WriteOutcome.Applied));
         // The window needs the first second to grow, and the callers of a burst may all give up by then.
         long capacityBytes = bytesPerSecond * (_backlogMicros - FeatureWorkload.Second) / FeatureWorkload.Second;
-        // An object keeps its commands in call order, so it cannot prefer the callers that still have time.
-        bool servesLateCallers = ledger.Calls.Any(static call => call is { IsCanceled: true, Flood.Kind: FloodKind.ObjectCommand });
+        // Only a lasting backlog prefers the callers that still have time, and only if their writes are known to be unrelated.
+        bool servesLateCallers = ledger.Calls.Any(static call => call is
+        {
+            IsCanceled: true, Flood: { Millis: < LastingFloodMillisMin } or { Kind: not (FloodKind.Put or FloodKind.Transaction) },
+        });
         app.Require(
             usefulBytes >= UsefulShareMin * capacityBytes || servesLateCallers,
             $"Successful writes used {usefulBytes} of {capacityBytes} bytes of capacity.");

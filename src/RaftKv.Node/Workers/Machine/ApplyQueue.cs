@@ -236,6 +236,17 @@ internal sealed class ApplyQueue : IApplySink
             RequestCheckpoint();
     }
 
+    private void CountAppliedBytes()
+    {
+        foreach (ReadOnlyMemory<Entry> page in _collectedEntryPages)
+        {
+            long payloadBytes = 0;
+            foreach (Entry entry in page.Span)
+                payloadBytes += entry.Payload.Length;
+            _host.AppliedBytes.Add(page.Length, payloadBytes, areApplicationCommands: _machine is not IStoreStateMachine);
+        }
+    }
+
     private async ValueTask ApplyCollectedEntriesAsync()
     {
         if (_collectedEntryPages.Count == 0)
@@ -263,6 +274,7 @@ internal sealed class ApplyQueue : IApplySink
             _collectedEntryPages.Clear();
             return;
         }
+        CountAppliedBytes();
         _metrics.RecordApply(_collectedEntryPages.Sum(page => page.Length), startTimestamp);
         _collectedEntryPages.Clear();
         // Check before posting the results: their receiver may stop the node, and a stopping queue accepts no more work.

@@ -12,7 +12,14 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
     // A claim for a date outlasts the date, so that a consumer of an earlier release is not early if the producer's clock is slightly ahead.
     private static readonly TimeSpan ClockSkewMargin = TimeSpan.FromSeconds(5);
 
+    private static long _lastPlaceholderId;
+
     public string QueueName => keyLayout.QueueName;
+
+    // A waiting item has no ID yet. Like its future key, a unique placeholder overlaps the ranges around the queue, but no other item.
+    private LazyWriteKeys NewItemKeys => new(
+        keyLayout, static layout => new WriteKeys().Add(
+            ((QueueKeyLayout)layout).Items.SingleKeyRange($"{Interlocked.Increment(ref _lastPlaceholderId):x}")));
 
     public async ValueTask<string> SendAsync(ReadOnlyMemory<byte> value, QueueDueTime? dueTime, CancellationToken cancellationToken)
     {
@@ -22,7 +29,7 @@ internal sealed class QueueProducer(QueueContext context, QueueKeyLayout keyLayo
             // The caller may reuse its buffer after the call returns.
             value = value.ToArray();
             WriteQueues? queues = StoreEnvironment.WriteQueuesOf(context.Store);
-            using AdmissionTicket? ticket = queues is null ? null : await queues.AdmitAsync(value.Length, cancellationToken).InPlace();
+            using AdmissionTicket? ticket = queues is null ? null : await queues.AdmitAsync(value.Length, NewItemKeys, cancellationToken).InPlace();
             ticket?.ShareWithLaterSteps();
             StoreCallDeadline deadline = queues?.Timeout.DeadlineOf(ticket!) ?? default;
             (string id, Operation[] writes) = await deadline.WithDeadline(

@@ -22,6 +22,9 @@ internal interface IObjectReplicaRunner
 
     ObjectFacts Describe();
 
+    /// <inheritdoc cref="ObjectCommandSender{TState}.DrainAsync"/>
+    Task DrainAsync(CancellationToken cancellationToken);
+
     /// <summary>
     /// Has a snapshot stored before the application stops, so that the next build replays no commands. A failure is logged, and not thrown.
     /// </summary>

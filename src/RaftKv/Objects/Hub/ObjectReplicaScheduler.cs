@@ -99,6 +99,15 @@ internal sealed class ObjectReplicaScheduler
         await Task.WhenAll(snapshotActions.Select(takeSnapshot => takeSnapshot(timeoutSource.Token))).InPlace();
     }
 
+    /// <summary>Waits for a limited time until the commands of all replicas have ended. The stop then fails the rest.</summary>
+    public async Task DrainAsync(TimeSpan timeout)
+    {
+        if (_runners.Length == 0 || timeout <= TimeSpan.Zero || HostServices.Node.Status.StopReason is not null)
+            return;
+        using CancellationTokenSource timeoutSource = new(timeout, HostServices.Node.Time);
+        await Task.WhenAll(_runners.Select(runner => runner.DrainAsync(timeoutSource.Token))).WhenEnded().InPlace();
+    }
+
     /// <summary>Parks a replica, so that it is woken only for changes to its own keys.</summary>
     /// <param name="runner">The replica.</param>
     /// <param name="appliedRevision">The revision that the replica has reached.</param>

@@ -9,7 +9,8 @@ namespace RaftKv.Objects;
 /// Writes the commands of one replica to the store in call order. One write is in flight at a time, and batches the commands that arrived during the
 /// previous one. The store applies each write once, even if it is retried.
 /// </summary>
-internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, ObjectKeyLayout keyLayout, ReplicaRoster roster)
+internal sealed class ObjectCommandSender<TState>(
+    ObjectHostServices host, ObjectKeyLayout keyLayout, ReplicaRoster roster, AppliedBytesCounter appliedCommands)
 {
     private const int EntryBytesTarget = 128 * 1024;
     private const int LengthPrefixBytesMax = 4;
@@ -27,7 +28,7 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
     private readonly SortedDictionary<long, SentEntry> _sentEntries = [];
 
     // An object can be slower than the store, so it has a window of its own. The limits above bound the waiters.
-    private readonly AdmissionQueue _admission = host.Proposer.Queues.CreateQueue(waitingBytesMax: int.MaxValue, runsApplicationCommands: true);
+    private readonly AdmissionQueue _admission = host.Proposer.Queues.CreateQueue(waitingBytesMax: int.MaxValue, appliedCommands);
     private long _lastEntryId = roster.ReplicaId;
     private int _pendingCallCount;
     private long _pendingBytes;
@@ -56,6 +57,20 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
             EnqueueAdmittedCall(call);
         else
             _ = EnqueueWhenAdmittedAsync(call, command.Length);
+    }
+
+    /// <inheritdoc cref="AdmissionQueue.WaitForEarlierWaitersAsync"/>
+    public ValueTask WaitForEarlierCommandsAsync(CancellationToken cancellationToken) => _admission.WaitForEarlierWaitersAsync(cancellationToken);
+
+    /// <summary>Completes when all commands so far have ended.</summary>
+    public async Task DrainAsync(CancellationToken cancellationToken)
+    {
+        await WaitForEarlierCommandsAsync(cancellationToken).InPlace();
+        PendingObjectCall<TState>[] calls;
+        lock (_lock)
+            calls = [.. _sentEntries.Values.SelectMany(static sentEntry => sentEntry.Calls), .. _queuedCalls];
+        foreach (PendingObjectCall<TState> call in calls.Where(static call => call is { SerializedCommand: not null, IsCompleted: false }))
+            await call.WhenEnded().OrCanceled(cancellationToken).InPlace();
     }
 
     /// <summary>Writes a migration, ahead of the calls that wait for <see cref="StartSending"/>.</summary>
@@ -188,6 +203,7 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
         try
         {
             call.Ticket = await _admission.EnterAsync(commandBytes, AdmissionKind.Ordered, call.CancellationToken).InPlace();
+            call.StartedAt = call.Ticket.StartedAt;
             EnqueueAdmittedCall(call);
         }
         catch (Exception refusal) when (call.Ticket is null)
@@ -247,12 +263,14 @@ internal sealed class ObjectCommandSender<TState>(ObjectHostServices host, Objec
     // The batch is formed after the store has admitted it, so that it omits the calls that were canceled or became late meanwhile.
     private async ValueTask SendNextBatchAsync(long batchBytes)
     {
+        AmbientContext.ResumeFlow();
         AdmissionTicket? ticket = null;
         try
         {
             if ((ticket = host.Proposer.Queues.Writes.TryEnter(batchBytes)) is null)
             {
-                ticket = await host.Proposer.Queues.Writes.EnterAsync(batchBytes, AdmissionKind.Release, CancellationToken.None).InPlace();
+                AdmissionRequest request = new(batchBytes, AdmissionKind.Release, CommandKeyLister.OfRange(keyLayout.WatchedRange), default);
+                ticket = await host.Proposer.Queues.Writes.EnterAsync(request, CancellationToken.None).InPlace();
                 // A batch can be admitted just after the store's limit, so a call that has waited only for this batch needs some slack.
                 TakeUnsentCalls(host.Proposer.Queues.Writes.WaitMax + (host.RequestTimeout / 25)).ForEach(call => call.CompleteWith(BusyError()));
             }

@@ -1,4 +1,5 @@
 using RaftKv.Diagnostics;
+using RaftKv.Node.Limits;
 
 namespace RaftKv.Objects;
 
@@ -8,6 +9,7 @@ internal sealed class ObjectReplica<TState>
     where TState : class, new()
 {
     private readonly ObjectHostServices _host;
+    private readonly AppliedBytesCounter _appliedCommands = new();
     private readonly ObjectKeyLayout _keyLayout;
     private readonly ObjectCodec<TState> _codec;
     private readonly StoredObjectReader _reader;
@@ -46,7 +48,7 @@ internal sealed class ObjectReplica<TState>
         _state = new RebuildableObjectState<TState>(
             codec, () => _warnings.ReportDivergence("the same commands produced a different state when they were applied again"));
         Roster = new ReplicaRoster(scheduler, keyLayout, codec.Schema, codec.SchemaBytes) { SupportedStateVersionMax = latestVersion };
-        Sender = new ObjectCommandSender<TState>(_host, keyLayout, Roster);
+        Sender = new ObjectCommandSender<TState>(_host, keyLayout, Roster, _appliedCommands);
         SnapshotManager = new ObjectSnapshotManager<TState>(_host, keyLayout, codec, _state, Roster, Sender, _warnings, wakeRunner);
         UpgradeCoordinator = new ObjectUpgradeCoordinator<TState>(_host, keyLayout.ObjectName, Roster, Sender, targetVersion, wakeRunner);
         _outcomeTracker = new CommandOutcomeTracker(_host, keyLayout, Roster, wakeRunner);
@@ -361,6 +363,7 @@ internal sealed class ObjectReplica<TState>
         _outcomeTracker.BeginEntry(entry.StoredPair!);
         for (int i = 0; i < Math.Max(1, entry.Commands.Count) && !_stallTracker.IsStalled; i++)
             Apply(entry, i, calls?[i]);
+        _appliedCommands.Add(entry.Commands.Count, entry.StoredPair!.Value.Length, areApplicationCommands: true);
         SnapshotManager.OnCommandEntry(entry.StoredPair!, isLocal: calls is not null);
         return calls is null ? null : _ => calls.ForEach(static call => call.Complete());
     }

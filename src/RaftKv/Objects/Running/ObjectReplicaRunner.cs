@@ -127,6 +127,8 @@ internal sealed class ObjectReplicaRunner<TState> : IObjectReplicaRunner, IDispo
         ? SnapshotBeforeStopAsync(_host, _keyLayout, () => this, cancellationToken)
         : Task.CompletedTask;
 
+    public Task DrainAsync(CancellationToken cancellationToken) => Sender.DrainAsync(cancellationToken);
+
     public ObjectFacts Describe() => Replica.Describe(_storedSnapshotHeader) with { Fault = Fault?.Message };
 
     public string GetCommandName(ReadOnlySpan<byte> command) => _codec.GetCommandName(command);

@@ -78,6 +78,9 @@ internal sealed class ObjectSnapshotManager<TState>(
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async Task SnapshotAsync(long previousCheckpointOrMarker, CancellationToken cancellationToken)
     {
+        // An automatic snapshot passes the waiting commands, so that a flood cannot postpone it.
+        if (previousCheckpointOrMarker == ObjectLogEntry.UnconditionalCheckpointMarker)
+            await sender.WaitForEarlierCommandsAsync(cancellationToken).InPlace();
         // An automatic snapshot starts from a current state. For a call, the request's entry first brings this replica up to date.
         if (!IsCheckpointSnapshotOverdue && !warnings.BlocksSnapshots
             && (previousCheckpointOrMarker == ObjectLogEntry.UnconditionalCheckpointMarker

@@ -42,6 +42,9 @@ internal abstract class PendingObjectCall<TState>
     /// <summary>The exception to report to the caller, if any.</summary>
     public Exception? Failure { get; set; }
 
+    /// <summary>Completes when the call has ended in any way.</summary>
+    public abstract Task WhenEnded();
+
     /// <summary>Runs the command or query, and keeps the result. The caller holds the state's lock.</summary>
     /// <param name="state">The state.</param>
     /// <param name="command">The command to apply; null for a query.</param>
@@ -82,6 +85,8 @@ internal sealed class PendingObjectCall<TState, TResult>(object? query, Func<obj
     public Task<TResult> Task => _completion.Task;
 
     public override bool IsCompleted => _completion.Task.IsCompleted;
+
+    public override Task WhenEnded() => Task.WhenEnded();
 
     public override void Run(TState state, ICommand<TState>? command)
     {

@@ -1,0 +1,86 @@
+using RaftKv.Raft;
+using RaftKv.Tests.Support;
+using RaftKv.Transactions;
+
+namespace RaftKv.Tests.Admission;
+
+/// <summary>Source: docs/internals/admission.md. Compares admission control with its absence, and checks the order, on generated loads.</summary>
+public sealed class AdmissionPropertyTests
+{
+    private const int KeyCount = 6;
+
+    public static TheoryData<string> Writers => ["store", "object", "node", "client"];
+
+    [Long]
+    [Theory]
+    [MemberData(nameof(Writers))]
+    public void A_load_that_needs_half_the_timeout_without_admission_is_neither_refused_nor_slowed(string writer) => Rounds.Run(10, random =>
+    {
+        GeneratedLoad load = GeneratedLoad.Draw(writer, random);
+        AdmissionWorld unlimited = load.Run(hasAdmission: false);
+        // An easier load replaces one that the cluster cannot carry, so that every round checks something.
+        while (unlimited.Calls.Exists(static call => !call.HasSucceeded || call.Seconds > AdmissionWorld.TimeoutSeconds / 2))
+            unlimited = (load = load.Eased()).Run(hasAdmission: false);
+
+        AdmissionWorld limited = load.Run(hasAdmission: true);
+
+        limited.AssertAllSucceeded($"{load}");
+        double ratio = limited.MedianSeconds(load.SettledAt) / unlimited.MedianSeconds(load.SettledAt);
+        Assert.True(ratio <= 1.5, $"The median is {ratio:0.00} times as long. {load}");
+    });
+
+    [Long]
+    [Theory]
+    [MemberData(nameof(Writers))]
+    public void Writes_to_the_same_keys_take_effect_in_the_order_of_their_calls(string writer) => Rounds.Run(5, random =>
+    {
+        AdmissionWorld world = new(seed: random.NextUInt64());
+        // A client promises only the order of sending, and it sends a write again that its server has refused.
+        if (writer == "client")
+            world.Store.WriteQueues.Stop();
+        using CancellationTokenSource worker = new();
+        world.Node.Conditions.LogBytesPerSecond = random.Range(100_000, 300_000);
+        byte[] value = new byte[8000];
+        new Random(1).NextBytes(value);
+        Dictionary<AdmissionWorld.Call, int> keys = new(ReferenceEqualityComparer.Instance);
+        world.Repeat(random.Range(40, 90), until: 10, number =>
+        {
+            CancellationToken token = random.Chance(0.9) ? world.TokenCanceledAfter(1) : random.Chance(0.8) ? worker.Token : default;
+            int key = random.Chance(0.4) ? random.Next(KeyCount) : KeyCount + number;
+            keys[StartWrite(world, writer, number, key, random.Chance(0.15) ? null : value, token)] = key;
+        });
+        world.Stall(from: random.Next(8000) / 1e3, seconds: random.Next(2000) / 1e3);
+        double interruptedAt = random.Next(9000) / 1e3;
+        world.At(interruptedAt, world.Node.Pause);
+        // A client retries after a restart, and an object would have to be opened again.
+        world.At(interruptedAt + (random.Next(1500) / 1e3), writer is "store" or "node" && random.Chance(0.4) ? world.Restart : world.Node.Resume);
+        world.Run();
+
+        Assert.Contains(world.Calls, static call => call.HasSucceeded);
+        IEnumerable<long[]> sequences = writer == "object"
+            ? [world.Await(world.Object.QueryAsync(static log => log.Numbers.Select(static number => (long)number).ToArray()))]
+            : world.Calls.Where(static call => call.HasSucceeded).GroupBy(call => writer == "node" ? 0 : keys[call])
+                .Select(static calls => calls.Select(PositionOf).ToArray());
+        Assert.All(sequences, static positions => Assert.Equal(positions.Order(), positions));
+    });
+
+    private static AdmissionWorld.Call StartWrite(AdmissionWorld world, string writer, int number, int key, byte[]? value, CancellationToken token)
+    {
+        IKeyValueStore store = writer == "client" ? world.Client : world.Store;
+        return writer switch
+        {
+            "object" => world.Track(world.Object.ExecuteAsync(new CommandLog.Append(number, value?.Length ?? 0), token)),
+            "node" => world.Track(world.ProposeAsync(Operation.Put(KeyRange.ToUtf8($"{key}"), value), token)),
+            _ when value is null => world.Track(store.DeleteAsync(KeyRange.Prefix($"{key}/"), token)),
+            _ => world.Track(store.PutAsync($"{key}/body", value, token)),
+        };
+    }
+
+    // A deletion of nothing has the revision of the write before it, so it sorts after a put with the same revision.
+    private static long PositionOf(AdmissionWorld.Call call) => call.Task switch
+    {
+        Task<PutResult> put => 2 * put.Result.Revision,
+        Task<DeleteResult> delete => (2 * delete.Result.Revision) + 1,
+        _ => ((Task<Node.CommandResult>)call.Task).Result.Position.Index.Value,
+    };
+}

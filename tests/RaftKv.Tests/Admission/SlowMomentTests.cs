@@ -1,0 +1,103 @@
+using RaftKv.Coordination;
+
+namespace RaftKv.Tests.Admission;
+
+/// <summary>Source: docs/reference/limits.md, "Overload". A cluster that can carry its load refuses nothing.</summary>
+public sealed class SlowMomentTests
+{
+    private static readonly PutOptions Expiring = new() { TimeToLive = TimeSpan.FromHours(1) };
+
+    private readonly AdmissionWorld _world = new();
+
+    [Long]
+    [Fact]
+    public void A_steady_load_waits_only_for_the_disk_after_its_flushes_become_slow()
+    {
+        _world.Repeat(200, until: 10, number => _world.Track(_world.Store.PutAsync($"{number}", new byte[15_000])));
+        _world.At(1, () => _world.SetFlushSeconds(0.15));
+        _world.Run();
+
+        _world.AssertAllSucceeded();
+        Assert.InRange(_world.MedianSeconds(from: 2), 0.15, 0.3);
+    }
+
+    [Fact]
+    public void Plain_and_expiring_puts_outlast_a_stall_of_three_seconds()
+    {
+        _world.SetFlushSeconds(0.002);
+        _world.Repeat(300, until: 5, number => _world.Track(_world.Store.PutAsync($"{number}", new byte[1000], number % 2 == 0 ? Expiring : null)));
+        _world.Stall(from: 1, seconds: 3);
+        _world.Run();
+
+        _world.AssertAllSucceeded();
+    }
+
+    [Theory, InlineData("expiring put", 2), InlineData("expiring put", 20), InlineData("enqueue", 20), InlineData("command", 20)]
+    public void A_step_does_not_wait_for_its_own_call_if_the_caller_suppresses_the_flow_of_its_context(string kind, int count)
+    {
+        using (ExecutionContext.SuppressFlow())
+        {
+            for (int number = 0; number < count; number++)
+            {
+                _ = kind switch
+                {
+                    "enqueue" => _world.Track(_world.Store.Queues.EnqueueAsync("work", new byte[70_000])),
+                    "command" => _world.Track(_world.Object.ExecuteAsync(new CommandLog.Append(number, 70_000))),
+                    _ => _world.Track(_world.Store.PutAsync($"{number}", new byte[70_000], Expiring)),
+                };
+            }
+            Assert.True(ExecutionContext.IsFlowSuppressed());
+        }
+        _world.Run();
+
+        _world.AssertAllSucceeded();
+        Assert.InRange(_world.Seconds, 0, 0.5);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_pause_of_the_process_does_not_count_toward_the_wait(bool usesNode)
+    {
+        foreach (string key in Enumerable.Range(0, 1000).Select(static number => $"{number}"))
+        {
+            _ = usesNode
+                ? _world.Track(_world.ProposeAsync(RaftKv.Transactions.Operation.Put(key, "value")))
+                : _world.Track(_world.Store.PutAsync(key, "value"));
+        }
+        _world.Node.Pause();
+        _world.At(6, _world.Node.Resume);
+        _world.Run();
+
+        _world.AssertAllSucceeded();
+    }
+
+    [Long]
+    [Fact]
+    public void A_distant_client_learns_the_speed_of_its_cluster_from_error_responses()
+    {
+        _world.ClientRoundTripSeconds = 0.1;
+        for (int lease = 1; lease <= 3000; lease++)
+            _world.Track(_world.Client.Leases.RevokeAsync(lease));
+        _world.Run();
+
+        Assert.Equal(3000, _world.Calls.Count(
+            static call => call.Task.Exception?.InnerException is RaftKvException { Error: RaftKvError.LeaseNotFound }));
+        Assert.InRange(_world.Seconds, 0, 1.4);
+    }
+
+    [Long]
+    [Theory, InlineData(1, false), InlineData(3, false), InlineData(3, true)]
+    public void The_first_burst_after_a_start_succeeds_on_slow_disks(int members, bool usesFollower)
+    {
+        AdmissionWorld world = new(members, usesFollower: usesFollower);
+        world.SetFlushSeconds(0.4);
+        // A thread that wakes at once flushes the first write alone, and the next writes then wait for two flushes.
+        world.Node.Conditions.DiskMicrosMax = 1;
+        world.Track(world.Store.PutAsync("first", new byte[100_000]));
+        world.Cluster.Run(1000);
+        for (int number = 1; number < 200; number++)
+            world.Track(world.Store.PutAsync($"{number}", new byte[100_000]));
+        world.Run();
+
+        world.AssertAllSucceeded();
+    }
+}
