@@ -169,7 +169,7 @@ public static class StoreRecovery
     /// <summary>As <see cref="Found"/>. With a revision, the data is a snapshot, from which all members must start.</summary>
     internal static void FoundFromLoad(
         KeyValueStoreOptions options, IReadOnlyCollection<NodeId> learners, Func<StoreLoad, (LogPosition Known, Term Term)> fill,
-        Func<long>? getRestoredRevision)
+        Func<long>? getRestoredRevision, bool isTakeover = false)
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(fill);
@@ -188,6 +188,7 @@ public static class StoreRecovery
             Learners = learners,
             Follows = () => formerLog!,
             GetRestoredRevision = getRestoredRevision,
+            IsTakeover = isTakeover,
         };
         ClusterRecovery.Found(options.ToNodeOptions(machineFormat), [group]);
     }

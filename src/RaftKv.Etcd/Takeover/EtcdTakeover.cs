@@ -45,7 +45,9 @@ public static class EtcdTakeover
         ArgumentNullException.ThrowIfNull(source);
         EtcdSummary? summary = null;
         NodeId[] learners = [.. source.Members.Members.Where(member => member.IsLearner).Select(member => EtcdIds.Node(member.Id))];
-        StoreRecovery.Found(options, learners, storeLoad =>
+        long revision = 0;
+        Func<long>? getRestoredRevision = HasNeverHadLeader(source) ? () => revision : null;
+        StoreRecovery.FoundFromLoad(options, learners, isTakeover: true, getRestoredRevision: getRestoredRevision, fill: storeLoad =>
         {
             new EtcdDatabaseImporter(source.Database, storeLoad).Import(progress);
             EtcdLogReplayer replayer = new(source, storeLoad, leaseTimeMin);
@@ -57,6 +59,7 @@ public static class EtcdTakeover
             foreach (EtcdLogEntry entry in source.Entries.SkipWhile(entry => entry.Index <= source.Known))
                 replayer.Apply(entry);
             RecordRestoreIfAny(source, storeLoad);
+            revision = storeLoad.Revision;
             summary = new EtcdSummary(
                 storeLoad.Revision, storeLoad.GetRecord(AuthStore.RecordName), storeLoad.GetRecord(EtcdMemberRegistry.RecordName))
             {
@@ -102,9 +105,11 @@ public static class EtcdTakeover
     // which no leader can have used. Raft thus commits it on all members or on none, even if some have run etcd or an earlier release.
     private static void RecordRestoreIfAny(EtcdDirectory source, StoreLoad storeLoad)
     {
-        if (source.KnownTerm == 1 && storeLoad.Revision > 1 && !source.Entries.Any(entry => entry.Index > source.Known))
+        if (storeLoad.Revision > 1 && HasNeverHadLeader(source))
             storeLoad.SetRecord(ToLogPosition(1, source.Known + 1), RestoreRecord.Name, new RestoreRecord(storeLoad.Revision).Encode());
     }
+
+    private static bool HasNeverHadLeader(EtcdDirectory source) => source.KnownTerm == 1 && !source.Entries.Any(entry => entry.Index > source.Known);
 
     internal static LogPosition ToLogPosition(ulong term, ulong index) => new(new Term((long)term), new LogIndex((long)index));
 

@@ -25,12 +25,16 @@ internal sealed record GroupOrigin(string Name)
     public static GroupOrigin OfState(LogPosition position, long? revision) =>
         new(string.Create(CultureInfo.InvariantCulture, $"state_{position.Term.Value}_{position.Index.Value}_{revision}").TrimEnd('_'));
 
+    /// <summary>A takeover of a snapshot that has just been restored. It matches <see cref="Takeover"/>, but no other revision.</summary>
+    public static GroupOrigin OfRestoredTakeover(long revision) => new(string.Create(CultureInfo.InvariantCulture, $"{Takeover.Name}_{revision}"));
+
     public bool Matches(GroupOrigin other) => this == other || Includes(other) || other.Includes(this);
 
     public override string ToString() => Name.Split('_') switch
     {
         ["empty"] => "an empty state",
         ["takeover"] => "a takeover of another system's log",
+        ["takeover", var revision] => $"a server's snapshot restored with revision {revision}",
         ["state", var term, var index] => $"a state restored at entry {term}/{index}",
         ["state", var term, var index, var revision] => $"a store restored at entry {term}/{index} with revision {revision}",
         _ => $"the origin '{Name}'",

@@ -103,6 +103,7 @@ internal static class DataDirectorySeeder
 
     private static GroupOrigin OriginOf(IStorageDirectory root, FoundedGroup group, LogPosition position) =>
         group is { Follows: not null, GetRestoredRevision: null } ? GroupOrigin.Takeover
+        : group is { IsTakeover: true, GetRestoredRevision: { } getRevision } ? GroupOrigin.OfRestoredTakeover(getRevision())
         : position.Index == LogIndex.Zero && !root.Exists(InitialStateMarker.FileName(group.Group)) ? GroupOrigin.Empty
         : GroupOrigin.OfState(position, group.GetRestoredRevision?.Invoke());
 

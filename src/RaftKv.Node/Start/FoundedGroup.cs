@@ -33,6 +33,9 @@ public sealed record FoundedGroup(
     /// <summary>Returns the revision of a restored key-value store, after it is placed. Null for any other state.</summary>
     internal Func<long>? GetRestoredRevision { get; init; }
 
+    /// <summary>Whether other members may continue the other system's log from later positions, although this one begins at a restore.</summary>
+    internal bool IsTakeover { get; init; }
+
     /// <summary>Verifies a backup from <see cref="RaftNode.BackupAsync"/>, and returns a group that starts from it.</summary>
     /// <param name="group">The group's ID, which may differ from that of the group that wrote the backup.</param>
     /// <param name="members">The members, including this host, or empty for all hosts.</param>
