@@ -118,14 +118,13 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
 
     /// <summary>Takes an admitted write out of its window, and counts it as a waiter until the result is disposed of.</summary>
     /// <exception cref="RaftKvException">The waiters have used up their memory.</exception>
-    public HeldWrite Hold(AdmissionTicket ticket, long payloadBytes)
+    public HeldWrite Hold(AdmissionTicket ticket, long payloadBytes, AdmissionKind kind)
     {
-        // Releases can exceed the limit by a quarter, and one of them may have been admitted.
-        if (Volatile.Read(ref _waitingBytes) + payloadBytes > WaitingBytesMax + (WaitingBytesMax / 4))
+        if (Volatile.Read(ref _waitingBytes) + CountedBytesOf(payloadBytes) > LimitFor(kind, WaitingBytesMax))
             throw CreateMemoryRefusal();
         AddHeld(1, payloadBytes);
         ticket.LeaveWindow();
-        return new HeldWrite(this, payloadBytes, ticket.StartedAt);
+        return new HeldWrite(this, payloadBytes, kind, ticket.StartedAt);
     }
 
     /// <summary>Completes in place when the current waiters have left, before any later waiter continues.</summary>
@@ -188,7 +187,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
         StartDispatching();
     }
 
-    private static long LimitFor(AdmissionWaiter waiter, long limit) => waiter.Kind == AdmissionKind.Release ? limit + (limit / 4) : limit;
+    private static long LimitFor(AdmissionKind kind, long limit) => kind == AdmissionKind.Release ? limit + (limit / 4) : limit;
 
     private long CountedBytesOf(long payloadBytes) => payloadBytes + OverheadBytesOf(RunsApplicationCommands);
 
@@ -237,7 +236,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
         using (Uninterruptible.Enter(_lock))
         {
             bool needsMemory = list == _waiters && entry.Value.Kind != AdmissionKind.Marker;
-            if (needsMemory && _waitingBytes + entry.Value.Bytes > LimitFor(entry.Value, WaitingBytesMax))
+            if (needsMemory && _waitingBytes + entry.Value.Bytes > LimitFor(entry.Value.Kind, WaitingBytesMax))
                 return false;
             if (WaitingCount == 0)
             {
@@ -373,7 +372,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
                 return oldest;
             // The count is for large writes, of which one can exceed the window by more than a quarter.
             if (oldest.Value is { Kind: AdmissionKind.Release, Bytes: <= ReleaseBytesMax }
-                && (_inFlightBytes < LimitFor(oldest.Value, Math.Max(_window.Bytes, _filledWindowBytes))
+                && (_inFlightBytes < LimitFor(oldest.Value.Kind, Math.Max(_window.Bytes, _filledWindowBytes))
                     || _inFlightCount < ReleasesInFlightMin))
             {
                 return oldest;
@@ -410,10 +409,10 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
     }
 
     /// <summary>An admitted write that waits for something else; see <see cref="Hold"/>.</summary>
-    internal readonly struct HeldWrite(AdmissionQueue queue, long payloadBytes, long startedAt) : IDisposable
+    internal readonly struct HeldWrite(AdmissionQueue queue, long payloadBytes, AdmissionKind kind, long startedAt) : IDisposable
     {
         /// <summary>Admits the write again, with its original deadline, and ahead of the writes that were never admitted.</summary>
-        public ValueTask<AdmissionTicket> ResumeAsync(AdmissionKind kind, CancellationToken token) =>
+        public ValueTask<AdmissionTicket> ResumeAsync(CancellationToken token) =>
             queue.WaitAsync(queue._resumedWaiters, new AdmissionRequest(payloadBytes, kind, Keys: default, token), startedAt, token);
 
         public void Dispose() => queue.AddHeld(-1, payloadBytes);

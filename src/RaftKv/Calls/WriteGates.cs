@@ -42,7 +42,7 @@ internal sealed class WriteGates(LazyRaftNode node, WriteAdmissionController spa
         try
         {
             ValueTask<AdmissionTicket> readmission;
-            using (AdmissionQueue.HeldWrite held = queue.Hold(ticket, write.PayloadBytes))
+            using (AdmissionQueue.HeldWrite held = queue.Hold(ticket, write.PayloadBytes, WriteQueues.KindOf(write.Command.CanGrowStore)))
             {
                 using (HeldWriteQueue.Entry? spacePlace = write.Command.CanGrowStore ? AddToSpaceQueue(write, ticket.StartedAt) : null)
                 {
@@ -55,7 +55,7 @@ internal sealed class WriteGates(LazyRaftNode node, WriteAdmissionController spa
                     await deadline.WithDeadline(node.WaitUntilOpenAsync(token)).InPlace();
                 await deadline.WithDeadline(formats.WaitAsync(write.Format, token)).InPlace();
                 await deadline.WithDeadline(SweepGate.WaitIfReadsKeysAsync(write.Command, token)).InPlace();
-                readmission = held.ResumeAsync(WriteQueues.KindOf(write.Command.CanGrowStore), token);
+                readmission = held.ResumeAsync(token);
             }
             AdmissionTicket newTicket = await readmission.InPlace();
             ticket.Dispose();

@@ -231,6 +231,18 @@ public sealed class AdmissionQueueTests
     }
 
     [Fact]
+    public void Held_writes_leave_the_window_and_use_the_memory_for_waiters()
+    {
+        AdmissionQueue writer = new BottleneckModel().AddWriter(waitingBytesMax: 10 * (100_000 + AdmissionQueue.OverheadBytes));
+        for (int i = 0; i < 10; i++)
+            _ = Hold();
+
+        Assert.Equal(RaftKvError.Busy, Assert.Throws<RaftKvException>(() => Hold()).Error);
+
+        AdmissionQueue.HeldWrite Hold() => writer.Hold(writer.TryEnter(100_000)!, 100_000, AdmissionKind.Ordinary);
+    }
+
+    [Fact]
     public void Beyond_the_memory_for_waiters_a_write_fails_at_once_but_a_release_still_waits()
     {
         BottleneckModel model = new();
