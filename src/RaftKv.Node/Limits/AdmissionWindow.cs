@@ -40,7 +40,6 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
 
     // Renewals and heartbeats wait behind the writes in flight, so a long request timeout must not lengthen the queue.
     private readonly TimeSpan _queueDelay = Min(timeout / 8, TimeSpan.FromMilliseconds(300));
-    private readonly TimeSpan _burstWaitMax = Min(0.4 * timeout, TimeSpan.FromSeconds(2));
     private readonly CompletionStatistics _statistics = new();
     private readonly BaseLatencyEstimator _base = new();
     private TimeSpan _shrunkAt = TimeSpan.MinValue;
@@ -93,7 +92,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
         if (flight.Latency > Max(limit, _toleratedLatency))
             Shrink(write, Math.Min(shrinkFactorMax, (pipelineLatency + queueDelay) / flight.Latency), flight.LoadBytes, now);
         else if (write.AdmittedAt >= _shrunkAt)
-            Grow(write, flight, pipelineLatency, queueDelay, idleTime);
+            Grow(write, flight, pipelineLatency, queueDelay, isLastingBacklog ? TimeSpan.Zero : idleTime);
     }
 
     public void OnTimedOut(in AdmissionSample write, TimeSpan now)
@@ -132,8 +131,8 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
         TimeSpan latency = Max(_statistics.HighestLatency, CredibleLatencyMin);
         // The gaps between a few very large writes may be their own transmissions.
         bool isMostlyIdle = idleTime >= 0.8 * latency && (write.Bytes < 2 * InitialBytes || flight.OwnBytes >= 4 * write.Bytes);
-        // At a high latency, a burst has few round trips before its deadline. That growth can overshoot, so it ends when the backlog is old.
-        double factorMin = isMostlyIdle && write.Wait < _burstWaitMax ? IdleGrowthFactor
+        // At a high latency, a burst has few round trips before its deadline. That growth can overshoot, so it ends in a lasting backlog.
+        double factorMin = isMostlyIdle ? IdleGrowthFactorFor(flight)
             : flight.Latency <= _toleratedLatency && flight.IsShared ? ToleratedGrowthFactor
             : GrowthFactorMin;
         // A client's write can pass earlier ones, and then proves nothing about their bytes.
@@ -146,6 +145,11 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
         if (write.Wait == TimeSpan.Zero)
             Bytes = Math.Max(Bytes, StartBytes(flight));
     }
+
+    // With only about ten round trips until the deadline, the first steps must be larger. They are too small to overshoot by much.
+    private double IdleGrowthFactorFor(Flight flight) => flight.Latency > _queueDelay && !RunsApplicationCommands
+        ? Math.Clamp(2.0 * UnprovenBytesMax / flight.OwnBytes, IdleGrowthFactor, 2 * IdleGrowthFactor)
+        : IdleGrowthFactor;
 
     // A high latency of few bytes is that of a slow flush or a long distance, unless the application's own code has caused it.
     private long StartBytes(Flight flight) => Math.Min(

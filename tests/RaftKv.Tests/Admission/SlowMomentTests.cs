@@ -99,5 +99,7 @@ public sealed class SlowMomentTests
         world.Run();
 
         world.AssertAllSucceeded();
+        // A real start also waits for the flushes of its election.
+        Assert.InRange(world.Seconds, 0, AdmissionWorld.TimeoutSeconds - (3 * 0.4));
     }
 }
