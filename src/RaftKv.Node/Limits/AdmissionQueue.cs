@@ -15,7 +15,9 @@ namespace RaftKv.Node.Limits;
 /// <param name="timeout">How long a call may take, including its wait.</param>
 /// <param name="windowBytesMax">The largest window.</param>
 /// <param name="reporter">Makes overload visible.</param>
-internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long windowBytesMax, OverloadReporter reporter)
+/// <param name="feedsAnotherWindow">See <see cref="AdmissionWindow"/>.</param>
+internal sealed class AdmissionQueue(
+    TimeProvider time, TimeSpan timeout, long windowBytesMax, OverloadReporter reporter, bool feedsAnotherWindow = false)
 {
     /// <summary>What a write counts in addition to its payload.</summary>
     public const int OverheadBytes = 512;
@@ -36,7 +38,7 @@ internal sealed class AdmissionQueue(TimeProvider time, TimeSpan timeout, long w
 
     private readonly Lock _lock = new();
     private readonly Scheduler _scheduler = Scheduler.FromTimeProvider(time);
-    private readonly AdmissionWindow _window = new(timeout, windowBytesMax);
+    private readonly AdmissionWindow _window = new(timeout, windowBytesMax, feedsAnotherWindow);
     private readonly AdmissionOrder _order = new(time);
     private readonly LinkedList<AdmissionWaiter> _waiters = new();
 

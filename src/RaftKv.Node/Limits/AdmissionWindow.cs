@@ -7,7 +7,8 @@ namespace RaftKv.Node.Limits;
 /// </remarks>
 /// <param name="timeout">The request timeout.</param>
 /// <param name="bytesMax">The largest window.</param>
-internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
+/// <param name="feedsAnotherWindow">Whether admitted writes pass a second window, so that no renewal waits behind this one.</param>
+internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feedsAnotherWindow = false)
 {
     /// <summary>What a high latency alone can justify for large writes, or for the application's commands.</summary>
     public const long InitialBytes = 128 * 1024;
@@ -39,7 +40,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax)
     private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
 
     // Renewals and heartbeats wait behind the writes in flight, so a long request timeout must not lengthen the queue.
-    private readonly TimeSpan _queueDelay = Min(timeout / 8, TimeSpan.FromMilliseconds(300));
+    private readonly TimeSpan _queueDelay = Min(timeout / 8, TimeSpan.FromMilliseconds(feedsAnotherWindow ? 600 : 300));
     private readonly CompletionStatistics _statistics = new();
     private readonly BaseLatencyEstimator _base = new();
     private TimeSpan _shrunkAt = TimeSpan.MinValue;

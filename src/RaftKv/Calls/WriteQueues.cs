@@ -91,7 +91,7 @@ internal sealed class WriteQueues
     /// <param name="appliedCommands">For the queue of an object, counts the commands of all its replicas.</param>
     public AdmissionQueue CreateQueue(long waitingBytesMax, AppliedBytesCounter? appliedCommands = null)
     {
-        AdmissionQueue queue = new(Timeout.TimeProvider, Timeout.Duration, _windowBytesMax, Reporter)
+        AdmissionQueue queue = new(Timeout.TimeProvider, Timeout.Duration, _windowBytesMax, Reporter, feedsAnotherWindow: appliedCommands is not null)
         {
             RunsApplicationCommands = appliedCommands is not null,
             WaitingBytesMax = waitingBytesMax,

@@ -21,6 +21,11 @@ public sealed class SlowMomentTests
         Assert.InRange(_world.MedianSeconds(from: 2), 0.15, 0.3);
     }
 
+    [Long]
+    [Fact]
+    public void An_object_near_its_capacity_outlasts_gradually_slower_flushes() =>
+        new GeneratedLoad("object", ["object"], 9962, 100, BurstCount: 0, "ramp", 0.004, 0.126, Seed: 1).Run(hasAdmission: true).AssertAllSucceeded();
+
     [Fact]
     public void Plain_and_expiring_puts_outlast_a_stall_of_three_seconds()
     {
