@@ -17,7 +17,7 @@ namespace RaftKv;
 /// the reason why the node is not open.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The cancellation source has neither a timer nor a handle to release.")]
-internal sealed class LazyRaftNode : IRaftNode
+internal sealed class LazyRaftNode : IStoreNode
 {
     private readonly KeyValueStoreOptions _options;
     private readonly KeyValueStateMachine _machine;
@@ -129,8 +129,6 @@ internal sealed class LazyRaftNode : IRaftNode
         : PassesRestoreGate(payload) || node.HasStopped ? node.ProposeAsync(payload, cancellationToken)
         : ValueTask.FromException<CommandResult>(_machine.RestoreGate.CreateError());
 
-    /// <inheritdoc cref="ILocalRaftNode.ProposeAdmittedAsync"/>
-    /// <remarks>The payload must stay valid until the call ends.</remarks>
     public ValueTask<CommandResult> ProposeAdmittedAsync(
         ReadOnlyMemory<byte> payload, AdmissionTicket ticket, bool completesOnCommit, CancellationToken cancellationToken) =>
         ConcreteNode is { } node && PassesRestoreGate(payload)
@@ -209,7 +207,6 @@ internal sealed class LazyRaftNode : IRaftNode
         await closeMachine().InPlace();
     }
 
-    /// <summary>Waits for a time, or until the member stops.</summary>
     public async ValueTask PauseAsync(TimeSpan duration, CancellationToken cancellationToken) =>
         await InPlaceTask.WhenAny(InPlaceTask.Delay(duration, Time), Stopped).OrCanceled(cancellationToken).InPlace();
 

@@ -3,7 +3,7 @@ using RaftKv.Node;
 namespace RaftKv.Calls;
 
 /// <summary>Delays a request until the cluster has activated the machine format that the request needs. Thread-safe.</summary>
-internal sealed class FormatActivationWaiter(LazyRaftNode node)
+internal sealed class FormatActivationWaiter(IStoreNode node)
 {
     // How long to wait for a format. A new cluster activates its newest format only after its members have contacted each other.
     private static readonly TimeSpan _formatActivationWaitMax = TimeSpan.FromSeconds(1);

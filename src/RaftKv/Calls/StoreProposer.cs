@@ -15,7 +15,7 @@ namespace RaftKv.Calls;
 /// state machine recognizes its <see cref="WriteDeduplicationStamp"/>.
 /// </summary>
 internal sealed class StoreProposer(
-    LazyRaftNode node, StoreRequestValidator validator, WriteAdmissionController admission, WriteQueues queues, FormatActivationWaiter formats,
+    IStoreNode node, StoreRequestValidator validator, WriteAdmissionController admission, WriteQueues queues, FormatActivationWaiter formats,
     WriteGates gates)
 {
     private static readonly TimeSpan _retryPauseMin = TimeSpan.FromMilliseconds(20);

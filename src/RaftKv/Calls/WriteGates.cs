@@ -1,5 +1,4 @@
 using RaftKv.Commands;
-using RaftKv.Leases;
 using RaftKv.Node.Limits;
 using RaftKv.Node.Threads;
 
@@ -9,7 +8,7 @@ namespace RaftKv.Calls;
 /// Holds an admitted write until the store is open, has space, has activated the write's format, and has deleted the overdue keys that the write
 /// reads. Later writes to the same keys are held behind it. See docs/internals/admission.md. Thread-safe.
 /// </summary>
-internal sealed class WriteGates(LazyRaftNode node, WriteAdmissionController space, FormatActivationWaiter formats)
+internal sealed class WriteGates(IStoreNode node, WriteAdmissionController space, FormatActivationWaiter formats)
 {
     // Each wait at a gate has requests and timers of its own. The writes of one lane wait one after another, which bounds that work.
     private const uint LaneCount = 1024;
@@ -20,7 +19,7 @@ internal sealed class WriteGates(LazyRaftNode node, WriteAdmissionController spa
     private uint _lastLane;
 
     /// <summary>It is set after construction, because it depends on the proposer.</summary>
-    public ExpiredKeySweepGate SweepGate { get; set; } = null!;
+    public ISweepGate SweepGate { get; set; } = null!;
 
     /// <summary>Whether a command must wait for something other than space or an earlier write.</summary>
     public bool IsClosedFor(StoreCommand command, int format) => !node.IsOpen || !formats.IsActive(format) || SweepGate.Delays(command);

@@ -13,7 +13,7 @@ namespace RaftKv.Leases;
 /// happened: at the start, while no leader is known, in each new term, and after a pause of this process. It opens when the leader has deleted all
 /// overdue keys. Until then, each request asks the leader about the leases of its own keys. See OutageTests and MassExpiryTests.
 /// </summary>
-internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader, LeaseRequestRouter router)
+internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader, LeaseRequestRouter router) : ISweepGate
 {
     // A longer gap between two passes means that the process was paused. Its view of the leader is then outdated.
     private static readonly TimeSpan ProcessPauseThreshold = TimeSpan.FromSeconds(1);
@@ -43,10 +43,8 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
         Volatile.Write(ref _lastTickAt, node.Time.GetTimestamp());
     }
 
-    /// <summary>Whether <see cref="WaitIfReadsKeysAsync"/> would wait now.</summary>
     public bool Delays(StoreCommand command) => FindKeyReadingOperation(command) is not null && !IsOpen;
 
-    /// <summary>Makes a command wait if its result or effect can depend on an expired key.</summary>
     public ValueTask WaitIfReadsKeysAsync(StoreCommand command, CancellationToken cancellationToken) =>
         FindKeyReadingOperation(command) is { } operation && !IsOpen
             ? ReadBarrierAsync(ObservedKeyRanges.Of(operation), cancellationToken)
