@@ -18,7 +18,7 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, GuardedL
     private readonly Dictionary<ConnectionContext, (object Port, LinkedListNode<ConnectionContext> IdleNode)> _openConnections = [];
     private readonly Dictionary<object, int> _countByPort = [];
     private readonly LinkedList<ConnectionContext> _idleConnections = [];
-    private long? _lastWarningTimestamp;
+    private readonly LogRateLimiter _warningLimiter = new(WarningInterval);
 
     /// <summary>Counts a connection until it is closed.</summary>
     /// <returns>The connection to close, which may be the new one, or null if the limit is not exceeded.</returns>
@@ -31,12 +31,8 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, GuardedL
             int portConnectionCount = _countByPort[portListener] = _countByPort.GetValueOrDefault(portListener) + 1;
             if (_openConnections.Count > options.Value.ConnectionsMax && portConnectionCount > GuaranteedConnectionsPerPort)
                 Remove(evictedConnection = _idleConnections.First!.Value);
-            if (evictedConnection is not null
-                && (_lastWarningTimestamp is not { } lastWarnedAt || time.GetElapsedTime(lastWarnedAt) > WarningInterval))
-            {
-                _lastWarningTimestamp = time.GetTimestamp();
+            if (evictedConnection is not null && _warningLimiter.TryAcquire(time))
                 ApiLog.ConnectionsLimited(logger, options.Value.ConnectionsMax);
-            }
         }
         connection.ConnectionClosed.Register(() =>
         {

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using RaftKv.Node.Threads;
 
 namespace RaftKv.Node.Limits;
 
@@ -12,10 +11,9 @@ internal sealed partial class OverloadReporter(ILogger logger, TimeProvider time
 {
     private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
-    private readonly OptionalTimestamp _warnedAt = new();
+    private readonly LogRateLimiter _warningLimiter = new(WarningInterval);
     private int _waitingCount;
     private long _refusedCount;
-    private bool _isWarning;
 
     public int WaitingCount => Volatile.Read(ref _waitingCount);
 
@@ -45,13 +43,7 @@ internal sealed partial class OverloadReporter(ILogger logger, TimeProvider time
 
     public void Warn()
     {
-        if (Interlocked.Exchange(ref _isWarning, true))
-            return;
-        bool isDue = !(_warnedAt.Elapsed(time) < WarningInterval);
-        if (isDue)
-            _warnedAt.SetToNow(time);
-        Volatile.Write(ref _isWarning, false);
-        if (isDue)
+        if (_warningLimiter.TryAcquire(time))
             LogOverload(logger, describeOwner(), WaitingCount);
     }
 

@@ -6,10 +6,8 @@ namespace RaftKv;
 /// <param name="write">Receives each report. It must not throw.</param>
 internal sealed class ObserverFailureReporter(string kind, TimeProvider clock, Action<string, Exception> write)
 {
-    private const int IntervalSeconds = 60;
-
+    private readonly LogRateLimiter _reportLimiter = new(TimeSpan.FromMinutes(1));
     private long _failureCount;
-    private long _nextReportAt = long.MinValue;
 
     public static ObserverFailureReporter Loggers { get; } = ToTrace("A logger");
 
@@ -33,9 +31,7 @@ internal sealed class ObserverFailureReporter(string kind, TimeProvider clock, A
     public void Report(Exception failure)
     {
         long failureCount = Interlocked.Increment(ref _failureCount);
-        long now = clock.GetTimestamp();
-        long dueAt = Volatile.Read(ref _nextReportAt);
-        if (now >= dueAt && Interlocked.CompareExchange(ref _nextReportAt, now + (IntervalSeconds * clock.TimestampFrequency), dueAt) == dueAt)
+        if (_reportLimiter.TryAcquire(clock))
             write($"{kind} has thrown an exception, so some telemetry is lost. Failures so far: {failureCount}. ", failure);
     }
 

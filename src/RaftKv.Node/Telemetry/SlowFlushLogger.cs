@@ -10,18 +10,15 @@ internal sealed class SlowFlushLogger(ILogger logger, NodeId self, TimeProvider 
     private static readonly TimeSpan Threshold = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan WarningInterval = TimeSpan.FromSeconds(30);
 
+    private readonly LogRateLimiter _warningLimiter = new(WarningInterval);
     private long _flushStartTimestamp;
-    private long? _lastWarningTimestamp;
 
     public void OnFlushStarted() => _flushStartTimestamp = clock.GetTimestamp();
 
     public void OnFlushCompleted()
     {
         TimeSpan elapsed = clock.GetElapsedTime(_flushStartTimestamp);
-        if (elapsed < Threshold
-            || (_lastWarningTimestamp is { } lastWarningTimestamp && clock.GetElapsedTime(lastWarningTimestamp) < WarningInterval))
-            return;
-        _lastWarningTimestamp = clock.GetTimestamp();
-        NodeLog.SlowFlush(logger, self, (long)elapsed.TotalMilliseconds);
+        if (elapsed >= Threshold && _warningLimiter.TryAcquire(clock))
+            NodeLog.SlowFlush(logger, self, (long)elapsed.TotalMilliseconds);
     }
 }

@@ -8,13 +8,14 @@ internal sealed class RestoreProgressReporter(TimeProvider timeProvider, Action<
 {
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(10);
 
+    // The receivers are called one at a time.
     private readonly Lock _lock = new();
-    private long? _progressReportedAt = timeProvider.GetTimestamp();
-    private long? _retryReportedAt;
+    private readonly LogRateLimiter _progressLimiter = LogRateLimiter.CreateDelayed(ReportInterval, timeProvider);
+    private readonly LogRateLimiter _retryLimiter = new(ReportInterval);
 
-    public void ReportProgress(Func<string> describe) => ReportIfDue(ref _progressReportedAt, () => logInformation(describe()));
+    public void ReportProgress(Func<string> describe) => ReportIfDue(_progressLimiter, () => logInformation(describe()));
 
-    public void ReportRetry(string warning) => ReportIfDue(ref _retryReportedAt, () => logWarning(warning));
+    public void ReportRetry(string warning) => ReportIfDue(_retryLimiter, () => logWarning(warning));
 
     public void Warn(string warning)
     {
@@ -22,14 +23,11 @@ internal sealed class RestoreProgressReporter(TimeProvider timeProvider, Action<
             logWarning(warning);
     }
 
-    private void ReportIfDue(ref long? reportedAt, Action report)
+    private void ReportIfDue(LogRateLimiter limiter, Action report)
     {
+        if (!limiter.TryAcquire(timeProvider))
+            return;
         lock (_lock)
-        {
-            if (reportedAt is { } lastTimestamp && timeProvider.GetElapsedTime(lastTimestamp) < ReportInterval)
-                return;
-            reportedAt = timeProvider.GetTimestamp();
             report();
-        }
     }
 }

@@ -12,8 +12,7 @@ internal sealed class DecoratorInvoker(Type decoratorType, IKeyValueStore innerm
 {
     private static readonly TimeSpan LogIntervalMin = TimeSpan.FromMinutes(1);
 
-    private readonly Lock _lock = new();
-    private long? _loggedAt;
+    private readonly LogRateLimiter _logLimiter = new(LogIntervalMin);
 
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     public async ValueTask<T> CallAsync<T>(
@@ -63,14 +62,8 @@ internal sealed class DecoratorInvoker(Type decoratorType, IKeyValueStore innerm
 
     private void LogUnlessRecent(Exception failure)
     {
-        TimeProvider clock = StoreEnvironment.TimeProviderOf(innermostStore);
-        lock (_lock)
-        {
-            if (_loggedAt is { } loggedAt && clock.GetElapsedTime(loggedAt) < LogIntervalMin)
-                return;
-            _loggedAt = clock.GetTimestamp();
-        }
-        CoordinationLog.DecoratorFailed(StoreEnvironment.LoggerOf(innermostStore), decoratorType.Name, failure);
+        if (_logLimiter.TryAcquire(StoreEnvironment.TimeProviderOf(innermostStore)))
+            CoordinationLog.DecoratorFailed(StoreEnvironment.LoggerOf(innermostStore), decoratorType.Name, failure);
     }
 
     private readonly struct LeaveLibraryThreadAwaiter(ApplicationCodeKind kind) : INotifyCompletion
