@@ -26,7 +26,7 @@ internal sealed class StoreComponents
 {
     private readonly KeyValueStoreOptions _options;
     private readonly MaintenanceScheduler _maintenanceScheduler;
-    private readonly WriteAdmissionController _admissionController;
+    private readonly SpaceAndAlarmGuard _spaceGuard;
     private readonly ErasureStarter _erasureStarter;
     private LocalFileEraser? _eraser;
     private StoreMetrics? _metrics;
@@ -43,10 +43,10 @@ internal sealed class StoreComponents
         machine.ApplyOptions = CreateCommandApplyOptions();
         HistoryLimitPolicy historyLimitPolicy = new(node, Reader, options, () => node.ConcreteNode is { IsConfiguredInitialMember: true });
         StoreSpaceMonitor spaceMonitor = new(node, machine, options.StoreBytesMax);
-        _admissionController = new WriteAdmissionController(node, machine, spaceMonitor, historyLimitPolicy.CanDropHistoryForWrites);
+        _spaceGuard = new SpaceAndAlarmGuard(node, machine, spaceMonitor, historyLimitPolicy.CanDropHistoryForWrites);
         FormatActivationWaiter formats = new(node);
-        WriteGates gates = new(node, _admissionController, formats);
-        Proposer = new StoreProposer(node, Validator, _admissionController, CreateWriteQueues(), formats, gates);
+        WriteGates gates = new(node, _spaceGuard, formats);
+        Proposer = new StoreProposer(node, Validator, _spaceGuard, CreateWriteQueues(), formats, gates);
         Alarms = new StoreAlarms(node, machine, Proposer);
         HistoryMonitor = new HistorySizeMonitor(node, Reader, historyLimitPolicy, Logger);
         Records = new StoreRecords(Reader, Proposer);
@@ -172,7 +172,7 @@ internal sealed class StoreComponents
                 StoreBytes = store?.FileBytes ?? 0,
                 StoreBytesUsed = store?.UsedBytes ?? 0,
                 HistoryWarning = HistoryMonitor.Warning,
-                WriteRefusal = _admissionController.RefusalReason,
+                WriteRefusal = _spaceGuard.RefusalReason,
                 IsRebuilding = status.IsRebuilding,
                 // The node's status can be one batch behind the store.
                 NotReadyReason = status.NotReadyReason ?? Machine.RestoreGate.ClosedReason,

@@ -15,7 +15,7 @@ namespace RaftKv.Calls;
 /// state machine recognizes its <see cref="WriteDeduplicationStamp"/>.
 /// </summary>
 internal sealed class StoreProposer(
-    IStoreNode node, StoreRequestValidator validator, WriteAdmissionController admission, WriteQueues queues, FormatActivationWaiter formats,
+    IStoreNode node, StoreRequestValidator validator, SpaceAndAlarmGuard space, WriteQueues queues, FormatActivationWaiter formats,
     WriteGates gates)
 {
     private static readonly TimeSpan _retryPauseMin = TimeSpan.FromMilliseconds(20);
@@ -29,8 +29,8 @@ internal sealed class StoreProposer(
     /// <summary>The maximum encoded size of a command.</summary>
     public int RequestBytesMax => validator.RequestBytesMax;
 
-    /// <inheritdoc cref="WriteAdmissionController.RefusesPuts"/>
-    public bool RefusesPuts => admission.RefusesPuts;
+    /// <inheritdoc cref="SpaceAndAlarmGuard.RefusesPuts"/>
+    public bool RefusesPuts => space.RefusesPuts;
 
     /// <summary>Validates and runs an operation. Throws if the state machine rejects it.</summary>
     /// <exception cref="InvalidRequestException">The operation is invalid or exceeds a limit.</exception>
@@ -95,7 +95,7 @@ internal sealed class StoreProposer(
         bool hasCallerStamp = callerStamp.SessionId != 0;
         if (operationToValidate is not null)
             validator.CheckTopLevelOperation(operationToValidate);
-        bool hasSpace = admission.TryAdmit(command);
+        bool hasSpace = space.TryAdmit(command);
         // This call owns the buffer and can return it to the pool, because the node copies the payload on each proposal.
         FieldWriter writer = _writerPool.Rent();
         CommandCodec.MeasureEncodedSize(command, writer);
@@ -112,7 +112,7 @@ internal sealed class StoreProposer(
                 operationToValidate = null;
                 ticket = await admissionTask.InPlace();
                 writer = _writerPool.Rent();
-                hasSpace = admission.TryAdmit(command ??= DecodeCommand(copy));
+                hasSpace = space.TryAdmit(command ??= DecodeCommand(copy));
             }
             if (FindGatedWrite(ref command, writer, hasSpace, hasCallerStamp) is { } gatedWrite)
                 (ticket, placeAtGates) = await gates.HoldAsync(gatedWrite, ticket, QueueOf(command), cancellationToken).InPlace();
@@ -296,7 +296,7 @@ internal sealed class StoreProposer(
         StoreCommandStatus.LeaseNotFound => throw LeaseNotFoundError(result.RejectionDetail),
         StoreCommandStatus.LeaseTaken => throw NotAppliedError(
             RaftKvError.LeaseTaken, $"A lease with the ID {result.RejectionDetail} already exists."),
-        StoreCommandStatus.RejectedByAlarm => throw WriteAdmissionController.CreateAlarmError((AlarmKind)result.RejectionDetail),
+        StoreCommandStatus.RejectedByAlarm => throw SpaceAndAlarmGuard.CreateAlarmError((AlarmKind)result.RejectionDetail),
         StoreCommandStatus.KeyNotFound => throw NotAppliedError(
             RaftKvError.KeyNotFound, "The put has KeepsValue or KeepsLease set, but the key does not exist."),
         _ => throw NotAppliedError(RaftKvError.Unspecified, "This version of the store does not support the command."),

@@ -8,7 +8,7 @@ namespace RaftKv.Calls;
 /// Holds an admitted write until the store is open, has space, has activated the write's format, and has deleted the overdue keys that the write
 /// reads. Later writes to the same keys are held behind it. See docs/internals/admission.md. Thread-safe.
 /// </summary>
-internal sealed class WriteGates(IStoreNode node, WriteAdmissionController space, FormatActivationWaiter formats)
+internal sealed class WriteGates(IStoreNode node, SpaceAndAlarmGuard space, FormatActivationWaiter formats)
 {
     // Each wait at a gate has requests and timers of its own. The writes of one lane wait one after another, which bounds that work.
     private const uint LaneCount = 1024;

@@ -10,7 +10,7 @@ namespace RaftKv.Calls;
 /// Rejects writes that would grow the store while it is full or an alarm is active, before they use a log entry. If this member lags and misses an
 /// alarm, the state machine rejects the write when it is applied.
 /// </summary>
-internal sealed class WriteAdmissionController(
+internal sealed class SpaceAndAlarmGuard(
     IRaftNode node, KeyValueStateMachine machine, StoreSpaceMonitor spaceMonitor, Func<bool> mayDropHistory)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
