@@ -11,13 +11,13 @@ internal sealed class EtcdSample : IDisposable
     private static readonly string Folder = Path.Combine(AppContext.BaseDirectory, "EtcdSamples");
     private static readonly JsonElement All = JsonDocument.Parse(File.ReadAllText(Path.Combine(Folder, "expected.json"))).RootElement;
 
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftkv-sample-");
+    private readonly TemporaryFolder _directory = new();
 
     /// <param name="name">Its name.</param>
     public EtcdSample(string name)
     {
         Name = name;
-        ZipFile.ExtractToDirectory(Path.Combine(Folder, name + ".zip"), _directory.FullName);
+        ZipFile.ExtractToDirectory(Path.Combine(Folder, name + ".zip"), _directory.Path);
     }
 
     /// <summary>Every directory of a member: sample, and member within it.</summary>
@@ -28,7 +28,7 @@ internal sealed class EtcdSample : IDisposable
     public string Name { get; }
 
     /// <summary>Where it was unpacked.</summary>
-    public string Root => Path.Combine(_directory.FullName, Name);
+    public string Root => Path.Combine(_directory.Path, Name);
 
     /// <summary>What was noted of the sample.</summary>
     public JsonElement About => All.GetProperty("samples").GetProperty(Name);
@@ -38,9 +38,9 @@ internal sealed class EtcdSample : IDisposable
 
     /// <summary>The data directory of a member.</summary>
     /// <param name="directory">One of <see cref="Directories"/>.</param>
-    public string Member(string directory) => Path.Combine(_directory.FullName, directory);
+    public string Member(string directory) => Path.Combine(_directory.Path, directory);
 
     public static ulong Id(JsonElement hex) => Convert.ToUInt64(hex.GetString(), 16);
 
-    public void Dispose() => _directory.Delete(recursive: true);
+    public void Dispose() => _directory.Dispose();
 }

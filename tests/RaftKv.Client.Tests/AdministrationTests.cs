@@ -11,7 +11,7 @@ public sealed class AdministrationTests(Homes homes)
     public async Task The_client_lists_the_members_and_reports_the_status_of_each_endpoint(Home home)
     {
         Uri live = await homes.AddressAsync(home);
-        await using RaftKvClient client = new($"{live.Authority},127.0.0.1:{Etcd.Tests.Support.TestServer.FreePort()}");
+        await using RaftKvClient client = new($"{live.Authority},127.0.0.1:{TestServer.FreePort()}");
         long revision = (await client.PutAsync("told", "1")).Revision;
 
         ClusterMember member = Assert.Single(await client.Administration.ListMembersAsync());

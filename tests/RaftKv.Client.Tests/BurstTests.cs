@@ -3,7 +3,6 @@ using Grpc.Core.Interceptors;
 using RaftKv.Client.Connections;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Client.Tests;
 

@@ -1,5 +1,4 @@
 using RaftKv.Client.Tests.Support;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Transactions;
 using RaftKv.Watch;
 

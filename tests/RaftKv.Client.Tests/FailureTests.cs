@@ -2,8 +2,6 @@ using System.Net;
 using Grpc.Core;
 using RaftKv.Client.Settings;
 using RaftKv.Client.Tests.Support;
-using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Testing.Network;
 using RaftKv.Watch;
 

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Net;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Testing.Network;
 using RaftKv.Watch;

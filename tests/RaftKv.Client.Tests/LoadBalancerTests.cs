@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using RaftKv.Client.Tests.Support;
-using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Watch;
 
 namespace RaftKv.Client.Tests;

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Client.Tests.Support;
-using RaftKv.Tests.Coordination;
 using RaftKv.Transactions;
 
 namespace RaftKv.Client.Tests;

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using Grpc.Core;
 using RaftKv.Client.Connections;
 using RaftKv.Client.Tests.Support;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Client.Tests;

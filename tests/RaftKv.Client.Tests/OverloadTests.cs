@@ -3,11 +3,8 @@ using Grpc.Net.Client;
 using RaftKv.Client.Messages;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Leases;
 using RaftKv.Node.Limits;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Client.Tests;
 

@@ -7,9 +7,7 @@ using Grpc.Net.Client;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
 using RaftKv.Etcd.Clients;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Watch;
 
 namespace RaftKv.Client.Tests;

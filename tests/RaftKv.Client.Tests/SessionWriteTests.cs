@@ -5,11 +5,8 @@ using Grpc.Core;
 using Grpc.Net.Client;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Testing.Network;
-using RaftKv.Tests.Coordination;
 using RaftKv.Transactions;
 
 namespace RaftKv.Client.Tests;

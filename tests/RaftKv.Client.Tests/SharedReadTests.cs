@@ -1,7 +1,6 @@
 using Grpc.Core;
 using RaftKv.Client.Calls;
 using RaftKv.Client.Tests.Support;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Client.Tests;
 

@@ -6,10 +6,7 @@ using Microsoft.Extensions.Hosting;
 using RaftKv.Client.Administration;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
-using RaftKv.Etcd.Tests.Security;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Hosting;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Transactions;
 using RaftKv.Watch;
 
@@ -59,7 +56,7 @@ public sealed class SharedServerTests
         await using ReverseProxy proxy = await ReverseProxy.StartGrpcProxyAsync(server.Port);
         await using RaftKvClient direct = TestClient.Connect(server.Url);
         await using RaftKvClient proxied = TestClient.Connect(proxy.Url);
-        RaftKv.Tests.Coordination.Interposed waiter = new(proxied);
+        Interposed waiter = new(proxied);
         LockOptions options = new() { TimeToLive = TimeSpan.FromHours(1), WaitTimeout = Until.WaitLimit, Shared = kind == "shared lock" };
         LockHandle held = await direct.Locks.AcquireAsync("lock", new LockOptions { TimeToLive = options.TimeToLive });
         Task waiting = kind == "semaphore"
@@ -119,7 +116,7 @@ public sealed class SharedServerTests
     [Fact]
     public async Task With_JWTs_writes_succeed_while_an_administrator_changes_other_roles()
     {
-        using RaftKv.Tests.Support.TemporaryFolder files = new();
+        using TemporaryFolder files = new();
         string key = Path.Combine(files.Path, "secret");
         await File.WriteAllTextAsync(key, "a secret for the test");
         await using TestServer server = await TestServer.StartAsync($"--auth-token=jwt,sign-method=HS256,priv-key={key}");

@@ -2,7 +2,6 @@ using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Leases;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Client.Tests;

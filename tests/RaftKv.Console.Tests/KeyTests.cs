@@ -4,7 +4,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Hosting;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.WebConsole.Tests;

@@ -1,8 +1,6 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.WebConsole.Tests;
 

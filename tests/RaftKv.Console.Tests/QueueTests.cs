@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Coordination;
 using RaftKv.Hosting;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.WebConsole.Tests;
 

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net.Http.Json;
 using System.Text.Json.Nodes;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.WebConsole.Tests;
 

@@ -1,8 +1,6 @@
 using System.Text.RegularExpressions;
 using Microsoft.Playwright;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 using static Microsoft.Playwright.Assertions;
 
 namespace RaftKv.WebConsole.Tests;

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.WebConsole.Tests;

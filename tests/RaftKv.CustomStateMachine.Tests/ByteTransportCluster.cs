@@ -1,4 +1,3 @@
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Testing.Disk;
 using RaftKv.Testing.Network;

@@ -1,10 +1,8 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Testing.Network;
-using RaftKv.Tests.Backups;
 
 namespace RaftKv.CustomStateMachine.Tests;
 

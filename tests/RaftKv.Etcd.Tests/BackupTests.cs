@@ -2,8 +2,6 @@ using System.Net.Sockets;
 using System.Text;
 using System.Text.Json.Nodes;
 using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

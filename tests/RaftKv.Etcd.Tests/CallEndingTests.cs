@@ -5,8 +5,6 @@ using Google.Protobuf;
 using RaftKv.Client;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

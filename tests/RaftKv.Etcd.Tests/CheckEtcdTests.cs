@@ -2,8 +2,6 @@ using System.Text.Json;
 using RaftKv.Etcd.Tests.Lives;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.EtcdSamples;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

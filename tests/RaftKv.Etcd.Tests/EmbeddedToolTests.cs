@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Housekeeping;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 

@@ -4,7 +4,6 @@ using Grpc.Net.Client;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
 using RaftKv.Etcd.Wire.Concurrency;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

@@ -2,10 +2,8 @@ using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Net.Client;
 using RaftKv.Cli;
-using RaftKv.Client.Tests.Support;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.EtcdSamples;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

@@ -217,7 +217,7 @@ public sealed class GatewayTests
         if (request is not null)
             await socket.SendAsync(Encoding.UTF8.GetBytes(request), WebSocketMessageType.Text, endOfMessage: true, default);
         await using WebSocketStream message = WebSocketStream.CreateReadableMessageStream(socket);
-        return (await JsonNode.ParseAsync(message).WaitAsync(Node.Tests.Support.Until.WaitLimit))!;
+        return (await JsonNode.ParseAsync(message).WaitAsync(Until.WaitLimit))!;
     }
 
     private static async Task PostAsync(TestServer server, string path, string body)

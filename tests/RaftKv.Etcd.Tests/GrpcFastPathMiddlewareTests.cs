@@ -9,7 +9,6 @@ using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Tests.Simulation;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Testing;
 
 namespace RaftKv.Etcd.Tests;

@@ -6,14 +6,14 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>The server and its tools with <c>--wal-dir</c>.</summary>
 public sealed class LogDirectoryTests : IDisposable
 {
-    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("raftkv-wal-");
+    private readonly TemporaryFolder _folder = new();
     private readonly Seat _seat;
 
-    public LogDirectoryTests() => _seat = new Seat(_folder.FullName, "data");
+    public LogDirectoryTests() => _seat = new Seat(_folder.Path, "data");
 
     private string Data => $"--data-dir={At("data")}";
 
-    public void Dispose() => _folder.Delete(recursive: true);
+    public void Dispose() => _folder.Dispose();
 
     [Fact]
     public async Task The_log_is_stored_in_the_WAL_directory_and_the_tools_find_it_there()
@@ -104,7 +104,7 @@ public sealed class LogDirectoryTests : IDisposable
         string etcd = Programs.Require("etcd");
         for (int round = 1; round <= 2; round++)
         {
-            await using (await ServerRun.Apart([etcd, .. _seat.Flags(), Wal("wal")], _folder.FullName).ServesAsync())
+            await using (await ServerRun.Apart([etcd, .. _seat.Flags(), Wal("wal")], _folder.Path).ServesAsync())
                 await _seat.PutAsync($"by etcd {round}");
             await using (await ServerRun.Here([.. _seat.Flags(), Wal("wal")]).ServesAsync())
                 Assert.Equal(round, await CountAsync());
@@ -195,7 +195,7 @@ public sealed class LogDirectoryTests : IDisposable
 
     private async Task PutByEtcdAsync(string key)
     {
-        await using ServerRun run = await ServerRun.Apart([Programs.Require("etcd"), .. _seat.Flags(), Wal("wal")], _folder.FullName).ServesAsync();
+        await using ServerRun run = await ServerRun.Apart([Programs.Require("etcd"), .. _seat.Flags(), Wal("wal")], _folder.Path).ServesAsync();
         await _seat.PutAsync(key);
         // It writes the database to disk, whichever way etcd is ended.
         await _seat.SucceedAsync("maintenance/hash", "{}");
@@ -222,7 +222,7 @@ public sealed class LogDirectoryTests : IDisposable
         Assert.Equal(0, (await Programs.RunAsync("etcdutl", "", ["snapshot", "restore", At("saved.db"), Data, .. member, .. flags])).ExitCode);
     }
 
-    private string At(string name) => Path.GetFullPath(name, _folder.FullName);
+    private string At(string name) => Path.GetFullPath(name, _folder.Path);
 
     private string Wal(string name) => $"--wal-dir={At(name)}";
 

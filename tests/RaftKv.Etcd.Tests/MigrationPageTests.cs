@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using RaftKv.Cluster.Tests;
 using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
@@ -23,35 +22,28 @@ public sealed class MigrationPageTests
         string page = await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, name));
         IReadOnlyList<Runbook.Step> steps = Runbook.Read(page);
         Assert.True(steps.Count >= stepsMin, "The page shows few commands.");
-        DirectoryInfo work = Directory.CreateTempSubdirectory("raftkv-migration-");
-        try
+        using TemporaryFolder work = new();
+        string script = Preamble + string.Concat(steps.Select((step, at) => $"echo '{Mark}{at}'\n{step.Command}\n"));
+        (int exitCode, string output) = await Programs.RunAsync(Shell(work), ["-c", script]);
+        string[] printed = output.Split(Mark)[1..];
+        for (int at = 0; at < printed.Length; at++)
         {
-            string script = Preamble + string.Concat(steps.Select((step, at) => $"echo '{Mark}{at}'\n{step.Command}\n"));
-            (int exitCode, string output) = await Programs.RunAsync(Shell(work), ["-c", script]);
-            string[] printed = output.Split(Mark)[1..];
-            for (int at = 0; at < printed.Length; at++)
-            {
-                string[] lines = printed[at].Split('\n', StringSplitOptions.RemoveEmptyEntries)[1..];
-                Assert.True(steps[at].Matches(lines), $"{Logs(work)}\n$ {steps[at].Command}\nprinted\n{printed[at]}");
-            }
-            Assert.True(exitCode == 0 && printed.Length == steps.Count, $"{Logs(work)}\nIt ended with {exitCode} after {output}");
+            string[] lines = printed[at].Split('\n', StringSplitOptions.RemoveEmptyEntries)[1..];
+            Assert.True(steps[at].Matches(lines), $"{Logs(work)}\n$ {steps[at].Command}\nprinted\n{printed[at]}");
         }
-        finally
-        {
-            work.Delete(recursive: true);
-        }
+        Assert.True(exitCode == 0 && printed.Length == steps.Count, $"{Logs(work)}\nIt ended with {exitCode} after {output}");
     }
 
     // The command timeout is on the page: put and get set their deadline before they read the environment.
-    private static ProcessStartInfo Shell(DirectoryInfo work)
+    private static ProcessStartInfo Shell(TemporaryFolder work)
     {
-        DirectoryInfo programs = work.CreateSubdirectory("bin");
+        DirectoryInfo programs = work.Info.CreateSubdirectory("bin");
         File.CreateSymbolicLink(Path.Combine(programs.FullName, "raftkv"), Path.Combine(AppContext.BaseDirectory, "RaftKv.Cli"));
         string client = $"http://127.0.0.1:{TestServer.FreePort()}";
         string peer = $"http://127.0.0.1:{TestServer.FreePort()}";
         return new ProcessStartInfo("bash")
         {
-            WorkingDirectory = work.FullName,
+            WorkingDirectory = work.Path,
             Environment =
             {
                 ["PATH"] = $"{programs.FullName}:{Environment.GetEnvironmentVariable("PATH")}",
@@ -66,5 +58,6 @@ public sealed class MigrationPageTests
         };
     }
 
-    private static string Logs(DirectoryInfo work) => string.Join('\n', work.GetFiles("*.log").Select(file => File.ReadAllText(file.FullName)));
+    private static string Logs(TemporaryFolder work) =>
+        string.Join('\n', work.Info.GetFiles("*.log").Select(file => File.ReadAllText(file.FullName)));
 }

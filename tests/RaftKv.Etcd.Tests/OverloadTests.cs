@@ -1,8 +1,6 @@
 using System.Text.RegularExpressions;
 using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

@@ -30,7 +30,7 @@ public sealed class PermissionTests
     [Fact]
     public async Task An_unopened_store_fails_authentication_instead_of_appearing_to_have_no_users()
     {
-        using RaftKv.Tests.Support.TemporaryFolder folder = new();
+        using TemporaryFolder folder = new();
         KeyValueStoreOptions options = new() { DataDirectory = folder.Path, RequestTimeout = TimeSpan.FromMilliseconds(100) };
         await using KeyValueStore store = KeyValueStore.Prepare(options);
         Assert.Equal(RaftKvError.NotOpen, Assert.Throws<RaftKvException>(() => new Users.AuthStore(store).Current).Error);

@@ -2,8 +2,6 @@ using RaftKv.Client;
 using RaftKv.Client.Administration;
 using RaftKv.Coordination;
 using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

@@ -1,8 +1,6 @@
 using System.IO.Compression;
 using System.Text.Json.Nodes;
 using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

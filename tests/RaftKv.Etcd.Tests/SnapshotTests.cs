@@ -17,25 +17,18 @@ public sealed class SnapshotTests
         await Etcdctl.RunAsync(server, "compaction 30");
         await Etcdctl.RunAsync(server, "put last one");
         string before = await Etcdctl.RunAsync(server, "get '' --prefix -w fields");
-        DirectoryInfo folder = Directory.CreateTempSubdirectory("raftkv-snapshot-");
-        try
+        using TemporaryFolder folder = new();
+        string file = Path.Combine(folder.Path, "s.db");
+        Assert.Contains("Snapshot saved at", await Etcdctl.RunAsync(server, $"snapshot save {file}"), StringComparison.Ordinal);
+        Assert.Contains("\"revision\":64", await Etcdctl.RunAsync(server, $"snapshot status {file} -w json"), StringComparison.Ordinal);
+        string data = Path.Combine(folder.Path, "data");
+        Assert.DoesNotContain("exit ", await Etcdctl.RunAsync(server, $"snapshot restore {file} --data-dir={data}"), StringComparison.Ordinal);
+        if (await TestServer.StartEtcdAsync($"--data-dir={data}") is not { } etcd)
+            return;
+        await using (etcd)
         {
-            string file = Path.Combine(folder.FullName, "s.db");
-            Assert.Contains("Snapshot saved at", await Etcdctl.RunAsync(server, $"snapshot save {file}"), StringComparison.Ordinal);
-            Assert.Contains("\"revision\":64", await Etcdctl.RunAsync(server, $"snapshot status {file} -w json"), StringComparison.Ordinal);
-            string data = Path.Combine(folder.FullName, "data");
-            Assert.DoesNotContain("exit ", await Etcdctl.RunAsync(server, $"snapshot restore {file} --data-dir={data}"), StringComparison.Ordinal);
-            if (await TestServer.StartEtcdAsync($"--data-dir={data}") is not { } etcd)
-                return;
-            await using (etcd)
-            {
-                string after = await Etcdctl.RunAsync(etcd, "get '' --prefix -w fields");
-                Assert.Equal(Pairs(before), Pairs(after));
-            }
-        }
-        finally
-        {
-            folder.Delete(recursive: true);
+            string after = await Etcdctl.RunAsync(etcd, "get '' --prefix -w fields");
+            Assert.Equal(Pairs(before), Pairs(after));
         }
     }
 

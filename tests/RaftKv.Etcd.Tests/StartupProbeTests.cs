@@ -8,8 +8,6 @@ using Microsoft.Extensions.Logging;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.EtcdSamples;
 using RaftKv.Hosting;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

@@ -1,8 +1,5 @@
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.EtcdSamples;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Released.Tests;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

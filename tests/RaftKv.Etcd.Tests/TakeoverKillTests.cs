@@ -23,14 +23,14 @@ public sealed class TakeoverKillTests
         int kills = int.Parse(Environment.GetEnvironmentVariable("RAFTKV_KILLS") ?? "3", CultureInfo.InvariantCulture);
         int seed = int.Parse(Environment.GetEnvironmentVariable("RAFTKV_SEED") ?? "1", CultureInfo.InvariantCulture);
         Random random = new(seed);
-        DirectoryInfo folder = Directory.CreateTempSubdirectory("raftkv-kill-");
+        using TemporaryFolder folder = new();
         try
         {
-            string data = Path.Combine(folder.FullName, "data");
+            string data = Path.Combine(folder.Path, "data");
             string peer = $"http://127.0.0.1:{TestServer.FreePort()}";
             EtcdMemberInfo[] members = [new() { Id = 77, Name = "default", PeerUrls = [peer] }];
             EtcdDirectoryWriter.Write(data, 99, 77, members, new ManyKeys());
-            long whole = await MeasureAsync(Path.Combine(folder.FullName, "whole"), data);
+            long whole = await MeasureAsync(Path.Combine(folder.Path, "whole"), data);
             for (int kill = 0; kill < kills; kill++)
             {
                 Forget(data, keeps: random.Next(2) == 0);
@@ -44,10 +44,6 @@ public sealed class TakeoverKillTests
         catch (Exception e)
         {
             throw new InvalidOperationException($"Repeat it with RAFTKV_SEED={seed} RAFTKV_KILLS={kills}.", e);
-        }
-        finally
-        {
-            folder.Delete(recursive: true);
         }
     }
 

@@ -5,8 +5,6 @@ using RaftKv.EtcdFiles;
 using RaftKv.EtcdFiles.Bolt;
 using RaftKv.EtcdFiles.Members;
 using RaftKv.EtcdFiles.Snapshots;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 

@@ -48,38 +48,31 @@ public sealed class SnapshotTests
     [Fact]
     public void Large_buckets_and_values_are_read_back_as_they_were_written()
     {
-        DirectoryInfo folder = Directory.CreateTempSubdirectory("raftkv-bolt-");
-        try
+        using TemporaryFolder folder = new();
+        string path = Path.Combine(folder.Path, "db");
+        void Fill(BoltWriter writer)
         {
-            string path = Path.Combine(folder.FullName, "db");
-            void Fill(BoltWriter writer)
-            {
-                writer.AddEmptyBucket("alarm");
-                writer.BeginBucket("key");
-                for (int at = 0; at < 30_000; at++)
-                    writer.Add(Key(at), new byte[at % 5000 == 0 ? 200_000 : at % 90]);
-                writer.EndBucket();
-            }
-            BoltLayout layout = BoltWriter.Measure(Fill);
-            using (FileStream file = File.Create(path))
-                BoltWriter.Write(file, layout, Fill);
-            Assert.Equal(layout.Length, new FileInfo(path).Length);
-            using BoltFile database = BoltFile.Open(path);
-            Assert.Equal(["alarm", "key"], database.ListBuckets());
-            BoltCursor cursor = database.Read("key");
+            writer.AddEmptyBucket("alarm");
+            writer.BeginBucket("key");
             for (int at = 0; at < 30_000; at++)
-            {
-                Assert.True(cursor.MoveNext());
-                Assert.True(cursor.Key.SequenceEqual(Key(at)));
-                Assert.Equal(at % 5000 == 0 ? 200_000 : at % 90, cursor.Value.Length);
-            }
-            Assert.False(cursor.MoveNext());
-            Assert.False(database.Read("nothing").MoveNext());
+                writer.Add(Key(at), new byte[at % 5000 == 0 ? 200_000 : at % 90]);
+            writer.EndBucket();
         }
-        finally
+        BoltLayout layout = BoltWriter.Measure(Fill);
+        using (FileStream file = File.Create(path))
+            BoltWriter.Write(file, layout, Fill);
+        Assert.Equal(layout.Length, new FileInfo(path).Length);
+        using BoltFile database = BoltFile.Open(path);
+        Assert.Equal(["alarm", "key"], database.ListBuckets());
+        BoltCursor cursor = database.Read("key");
+        for (int at = 0; at < 30_000; at++)
         {
-            folder.Delete(recursive: true);
+            Assert.True(cursor.MoveNext());
+            Assert.True(cursor.Key.SequenceEqual(Key(at)));
+            Assert.Equal(at % 5000 == 0 ? 200_000 : at % 90, cursor.Value.Length);
         }
+        Assert.False(cursor.MoveNext());
+        Assert.False(database.Read("nothing").MoveNext());
     }
 
     [Theory]
@@ -112,18 +105,11 @@ public sealed class SnapshotTests
 
     private static List<string> Entries(EtcdSnapshotFile file, string bucket)
     {
-        DirectoryInfo folder = Directory.CreateTempSubdirectory("raftkv-bolt-");
-        try
-        {
-            string path = Path.Combine(folder.FullName, "db");
-            using (FileStream copy = File.Create(path))
-                new EtcdSnapshotWriter(file, []).Write(copy);
-            using BoltFile database = BoltFile.Open(path);
-            return Entries(database, bucket);
-        }
-        finally
-        {
-            folder.Delete(recursive: true);
-        }
+        using TemporaryFolder folder = new();
+        string path = Path.Combine(folder.Path, "db");
+        using (FileStream copy = File.Create(path))
+            new EtcdSnapshotWriter(file, []).Write(copy);
+        using BoltFile database = BoltFile.Open(path);
+        return Entries(database, bucket);
     }
 }

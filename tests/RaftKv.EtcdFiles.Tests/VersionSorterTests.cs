@@ -9,9 +9,9 @@ public sealed class VersionSorterTests : IDisposable
 {
     private const int Versions = 5000;
 
-    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("raftkv-sorting-");
+    private readonly TemporaryFolder _folder = new();
 
-    public void Dispose() => _folder.Delete(recursive: true);
+    public void Dispose() => _folder.Dispose();
 
     [Theory]
     [InlineData(1 << 20, 0, "one part")]
@@ -23,7 +23,7 @@ public sealed class VersionSorterTests : IDisposable
         int[] order = [.. Enumerable.Range(1, Versions)];
         new Random(1).Shuffle(order);
         SortMemoryBudget memory = new(memoryBytes);
-        using VersionSorter sorter = new(_folder.FullName, partBytes, memory);
+        using VersionSorter sorter = new(_folder.Path, partBytes, memory);
         KeyWriter writer = new(sorter);
         foreach (int at in order)
         {
@@ -33,7 +33,7 @@ public sealed class VersionSorterTests : IDisposable
                 Write(writer, at);
         }
         sorter.Complete();
-        Assert.True(!OperatingSystem.IsLinux() || !_folder.EnumerateFileSystemInfos().Any(), how);
+        Assert.True(!OperatingSystem.IsLinux() || !_folder.Info.EnumerateFileSystemInfos().Any(), how);
 
         string sorted = Save(sorter.WriteTo);
         string expected = Save(database =>
@@ -53,13 +53,13 @@ public sealed class VersionSorterTests : IDisposable
     public void A_sorter_disposed_midway_releases_its_files_and_memory(int memoryBytes)
     {
         SortMemoryBudget memory = new(memoryBytes);
-        using (VersionSorter sorter = new(_folder.FullName, partBytes: 20_000, memory))
+        using (VersionSorter sorter = new(_folder.Path, partBytes: 20_000, memory))
         {
             KeyWriter writer = new(sorter);
             for (int at = 1; at <= Versions; at++)
                 Write(writer, at);
         }
-        Assert.Empty(_folder.EnumerateFileSystemInfos());
+        Assert.Empty(_folder.Info.EnumerateFileSystemInfos());
         Assert.True(memory.TryReserve(memoryBytes));
     }
 
@@ -68,7 +68,7 @@ public sealed class VersionSorterTests : IDisposable
     {
         const int PartBytes = 200_000;
         byte[] value = new byte[60_000];
-        using VersionSorter sorter = VersionSorter.OnDisk(_folder.FullName, PartBytes);
+        using VersionSorter sorter = VersionSorter.OnDisk(_folder.Path, PartBytes);
         KeyWriter writer = new(sorter);
         for (int at = 600; at > 0; at--)
             writer.Put((at, 0), "key"u8, value, 1, at, 0);
@@ -102,7 +102,7 @@ public sealed class VersionSorterTests : IDisposable
     [Fact]
     public void Writing_to_a_sorter_fails_if_its_folder_does_not_exist()
     {
-        using VersionSorter sorter = new(Path.Combine(_folder.FullName, "nowhere"), partBytes: 1000, new SortMemoryBudget(0));
+        using VersionSorter sorter = new(Path.Combine(_folder.Path, "nowhere"), partBytes: 1000, new SortMemoryBudget(0));
         KeyWriter writer = new(sorter);
         Assert.ThrowsAny<IOException>(() =>
         {

@@ -12,9 +12,7 @@ using OpenTelemetry.Trace;
 using RaftKv.Client;
 using RaftKv.Coordination;
 using RaftKv.Etcd;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 

@@ -3,9 +3,6 @@ using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
 using RaftKv.Hosting.Caching;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Coordination;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 

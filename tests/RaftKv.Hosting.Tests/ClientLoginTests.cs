@@ -1,8 +1,6 @@
 using Microsoft.AspNetCore.Builder;
 using RaftKv.Client;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Testing;
-using RaftKv.Tests.Support;
 using RaftKv.Watch;
 
 namespace RaftKv.Hosting.Tests;

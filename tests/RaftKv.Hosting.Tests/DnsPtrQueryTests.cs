@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using RaftKv.Cli.Settings;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Hosting.Tests;

@@ -8,8 +8,6 @@ using Microsoft.Extensions.Logging;
 using RaftKv.Client;
 using RaftKv.Etcd;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Coordination;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 

@@ -1,10 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
-using RaftKv.Cluster.Tests;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 

@@ -11,9 +11,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using RaftKv.Coordination;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 

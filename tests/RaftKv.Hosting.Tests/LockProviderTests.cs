@@ -1,9 +1,7 @@
 using Medallion.Threading;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Client;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 

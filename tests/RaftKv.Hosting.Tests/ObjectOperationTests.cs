@@ -9,11 +9,9 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Cli;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Tests.Objects;
-using RaftKv.Tests.Support;
 using RaftKv.WebConsole;
 
 namespace RaftKv.Hosting.Tests;

@@ -7,11 +7,9 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Etcd;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Tests.Objects;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 

@@ -1,6 +1,4 @@
 using System.Text.RegularExpressions;
-using RaftKv.Cluster.Tests;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 

@@ -30,25 +30,18 @@ public sealed partial class PackageTests
     [InlineData("https://github.com/owner/raftkv.git")]
     public async Task The_readme_takes_its_image_from_the_host_of_GitHub_that_the_gallery_allows(string repository)
     {
-        DirectoryInfo output = Directory.CreateTempSubdirectory("raftkv-readme-");
-        try
-        {
-            await PackageFeed.RunAsync(
-                "dotnet",
-                [
-                    "msbuild", "src/RaftKv.Raft", "-t:WritePackageReadme", $"-p:RepositoryUrl={repository}", "-p:SourceRevisionId=abc",
-                    $"-p:IntermediateOutputPath={output.FullName}/",
-                ],
-                PackageFeed.Root);
+        using TemporaryFolder output = new();
+        await PackageFeed.RunAsync(
+            "dotnet",
+            [
+                "msbuild", "src/RaftKv.Raft", "-t:WritePackageReadme", $"-p:RepositoryUrl={repository}", "-p:SourceRevisionId=abc",
+                $"-p:IntermediateOutputPath={output.Path}/",
+            ],
+            PackageFeed.Root);
 
-            string readme = await File.ReadAllTextAsync(Path.Combine(output.FullName, "README.md"));
-            Assert.Contains("](https://raw.githubusercontent.com/owner/raftkv/abc/docs/images/", readme, StringComparison.Ordinal);
-            Assert.Contains("](https://github.com/owner/raftkv/blob/abc/docs/", readme, StringComparison.Ordinal);
-        }
-        finally
-        {
-            output.Delete(recursive: true);
-        }
+        string readme = await File.ReadAllTextAsync(Path.Combine(output.Path, "README.md"));
+        Assert.Contains("](https://raw.githubusercontent.com/owner/raftkv/abc/docs/images/", readme, StringComparison.Ordinal);
+        Assert.Contains("](https://github.com/owner/raftkv/blob/abc/docs/", readme, StringComparison.Ordinal);
     }
 
     private static string Read(ZipArchive package, string name)

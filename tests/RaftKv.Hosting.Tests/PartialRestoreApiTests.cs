@@ -1,6 +1,5 @@
 using System.Net;
 using RaftKv.Commands;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Hosting.Tests;

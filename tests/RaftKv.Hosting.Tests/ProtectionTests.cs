@@ -1,8 +1,6 @@
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.Extensions.DependencyInjection;
-using RaftKv.Tests.Coordination;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 

@@ -7,10 +7,7 @@ using Microsoft.Extensions.Logging;
 using RaftKv.Client;
 using RaftKv.Coordination;
 using RaftKv.Etcd;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Coordination;
-using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Tests;

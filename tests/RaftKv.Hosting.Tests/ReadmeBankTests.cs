@@ -2,9 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
 using System.Net.Http.Json;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 

@@ -1,6 +1,3 @@
-using RaftKv.Etcd.Tests.Support;
-using RaftKv.Tests.Support;
-
 namespace RaftKv.Hosting.Tests;
 
 /// <summary>Source: eng/check-tag.</summary>

@@ -1,6 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 

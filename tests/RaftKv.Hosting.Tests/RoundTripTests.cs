@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Caching.Distributed;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Hosting.Caching;
 using RaftKv.Objects;
 using RaftKv.Raft;

@@ -3,8 +3,6 @@ using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 

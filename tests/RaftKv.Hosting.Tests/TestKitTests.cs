@@ -3,9 +3,7 @@ using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Testing;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 

@@ -7,10 +7,8 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Logging;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 using RaftKv.Tests.Objects;
-using RaftKv.Tests.Support;
 using Stock = System.Collections.Generic.Dictionary<string, int>;
 
 namespace RaftKv.Hosting.Tests;
@@ -77,7 +75,7 @@ public sealed class ValueDisclosureTests
 
     private static Task<TestHost> StartAsync(TemporaryFolder folder, OutputRecorder output) => TestHost.StartAsync(folder, builder =>
     {
-        builder.Services.AddSingleton<ILoggerFactory>(output).AddHealthChecks().AddRaftKv();
+        builder.Services.AddSingleton<ILoggerFactory>(output.Log).AddHealthChecks().AddRaftKv();
         builder.Services.AddOptions<Shop>().BindConfiguration("Shop");
         builder.AddRaftKv()
             .AddLiveConfiguration(builder.Configuration)
@@ -100,11 +98,15 @@ public sealed class ValueDisclosureTests
     }
 
     // Unlike LineLogger, it also keeps the exceptions of log lines.
-    private sealed class OutputRecorder : ILogger, ILoggerFactory
+    private sealed class OutputRecorder
     {
-        public ConcurrentQueue<string> Texts { get; } = new();
+        private readonly ConcurrentQueue<string> _texts = new();
 
-        public void Add(object? output) => Texts.Enqueue($"{output}");
+        public LineLogger Log { get; } = new() { IncludesExceptions = true };
+
+        public IEnumerable<string> Texts => _texts.Concat(Log.Lines);
+
+        public void Add(object? output) => _texts.Enqueue($"{output}");
 
         public bool Contains(string part) => Texts.Any(text => text.Contains(part, StringComparison.Ordinal));
 
@@ -119,25 +121,6 @@ public sealed class ValueDisclosureTests
             };
             ActivitySource.AddActivityListener(listener);
             return listener;
-        }
-
-        public void Log<TState>(
-            LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-            Add($"{formatter(state, exception)} {exception}");
-
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public ILogger CreateLogger(string categoryName) => this;
-
-        public void AddProvider(ILoggerProvider provider)
-        {
-        }
-
-        public void Dispose()
-        {
         }
     }
 }

@@ -5,9 +5,7 @@ using System.Text.RegularExpressions;
 using RaftKv.Cli;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Work;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 

@@ -4,7 +4,6 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Client;
 using RaftKv.Etcd;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Watch;
 

@@ -1,6 +1,5 @@
 using System.Globalization;
 using RaftKv.Integrations.Tests.Support;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Integrations.Tests;
 

@@ -3,7 +3,6 @@ using System.Text.Json.Serialization;
 using RaftKv.Coordination;
 using RaftKv.Integrations.Tests.Support;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 using RaftKv.Raft;
 using RaftKv.Samples.Cluster.Processes;

@@ -7,14 +7,14 @@ internal static class SourceCopy
     [
         "src/Shared", "src/RaftKv.Raft", "src/RaftKv.Storage", "src/RaftKv.Node", "src/RaftKv", "src/RaftKv.Testing",
         "src/RaftKv.Client", "src/RaftKv.Etcd", "src/RaftKv.EtcdFiles", "src/RaftKv.Hosting",
-        "tests/RaftKv.Etcd.Tests/Simulation", "tests/RaftKv.Simulator", "tests/RaftKv.Tests/Damage",
+        "tests/RaftKv.Etcd.Tests/Simulation", "tests/RaftKv.Simulator", "tests/RaftKv.Tests/Damage", "tests/Support/Core",
         "tests/RaftKv.Raft.Tests", "tests/RaftKv.Mutants", "tests/RaftKv.Mutants.Tests", "tests/RaftKv.Tests/Objects/Upgrades",
     ];
 
     private static readonly string[] Settings =
     [
-        "Directory.Build.props", "src/Directory.Build.props", "tests/Directory.Build.props", "tests/LongAttribute.cs", "tests/Requires.cs",
-        "tests/Seeds.cs", "tests/RaftKv.Node.Tests/Support/ManualTime.cs",
+        "Directory.Build.props", "src/Directory.Build.props", "tests/Directory.Build.props", "tests/LongAttribute.cs", "tests/Seeds.cs",
+        "tests/Support/Directory.Build.props", "samples/Cluster/Processes/FreePorts.cs",
     ];
 
     public static string Folder { get; } = Path.Combine(Catalog.Root, "artifacts", "mutants");

@@ -1,5 +1,3 @@
-using RaftKv.Node.Tests.Support;
-
 namespace RaftKv.Tests.Network;
 
 /// <summary>A member is recorded at an address at which the others reach it.</summary>

@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using RaftKv.Node.Tests.Support;
 
 // Each test has several servers.
 [assembly: CollectionBehavior(DisableTestParallelization = true)]

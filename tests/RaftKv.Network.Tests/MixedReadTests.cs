@@ -2,8 +2,6 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Text;
 using System.Text.Json;
-using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Testing.Checkers;
 
 namespace RaftKv.Tests.Network;

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Http.Json;
-using RaftKv.Node.Tests.Support;
 using YamlDotNet.RepresentationModel;
 
 namespace RaftKv.Tests.Network;

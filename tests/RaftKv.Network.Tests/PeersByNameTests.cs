@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Http.Json;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Tests.Network;
 

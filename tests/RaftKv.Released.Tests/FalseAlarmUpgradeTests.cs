@@ -2,10 +2,8 @@ using System.Globalization;
 using System.Net;
 using System.Text.Json.Nodes;
 using RaftKv.Client;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Released.Tests;
 

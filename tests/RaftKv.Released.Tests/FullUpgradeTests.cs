@@ -1,9 +1,7 @@
 using System.Collections;
 using System.Net;
 using RaftKv.Cli;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Support;
 using Replica = System.Func<string, System.Threading.Tasks.Task<string>>;
 
 namespace RaftKv.Released.Tests;

@@ -2,7 +2,6 @@ using System.Net;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using RaftKv.Hosting;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Released.Tests;

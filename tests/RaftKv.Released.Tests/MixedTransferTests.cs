@@ -1,9 +1,7 @@
 using System.Net;
 using System.Text;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Released.Tests;
 

@@ -1,6 +1,4 @@
 using System.Collections.Concurrent;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Released.Tests;
 

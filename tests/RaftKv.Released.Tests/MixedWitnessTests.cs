@@ -1,9 +1,7 @@
 using System.Net;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Support;
 using Member = System.Func<string, System.Threading.Tasks.Task>;
 
 namespace RaftKv.Released.Tests;

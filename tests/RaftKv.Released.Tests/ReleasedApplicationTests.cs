@@ -5,7 +5,6 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Released.Tests;
 

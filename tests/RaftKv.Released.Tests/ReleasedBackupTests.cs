@@ -1,4 +1,3 @@
-using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 
 namespace RaftKv.Released.Tests;

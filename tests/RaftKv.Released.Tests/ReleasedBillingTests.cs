@@ -1,7 +1,6 @@
 using System.Globalization;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Released.Tests;
 

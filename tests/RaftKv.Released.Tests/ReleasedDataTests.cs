@@ -1,7 +1,6 @@
 using System.Globalization;
 using RaftKv.Coordination;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;

@@ -8,7 +8,7 @@ internal sealed class ReleasedFiles : IDisposable
 {
     private static readonly string Folder = Path.Combine(AppContext.BaseDirectory, "Released");
 
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftkv-released-");
+    private readonly TemporaryFolder _directory = new();
 
     /// <summary>Copies a store, with what the release saw in it, or a single file.</summary>
     public ReleasedFiles(string release, params string[] names)
@@ -63,14 +63,16 @@ internal sealed class ReleasedFiles : IDisposable
     /// <summary>Opens one of a release's archives.</summary>
     public static ZipArchive Open(string release, string archive) => ZipFile.OpenRead(Path.Combine(Folder, release, archive));
 
-    public string PathOf(string name) => Path.Combine(_directory.FullName, name);
+    public string PathOf(string name) => Path.Combine(_directory.Path, name);
 
     /// <summary>What the release itself saw in one of its stores.</summary>
     public string Seen(string store) => File.ReadAllText(PathOf(store + ".txt"));
 
     /// <summary>The revisions of a backup chain that the release has described.</summary>
     public long[] SavedRevisions(string chain) =>
-        [.. _directory.EnumerateFiles($"{chain}.*.txt").Select(file => long.Parse(file.Name.Split('.')[1], CultureInfo.InvariantCulture)).Distinct()];
+    [
+        .. _directory.Info.EnumerateFiles($"{chain}.*.txt").Select(file => long.Parse(file.Name.Split('.')[1], CultureInfo.InvariantCulture)).Distinct(),
+    ];
 
     /// <summary>Restores a revision of a backup chain, or with 0 its newest state, and opens the result.</summary>
     public Task<KeyValueStore> RestoreAsync(string chain, long revision, string? key = null)
@@ -80,7 +82,7 @@ internal sealed class ReleasedFiles : IDisposable
         return KeyValueStore.OpenAsync(options);
     }
 
-    public void Dispose() => _directory.Delete(recursive: true);
+    public void Dispose() => _directory.Dispose();
 
     // Most of a log is space that was never written: it becomes a hole.
     private static void Copy(ZipArchiveEntry entry, string path)

@@ -1,6 +1,5 @@
 using RaftKv.Client;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Released.Tests;
 

@@ -3,7 +3,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using RaftKv.Hosting;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Released.Tests;

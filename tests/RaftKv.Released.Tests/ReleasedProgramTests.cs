@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using System.IO.Compression;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Released.Tests;
 

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using RaftKv.Hosting.Jobs;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Released.Tests;
 

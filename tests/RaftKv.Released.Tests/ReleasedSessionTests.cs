@@ -3,7 +3,6 @@ using System.Diagnostics.Metrics;
 using System.Globalization;
 using Microsoft.Extensions.Logging;
 using RaftKv.Housekeeping;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Transactions;
 

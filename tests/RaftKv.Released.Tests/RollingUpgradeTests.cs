@@ -4,8 +4,6 @@ using System.Net;
 using System.Text.Json.Nodes;
 using RaftKv.Client;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 using RaftKv.Watch;
 
 namespace RaftKv.Released.Tests;

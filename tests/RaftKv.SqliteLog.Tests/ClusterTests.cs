@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.SqliteLog;
 using RaftKv.SqliteLog.Tests.Support;
 using RaftKv.Storage.Mvcc;

@@ -1,10 +1,8 @@
 using System.Net;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.SqliteLog.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.SqliteLog.Tests;
 

@@ -2,13 +2,11 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using RaftKv.Hosting;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Samples.SqliteLog;
 using RaftKv.SqliteLog.Tests.Support;
 using RaftKv.Storage;
 using RaftKv.Storage.Wal;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.SqliteLog.Tests;
 

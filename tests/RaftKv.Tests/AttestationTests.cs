@@ -1,6 +1,4 @@
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
-using RaftKv.Tests.Support;
 using RaftKv.Watch;
 
 namespace RaftKv.Tests;

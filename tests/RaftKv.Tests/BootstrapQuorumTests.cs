@@ -1,10 +1,8 @@
 using System.Net;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Testing.Network;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests;
 

@@ -2,10 +2,8 @@ using System.IO.Pipelines;
 using System.Net;
 using System.Threading.Channels;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests;
 

@@ -1,9 +1,7 @@
 using System.Globalization;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests;
 

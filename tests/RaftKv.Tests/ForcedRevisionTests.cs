@@ -1,10 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Testing.Disk;
-using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Tests;

@@ -1,8 +1,6 @@
 using System.Text;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Testing.Disk;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests;
 

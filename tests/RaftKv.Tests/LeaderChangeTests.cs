@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests;
 

@@ -1,10 +1,7 @@
 using RaftKv.Commands;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
-using RaftKv.Storage.Tests.Wal;
 using RaftKv.Testing.Disk;
-using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Tests;

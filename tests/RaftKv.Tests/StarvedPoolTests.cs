@@ -1,9 +1,7 @@
 using System.Diagnostics;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 using RaftKv.Raft;
 using RaftKv.Tests.Objects;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests;
 

@@ -2,12 +2,10 @@ using System.Net;
 using System.Net.Sockets;
 using RaftKv.Commands;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Testing.Disk;
-using RaftKv.Tests.Support;
 using RaftKv.Watch;
 
 namespace RaftKv.Tests;

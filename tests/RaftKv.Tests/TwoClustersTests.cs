@@ -1,9 +1,7 @@
 using System.Net;
 using System.Text.RegularExpressions;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests;
 
@@ -11,7 +9,7 @@ namespace RaftKv.Tests;
 public sealed class TwoClustersTests : IAsyncDisposable
 {
     private readonly TemporaryFolder _folder = new();
-    private readonly RecordingLogger _log = new();
+    private readonly LineLogger _log = new();
     private readonly Dictionary<NodeId, EndPoint> _members = [];
     private readonly Dictionary<int, KeyValueStore> _stores = [];
     private readonly Dictionary<int, string> _names = [];
@@ -103,7 +101,7 @@ public sealed class TwoClustersTests : IAsyncDisposable
         _folder.Dispose();
     }
 
-    private string[] Reported(int eventId, string by) => [.. _log.Lines(eventId).Where(line => line.StartsWith(by, StringComparison.Ordinal))];
+    private string[] Reported(int eventId, string by) => [.. _log.LinesOf(eventId).Where(line => line.StartsWith(by, StringComparison.Ordinal))];
 
     private string DirectoryOf(int member) => Path.Combine(_folder.Path, $"{member}");
 

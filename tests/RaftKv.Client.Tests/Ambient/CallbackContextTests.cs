@@ -1,7 +1,6 @@
 using System.Text;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 
 namespace RaftKv.Client.Tests.Ambient;

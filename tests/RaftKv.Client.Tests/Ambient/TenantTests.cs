@@ -1,6 +1,5 @@
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Client.Tests.Ambient;
 

@@ -6,10 +6,7 @@ using Microsoft.Extensions.Logging;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
 using RaftKv.Etcd;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Hosting;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 using RaftKv.Watch;
 
 namespace RaftKv.Client.Tests.Observers;

@@ -1,7 +1,5 @@
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Coordination;
 
 namespace RaftKv.Client.Tests.Queues;
 

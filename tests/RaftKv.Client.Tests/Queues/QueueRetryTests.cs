@@ -1,6 +1,5 @@
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
-using RaftKv.Tests.Coordination;
 using RaftKv.Transactions;
 
 namespace RaftKv.Client.Tests.Queues;

@@ -8,10 +8,8 @@ using Microsoft.Extensions.Hosting;
 using RaftKv.Cli;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
 using RaftKv.Hosting;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Client.Tests.Queues;
 

@@ -4,10 +4,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using RaftKv.Etcd;
-using RaftKv.Etcd.Tests.Support;
 using RaftKv.Node.Limits;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Client.Tests.Support;
 

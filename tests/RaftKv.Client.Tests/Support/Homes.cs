@@ -1,7 +1,4 @@
 using RaftKv.Client.Tests.Support;
-using RaftKv.Etcd.Tests.Support;
-using RaftKv.Hosting.Tests;
-using RaftKv.Node.Tests.Support;
 using RaftKv.SqliteLog.Tests.Support;
 
 [assembly: AssemblyFixture(typeof(Homes))]
@@ -41,7 +38,7 @@ public sealed class Homes : IAsyncDisposable
 
     private static readonly string[] Flags = ["--experimental-watch-progress-notify-interval=100ms"];
 
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftkv-client-");
+    private readonly TemporaryFolder _directory = new();
     private readonly Dictionary<Home, IKeyValueStore> _stores = [];
     private readonly Dictionary<Home, Uri> _addresses = [];
     private readonly List<IAsyncDisposable> _open = [];
@@ -73,7 +70,7 @@ public sealed class Homes : IAsyncDisposable
         }
         if (home == Home.Embedded)
         {
-            KeyValueStore store = await KeyValueStore.OpenAsync(new() { DataDirectory = _directory.FullName, RequestTimeout = Until.WaitLimit });
+            KeyValueStore store = await KeyValueStore.OpenAsync(new() { DataDirectory = _directory.Path, RequestTimeout = Until.WaitLimit });
             _open.Add(store);
             return _stores[home] = store;
         }
@@ -95,6 +92,6 @@ public sealed class Homes : IAsyncDisposable
     {
         foreach (IAsyncDisposable one in Enumerable.Reverse(_open))
             await one.DisposeAsync();
-        _directory.Delete(recursive: true);
+        _directory.Dispose();
     }
 }

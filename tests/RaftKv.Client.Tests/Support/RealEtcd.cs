@@ -1,5 +1,3 @@
-using RaftKv.Etcd.Tests.Support;
-
 namespace RaftKv.Client.Tests.Support;
 
 /// <summary>The etcd to compare with: the one that <c>RAFTKV_ETCD</c> names, else the one that is installed.</summary>

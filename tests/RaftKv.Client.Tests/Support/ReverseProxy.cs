@@ -1,7 +1,4 @@
 using System.Diagnostics;
-using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Client.Tests.Support;
 

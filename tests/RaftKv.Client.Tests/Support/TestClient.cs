@@ -1,5 +1,3 @@
-using RaftKv.Node.Tests.Support;
-
 namespace RaftKv.Client.Tests.Support;
 
 /// <summary>Creates clients whose requests do not time out when the machine stalls.</summary>

@@ -1,5 +1,4 @@
 using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Network;
 using YamlDotNet.RepresentationModel;
 

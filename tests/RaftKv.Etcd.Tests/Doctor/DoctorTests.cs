@@ -1,10 +1,8 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Doctor;
 

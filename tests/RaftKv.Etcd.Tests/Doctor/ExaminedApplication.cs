@@ -1,10 +1,8 @@
 using System.Net;
 using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Doctor;
 

@@ -1,11 +1,9 @@
 using System.Net;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Recovery;
 

@@ -1,8 +1,6 @@
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.EtcdFiles.Snapshots;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Recovery;
 

@@ -1,10 +1,8 @@
 using System.Net;
 using System.Text;
 using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Wal;
-using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Etcd.Tests.Recovery;

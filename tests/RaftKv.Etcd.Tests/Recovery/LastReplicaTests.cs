@@ -1,5 +1,4 @@
 using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
 using static RaftKv.Etcd.Tests.Recovery.LastReplica;
 
 namespace RaftKv.Etcd.Tests.Recovery;

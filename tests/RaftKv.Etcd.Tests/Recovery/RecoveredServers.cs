@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Recovery;
 

@@ -1,7 +1,6 @@
 using System.Net;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 
 namespace RaftKv.Etcd.Tests.Recovery;

@@ -3,14 +3,12 @@ using System.Net;
 using System.Text.Json.Nodes;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Samples.SqliteLog;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Local;
 using RaftKv.Storage.Mvcc;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Recovery;
 

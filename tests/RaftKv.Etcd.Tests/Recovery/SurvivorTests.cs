@@ -3,10 +3,7 @@ using System.IO.Compression;
 using System.Net;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
-using RaftKv.Released.Tests;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Recovery;
 

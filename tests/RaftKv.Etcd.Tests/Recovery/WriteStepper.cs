@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.InteropServices;
 using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Recovery;
 

@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using RaftKv.Client;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Transport;
 
 namespace RaftKv.Etcd.Tests.Security;

@@ -10,7 +10,6 @@ using RaftKv.Etcd.Users;
 using RaftKv.Etcd.Wire;
 using RaftKv.Etcd.Wire.Concurrency;
 using RaftKv.Etcd.Wire.Stored;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Testing;
 
 namespace RaftKv.Etcd.Tests.Security;

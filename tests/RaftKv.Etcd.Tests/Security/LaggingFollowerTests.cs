@@ -1,6 +1,5 @@
 using Grpc.Core;
 using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Security;
 

@@ -7,7 +7,6 @@ using System.Text.Json.Nodes;
 using RaftKv.Client;
 using RaftKv.Client.Administration;
 using RaftKv.Etcd.Tests.Support;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Transport;
 
 namespace RaftKv.Etcd.Tests.Security;
@@ -25,7 +24,7 @@ public sealed class WithdrawalTests
         string both = File.ReadAllText(kept["ca.crt"]) + "\n" + File.ReadAllText(removed["ca.crt"]);
         File.WriteAllText(kept["roots.crt"], both);
         File.WriteAllText(removed["roots.crt"], both);
-        RaftKv.Tests.Support.LineLogger reloads = new();
+        LineLogger reloads = new();
         PemCertificateSource Source(CertificateFolder files) =>
             new(files["peer.crt"], files["peer.key"], files["roots.crt"], null, reloads) { AcceptsUnnamed = true, LookInterval = TimeSpan.Zero };
         await using EmbeddedMembers cluster =
@@ -125,7 +124,7 @@ public sealed class WithdrawalTests
     [Fact]
     public async Task A_watch_continues_when_a_change_to_other_roles_invalidates_its_token()
     {
-        using RaftKv.Tests.Support.TemporaryFolder folder = new();
+        using TemporaryFolder folder = new();
         string key = Path.Combine(folder.Path, "jwt.key");
         File.WriteAllText(key, "the key for tokens");
         await using TestServer server = await TestServer.StartAsync("--bcrypt-cost=4", $"--auth-token=jwt,sign-method=HS256,priv-key={key}");

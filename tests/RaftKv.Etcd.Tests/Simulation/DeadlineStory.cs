@@ -7,7 +7,6 @@ using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Telemetry;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 
 namespace RaftKv.Etcd.Tests.Simulation;

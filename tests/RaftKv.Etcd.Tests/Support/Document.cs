@@ -13,25 +13,18 @@ internal static class Document
     {
         foreach (string program in (string[])["etcdctl", "jq", "curl", "openssl"])
             Programs.Require(program);
-        DirectoryInfo work = Directory.CreateTempSubdirectory("raftkv-document-");
-        try
-        {
-            // Called by the name etcd, the program is a server at once.
-            DirectoryInfo programs = work.CreateSubdirectory("bin");
-            File.CreateSymbolicLink(Path.Combine(programs.FullName, "etcd"), Path.Combine(AppContext.BaseDirectory, "RaftKv.Cli"));
-            ProcessStartInfo start = new(Programs.Require("bash"));
-            start.Environment["PATH"] = $"{programs.FullName}:{start.Environment["PATH"]}";
-            start.Environment["PKI"] = files.Path;
-            start.Environment["WORK"] = work.FullName;
-            foreach ((string name, string value) in variables)
-                start.Environment[name] = value;
-            string script = Path.Combine(AppContext.BaseDirectory, "Documents", document + ".sh");
-            (int exitCode, string output) = await Programs.RunAsync(start, ["-exo", "pipefail", script]);
-            Assert.True(exitCode == 0, output);
-        }
-        finally
-        {
-            work.Delete(recursive: true);
-        }
+        using TemporaryFolder work = new();
+        // Called by the name etcd, the program is a server at once.
+        DirectoryInfo programs = work.Info.CreateSubdirectory("bin");
+        File.CreateSymbolicLink(Path.Combine(programs.FullName, "etcd"), Path.Combine(AppContext.BaseDirectory, "RaftKv.Cli"));
+        ProcessStartInfo start = new(Programs.Require("bash"));
+        start.Environment["PATH"] = $"{programs.FullName}:{start.Environment["PATH"]}";
+        start.Environment["PKI"] = files.Path;
+        start.Environment["WORK"] = work.Path;
+        foreach ((string name, string value) in variables)
+            start.Environment[name] = value;
+        string script = Path.Combine(AppContext.BaseDirectory, "Documents", document + ".sh");
+        (int exitCode, string output) = await Programs.RunAsync(start, ["-exo", "pipefail", script]);
+        Assert.True(exitCode == 0, output);
     }
 }

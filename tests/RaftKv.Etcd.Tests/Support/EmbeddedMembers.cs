@@ -1,9 +1,7 @@
 using System.Net;
 using RaftKv.Cli;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Support;
 

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Support;
 

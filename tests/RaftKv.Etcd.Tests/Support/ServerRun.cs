@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using RaftKv.Cli;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Support;
 

@@ -1,9 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
-using RaftKv.Client.Tests.Ambient;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Tests.Queues;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests.Ambient;
 

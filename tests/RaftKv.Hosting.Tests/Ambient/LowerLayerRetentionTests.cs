@@ -1,11 +1,8 @@
-using RaftKv.Client.Tests.Ambient;
 using RaftKv.Hosting.Tests.Nodes;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Storage.Local;
 using RaftKv.Storage.Mvcc;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests.Ambient;
 

@@ -1,6 +1,4 @@
-using RaftKv.Client.Tests.Ambient;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 
 namespace RaftKv.Hosting.Tests.Ambient;

@@ -1,8 +1,5 @@
 using System.Collections.Concurrent;
 using RaftKv.Client;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Coordination;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests.Boundary;
 

@@ -1,9 +1,6 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Coordination;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests.Boundary;
 

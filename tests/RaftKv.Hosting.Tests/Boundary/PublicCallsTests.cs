@@ -1,6 +1,5 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
-using RaftKv.Tidy;
 
 namespace RaftKv.Hosting.Tests.Boundary;
 

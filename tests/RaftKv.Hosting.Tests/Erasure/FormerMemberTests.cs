@@ -1,8 +1,6 @@
 using System.Collections;
 using RaftKv.Cli;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests.Erasure;
 

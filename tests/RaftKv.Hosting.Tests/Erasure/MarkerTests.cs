@@ -7,13 +7,11 @@ using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Cli;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 using RaftKv.Raft;
 using RaftKv.Records;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Tests.Objects;
-using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Tests.Erasure;

@@ -1,6 +1,3 @@
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
-
 namespace RaftKv.Hosting.Tests.Erasure;
 
 /// <summary>A restore warns if it brings erased data back.</summary>

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using RaftKv.Hosting.Jobs;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Transactions;
 using static RaftKv.Hosting.Tests.Jobs.JobFleet;
 

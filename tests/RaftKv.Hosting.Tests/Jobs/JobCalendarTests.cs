@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using RaftKv.Hosting.Jobs;
-using RaftKv.Node.Tests.Support;
 using static RaftKv.Hosting.Tests.Jobs.JobFleet;
 
 namespace RaftKv.Hosting.Tests.Jobs;

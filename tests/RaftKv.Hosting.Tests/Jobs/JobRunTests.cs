@@ -8,9 +8,7 @@ using Microsoft.Extensions.Logging;
 using RaftKv.Client;
 using RaftKv.Etcd;
 using RaftKv.Hosting.Jobs;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Coordination;
 using RaftKv.Transactions;
 using static RaftKv.Hosting.Tests.Jobs.JobFleet;
 

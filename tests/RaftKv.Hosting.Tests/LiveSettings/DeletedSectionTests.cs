@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using RaftKv.Node.Tests.Support;
 using static RaftKv.Hosting.Tests.LiveSettings.SettingsReplica;
 
 namespace RaftKv.Hosting.Tests.LiveSettings;

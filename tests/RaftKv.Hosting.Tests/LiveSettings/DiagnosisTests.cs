@@ -1,7 +1,6 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using RaftKv.Node.Tests.Support;
 using RaftKv.WebConsole;
 
 namespace RaftKv.Hosting.Tests.LiveSettings;

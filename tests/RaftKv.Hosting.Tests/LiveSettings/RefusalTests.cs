@@ -44,7 +44,7 @@ public sealed class RefusalTests
 
         // The value must arrive alone, because the search among several changes tries it again anyway.
         await WriteAsync(store, "Pool/Min=2");
-        await Node.Tests.Support.Until.True(() => calls > 0, "the listener is called");
+        await Until.True(() => calls > 0, "the listener is called");
         await replica.EditAsync("");
 
         Assert.Equal((expected, health), (replica.Describe("Pool"), await replica.CheckHealthAsync()));
@@ -109,7 +109,7 @@ public sealed class RefusalTests
 
         await using SettingsReplica replica = await StartAsync(store, static _ => { }, "settings");
         await WriteAsync(store, "Pool/Min=3");
-        await Node.Tests.Support.Until.True(() => replica.Configuration[":Pool:Min"] == "3", "the change is there");
+        await Until.True(() => replica.Configuration[":Pool:Min"] == "3", "the change is there");
 
         Assert.Matches("settings/Pool/M.*slash", Assert.Single(replica.Logged(381)));
     }

@@ -6,8 +6,6 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Primitives;
 using RaftKv.Client;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Coordination;
 using static RaftKv.Hosting.Tests.LiveSettings.SettingsReplica;
 
 namespace RaftKv.Hosting.Tests.LiveSettings;

@@ -1,5 +1,3 @@
-using RaftKv.Node.Tests.Support;
-
 namespace RaftKv.Hosting.Tests.Logins;
 
 /// <summary>A rolling deployment of the manual's application. The test is the load balancer.</summary>

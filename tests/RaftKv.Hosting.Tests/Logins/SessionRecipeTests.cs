@@ -1,7 +1,6 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Hosting.Tests.Logins;
 

@@ -6,7 +6,6 @@ using Microsoft.AspNetCore.Hosting;
 using OpenTelemetry;
 using OpenTelemetry.Exporter;
 using OpenTelemetry.Metrics;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Hosting.Tests.Metrics;

@@ -3,7 +3,6 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Time.Testing;
 using RaftKv.Client;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
 using static RaftKv.Hosting.Tests.Metrics.OtlpReceiver;
 
 namespace RaftKv.Hosting.Tests.Metrics;

@@ -5,9 +5,7 @@ using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests.Nodes;
 

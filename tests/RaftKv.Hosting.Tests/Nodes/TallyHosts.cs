@@ -1,7 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Hosting.Tests.Nodes;
 

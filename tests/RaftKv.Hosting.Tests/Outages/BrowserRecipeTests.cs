@@ -6,7 +6,6 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Testing;
 
 namespace RaftKv.Hosting.Tests.Outages;

@@ -5,8 +5,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using RaftKv.Client;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 using RaftKv.Watch;
 

@@ -3,9 +3,7 @@ using System.Reflection;
 using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
 using Microsoft.Extensions.Time.Testing;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Testing;
-using RaftKv.Tests.Coordination;
 
 namespace RaftKv.Hosting.Tests.Outages;
 

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using RaftKv.Tests.Coordination;
 using RaftKv.Watch;
 
 namespace RaftKv.Hosting.Tests.Outages;

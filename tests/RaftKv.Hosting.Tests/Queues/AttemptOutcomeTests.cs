@@ -1,11 +1,8 @@
 using System.Diagnostics;
-using Microsoft.Extensions.Logging;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Queues;
 using RaftKv.Housekeeping;
 using RaftKv.Testing.World;
-using RaftKv.Tests.Coordination;
-using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 using static RaftKv.Hosting.Tests.Queues.QueueReplicas;
 
@@ -182,7 +179,7 @@ public sealed class AttemptOutcomeTests
     [InlineData("""{"a": thunter2}""")]
     public void The_value_of_an_unreadable_item_is_in_no_log_and_no_reason(string json) => SimulatedMember.Run(async member =>
     {
-        ExceptionLogger log = new();
+        LineLogger log = new() { IncludesExceptions = true };
         await member.Store.Queues.EnqueueAsync(Name, KeyRange.ToUtf8(json));
 
         QueueHandlerOptions options = new() { AttemptsMax = 2 };
@@ -246,18 +243,5 @@ public sealed class AttemptOutcomeTests
     {
         list.Add(value);
         return true;
-    }
-
-    private sealed class ExceptionLogger : ILogger
-    {
-        public List<string> Lines { get; } = [];
-
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-            Lines.Add($"{formatter(state, exception)} {exception}");
     }
 }

@@ -1,6 +1,4 @@
 using RaftKv.Coordination;
-using RaftKv.Tests.Coordination;
-using RaftKv.Tests.Support;
 using static RaftKv.Hosting.Tests.Queues.QueueReplicas;
 
 namespace RaftKv.Hosting.Tests.Queues;

@@ -1,5 +1,3 @@
-using RaftKv.Tests.Coordination;
-using RaftKv.Tests.Support;
 using static RaftKv.Hosting.Tests.Queues.QueueReplicas;
 
 namespace RaftKv.Hosting.Tests.Queues;

@@ -1,6 +1,4 @@
 using Microsoft.Extensions.Time.Testing;
-using RaftKv.Tests.Coordination;
-using RaftKv.Tests.Support;
 using static RaftKv.Hosting.Tests.Queues.QueueReplicas;
 
 namespace RaftKv.Hosting.Tests.Queues;

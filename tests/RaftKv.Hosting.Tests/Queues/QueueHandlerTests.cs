@@ -8,9 +8,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Queues;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Testing;
-using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Tests.Queues;

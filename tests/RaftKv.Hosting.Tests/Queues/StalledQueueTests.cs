@@ -3,10 +3,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Time.Testing;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Work;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Operations;
-using RaftKv.Tests.Coordination;
-using RaftKv.Tests.Support;
 using static RaftKv.Hosting.Tests.Queues.QueueReplicas;
 
 namespace RaftKv.Hosting.Tests.Queues;

@@ -1,6 +1,3 @@
-using RaftKv.Hosting.Tests;
-using RaftKv.Tests.Support;
-
 namespace RaftKv.Integrations.Tests.Caching;
 
 /// <summary>An application that uses version 11 of Microsoft's package, whose base class ends a miss with <c>SetAsync</c>.</summary>

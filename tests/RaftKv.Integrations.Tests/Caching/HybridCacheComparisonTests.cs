@@ -3,8 +3,6 @@ using Microsoft.Extensions.Caching.Memory;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Hosting;
 using RaftKv.Integrations.Tests.Support;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Coordination;
 
 namespace RaftKv.Integrations.Tests.Caching;
 

@@ -5,10 +5,8 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
 using RaftKv.Hosting;
 using RaftKv.Integrations.Tests.Support;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Testing;
-using RaftKv.Tests.Coordination;
 using ZiggyCreatures.Caching.Fusion;
 using ZiggyCreatures.Caching.Fusion.Backplane;
 

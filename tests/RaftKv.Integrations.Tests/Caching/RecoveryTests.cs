@@ -3,8 +3,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
 using RaftKv.Hosting;
 using RaftKv.Integrations.Tests.Support;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Coordination;
 using ZiggyCreatures.Caching.Fusion;
 
 namespace RaftKv.Integrations.Tests.Caching;

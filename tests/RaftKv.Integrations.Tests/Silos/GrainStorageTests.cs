@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Storage;
-using RaftKv.Tests.Coordination;
 
 namespace RaftKv.Integrations.Tests.Silos;
 

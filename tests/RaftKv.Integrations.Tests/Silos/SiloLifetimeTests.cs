@@ -5,9 +5,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using RaftKv.Hosting;
 using RaftKv.Integrations.Tests.Support;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Coordination;
 
 namespace RaftKv.Integrations.Tests.Silos;
 

@@ -1,8 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Messaging;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Coordination;
 
 namespace RaftKv.Integrations.Tests.Silos;
 

@@ -2,10 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
 using System.Text.RegularExpressions;
-using RaftKv.Hosting.Tests;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Integrations.Tests.Support;
 

@@ -4,7 +4,6 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Client;
 using RaftKv.Etcd;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Integrations.Tests.Support;

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Text.RegularExpressions;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Tests.Network.Buckets;
 

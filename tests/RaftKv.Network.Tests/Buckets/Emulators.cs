@@ -3,7 +3,6 @@ using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using Azure.Storage.Sas;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Tests.Network.Buckets;
 
@@ -14,7 +13,7 @@ public sealed class Emulators : IDisposable
 
     private const string AzureHost = $"{Clients.Account}.blob.test";
 
-    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("raftkv-buckets-");
+    private readonly TemporaryFolder _folder = new();
     private readonly List<HostProcess> _processes = [];
     private readonly HashSet<Service> _started = [];
 
@@ -22,7 +21,7 @@ public sealed class Emulators : IDisposable
     private readonly int _firstPort = Random.Shared.Next(12_000, 19_000);
     private Namespaces? _inside;
 
-    public string Folder => _folder.FullName;
+    public string Folder => _folder.Path;
 
     /// <summary>Reaches the servers in the namespace.</summary>
     public HttpClient Http => field ??= new HttpClient(NewHandler());
@@ -46,7 +45,7 @@ public sealed class Emulators : IDisposable
     {
         _processes.ForEach(static process => process.Dispose());
         _inside?.Dispose();
-        _folder.Delete(recursive: true);
+        _folder.Dispose();
         if (!_started.Contains(Service.S3))
             return;
         // SeaweedFS leaves its sockets behind. Its gRPC ports are 10,000 above the others.
@@ -115,7 +114,7 @@ public sealed class Emulators : IDisposable
               "credentials": [{"accessKey": "{{Clients.Account}}", "secretKey": "{{Clients.Secret}}"}]}]}
             """);
         HostProcess weed = Start(
-            Namespaces.Require("weed"), "server", $"-dir={_folder.CreateSubdirectory("weed")}", "-ip=127.0.0.1", "-ip.bind=127.0.0.1",
+            Namespaces.Require("weed"), "server", $"-dir={_folder.Info.CreateSubdirectory("weed")}", "-ip=127.0.0.1", "-ip.bind=127.0.0.1",
             "-master.telemetry=false", "-master.peers=none", "-master.volumeSizeLimitMB=64", "-volume.max=50", "-volume.minFreeSpace=0",
             "-s3", "-s3.config=s3.json", "-s3.port.iceberg=0", $"-s3.port={PortOf(Service.S3)}", $"-master.port={_firstPort + 2}",
             $"-volume.port={_firstPort + 3}", $"-filer.port={_firstPort + 4}");

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Text.RegularExpressions;
 using RaftKv.Backups.Buckets;
-using RaftKv.Node.Tests.Support;
 using static RaftKv.Tests.Network.Buckets.MockBucket;
 
 namespace RaftKv.Tests.Network.Buckets;

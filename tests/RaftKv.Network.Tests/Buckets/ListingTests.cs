@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
 using RaftKv.Backups;
-using RaftKv.Node.Tests.Support;
 using Page = RaftKv.Tests.Network.Buckets.PagedListing.Page;
 
 namespace RaftKv.Tests.Network.Buckets;

@@ -3,7 +3,6 @@ using RaftKv.Backups;
 using RaftKv.Backups.Buckets;
 using RaftKv.Backups.S3;
 using RaftKv.Encryption;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Threads;
 
 namespace RaftKv.Tests.Network.Buckets;

@@ -1,5 +1,4 @@
 using System.Net.Http.Json;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Tests.Network;
 

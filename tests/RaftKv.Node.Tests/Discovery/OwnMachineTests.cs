@@ -9,33 +9,26 @@ public sealed class OwnMachineTests
     [Fact]
     public async Task A_node_that_starts_later_joins_and_gets_every_command()
     {
-        DirectoryInfo folder = Directory.CreateTempSubdirectory("raftkv-test-");
+        using TemporaryFolder folder = new();
         using ReservedPort first = new(), second = new();
         RaftNodeOptions Options(string name, string peers) => new()
         {
-            DataDirectory = Path.Combine(folder.FullName, name),
+            DataDirectory = Path.Combine(folder.Path, name),
             Peers = peers,
             Voters = 1,
             LogSegmentBytes = 64 * 1024,
             RequestTimeout = Until.WaitLimit,
         };
-        try
-        {
-            await using RaftNode initialMember = await RaftNode.StartAsync(Options("a", $"{first.Address}"), new ListMachine(), Token);
-            await Until.True(() => initialMember.Status.IsReady, "it has founded");
-            await initialMember.ProposeAsync(new byte[] { 7 }, Token);
-            ListMachine machine = new();
+        await using RaftNode initialMember = await RaftNode.StartAsync(Options("a", $"{first.Address}"), new ListMachine(), Token);
+        await Until.True(() => initialMember.Status.IsReady, "it has founded");
+        await initialMember.ProposeAsync(new byte[] { 7 }, Token);
+        ListMachine machine = new();
 
-            await using RaftNode later = await RaftNode.StartAsync(Options("b", $"{first.Address},{second.Address}"), machine, Token);
+        await using RaftNode later = await RaftNode.StartAsync(Options("b", $"{first.Address},{second.Address}"), machine, Token);
 
-            await Until.True(() => machine.Commands is [[7]], "it has the command");
-            Assert.Equal(second.Address, later.ListenEndPoint);
-            Assert.NotEqual(initialMember.NodeId, later.NodeId);
-        }
-        finally
-        {
-            folder.Delete(recursive: true);
-        }
+        await Until.True(() => machine.Commands is [[7]], "it has the command");
+        Assert.Equal(second.Address, later.ListenEndPoint);
+        Assert.NotEqual(initialMember.NodeId, later.NodeId);
     }
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;

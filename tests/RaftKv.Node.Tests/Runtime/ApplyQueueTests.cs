@@ -13,7 +13,7 @@ public sealed class ApplyQueueTests
     [InlineData(true, Traits = ["Category", "Long"])]
     public async Task Neither_commands_nor_checkpoints_run_on_the_thread_pool(bool besideApply)
     {
-        using TestDirectory directory = new();
+        using TemporaryFolder directory = new();
         ThreadNotingMachine machine = new() { CheckpointsBesideApply = besideApply };
         RaftNodeOptions options = new() { DataDirectory = directory.Path, RequestTimeout = Until.WaitLimit };
         await using RaftNode node = await RaftNode.StartAsync(options, machine, Token);

@@ -15,7 +15,7 @@ public sealed class CallbackContractTests
     [InlineData("Checkpoint", true)]
     public async Task A_group_does_not_wait_for_a_tick_while_other_groups_block_all_threads(string callback, bool isParallel)
     {
-        using TestDirectory directory = new();
+        using TemporaryFolder directory = new();
         await using NodeHost host = await NodeHost.OpenAsync(
             new RaftNodeOptions { DataDirectory = directory.Path, TimeProvider = new ManualTime(), LogSegmentBytes = 1 << 20 }, Token);
         using Gate gate = new();

@@ -75,7 +75,7 @@ public sealed class ClusterIdentityTests
             "both say so");
     }
 
-    private static bool IsReported(TestCluster cluster, int eventId, string by, string text) => cluster.Log.Lines(eventId).Any(
+    private static bool IsReported(TestCluster cluster, int eventId, string by, string text) => cluster.Log.LinesOf(eventId).Any(
         line => line.StartsWith(by, StringComparison.Ordinal) && line.Contains(text, StringComparison.Ordinal));
 
     private static async Task<long> UntilIdentifiedAsync(TestCluster cluster)

@@ -26,10 +26,10 @@ public sealed class DamagedLogFileTests
         await cluster[1].ReadBarrierAsync(Token);
         await cluster[3].ReadBarrierAsync(Token);
         Assert.Equal(cluster.Machine(1).Commands.Take(Before + 110), cluster.Machine(3).Commands.Take(Before + 110));
-        Assert.Contains("entries", Assert.Single(cluster.Log.Lines(41)), StringComparison.Ordinal);
-        Assert.NotEmpty(cluster.Log.Lines(40));
-        Assert.Single(cluster.Log.Lines(42));
-        Assert.Empty(cluster.Log.Lines(43));
+        Assert.Contains("entries", Assert.Single(cluster.Log.LinesOf(41)), StringComparison.Ordinal);
+        Assert.NotEmpty(cluster.Log.LinesOf(40));
+        Assert.Single(cluster.Log.LinesOf(42));
+        Assert.Empty(cluster.Log.LinesOf(43));
         Assert.Equal(3, (await RestartedAsync(cluster, 3)).Status.NodeId.Value);
     }
 
@@ -53,7 +53,7 @@ public sealed class DamagedLogFileTests
         await cluster[1].ReadBarrierAsync(Token);
         await cluster[3].ReadBarrierAsync(Token);
         Assert.Equal(cluster.Machine(1).Commands.Take(Before + 25), cluster.Machine(3).Commands.Take(Before + 25));
-        Assert.Contains(".wal.damaged", Assert.Single(cluster.Log.Lines(43)), StringComparison.Ordinal);
+        Assert.Contains(".wal.damaged", Assert.Single(cluster.Log.LinesOf(43)), StringComparison.Ordinal);
         await WriteAsync(await RestartedAsync(cluster, 3), Before + 25, 5);
     }
 
@@ -70,7 +70,7 @@ public sealed class DamagedLogFileTests
         await cluster[1].ReadBarrierAsync(Token);
         await cluster[3].ReadBarrierAsync(Token);
         Assert.Equal(cluster.Machine(1).Commands, cluster.Machine(3).Commands);
-        Assert.Single(cluster.Log.Lines(44));
+        Assert.Single(cluster.Log.LinesOf(44));
     }
 
     // The state machine writes no checkpoint here, so it is restored from the log alone.

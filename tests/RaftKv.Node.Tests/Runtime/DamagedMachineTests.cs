@@ -32,7 +32,7 @@ public sealed class DamagedMachineTests
         Assert.Equal(cluster.Machine(1).Commands, cluster.Machine(3).Commands);
         Assert.Equal(1, Assert.IsType<TravellingList>(cluster.Machine(3)).Installed);
         Assert.Equal(2, new FileInfo(ListOf(cluster, 3) + MachineFiles.AsideSuffix).Length);
-        Assert.Contains("the list is cut", Assert.Single(cluster.Log.Lines(48)), StringComparison.Ordinal);
+        Assert.Contains("the list is cut", Assert.Single(cluster.Log.LinesOf(48)), StringComparison.Ordinal);
     }
 
     [Long]

@@ -11,7 +11,7 @@ public sealed class EarlyFaultTests
     [Fact]
     public async Task A_timer_that_fails_before_the_group_has_started_stops_the_node()
     {
-        using TestDirectory directory = new();
+        using TemporaryFolder directory = new();
         ITransport transport = DispatchProxy.Create<ITransport, IdleTransport>();
         SlowStart time = new(((IdleTransport)transport).Flushed.Task);
         RaftNodeOptions options = new()

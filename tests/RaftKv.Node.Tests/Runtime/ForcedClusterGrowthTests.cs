@@ -80,7 +80,7 @@ public sealed class ForcedClusterGrowthTests : ICommandResults
     [Fact, Long]
     public async Task A_host_joins_more_forced_groups_than_a_handshake_can_list()
     {
-        using TestDirectory directory = new();
+        using TemporaryFolder directory = new();
         using ReservedPort firstPort = new(), secondPort = new();
         // A group that the survivor's handshake omits is joined first, when the two hosts share no identity yet.
         GroupId[] groups = [.. Enumerable.Range(1, MemberIdentityInfo.GroupsPerHandshakeMax + 4).Reverse().Select(id => new GroupId(id))];

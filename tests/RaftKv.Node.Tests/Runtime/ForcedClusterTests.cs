@@ -34,7 +34,7 @@ public sealed class ForcedClusterTests
         Assert.True(cluster[1].Status.Raft.Term > new Term(1));
         Assert.Single(forced.Groups);
         await Until.True(
-            () => cluster.Log.Lines(23).Any(line => line.Contains("Node 1 closed the connection", StringComparison.Ordinal)),
+            () => cluster.Log.LinesOf(23).Any(line => line.Contains("Node 1 closed the connection", StringComparison.Ordinal)),
             "an old member was refused");
     }
 
@@ -77,7 +77,7 @@ public sealed class ForcedClusterTests
     [Fact]
     public void A_missing_directory_is_not_created()
     {
-        using TestDirectory directory = new();
+        using TemporaryFolder directory = new();
         string path = Path.Combine(directory.Path, "nobody");
         Assert.Equal(
             RaftKvError.WrongDirectory,

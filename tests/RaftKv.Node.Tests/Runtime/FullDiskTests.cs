@@ -13,7 +13,7 @@ public sealed class FullDiskTests
     public async Task A_node_with_a_full_disk_rejects_writes_and_resumes_when_space_is_freed()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
-        RecordingLogger log = new();
+        LineLogger log = new();
         RaftNodeOptions options = new()
         {
             Storage = disk.Root, TickInterval = TimeSpan.FromMilliseconds(10), LoggerFactory = log, RequestTimeout = Until.WaitLimit,
@@ -24,7 +24,7 @@ public sealed class FullDiskTests
         await Until.Bootstrapped(node);
         Fill(disk);
         Task<CommandResult> caught = node.ProposeAsync(new byte[] { 2 }, Token).AsTask();
-        await Until.True(() => log.Lines(45).Length == 1, "the disk is full");
+        await Until.True(() => log.LinesOf(45).Length == 1, "the disk is full");
         RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => node.ProposeAsync(new byte[] { 3 }, Token).AsTask());
         Assert.Equal((RaftKvError.NoSpace, WriteOutcome.NotApplied), (refusal.Error, refusal.Outcome));
         Assert.False(caught.IsCompleted);
@@ -34,7 +34,7 @@ public sealed class FullDiskTests
         await node.WaitForLeaderAsync(Token);
         await node.ProposeAsync(new byte[] { 4 }, Token);
         Assert.Equal([[1], [2], [4]], machine.Commands);
-        Assert.Single(log.Lines(46));
+        Assert.Single(log.LinesOf(46));
         disk.Crash();
         ListMachine after = new();
         RaftNodeOptions later = new() { Storage = disk.Root, RequestTimeout = options.RequestTimeout };
@@ -75,7 +75,7 @@ public sealed class FullDiskTests
     public async Task A_member_with_a_full_disk_can_still_stop()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
-        RecordingLogger log = new();
+        LineLogger log = new();
         RaftNodeOptions options = new()
         {
             Storage = disk.Root,
@@ -88,7 +88,7 @@ public sealed class FullDiskTests
         await Until.Bootstrapped(node);
         Fill(disk);
         Task<CommandResult> caught = node.ProposeAsync(new byte[] { 2 }, Token).AsTask();
-        await Until.True(() => log.Lines(45).Length == 1, "the disk is full");
+        await Until.True(() => log.LinesOf(45).Length == 1, "the disk is full");
         await node.DisposeAsync();
         RaftKvException unknown = await Assert.ThrowsAsync<RaftKvException>(() => caught);
         Assert.Equal(WriteOutcome.Unknown, unknown.Outcome);
@@ -100,7 +100,7 @@ public sealed class FullDiskTests
     public async Task A_group_stopped_on_a_full_disk_restarts_only_once_pending_writes_are_durable()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
-        RecordingLogger log = new();
+        LineLogger log = new();
         RaftNodeOptions options = new()
         {
             Storage = disk.Root,
@@ -116,7 +116,7 @@ public sealed class FullDiskTests
         await Until.Bootstrapped(node);
         Fill(disk);
         Task<CommandResult> caught = node.ProposeAsync(new byte[] { 2 }, Token).AsTask();
-        await Until.True(() => log.Lines(45).Length == 1, "the disk is full");
+        await Until.True(() => log.LinesOf(45).Length == 1, "the disk is full");
         await node.DisposeAsync();
         Assert.Equal(WriteOutcome.Unknown, (await Assert.ThrowsAsync<RaftKvException>(() => caught)).Outcome);
         RaftKvException early =

@@ -118,10 +118,10 @@ public sealed class InitialStateTests
 
         Directory.Delete(cluster.DirectoryOf(3), recursive: true);
         await cluster.StartAsync(3);
-        await Until.True(() => cluster.Log.Lines(171).Length > 0 || cluster.Machine(3).Count > 0, "the leader has decided");
+        await Until.True(() => cluster.Log.LinesOf(171).Length > 0 || cluster.Machine(3).Count > 0, "the leader has decided");
 
         Assert.Empty(cluster.Machine(3).Commands);
-        Assert.Contains(nameof(ISnapshotMachine), cluster.Log.Lines(171)[0], StringComparison.Ordinal);
+        Assert.Contains(nameof(ISnapshotMachine), cluster.Log.LinesOf(171)[0], StringComparison.Ordinal);
     }
 
     [Theory]
@@ -143,7 +143,7 @@ public sealed class InitialStateTests
     [Fact]
     public async Task With_Peers_an_empty_replica_gets_the_state_of_the_prepared_one()
     {
-        using TestDirectory folder = new();
+        using TemporaryFolder folder = new();
         using ReservedPort first = new(), second = new();
         RaftNodeOptions Options(ReservedPort port) => new()
         {
@@ -168,7 +168,7 @@ public sealed class InitialStateTests
     [Fact]
     public async Task Each_group_has_its_own_marker_which_a_repeated_call_and_forgetting_remove()
     {
-        using TestDirectory folder = new();
+        using TemporaryFolder folder = new();
         RaftNodeOptions options = new() { NodeId = new NodeId(1), DataDirectory = folder.Path };
         IEnumerable<string?> Markers() => Directory.GetFiles(folder.Path, "initial-state-*").Select(Path.GetFileName);
         Assert.Throws<InvalidOperationException>(() => ClusterRecovery.Found(

@@ -69,7 +69,7 @@ public sealed class InstalledPositionTests
     [InlineData(11, true)]
     public void After_a_crash_before_the_check_a_state_beyond_its_snapshot_is_rebuilt(long applied, bool isRebuilt)
     {
-        using TestDirectory folder = new();
+        using TemporaryFolder folder = new();
         using IStorageDirectory directory = OsDirectory.Open(folder.Path);
         using WriteAheadLog log = WriteAheadLog.Open(directory, new WalOptions());
         Configuration members = new([new NodeId(1), new NodeId(2)]);

@@ -37,7 +37,7 @@ public sealed class JoinTests
         await cluster[4].ReadBarrierAsync(Token);
         Assert.Equal([1], cluster.Machine(4).Commands.Select(command => BitConverter.ToInt32(command)));
         Assert.Equal(address, cluster[4].Members.List().Single(member => member.NodeId == new NodeId(4)).Address);
-        await Until.True(() => cluster.Log.Lines(JoinDone).Length == 1, "it is said once");
+        await Until.True(() => cluster.Log.LinesOf(JoinDone).Length == 1, "it is said once");
     }
 
     [Long]
@@ -54,7 +54,7 @@ public sealed class JoinTests
         await cluster[1].Members.AddAsync(new NodeId(3), await cluster.StartJoiningAsync(3), Token);
         await Until.True(() => IsVoter(cluster, 3, at: 3), "the node that was added votes");
 
-        Assert.Equal("", string.Join('\n', cluster.Log.Lines(21).Concat(cluster.Log.Lines(23))));
+        Assert.Equal("", string.Join('\n', cluster.Log.LinesOf(21).Concat(cluster.Log.LinesOf(23))));
     }
 
     [Long]
@@ -180,7 +180,7 @@ public sealed class JoinTests
 
     // Other reasons may be logged first, such as a missing leader.
     private static bool ReceivesReason(TestCluster cluster, string reason) =>
-        cluster.Log.Lines(JoinRefused).Any(line => line.Contains(reason, StringComparison.Ordinal));
+        cluster.Log.LinesOf(JoinRefused).Any(line => line.Contains(reason, StringComparison.Ordinal));
 
     private static bool IsVoter(TestCluster cluster, long id, long at) => cluster.Find(at) is { } node
         && node.Members.List().Any(member => member.NodeId == new NodeId(id) && member.Kind == MemberKind.Voter);

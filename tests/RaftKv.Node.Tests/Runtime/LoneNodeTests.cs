@@ -11,7 +11,7 @@ public sealed class LoneNodeTests : IDisposable
 {
     private static readonly TimeSpan RequestTime = Until.WaitLimit;
 
-    private readonly TestDirectory _directory = new();
+    private readonly TemporaryFolder _directory = new();
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 

@@ -40,7 +40,7 @@ public sealed class LostFileTests
     [InlineData(true, true)]
     public async Task With_a_separate_log_directory_the_loss_of_one_or_two_files_leaves_all_data_or_is_refused(bool isStore, bool hasCheckpoint)
     {
-        using TestDirectory logFolder = new();
+        using TemporaryFolder logFolder = new();
         await LoseFilesAsync(isStore, hasCheckpoint, pairs: false, logFolder.Path);
         await LoseFilesAsync(isStore, hasCheckpoint, pairs: true, logFolder.Path);
     }
@@ -53,7 +53,7 @@ public sealed class LostFileTests
         (_, Dictionary<string, byte[]> files) = await WriteAsync(isStore: true, hasCheckpoint: false);
         FileLoss[] log = [.. files.Keys.Select(path => new FileLoss(path, null)).Where(loss => loss.IsOfLog)];
         SimulatedDisk disk = FileLoss.DiskWith(FileLoss.Apply(files, hasMarker ? log : [.. log, new FileLoss(LogMarker, null)]));
-        using TestDirectory elsewhere = new();
+        using TemporaryFolder elsewhere = new();
 
         RaftKvException[] refusals =
         [

@@ -17,7 +17,7 @@ public sealed class MachineSubfolderTests
     [InlineData("memory")]
     public async Task A_damaged_database_in_a_subfolder_is_set_aside_and_rebuilt_each_time(string disk)
     {
-        using TestDirectory directory = new();
+        using TemporaryFolder directory = new();
         using IStorageDirectory root = disk switch
         {
             "real" => OsDirectory.Open(directory.Path),
@@ -90,7 +90,7 @@ public sealed class MachineSubfolderTests
     public void A_symbolic_link_is_not_a_subfolder()
     {
         Requires.SymbolicLinks();
-        using TestDirectory directory = new();
+        using TemporaryFolder directory = new();
         using IStorageDirectory root = OsDirectory.Open(directory.Path);
         using IStorageDirectory database = OpenDatabase(root);
         Directory.CreateSymbolicLink(Path.Combine(root.Path, "link"), database.Path);

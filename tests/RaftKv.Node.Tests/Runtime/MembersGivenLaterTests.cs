@@ -95,7 +95,7 @@ public sealed class MembersGivenLaterTests
 
         await cluster.StartAsync(3);
         await Until.True(
-            () => cluster.Log.Lines(21).Any(line => line.StartsWith("Node 3 ", StringComparison.Ordinal)
+            () => cluster.Log.LinesOf(21).Any(line => line.StartsWith("Node 3 ", StringComparison.Ordinal)
                 && line.Contains("does not belong to the cluster orders", StringComparison.Ordinal)
                 && line.Contains("add it with ClusterMembers.AddAsync", StringComparison.Ordinal)),
             "it is told what to do");

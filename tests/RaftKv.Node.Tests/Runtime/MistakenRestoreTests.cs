@@ -44,7 +44,7 @@ public sealed class MistakenRestoreTests
     [Fact]
     public async Task A_store_that_was_restored_alone_is_refused()
     {
-        using TestDirectory folder = new();
+        using TemporaryFolder folder = new();
         using ReservedPort first = new(), second = new(), third = new();
         ReservedPort[] ports = [first, second, third];
         KeyValueStoreOptions Options(int member) => new()

@@ -8,9 +8,9 @@ public sealed class PeersSettingTests : IAsyncDisposable
 {
     private const int Stalled = 33;
 
-    private readonly TestDirectory _directory = new();
+    private readonly TemporaryFolder _directory = new();
     private readonly ReservedPort[] _ports = [new(), new(), new()];
-    private readonly RecordingLogger _log = new();
+    private readonly LineLogger _log = new();
     private readonly RaftNode[] _nodes = new RaftNode[3];
     private readonly ListMachine[] _machines = new ListMachine[3];
 
@@ -25,7 +25,8 @@ public sealed class PeersSettingTests : IAsyncDisposable
         await StartAsync(0, hasPeers: false);
 
         await Until.True(
-            () => _log.Lines(Stalled).Any(line => line.Contains("neither Peers nor Listen is set", StringComparison.Ordinal)), "the cause is logged");
+            () => _log.LinesOf(Stalled).Any(line => line.Contains("neither Peers nor Listen is set", StringComparison.Ordinal)),
+            "the cause is logged");
         Assert.Contains("Restore the previous settings", _nodes[0].Status.NotReadyReason, StringComparison.Ordinal);
     }
 

@@ -68,7 +68,7 @@ public sealed class RequestCompletionSourceTests
     [Fact]
     public async Task A_caller_never_gets_the_result_of_another_request()
     {
-        using TestDirectory directory = new();
+        using TemporaryFolder directory = new();
         RaftNodeOptions options = new() { DataDirectory = directory.Path };
         await using RaftNode node = await RaftNode.StartAsync(options, new Echo(), TestContext.Current.CancellationToken);
         await node.WaitForLeaderAsync(TestContext.Current.CancellationToken);

@@ -31,7 +31,7 @@ public sealed class SameNodeIdTests
             await cluster[2].ProposeAsync(BitConverter.GetBytes(i), Token);
         Assert.Equal(before, cluster.Nodes.Take(3).Select(node => (int)node.Status.Raft.Term.Value));
         Assert.Null(second.Leader);
-        string[] connections = [.. Enumerable.Range(20, 10).SelectMany(id => cluster.Log.Lines(id))];
+        string[] connections = [.. Enumerable.Range(20, 10).SelectMany(id => cluster.Log.LinesOf(id))];
         Assert.True(connections.Length < 60, string.Join('\n', connections));
     }
 
@@ -51,17 +51,17 @@ public sealed class SameNodeIdTests
     [Fact]
     public void The_status_shows_a_conflict_by_the_time_it_is_logged()
     {
-        RecordingLogger log = new();
+        LineLogger log = new();
         ClusterConflictReporter conflicts = new(new NodeId(2), "orders", log, new ManualTime(), static () => null);
         string? status = null;
         log.Logged = () => status = conflicts.CurrentConflict;
 
         conflicts.ReportDuplicateMemberId("the other one connects to member 1", wasFoundByProbe: false);
 
-        Assert.Equal($"Node 2: {status}", Assert.Single(log.Lines(SameNodeId)));
+        Assert.Equal($"Node 2: {status}", Assert.Single(log.LinesOf(SameNodeId)));
     }
 
-    private static bool IsReported(TestCluster cluster, string text) => cluster.Log.Lines(SameNodeId).Any(
+    private static bool IsReported(TestCluster cluster, string text) => cluster.Log.LinesOf(SameNodeId).Any(
         line => line.StartsWith("Node 2: two processes claim to be member 2", StringComparison.Ordinal)
             && line.Contains(text, StringComparison.Ordinal));
 }

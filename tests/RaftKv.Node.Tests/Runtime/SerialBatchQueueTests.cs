@@ -63,14 +63,14 @@ public sealed class SerialBatchQueueTests
         TaskCompletionSource done = new();
         SerialBatchQueue<int> other = new(_pool, _ => done.SetResult(), _failures.Add);
         other.Add(1);
-        await Support.Until.True(
+        await Until.True(
             () =>
             {
                 _pool.AddThreadIfBlocked();
                 return done.Task.IsCompleted;
             },
             "the other work is done");
-        await Support.Until.True(() => stuck.All(queue => queue.QueueLength == 0), "each that is stuck has a thread");
+        await Until.True(() => stuck.All(queue => queue.QueueLength == 0), "each that is stuck has a thread");
         gate.Set();
         await Task.WhenAll(stuck.Select(queue => queue.StopAsync()));
         await _pool.StopAsync();
@@ -106,7 +106,7 @@ public sealed class SerialBatchQueueTests
             foreach (SerialBatchQueue<int> queue in queues)
                 queue.Add(round);
             for (int i = 0; i < queues.Length; i++)
-                Assert.True(await done.WaitAsync(Support.Until.WaitLimit, TestContext.Current.CancellationToken));
+                Assert.True(await done.WaitAsync(Until.WaitLimit, TestContext.Current.CancellationToken));
         }
         await Task.WhenAll(queues.Select(queue => queue.StopAsync()));
         await _pool.StopAsync();

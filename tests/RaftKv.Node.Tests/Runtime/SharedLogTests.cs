@@ -12,7 +12,7 @@ public sealed class SharedLogTests : IDisposable
 
     private readonly SimulatedDisk _disk = new(new SplittableRandom(1));
     private readonly SplittableRandom _random = new(2);
-    private readonly RecordingLogger _logger = new();
+    private readonly LineLogger _logger = new();
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -85,7 +85,7 @@ public sealed class SharedLogTests : IDisposable
         _disk.Corrupt(file, _disk.ReadFile(file).AsSpan().IndexOf(command));
 
         Task writing = WriteElsewhereAsync(host, segmentsMax: 3);
-        await Until.True(() => _logger.Lines(169).Any(line => line.Contains("of group 1 is damaged", StringComparison.Ordinal)), "the host warns");
+        await Until.True(() => _logger.LinesOf(169).Any(line => line.Contains("of group 1 is damaged", StringComparison.Ordinal)), "the host warns");
         await host.ForgetGroupAsync(new GroupId(1), Token);
         await writing;
     }

@@ -13,12 +13,12 @@ public sealed class SlowDiskTests
     public async Task A_slow_flush_is_logged_with_its_duration_at_most_twice_a_minute()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
-        (RecordingLogger log, FlushClock clock) = (new(), new());
+        (LineLogger log, FlushClock clock) = (new(), new());
         RaftNodeOptions options = new() { Storage = disk.Root, LoggerFactory = log, TimeProvider = clock, RequestTimeout = TimeSpan.FromHours(1) };
         await using RaftNode node = await RaftNode.StartAsync(options, new ListMachine(), Token);
         await node.ProposeAsync(new byte[] { 1 }, Token);
         await Until.Bootstrapped(node);
-        Assert.Empty(log.Lines(55));
+        Assert.Empty(log.LinesOf(55));
 
         disk.Faults = operation =>
         {
@@ -29,8 +29,8 @@ public sealed class SlowDiskTests
         while (clock.GetTimestamp() < 40_000)
             await node.ProposeAsync(new byte[] { 2 }, Token);
 
-        Assert.Equal(2, log.Lines(55).Length);
-        Assert.Contains("took 1300 ms", log.Lines(55)[0], StringComparison.Ordinal);
+        Assert.Equal(2, log.LinesOf(55).Length);
+        Assert.Contains("took 1300 ms", log.LinesOf(55)[0], StringComparison.Ordinal);
     }
 
     // This clock advances only during flushes. Its timers are the system's.

@@ -12,7 +12,7 @@ public sealed class TelemetryTests : IDisposable
 
     private static readonly TimeSpan RequestTime = Until.WaitLimit;
 
-    private readonly TestDirectory _directory = new();
+    private readonly TemporaryFolder _directory = new();
     private readonly string _cluster = Guid.NewGuid().ToString("N");
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;

@@ -26,7 +26,7 @@ public sealed class UpgradeTests
             await RestartAsync(cluster, id);
         }
         await Until.True(() => cluster.Nodes.All(node => node.Status.ActiveFormat == Second), "the format is active on all members");
-        int Activations() => cluster.Log.Lines(12).Count(line => line.Contains("log format 3.2 is active as of entry", StringComparison.Ordinal));
+        int Activations() => cluster.Log.LinesOf(12).Count(line => line.Contains("log format 3.2 is active as of entry", StringComparison.Ordinal));
         await Until.True(() => Activations() >= 3, "all members have logged it");
         Assert.Equal(3, Activations());
         await cluster[2].ProposeAsync(new byte[1], Token);

@@ -26,9 +26,9 @@ internal sealed partial record RecordedStart(string Outcome, string Writes)
 
     public static async Task<RecordedStart> RunAsync(string kind, string[] changes, string settings)
     {
-        using TestDirectory logDirectory = new();
+        using TemporaryFolder logDirectory = new();
         using ReservedPort port = new();
-        using RecordingLogger log = new();
+        using LineLogger log = new();
         SimulatedDisk disk = new PreparedDirectory(kind, Directory.CreateDirectory(logDirectory.Path).FullName, changes).Disk;
         // The forecast gets a copy, because a simulated disk creates every folder that is opened.
         SimulatedDisk copy = new PreparedDirectory(kind, logDirectory.Path, changes).Disk;
@@ -63,11 +63,11 @@ internal sealed partial record RecordedStart(string Outcome, string Writes)
             StopTimeout = TimeSpan.FromMilliseconds(5),
             LoggerFactory = log,
         });
-        outcome += string.Concat(WarningsOfStart.Where(id => log.Lines(id).Length > 0).Select(id => $" (event {id})"));
+        outcome += string.Concat(WarningsOfStart.Where(id => log.LinesOf(id).Length > 0).Select(id => $" (event {id})"));
         outcome = outcome.Replace(logDirectory.Path, "LOG", StringComparison.Ordinal).Replace('\\', '/');
         return new RecordedStart(LongNumber().Replace(outcome, "N"), LongNumber().Replace(string.Join(", ", writes), "N"))
         {
-            ForecastError = ForecastVerifier.Compare(forecast, settings, outcome, log.Lines(16).SingleOrDefault()?.Split("plan: ")[1]),
+            ForecastError = ForecastVerifier.Compare(forecast, settings, outcome, log.LinesOf(16).SingleOrDefault()?.Split("plan: ")[1]),
         };
     }
 

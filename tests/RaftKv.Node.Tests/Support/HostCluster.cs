@@ -12,7 +12,7 @@ internal sealed class HostCluster : IAsyncDisposable
     private readonly SortedList<long, ReservedPort> _ports = [];
     private readonly SortedList<long, NodeHost> _hosts = [];
     private readonly Dictionary<(long Host, long Group), ListMachine> _machines = [];
-    private readonly TestDirectory _directory = new();
+    private readonly TemporaryFolder _directory = new();
 
     public HostCluster(int hosts)
     {

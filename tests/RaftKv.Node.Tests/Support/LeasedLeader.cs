@@ -26,7 +26,7 @@ internal sealed class LeasedLeader : DrivenMember, IDisposable
         RaftCore core = new(new RaftOptions { Self = Self, Session = 1, LeaseReads = true }, restored, new SplittableRandom(5));
         _applier = new CommandApplier(Machine, Self, session: 1, LogIndex.Zero);
         Driver = new NodeDriver(new NodeDriverOptions { Self = Self, Session = 1 }, core, this, this, this, this);
-        NodeStatusPublisher publisher = new(new RecordingLogger().CreateLogger(""), _metrics, Self, default);
+        NodeStatusPublisher publisher = new(new LineLogger().CreateLogger(""), _metrics, Self, default);
         _runner = new GroupDriverRunner(
             () => Driver, static _ => null, publisher, () => 0, new LeaderLeaseClock(time, tick), new EntryMemoryLimiter(1 << 20, 1 << 20, 1 << 10));
         _runner.PublishStatus();

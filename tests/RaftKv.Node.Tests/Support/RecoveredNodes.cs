@@ -18,7 +18,7 @@ public enum JoinMethod
 /// <param name="bySnapshot">Whether the log is released early, so that they need a snapshot.</param>
 internal sealed class RecoveredNodes(JoinMethod method, bool bySnapshot) : RecoveredCluster, IAsyncDisposable
 {
-    private readonly TestDirectory _directory = new();
+    private readonly TemporaryFolder _directory = new();
     private readonly MemoryNetwork _network = new();
     private readonly ReservedPort[] _ports = [new(), new(), new()];
     private readonly List<ReservedPort> _formerPorts = [];

@@ -26,7 +26,7 @@ internal sealed class TcpMember : IAsyncDisposable
 
     public RecordingReceiver Received { get; } = new();
 
-    public RecordingLogger Log { get; init; } = new();
+    public LineLogger Log { get; init; } = new();
 
     public TcpTransport Transport => _transport ?? throw new InvalidOperationException("The member was not started.");
 

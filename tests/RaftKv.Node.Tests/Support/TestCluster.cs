@@ -65,9 +65,9 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <summary>Makes each member's machine, instead of the usual one.</summary>
     public Func<ListMachine>? NewMachine { get; init; }
 
-    public RecordingLogger Log { get; } = new();
+    public LineLogger Log { get; } = new();
 
-    public TestDirectory Directory { get; } = new();
+    public TemporaryFolder Directory { get; } = new();
 
     public IEnumerable<RaftNode> Nodes => _nodes.Values;
 

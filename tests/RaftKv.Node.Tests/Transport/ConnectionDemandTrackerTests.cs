@@ -40,7 +40,7 @@ public sealed class ConnectionDemandTrackerTests
                 },
                 "the connection is closed");
         }
-        Assert.Empty(one.Log.Lines(LostEvent));
+        Assert.Empty(one.Log.LinesOf(LostEvent));
         Assert.Equal(0, one.Received.Unreachable);
     }
 }

@@ -29,7 +29,7 @@ public sealed class FaultProxyTests : IAsyncDisposable
         await RunAsync(
             Damaging(new ProxyFaults { DamageChance = 0.05 }, "the checksum of a frame does not match"),
             Damaging(new ProxyFaults { DropChance = 0.05 }, ""));
-        await Until.True(() => Interlocked.Read(ref _counted) >= _cluster.Log.Lines(RefusedEvent).Length, "each refusal is counted");
+        await Until.True(() => Interlocked.Read(ref _counted) >= _cluster.Log.LinesOf(RefusedEvent).Length, "each refusal is counted");
     }
 
     [Long]
@@ -80,7 +80,7 @@ public sealed class FaultProxyTests : IAsyncDisposable
         _proxies.ForEach(proxy => proxy.Faults = faults);
         await Until.True(() => _proxies.Sum(proxy => proxy.Damaged) >= before + 20, "enough is damaged");
         await Until.True(
-            () => _cluster.Log.Lines(RefusedEvent).Any(line => line.EndsWith(reason, StringComparison.Ordinal)), "a refusal is logged");
+            () => _cluster.Log.LinesOf(RefusedEvent).Any(line => line.EndsWith(reason, StringComparison.Ordinal)), "a refusal is logged");
     };
 
     // Injects the faults in turn under writes, heals, and checks that every member has each acknowledged write exactly once.

@@ -38,10 +38,10 @@ public sealed class FormatHandshakeTests
         // Member 2 listens first. Otherwise member 1 could log a closed port before the refusal.
         two.Start((1, one.Address));
         one.Start((2, two.Address));
-        await Until.True(() => one.Log.Lines(23).Length > 0, "member 1 has refused");
-        Assert.Contains("its build supports log format 1.2 to 2.3, this member's 1.1", one.Log.Lines(23)[0], StringComparison.Ordinal);
-        await Until.True(() => one.Log.Lines(21).Length > 0, "member 1 was refused");
-        Assert.Contains("it refused us: its build supports log format 1.1", one.Log.Lines(21)[0], StringComparison.Ordinal);
+        await Until.True(() => one.Log.LinesOf(23).Length > 0, "member 1 has refused");
+        Assert.Contains("its build supports log format 1.2 to 2.3, this member's 1.1", one.Log.LinesOf(23)[0], StringComparison.Ordinal);
+        await Until.True(() => one.Log.LinesOf(21).Length > 0, "member 1 was refused");
+        Assert.Contains("it refused us: its build supports log format 1.1", one.Log.LinesOf(21)[0], StringComparison.Ordinal);
         Assert.Empty(one.Transport.PeerFormats);
     }
 

@@ -14,7 +14,7 @@ public sealed class ListenerTests
     public async Task A_wildcard_address_listens_on_both_address_families(string any)
     {
         Assert.SkipUnless(Socket.OSSupportsIPv6, "This machine has no IPv6.");
-        using TestDirectory directory = new();
+        using TemporaryFolder directory = new();
         await using RaftNode node = await StartAsync(new RaftNodeOptions { DataDirectory = directory.Path, Listen = new(IPAddress.Parse(any), 0) });
         Assert.Equal(IPAddress.Parse(any), node.ListenEndPoint!.Address);
         foreach (IPAddress own in (IPAddress[])[IPAddress.Loopback, IPAddress.IPv6Loopback])
@@ -24,7 +24,7 @@ public sealed class ListenerTests
     [Fact]
     public async Task Additional_addresses_are_served_and_released_and_one_in_use_is_reported()
     {
-        using TestDirectory directory = new();
+        using TemporaryFolder directory = new();
         using ReservedPort reserved = new();
         IPEndPoint second = new(Requires.SecondLoopbackAddress(), reserved.Address.Port);
         RaftNodeOptions Options(params IPEndPoint[] more) =>
@@ -45,7 +45,7 @@ public sealed class ListenerTests
     [Fact]
     public async Task A_connection_that_was_reset_before_it_was_accepted_does_not_stop_the_member()
     {
-        using TestDirectory directory = new();
+        using TemporaryFolder directory = new();
         using Socket listener = Loopback.Bind();
         listener.Listen();
         using (Socket reset = await Loopback.ConnectAsync(Loopback.AddressOf(listener)))

@@ -26,10 +26,10 @@ public sealed class ProtectionMismatchTests
 
             dialer.Start((2, listener.Address));
 
-            await Until.True(() => dialer.Log.Lines(LostEvent).Length > 0, "the dialer has failed");
-            Assert.Matches("same SharedSecret", $"{dialing} to {listening}: {dialer.Log.Lines(LostEvent)[0]}");
-            await Until.True(() => listener.Log.Lines(RefusedEvent).Any(NamesMismatch), $"{listening} names the mismatch with {dialing}");
-            Assert.DoesNotMatch(Marker, string.Join('\n', [.. dialer.Log.Lines(LostEvent), .. listener.Log.Lines(RefusedEvent)]));
+            await Until.True(() => dialer.Log.LinesOf(LostEvent).Length > 0, "the dialer has failed");
+            Assert.Matches("same SharedSecret", $"{dialing} to {listening}: {dialer.Log.LinesOf(LostEvent)[0]}");
+            await Until.True(() => listener.Log.LinesOf(RefusedEvent).Any(NamesMismatch), $"{listening} names the mismatch with {dialing}");
+            Assert.DoesNotMatch(Marker, string.Join('\n', [.. dialer.Log.LinesOf(LostEvent), .. listener.Log.LinesOf(RefusedEvent)]));
         }
 
         static bool NamesMismatch(string line) => line.Contains("same SharedSecret", StringComparison.Ordinal);

@@ -36,7 +36,7 @@ public sealed class SharedSecretTests : IAsyncDisposable
                 return !two.Received.Messages.IsEmpty;
             },
             "a message arrives");
-        Assert.DoesNotContain(Secret, string.Join(' ', one.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
+        Assert.DoesNotContain(Secret, string.Join(' ', one.Log.LinesOf(RefusedEvent)), StringComparison.Ordinal);
     }
 
     [Theory]
@@ -52,8 +52,8 @@ public sealed class SharedSecretTests : IAsyncDisposable
             await Task.Run(() => connector.Connect(one.Id, one.Address, ConnectionPurpose.Messages, default), Token);
         Assert.Null(connection);
         Assert.Equal($"it refused us: {reason}", reported);
-        await Until.True(() => one.Log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
-        Assert.Contains($": {reason}. ", Assert.Single(one.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
+        await Until.True(() => one.Log.LinesOf(RefusedEvent).Length > 0, "the refusal is logged");
+        Assert.Contains($": {reason}. ", Assert.Single(one.Log.LinesOf(RefusedEvent)), StringComparison.Ordinal);
     }
 
     // A peer that only echoes the handshake does not know the secret.

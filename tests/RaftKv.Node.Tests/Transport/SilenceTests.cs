@@ -79,7 +79,7 @@ public sealed class SilenceTests : IAsyncDisposable
         long passed = toTwo.PassedBytes;
         toThree.Faults = Stalled;
         await Until.True(() => Reports(one, LostEvent, Silent), "the silence of a later build is noticed");
-        Assert.DoesNotContain(one.Log.Lines(LostEvent), line => line.Contains("member 2", StringComparison.Ordinal));
+        Assert.DoesNotContain(one.Log.LinesOf(LostEvent), line => line.Contains("member 2", StringComparison.Ordinal));
         Assert.InRange(toTwo.PassedBytes - passed, 0, 1000);
     }
 
@@ -167,7 +167,7 @@ public sealed class SilenceTests : IAsyncDisposable
     }
 
     private static bool Reports(TcpMember member, int eventId, string end) =>
-        member.Log.Lines(eventId).Any(line => line.EndsWith(end, StringComparison.Ordinal));
+        member.Log.LinesOf(eventId).Any(line => line.EndsWith(end, StringComparison.Ordinal));
 
     private static Task ArrivesAsync(TcpMember from, TcpMember to)
     {

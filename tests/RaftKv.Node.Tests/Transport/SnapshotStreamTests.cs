@@ -196,7 +196,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
         to.UpdatePeers(new Dictionary<NodeId, EndPoint>());
         await Until.True(() => one.Received.Unreachable > lost, "the connection is closed");
         from.UpdatePeers(new Dictionary<NodeId, EndPoint>());
-        await Until.True(() => two.Log.Lines(144).Any(line => line.EndsWith("it is no longer a member", StringComparison.Ordinal)), "it is said");
+        await Until.True(() => two.Log.LinesOf(144).Any(line => line.EndsWith("it is no longer a member", StringComparison.Ordinal)), "it is said");
         to.UpdatePeers(TcpMember.Map((1, one.Address)));
         from.UpdatePeers(TcpMember.Map((2, two.Address)));
         int before = two.Received.Messages.Count;

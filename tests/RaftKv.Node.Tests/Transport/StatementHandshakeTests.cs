@@ -19,9 +19,9 @@ public sealed class StatementHandshakeTests
         await using TcpMember former = new(2);
         one.Start((2, former.Address));
         former.Start((1, one.Address));
-        await Until.True(() => one.Log.Lines(20).Length == 1 && one.Log.Lines(22).Length == 1, "they are connected both ways");
-        Assert.Empty(one.Log.Lines(23));
-        Assert.Empty(former.Log.Lines(23));
+        await Until.True(() => one.Log.LinesOf(20).Length == 1 && one.Log.LinesOf(22).Length == 1, "they are connected both ways");
+        Assert.Empty(one.Log.LinesOf(23));
+        Assert.Empty(former.Log.LinesOf(23));
     }
 
     [Fact]
@@ -33,7 +33,7 @@ public sealed class StatementHandshakeTests
         await using TcpMember two = new(2) { Register = second };
         one.Start((2, two.Address));
         two.Start((1, one.Address));
-        await Until.True(() => one.Log.Lines(22).Length == 1 && two.Log.Lines(22).Length == 1, "they are connected both ways");
+        await Until.True(() => one.Log.LinesOf(22).Length == 1 && two.Log.LinesOf(22).Length == 1, "they are connected both ways");
 
         first.OnConfigurationCommitted(default, Configuration.Parse(Identified + "7"), incarnation: 1);
         second.OnConfigurationCommitted(default, Configuration.Parse(Identified + "8"), incarnation: 2);
@@ -41,7 +41,7 @@ public sealed class StatementHandshakeTests
         await Until.True(() => IsRefused(one) && IsRefused(two), "both say why");
     }
 
-    private static bool IsRefused(TcpMember member) => member.Log.Lines(23).Concat(member.Log.Lines(21))
+    private static bool IsRefused(TcpMember member) => member.Log.LinesOf(23).Concat(member.Log.LinesOf(21))
         .Any(line => line.Contains("members 1 and 2 belong to two different clusters", StringComparison.Ordinal));
 
     private static ClusterIdentityTracker Register(long id, long identity)

@@ -27,7 +27,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
 
     private static readonly WireFormat Form = WireFormat.ForHandshake("orders") with { Version = WireFormat.VersionMax };
 
-    private readonly RecordingLogger _log = new();
+    private readonly LineLogger _log = new();
     private readonly RecordingReceiver _atOne = new();
     private readonly RecordingReceiver _atTwo = new();
     private readonly Socket _socketOne = Loopback.Bind();
@@ -52,7 +52,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         await Until.True(() => HasReceived(_atOne, 1000) && HasReceived(_atTwo, 1000) && _atTwo.Applied == 77, "all arrived");
         foreach (RecordingReceiver receiver in (RecordingReceiver[])[_atOne, _atTwo])
             Assert.Equal(Enumerable.Range(1, 1000).Select(n => (long)n), Rounds(receiver).Where(round => round > 0));
-        Assert.Empty(_log.Lines(RefusedEvent));
+        Assert.Empty(_log.LinesOf(RefusedEvent));
     }
 
     [Fact]
@@ -83,8 +83,8 @@ public sealed class TcpTransportTests : IAsyncDisposable
         string address = outsider.LocalEndPoint!.ToString()!;
         await outsider.SendAsync(Encoding.ASCII.GetBytes(garbage));
         await Loopback.ReadToEndAsync(outsider);
-        await Until.True(() => _log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
-        Assert.Equal([$"Node 2 closed the connection from {address}: {reason}"], _log.Lines(RefusedEvent));
+        await Until.True(() => _log.LinesOf(RefusedEvent).Length > 0, "the refusal is logged");
+        Assert.Equal([$"Node 2 closed the connection from {address}: {reason}"], _log.LinesOf(RefusedEvent));
         await ReachesAsync(one, Beat(One, Two, 2), _atTwo);
     }
 
@@ -93,8 +93,8 @@ public sealed class TcpTransportTests : IAsyncDisposable
     {
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
         Open(One, _socketOne, Two, _socketTwo, _atOne, cluster: "other");
-        await Until.True(() => _log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
-        Assert.EndsWith("it belongs to another cluster", _log.Lines(RefusedEvent)[0], StringComparison.Ordinal);
+        await Until.True(() => _log.LinesOf(RefusedEvent).Length > 0, "the refusal is logged");
+        Assert.EndsWith("it belongs to another cluster", _log.LinesOf(RefusedEvent)[0], StringComparison.Ordinal);
         await Until.True(() => WasLost("another cluster"), "the other side knows");
     }
 
@@ -115,14 +115,14 @@ public sealed class TcpTransportTests : IAsyncDisposable
         using ReservedPort absent = new();
         using (Socket closed = absent.Bind())
             Open(One, _socketOne, Two, closed, _atOne, time: time);
-        await Until.True(() => _log.Lines(DisconnectedEvent).Length > 0, "the outage is logged");
-        Assert.Empty(_log.Lines(LostEvent));
+        await Until.True(() => _log.LinesOf(DisconnectedEvent).Length > 0, "the outage is logged");
+        Assert.Empty(_log.LinesOf(LostEvent));
 
         await Until.True(
             () =>
             {
                 time.Advance(TimeSpan.FromSeconds(20));
-                return _log.Lines(LostEvent).Length > 0;
+                return _log.LinesOf(LostEvent).Length > 0;
             },
             "the outage has become a warning");
     }
@@ -145,8 +145,8 @@ public sealed class TcpTransportTests : IAsyncDisposable
 
         member.Close(timeout: 0);
 
-        await Until.True(() => _log.Lines(EndedEvent).Length + _log.Lines(RefusedEvent).Length > 0, "the end of the connection is logged");
-        Assert.Empty(_log.Lines(RefusedEvent));
+        await Until.True(() => _log.LinesOf(EndedEvent).Length + _log.LinesOf(RefusedEvent).Length > 0, "the end of the connection is logged");
+        Assert.Empty(_log.LinesOf(RefusedEvent));
     }
 
     [Fact]
@@ -162,8 +162,8 @@ public sealed class TcpTransportTests : IAsyncDisposable
 
         time.Advance(ConnectionLogger.RepeatSuppressionInterval);
 
-        Assert.EndsWith("too many open files", Assert.Single(_log.Lines(27)), StringComparison.Ordinal);
-        Assert.Contains("it sends to member 2", Assert.Single(_log.Lines(145)), StringComparison.Ordinal);
+        Assert.EndsWith("too many open files", Assert.Single(_log.LinesOf(27)), StringComparison.Ordinal);
+        Assert.Contains("it sends to member 2", Assert.Single(_log.LinesOf(145)), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -182,14 +182,14 @@ public sealed class TcpTransportTests : IAsyncDisposable
         using Socket absent = Loopback.Bind();
         Open(Two, _socketTwo, new NodeId(3), absent, _atTwo, time: new ManualTime());
         Open(One, _socketOne, Two, _socketTwo, _atOne, time: time);
-        await Until.True(() => _log.Lines(23).Length > 0, "member 2 warns");
+        await Until.True(() => _log.LinesOf(23).Length > 0, "member 2 warns");
         await Until.True(() => _atOne.Unreachable > 0 && time.Waiting > 0, "member 1 pauses before it tries again");
-        Assert.Empty(_log.Lines(21));
+        Assert.Empty(_log.LinesOf(21));
 
         time.Advance(TimeSpan.FromSeconds(10));
 
-        await Until.True(() => _log.Lines(21).Length > 0, "member 1 warns");
-        Assert.Contains("no other member here", _log.Lines(21)[0], StringComparison.Ordinal);
+        await Until.True(() => _log.LinesOf(21).Length > 0, "member 1 warns");
+        Assert.Contains("no other member here", _log.LinesOf(21)[0], StringComparison.Ordinal);
     }
 
     [Fact]
@@ -202,8 +202,8 @@ public sealed class TcpTransportTests : IAsyncDisposable
         BinaryPrimitives.WriteUInt32LittleEndian(frame.AsSpan(8), 0x8000_0000);
         await member.SendAsync(frame, TestContext.Current.CancellationToken);
         await Loopback.ReadToEndAsync(member);
-        await Until.True(() => _log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
-        Assert.EndsWith("it announced a frame over the limit", Assert.Single(_log.Lines(RefusedEvent)), StringComparison.Ordinal);
+        await Until.True(() => _log.LinesOf(RefusedEvent).Length > 0, "the refusal is logged");
+        Assert.EndsWith("it announced a frame over the limit", Assert.Single(_log.LinesOf(RefusedEvent)), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -215,8 +215,8 @@ public sealed class TcpTransportTests : IAsyncDisposable
             string output = Encoding.UTF8.GetString(await Loopback.ReadToEndAsync(newer));
             Assert.Contains("it supports versions 2 to 3 of this protocol, this member 1 to 1", output, StringComparison.Ordinal);
         }
-        await Until.True(() => _log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
-        Assert.Single(_log.Lines(RefusedEvent));
+        await Until.True(() => _log.LinesOf(RefusedEvent).Length > 0, "the refusal is logged");
+        Assert.Single(_log.LinesOf(RefusedEvent));
         using Socket both = await IntroducedAsync(One, versionMin: 0, versionMax: 9);
         byte[] welcome = new byte[PeerFrameCodec.HeaderBytes + 2];
         for (int count = 0; count < welcome.Length;)
@@ -235,8 +235,8 @@ public sealed class TcpTransportTests : IAsyncDisposable
         frames.EndFrame(FrameKind.Messages);
         await member.SendAsync(frames.WrittenMemory, TestContext.Current.CancellationToken);
         await Loopback.ReadToEndAsync(member);
-        await Until.True(() => _log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
-        Assert.EndsWith("a frame is malformed", Assert.Single(_log.Lines(RefusedEvent)), StringComparison.Ordinal);
+        await Until.True(() => _log.LinesOf(RefusedEvent).Length > 0, "the refusal is logged");
+        Assert.EndsWith("a frame is malformed", Assert.Single(_log.LinesOf(RefusedEvent)), StringComparison.Ordinal);
         Assert.Empty(_atTwo.Messages);
     }
 
@@ -425,7 +425,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         return socket;
     }
 
-    private bool WasLost(string reason) => _log.Lines(LostEvent).Any(line => line.EndsWith(reason, StringComparison.Ordinal));
+    private bool WasLost(string reason) => _log.LinesOf(LostEvent).Any(line => line.EndsWith(reason, StringComparison.Ordinal));
 
     private TcpTransport Open(
         NodeId self,

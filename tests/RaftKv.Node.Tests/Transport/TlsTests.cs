@@ -34,7 +34,7 @@ public sealed class TlsTests : IAsyncDisposable
         from.FetchSnapshot(default, new SnapshotOrder(two.Id, new LogPosition(new Term(1), new LogIndex(1)), false), sink);
         await Until.True(() => Arrives(from, 1, two) && Arrives(to, 2, one), "messages arrive both ways");
         Assert.Null(await sink.Ended.WaitAsync(Until.WaitLimit));
-        Assert.Empty(two.Log.Lines(RefusedEvent));
+        Assert.Empty(two.Log.LinesOf(RefusedEvent));
     }
 
     [Fact]
@@ -72,8 +72,8 @@ public sealed class TlsTests : IAsyncDisposable
         (PeerConnection? connection, string reported) = await ConnectAsync(wrong, two);
         Assert.Null(connection);
         Assert.StartsWith($"it refused us: {reason}", reported, StringComparison.Ordinal);
-        await Until.True(() => two.Log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
-        Assert.Contains($": {reason}", Assert.Single(two.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
+        await Until.True(() => two.Log.LinesOf(RefusedEvent).Length > 0, "the refusal is logged");
+        Assert.Contains($": {reason}", Assert.Single(two.Log.LinesOf(RefusedEvent)), StringComparison.Ordinal);
         int before = two.Received.Messages.Count;
         await Until.True(() => Arrives(three, 3, two) && two.Received.Messages.Count > before, "the others still talk");
     }
@@ -131,8 +131,8 @@ public sealed class TlsTests : IAsyncDisposable
         (PeerConnection? connection, string reported) = await Task.Run(() => plain.Connect(two.Id, two.Address, ConnectionPurpose.Messages, default));
         Assert.Null(connection);
         Assert.Equal("it refused us: it does not speak TLS", reported);
-        await Until.True(() => two.Log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
-        Assert.Contains(": it does not speak TLS. ", Assert.Single(two.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
+        await Until.True(() => two.Log.LinesOf(RefusedEvent).Length > 0, "the refusal is logged");
+        Assert.Contains(": it does not speak TLS. ", Assert.Single(two.Log.LinesOf(RefusedEvent)), StringComparison.Ordinal);
     }
 
     // Some platforms have only TLS 1.2. With it, the handshake completes only after the peer has accepted the certificate.
@@ -167,8 +167,8 @@ public sealed class TlsTests : IAsyncDisposable
         {
             // Refused, as it should be; the log says why.
         }
-        await Until.True(() => two.Log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
-        Assert.Contains(": it presented no certificate. ", Assert.Single(two.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
+        await Until.True(() => two.Log.LinesOf(RefusedEvent).Length > 0, "the refusal is logged");
+        Assert.Contains(": it presented no certificate. ", Assert.Single(two.Log.LinesOf(RefusedEvent)), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -180,7 +180,8 @@ public sealed class TlsTests : IAsyncDisposable
         Assert.Null(connection);
         Assert.Equal("its certificate names raftkv://orders/3, not raftkv://orders/2", reported);
         await Until.True(
-            () => impostor.Log.Lines(RefusedEvent).Any(line => line.EndsWith($"it refused us: {reported}", StringComparison.Ordinal)), "it is told");
+            () => impostor.Log.LinesOf(RefusedEvent).Any(line => line.EndsWith($"it refused us: {reported}", StringComparison.Ordinal)),
+            "it is told");
     }
 
     [Theory]
@@ -226,7 +227,7 @@ public sealed class TlsTests : IAsyncDisposable
     [Fact]
     public void The_error_names_an_unsupported_key_type()
     {
-        using TestDirectory directory = new();
+        using TemporaryFolder directory = new();
         PublicKey edwards = new(new Oid("1.3.101.112"), null, new AsnEncodedData(new byte[32]));
         string path = new CertificateChain("one", key: edwards).Write(Path.Combine(directory.Path, "peer"));
         RaftKvException refused = Assert.Throws<RaftKvException>(() => new PemCertificateSource($"{path}.crt", $"{path}.key", $"{path}.crt"));
@@ -243,7 +244,7 @@ public sealed class TlsTests : IAsyncDisposable
         TcpMember two = Member(new TcpMember(2) { Certificates = new SettableCertificates(_authority.Issue(2)) });
         two.Start((1, one.Address));
         TcpTransport from = one.Start((2, two.Address));
-        await Until.True(() => one.Log.Lines(LostEvent).Length > 0, "the expired certificate is refused");
+        await Until.True(() => one.Log.LinesOf(LostEvent).Length > 0, "the expired certificate is refused");
         ofOne.Set(_authority.Issue(1));
         await Until.True(() => Arrives(from, 1, two), "the new one is let in");
     }
@@ -251,9 +252,9 @@ public sealed class TlsTests : IAsyncDisposable
     [Fact]
     public void Changed_certificate_files_are_reloaded_and_partly_written_ones_are_ignored()
     {
-        using TestDirectory directory = new();
+        using TemporaryFolder directory = new();
         string Path(string name) => System.IO.Path.Combine(directory.Path, name);
-        RecordingLogger log = new();
+        LineLogger log = new();
         TransportCertificates first = _authority.Issue(1);
         Write(first);
         PemCertificateSource source = new(Path("cert"), Path("key"), Path("roots"), null, log) { LookInterval = TimeSpan.Zero };
@@ -261,7 +262,7 @@ public sealed class TlsTests : IAsyncDisposable
         Assert.True(source.Current().Certificate.HasPrivateKey);
         File.WriteAllText(Path("cert"), "-----BEGIN CERT");
         Assert.Equal(first.Certificate.Thumbprint, source.Current().Certificate.Thumbprint);
-        Assert.Single(log.Lines(25));
+        Assert.Single(log.LinesOf(25));
         TransportCertificates second = _authority.Issue(1);
         Write(second);
         Assert.Equal(second.Certificate.Thumbprint, source.Current().Certificate.Thumbprint);

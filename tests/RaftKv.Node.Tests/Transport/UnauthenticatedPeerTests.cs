@@ -24,8 +24,8 @@ public sealed class UnauthenticatedPeerTests : IAsyncDisposable
         two.Start();
         using Socket silent = await Loopback.ConnectAsync(two.Address);
         Assert.Empty(await Loopback.ReadToEndAsync(silent));
-        await Until.True(() => two.Log.Lines(RefusedEvent).Length == 1, "it is said once");
-        Assert.EndsWith(": it did not complete the handshake in time", two.Log.Lines(RefusedEvent)[0], StringComparison.Ordinal);
+        await Until.True(() => two.Log.LinesOf(RefusedEvent).Length == 1, "it is said once");
+        Assert.EndsWith(": it did not complete the handshake in time", two.Log.LinesOf(RefusedEvent)[0], StringComparison.Ordinal);
     }
 
     [Fact]
@@ -40,10 +40,10 @@ public sealed class UnauthenticatedPeerTests : IAsyncDisposable
             () =>
             {
                 time.Advance(two.HandshakeTimeout);
-                return two.Log.Lines(RefusedEvent).Length == 1;
+                return two.Log.LinesOf(RefusedEvent).Length == 1;
             },
             "it is said");
-        Assert.EndsWith(": it sent no request in time", two.Log.Lines(RefusedEvent)[0], StringComparison.Ordinal);
+        Assert.EndsWith(": it sent no request in time", two.Log.LinesOf(RefusedEvent)[0], StringComparison.Ordinal);
     }
 
     [Fact]
@@ -98,8 +98,8 @@ public sealed class UnauthenticatedPeerTests : IAsyncDisposable
         using Socket slow = await IntroducedAsync(new NodeId(3), two);
         await slow.SendAsync(SealedFrame(100_000).AsMemory(0, 50_000));
         await Loopback.ReadToEndAsync(slow);
-        await Until.True(() => two.Log.Lines(RefusedEvent).Length == 1, "it is said once");
-        Assert.EndsWith(": a frame did not arrive completely in time", two.Log.Lines(RefusedEvent)[0], StringComparison.Ordinal);
+        await Until.True(() => two.Log.LinesOf(RefusedEvent).Length == 1, "it is said once");
+        Assert.EndsWith(": a frame did not arrive completely in time", two.Log.LinesOf(RefusedEvent)[0], StringComparison.Ordinal);
     }
 
     [Fact]
@@ -116,10 +116,10 @@ public sealed class UnauthenticatedPeerTests : IAsyncDisposable
             {
                 damaged.Send(later, SocketFlags.None, out SocketError _);
                 time.Advance(two.FrameTimeout / 20);
-                return two.Log.Lines(RefusedEvent).Length == 1;
+                return two.Log.LinesOf(RefusedEvent).Length == 1;
             },
             "it is said");
-        Assert.EndsWith(": a frame did not arrive completely in time", two.Log.Lines(RefusedEvent)[0], StringComparison.Ordinal);
+        Assert.EndsWith(": a frame did not arrive completely in time", two.Log.LinesOf(RefusedEvent)[0], StringComparison.Ordinal);
     }
 
     [Fact]

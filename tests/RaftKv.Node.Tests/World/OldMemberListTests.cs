@@ -8,7 +8,7 @@ namespace RaftKv.Node.Tests.World;
 /// <summary>Source: docs/internals/members.md, "Old lists of members".</summary>
 public sealed class OldMemberListTests : IDisposable
 {
-    private readonly RecordingLogger _log = new();
+    private readonly LineLogger _log = new();
 
     public void Dispose() => _log.Dispose();
 
@@ -120,8 +120,8 @@ public sealed class OldMemberListTests : IDisposable
 
         faults.ReturnCutOff(starts, restartsAtContact: false);
 
-        Assert.Contains(_log.Lines(34), static line => line.StartsWith("Node 1 ", StringComparison.Ordinal));
-        Assert.Contains(_log.Lines(34), static line => !line.StartsWith("Node 1 ", StringComparison.Ordinal));
+        Assert.Contains(_log.LinesOf(34), static line => line.StartsWith("Node 1 ", StringComparison.Ordinal));
+        Assert.Contains(_log.LinesOf(34), static line => !line.StartsWith("Node 1 ", StringComparison.Ordinal));
         AssertWhole(world);
     }
 
@@ -142,7 +142,7 @@ public sealed class OldMemberListTests : IDisposable
         }
 
         world.Cluster.Heal();
-        world.RunUntil(() => _log.Lines(34).Length > 0, "the conflict is reported");
+        world.RunUntil(() => _log.LinesOf(34).Length > 0, "the conflict is reported");
 
         Assert.True(world.First.IsWorking);
         WriteMany(world, world.Cluster.Nodes[1]);
@@ -202,7 +202,7 @@ public sealed class OldMemberListTests : IDisposable
 
         world.VerifyAgreement(world.First, world.Cluster.Nodes[1]);
         Assert.Equal(incarnation, world.First.DiskIncarnation);
-        Assert.Empty(_log.Lines(34));
+        Assert.Empty(_log.LinesOf(34));
     }
 
     [Theory]

@@ -6,14 +6,12 @@ namespace RaftKv.Storage.Tests.Disk;
 /// <summary>Tests the real file system, as far as that is possible without a power failure.</summary>
 public sealed class OsDirectoryTests : IDisposable
 {
-    private readonly string _path = Path.Combine(Path.GetTempPath(), "raftkv-" + Path.GetRandomFileName());
-
-    public OsDirectoryTests() => Directory.CreateDirectory(_path);
+    private readonly TemporaryFolder _folder = new();
 
     [Fact]
     public void Flushed_data_is_readable_through_a_second_handle()
     {
-        using IStorageDirectory directory = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         using (IStorageFile file = directory.Create("data"))
         {
             file.SetLength(10_000);
@@ -32,7 +30,7 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void Data_written_back_in_parts_and_flushed_once_is_readable()
     {
-        using IStorageDirectory directory = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         const int pieceBytes = 10_000;
         using (IStorageFile file = directory.Create("data"))
         {
@@ -55,7 +53,7 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void Bytes_after_the_written_end_are_zero()
     {
-        using IStorageDirectory directory = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         using IStorageFile file = directory.Create("data");
         Assert.Equal(0, file.WrittenEnd);
         file.SetLength(1 << 20);
@@ -77,7 +75,7 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void Writes_past_the_end_extend_the_file_and_reads_past_it_report_damage()
     {
-        using IStorageDirectory directory = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         using IStorageFile file = directory.Create("data");
         file.Write(100, new byte[28]);
         Assert.Equal(128, file.Length);
@@ -88,7 +86,7 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void A_shrunk_and_regrown_file_reads_as_zero()
     {
-        using IStorageDirectory directory = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         using IStorageFile file = directory.Create("data");
         file.Write(0, [1, 2, 3, 4]);
         file.SetLength(2);
@@ -101,7 +99,7 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void Names_are_listed_in_ordinal_order_and_follow_renames_and_deletions()
     {
-        using IStorageDirectory directory = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         foreach (string name in new[] { "b", "D", "a", "c" })
             directory.Create(name).Dispose();
         directory.OpenDirectory("sub").Dispose();
@@ -115,7 +113,7 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void Creating_an_existing_file_or_opening_a_missing_file_fails()
     {
-        using IStorageDirectory directory = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         directory.Create("here").Dispose();
         Assert.Throws<StorageIoException>(() => directory.Create("here"));
         Assert.Throws<StorageIoException>(() => directory.Open("gone"));
@@ -125,8 +123,8 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void A_directory_is_locked_by_one_holder_at_a_time()
     {
-        using IStorageDirectory directory = OsDirectory.Open(_path);
-        using IStorageDirectory other = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
+        using IStorageDirectory other = OsDirectory.Open(_folder.Path);
         using (directory.Lock())
             Assert.Throws<StorageLockedException>(other.Lock);
         using (other.Lock())
@@ -137,8 +135,8 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void The_directory_lock_and_the_dotnet_file_lock_exclude_each_other()
     {
-        using IStorageDirectory directory = OsDirectory.Open(_path);
-        string file = Path.Combine(_path, "LOCK");
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
+        string file = Path.Combine(_folder.Path, "LOCK");
         using (File.OpenHandle(file, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None))
             Assert.Throws<StorageLockedException>(directory.Lock);
         using (directory.Lock())
@@ -150,9 +148,9 @@ public sealed class OsDirectoryTests : IDisposable
     public void A_directory_lock_is_exclusive_even_through_a_symbolic_link()
     {
         Requires.SymbolicLinks();
-        using IStorageDirectory directory = OsDirectory.Open(_path);
-        string link = _path + ".link";
-        Directory.CreateSymbolicLink(link, _path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
+        string link = _folder.Path + ".link";
+        Directory.CreateSymbolicLink(link, _folder.Path);
         try
         {
             using IStorageDirectory other = OsDirectory.Open(link);
@@ -179,20 +177,20 @@ public sealed class OsDirectoryTests : IDisposable
     public void Exists_throws_if_existence_cannot_be_determined()
     {
         Requires.NoWine("Wine reports a name that is too long as not found.");
-        using IStorageDirectory directory = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         string unaskable = new('x', 300);
         StorageIoException error = Assert.Throws<StorageIoException>(() => directory.Exists(unaskable));
         Assert.Contains(unaskable, error.Message, StringComparison.Ordinal);
-        Assert.Throws<StorageIoException>(() => OsDirectory.OpenExisting(Path.Combine(_path, unaskable)));
-        Assert.Null(OsDirectory.OpenExisting(Path.Combine(_path, "none")));
+        Assert.Throws<StorageIoException>(() => OsDirectory.OpenExisting(Path.Combine(_folder.Path, unaskable)));
+        Assert.Null(OsDirectory.OpenExisting(Path.Combine(_folder.Path, "none")));
     }
 
     [Fact]
     public void A_file_that_cannot_be_opened_is_not_treated_as_missing()
     {
         Requires.SymbolicLinks();
-        using IStorageDirectory directory = OsDirectory.Open(_path);
-        string file = Path.Combine(_path, MvccStore.FileName);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
+        string file = Path.Combine(_folder.Path, MvccStore.FileName);
         File.CreateSymbolicLink(file, file);
         Assert.True(directory.Exists(MvccStore.FileName));
         Assert.Throws<StorageIoException>(() => MvccStore.Open(directory, new MvccOptions()));
@@ -202,7 +200,7 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void Renaming_to_a_new_name_never_replaces_a_file()
     {
-        using IStorageDirectory directory = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         foreach (string name in new[] { "a", "b" })
         {
             using IStorageFile file = directory.Create(name);
@@ -211,14 +209,14 @@ public sealed class OsDirectoryTests : IDisposable
         Assert.Throws<StorageIoException>(() => directory.RenameNew("a", "b"));
         directory.RenameNew("a", "c");
         Assert.Equal(["b", "c"], directory.List());
-        Assert.Equal("b", File.ReadAllText(Path.Combine(_path, "b")));
+        Assert.Equal("b", File.ReadAllText(Path.Combine(_folder.Path, "b")));
     }
 
     [Fact]
     public void An_open_file_stays_readable_after_a_rename_replaces_it()
     {
         Requires.NoWine("Wine cannot rename over an open file.");
-        using IStorageDirectory directory = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         using IStorageFile old = directory.Create("store");
         old.Write(0, "old"u8);
         using (IStorageFile file = directory.Create("new"))
@@ -227,7 +225,7 @@ public sealed class OsDirectoryTests : IDisposable
         byte[] read = new byte[3];
         old.ReadExactly(0, read);
         Assert.Equal("old"u8, read);
-        Assert.Equal("new", File.ReadAllText(Path.Combine(_path, "store")));
+        Assert.Equal("new", File.ReadAllText(Path.Combine(_folder.Path, "store")));
     }
 
     // Compares the bytes with FILE_RENAME_INFO, as documented for winbase.h.
@@ -251,7 +249,7 @@ public sealed class OsDirectoryTests : IDisposable
             Assert.Skip("On Windows rights are inherited.");
             return;
         }
-        string above = Path.Combine(_path, "above");
+        string above = Path.Combine(_folder.Path, "above");
         using IStorageDirectory directory = OsDirectory.Open(Path.Combine(above, "data"));
         using IStorageDirectory below = directory.OpenDirectory("below");
         using IDisposable held = directory.Lock();
@@ -276,7 +274,7 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void Exceeding_the_process_file_size_limit_is_reported_as_a_full_disk()
     {
-        string path = Path.Combine(_path, "data");
+        string path = Path.Combine(_folder.Path, "data");
         using OsFile file = new(path, File.OpenHandle(path, FileMode.CreateNew, FileAccess.ReadWrite), lengthMax: 1000);
         file.SetLength(900);
         Assert.Throws<StorageFullException>(() => file.SetLength(1001));
@@ -290,7 +288,7 @@ public sealed class OsDirectoryTests : IDisposable
     public void Exceeding_the_maximum_file_size_is_reported_as_a_full_disk()
     {
         Requires.NoWine("Wine reports a length that is too large as a lack of memory.");
-        using IStorageDirectory directory = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         using IStorageFile file = directory.Create("data");
         Assert.Throws<StorageFullException>(() => file.SetLength(long.MaxValue - 4096));
         Assert.Equal(0, file.Length);
@@ -309,7 +307,7 @@ public sealed class OsDirectoryTests : IDisposable
     {
         Assert.SkipUnless(Directory.Exists("/proc/self"), "Only Linux and Wine have /proc, a mounted volume without free space.");
         using IStorageDirectory mounted = OsDirectory.Open("/proc");
-        using IStorageDirectory ordinary = OsDirectory.Open(_path);
+        using IStorageDirectory ordinary = OsDirectory.Open(_folder.Path);
         Assert.Equal(0, mounted.MeasureFreeBytes());
         Assert.True(ordinary.MeasureFreeBytes() > 0);
     }
@@ -331,15 +329,15 @@ public sealed class OsDirectoryTests : IDisposable
 
     [Fact]
     public void Only_Windows_skips_the_flush_of_a_directory_that_cannot_be_opened() =>
-        Assert.Equal(OperatingSystem.IsWindows(), DiskFlusher.FlushDirectory(Path.Combine(_path, "missing")) == 0);
+        Assert.Equal(OperatingSystem.IsWindows(), DiskFlusher.FlushDirectory(Path.Combine(_folder.Path, "missing")) == 0);
 
     [Fact]
     public void A_path_that_names_a_file_is_refused()
     {
-        using IStorageDirectory directory = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         directory.Create("file").Dispose();
-        Assert.Throws<StorageIoException>(() => OsDirectory.Open(Path.Combine(_path, "file")));
+        Assert.Throws<StorageIoException>(() => OsDirectory.Open(Path.Combine(_folder.Path, "file")));
     }
 
-    public void Dispose() => Directory.Delete(_path, recursive: true);
+    public void Dispose() => _folder.Dispose();
 }

@@ -171,15 +171,8 @@ public sealed class LocalStoreDirectoryTests
 
     internal static void InTemporaryDirectory(Action<string> test)
     {
-        DirectoryInfo directory = Directory.CreateTempSubdirectory("raftkv-");
-        try
-        {
-            test(directory.FullName);
-        }
-        finally
-        {
-            directory.Delete(recursive: true);
-        }
+        using TemporaryFolder directory = new();
+        test(directory.Path);
     }
 
     private static string GoldenPath([CallerFilePath] string here = "") => Path.Combine(Path.GetDirectoryName(here)!, "GoldenLocalStore1.zip");

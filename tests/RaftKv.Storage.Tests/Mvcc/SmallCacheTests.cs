@@ -37,34 +37,27 @@ public sealed class SmallCacheTests
     public void A_store_of_2000_times_its_cache_takes_writes_under_an_old_reader_and_levels_off()
     {
         const int runCount = 19_500;
-        DirectoryInfo folder = Directory.CreateTempSubdirectory("raftkv-");
-        try
+        using TemporaryFolder folder = new();
+        using IStorageDirectory directory = OsDirectory.Open(folder.Path);
+        using var workload = new WorkloadStore(directory, Options);
+        workload.Write(LeavesBetweenRuns(runCount));
+        workload.Restart();
+        long loadedBytes = workload.Store.UsedBytes;
+        Assert.InRange(loadedBytes / Options.CacheBytes, 2000, 2500);
+        using (MvccReadTransaction view = workload.Store.BeginRead())
         {
-            using IStorageDirectory directory = OsDirectory.Open(folder.FullName);
-            using var workload = new WorkloadStore(directory, Options);
-            workload.Write(LeavesBetweenRuns(runCount));
-            workload.Restart();
-            long loadedBytes = workload.Store.UsedBytes;
-            Assert.InRange(loadedBytes / Options.CacheBytes, 2000, 2500);
-            using (MvccReadTransaction view = workload.Store.BeginRead())
+            for (int round = 0; round < 4; round++)
             {
-                for (int round = 0; round < 4; round++)
-                {
-                    // Overwrites small values, and inserts keys between them.
-                    workload.Write(Enumerable.Range(0, 10_000).Select(_ => (_random.Next(runCount) * 16L + _random.Range(1, 10), SmallValueBytes)));
-                    Assert.InRange(workload.Store.UsedBytes, 0, loadedBytes + loadedBytes / 50);
-                }
-                Assert.Equal(RunBytes, view.Get(WorkloadStore.Key(0))!.Value.Length);
+                // Overwrites small values, and inserts keys between them.
+                workload.Write(Enumerable.Range(0, 10_000).Select(_ => (_random.Next(runCount) * 16L + _random.Range(1, 10), SmallValueBytes)));
+                Assert.InRange(workload.Store.UsedBytes, 0, loadedBytes + loadedBytes / 50);
             }
-            // The root of the page table takes 8 bytes for each 2,048 pages, and is not limited by the budget.
-            Assert.InRange(workload.Store.MemoryBytes, 0, Options.CacheBytes + loadedBytes / WorkloadStore.PageBytes / 64);
-            workload.Restart();
-            Assert.Empty(workload.Store.Check().Defects);
+            Assert.Equal(RunBytes, view.Get(WorkloadStore.Key(0))!.Value.Length);
         }
-        finally
-        {
-            folder.Delete(recursive: true);
-        }
+        // The root of the page table takes 8 bytes for each 2,048 pages, and is not limited by the budget.
+        Assert.InRange(workload.Store.MemoryBytes, 0, Options.CacheBytes + loadedBytes / WorkloadStore.PageBytes / 64);
+        workload.Restart();
+        Assert.Empty(workload.Store.Check().Defects);
     }
 
     [Fact]

@@ -1,7 +1,6 @@
 using RaftKv.Raft;
 using RaftKv.Storage.Wal;
 using RaftKv.Testing.Disk;
-using RaftKv.Testing.Tests.Logs;
 
 namespace RaftKv.Storage.Tests.Wal;
 

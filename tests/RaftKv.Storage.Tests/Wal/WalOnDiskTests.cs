@@ -6,14 +6,14 @@ namespace RaftKv.Storage.Tests.Wal;
 /// <summary>Tests the log on the real file system, as far as that is possible without a power failure.</summary>
 public sealed class WalOnDiskTests : IDisposable
 {
-    private readonly string _path = Directory.CreateTempSubdirectory("raftkv-").FullName;
+    private readonly TemporaryFolder _folder = new();
 
     [Fact]
     public void A_log_on_a_real_disk_reopens_with_all_entries_and_frees_released_segments()
     {
         WalOptions options = new() { SegmentBytes = WalWorld.SegmentBytes };
         byte[] payload = new byte[1000];
-        using IStorageDirectory directory = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         using (WriteAheadLog log = WriteAheadLog.Open(directory, options))
         {
             for (int i = 1; i <= 500; i++)
@@ -32,7 +32,7 @@ public sealed class WalOnDiskTests : IDisposable
     [Fact]
     public void A_log_left_open_by_a_process_that_died_is_opened_by_the_next()
     {
-        using IStorageDirectory directory = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         WalOptions options = new() { SegmentBytes = WalWorld.SegmentBytes };
         WriteAheadLog abandoned = WriteAheadLog.Open(directory, options);
         abandoned.Append(WalWorld.Entry(1, 1, 1, "acknowledged"));
@@ -48,7 +48,7 @@ public sealed class WalOnDiskTests : IDisposable
     {
         const int Entries = 150;
         Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux tells which part of a file was written.");
-        using IStorageDirectory directory = OsDirectory.Open(_path);
+        using IStorageDirectory directory = OsDirectory.Open(_folder.Path);
         WalOptions options = new() { SegmentBytes = 256 << 10 };
         byte[] payload = System.Security.Cryptography.RandomNumberGenerator.GetBytes(payloadBytes);
         using (WriteAheadLog log = WriteAheadLog.Open(directory, options))
@@ -68,5 +68,5 @@ public sealed class WalOnDiskTests : IDisposable
         Assert.Equal(Entries, WalWorld.ReadAll(again, 1).Count(entry => entry.Payload.Span.SequenceEqual(payload)));
     }
 
-    public void Dispose() => Directory.Delete(_path, recursive: true);
+    public void Dispose() => _folder.Dispose();
 }

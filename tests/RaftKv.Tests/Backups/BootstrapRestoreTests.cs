@@ -1,6 +1,5 @@
 using System.Diagnostics.Metrics;
 using RaftKv.Backups;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Transactions;
 

@@ -1,5 +1,3 @@
-using RaftKv.Node.Tests.Support;
-
 namespace RaftKv.Tests.Backups;
 
 /// <summary>Backups in a target that locks or archives files.</summary>

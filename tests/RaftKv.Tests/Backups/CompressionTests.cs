@@ -23,7 +23,7 @@ public sealed class CompressionTests : IAsyncDisposable
         await using (KeyValueStore first = await _site.OpenAsync(backup: null, directory: directory))
             await FillAsync(first, "full/");
         KeyValueStore store = await _site.OpenAsync(_site.Backup with { Interval = TimeSpan.FromHours(1) }, directory: directory);
-        await Node.Tests.Support.Until.True(() => store.BackupStatus!.LastGood is not null, "the first backup is saved");
+        await Until.True(() => store.BackupStatus!.LastGood is not null, "the first backup is saved");
         await FillAsync(store, "changed/");
         string[] expected = await Site.ContentAsync(store);
         await store.DisposeAsync();
@@ -37,7 +37,7 @@ public sealed class CompressionTests : IAsyncDisposable
     public async Task A_single_file_backup_has_no_compacted_data_and_opens_as_a_store_file()
     {
         KeyValueStore store = await _site.OpenAsync(backup: null);
-        await Node.Tests.Support.Until.True(
+        await Until.True(
             () => MachineFormat.CompressesSnapshots(store.ObjectHostServices.Node.Status.ActiveFormat.Machine), "the format is active");
         await FillAsync(store, "SECRET/");
         await store.DeleteAsync(KeyRange.Prefix("SECRET/"));

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using RaftKv.Backups;
 using RaftKv.Backups.Buckets;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Testing.Backups;
 

@@ -1,8 +1,6 @@
 using System.Net;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Samples.Cluster.Processes;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Backups;
 

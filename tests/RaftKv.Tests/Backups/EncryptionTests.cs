@@ -1,7 +1,5 @@
 using System.Security.Cryptography;
 using System.Text;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Backups;
 

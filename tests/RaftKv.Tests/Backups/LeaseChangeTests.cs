@@ -1,8 +1,6 @@
 using RaftKv.Leases;
 using RaftKv.Machine;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Records;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Backups;
 

@@ -1,9 +1,7 @@
 using RaftKv.Backups;
 using RaftKv.Commands;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Testing.World;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Backups;
 

@@ -1,7 +1,6 @@
 using RaftKv.Backups;
 using RaftKv.Backups.Buckets;
 using RaftKv.Encryption;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Threads;
 
 namespace RaftKv.Tests.Backups;

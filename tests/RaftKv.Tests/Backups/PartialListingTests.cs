@@ -1,6 +1,4 @@
 using RaftKv.Backups;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Backups;
 

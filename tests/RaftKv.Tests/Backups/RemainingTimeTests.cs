@@ -1,6 +1,3 @@
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
-
 namespace RaftKv.Tests.Backups;
 
 /// <summary>Every kind of restore gives keys and leases the time that they had left.</summary>

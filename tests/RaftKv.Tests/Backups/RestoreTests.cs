@@ -1,9 +1,7 @@
 using RaftKv.Coordination;
 using RaftKv.Housekeeping;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Records;
-using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Tests.Backups;

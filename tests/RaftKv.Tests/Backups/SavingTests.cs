@@ -1,7 +1,5 @@
 using RaftKv.Backups;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Threads;
-using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Tests.Backups;

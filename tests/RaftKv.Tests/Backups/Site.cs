@@ -1,9 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Backups;
 

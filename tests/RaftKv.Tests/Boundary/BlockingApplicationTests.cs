@@ -1,7 +1,5 @@
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Coordination;
-using RaftKv.Tests.Support;
 using RaftKv.Watch;
 
 namespace RaftKv.Tests.Boundary;

@@ -1,4 +1,3 @@
-using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Transactions;
 

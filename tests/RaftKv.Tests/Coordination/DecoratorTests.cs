@@ -3,10 +3,8 @@ using System.Diagnostics;
 using System.Reflection;
 using RaftKv.Coordination;
 using RaftKv.Node.Telemetry;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Testing.Disk;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Coordination;
 

@@ -1,7 +1,5 @@
 using System.Text;
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Coordination;
 

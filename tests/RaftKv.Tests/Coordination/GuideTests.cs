@@ -4,7 +4,6 @@ using System.Text.RegularExpressions;
 using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
 using RaftKv.Coordination;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Coordination;
 
@@ -67,7 +66,7 @@ public sealed partial class GuideTests
             MethodInfo main = assembly.EntryPoint!.DeclaringType!.GetMethod("<Main>$", BindingFlags.Static | BindingFlags.NonPublic)!;
             // An example without await has a synchronous Main, which returns nothing.
             await Task.Run(() => (Task?)main.Invoke(null, [Array.Empty<string>()]) ?? Task.CompletedTask)
-                .WaitAsync(Node.Tests.Support.Until.WaitLimit);
+                .WaitAsync(Until.WaitLimit);
 
             Assert.Equal(example.Printed, (List<string>)assembly.GetType("Console")!.GetProperty("Lines")!.GetValue(null)!);
         }

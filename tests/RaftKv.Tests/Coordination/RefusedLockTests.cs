@@ -1,6 +1,4 @@
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Coordination;
 

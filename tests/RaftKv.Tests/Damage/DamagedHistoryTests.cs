@@ -1,10 +1,8 @@
 using RaftKv.Diagnostics;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Testing.Disk;
-using RaftKv.Tests.Support;
 using static RaftKv.Tests.Damage.DamagedHistoryStory;
 
 namespace RaftKv.Tests.Damage;

@@ -1,12 +1,10 @@
 using RaftKv.Backups;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Storage.Wal;
 using RaftKv.Testing.Disk;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Damage;
 

@@ -1,7 +1,5 @@
 using RaftKv.Housekeeping;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Testing.Disk;
-using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Tests.Housekeeping;

@@ -1,8 +1,6 @@
 using RaftKv.Leases;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Testing;
 using RaftKv.Testing.World;
-using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Tests.Leases;

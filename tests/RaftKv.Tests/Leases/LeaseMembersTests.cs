@@ -1,7 +1,5 @@
 using RaftKv.Leases;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Leases;
 

@@ -1,5 +1,4 @@
 using RaftKv.Leases;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Tests.Leases;
 

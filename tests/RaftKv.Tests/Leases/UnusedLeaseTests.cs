@@ -1,10 +1,8 @@
 using RaftKv.Commands;
 using RaftKv.Leases;
 using RaftKv.Machine;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Testing;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Leases;
 

@@ -1,9 +1,7 @@
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Testing;
 using RaftKv.Tests.Coordination;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Limits;
 

@@ -1,12 +1,10 @@
 using System.Net;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Records;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Testing.Disk;
 using RaftKv.Testing.World;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Limits;
 

@@ -1,8 +1,6 @@
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Testing.Disk;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Limits;
 

@@ -1,8 +1,6 @@
 using System.Text.Json.Serialization;
 using RaftKv.Commands;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Objects;
 

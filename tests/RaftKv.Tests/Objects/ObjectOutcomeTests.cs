@@ -1,11 +1,9 @@
 using System.Text.Json;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 using RaftKv.Testing;
 using RaftKv.Testing.World;
 using RaftKv.Tests.Backups;
 using RaftKv.Tests.Objects.Upgrades;
-using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Tests.Objects;

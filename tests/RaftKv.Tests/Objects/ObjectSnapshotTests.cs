@@ -1,7 +1,5 @@
 using RaftKv.Commands;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
-using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 using static RaftKv.Tests.Objects.ReplicatedObjectTests;
 

@@ -1,9 +1,7 @@
 using System.Text;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 using RaftKv.Testing;
 using RaftKv.Testing.Disk;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Objects;
 

@@ -1,7 +1,6 @@
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using System.Text;
-using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Tests.Peers;
 

@@ -1,10 +1,8 @@
 using System.Collections.Concurrent;
 using System.Net;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Peers;
 

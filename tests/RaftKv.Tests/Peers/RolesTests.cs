@@ -1,6 +1,5 @@
 using System.Diagnostics.Metrics;
 using RaftKv.Node;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 
 namespace RaftKv.Tests.Peers;

@@ -1,6 +1,5 @@
 using System.Diagnostics.Metrics;
 using System.Net;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Storage.Disk;

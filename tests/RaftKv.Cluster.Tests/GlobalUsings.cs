@@ -1,0 +1,3 @@
+extern alias Sample;
+
+global using FreePorts = Sample::RaftKv.Samples.Cluster.Processes.FreePorts;

@@ -1,0 +1,93 @@
+namespace RaftKv.Tests.Support;
+
+/// <summary>Time that passes when the test says so.</summary>
+internal sealed class ManualTime : TimeProvider
+{
+    private readonly Lock _lock = new();
+    private readonly List<ManualTimer> _timers = [];
+    private TimeSpan _now;
+
+    public TimeSpan Now
+    {
+        get
+        {
+            lock (_lock)
+                return _now;
+        }
+        set => Advance(value - Now);
+    }
+
+    /// <summary>How many timers wait for time to pass.</summary>
+    public int Waiting
+    {
+        get
+        {
+            lock (_lock)
+                return _timers.Count(timer => timer.DueAt is not null);
+        }
+    }
+
+    /// <summary>The time of day at the start. Without it, the time of day is the system's.</summary>
+    public DateTimeOffset? Epoch { get; init; }
+
+    public override long TimestampFrequency => TimeSpan.TicksPerSecond;
+
+    public override DateTimeOffset GetUtcNow() => Epoch + Now ?? base.GetUtcNow();
+
+    public override long GetTimestamp()
+    {
+        lock (_lock)
+            return _now.Ticks;
+    }
+
+    public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+    {
+        ManualTimer timer = new(this, () => callback(state));
+        timer.Change(dueTime, period);
+        lock (_lock)
+            _timers.Add(timer);
+        return timer;
+    }
+
+    public void Advance(TimeSpan time)
+    {
+        List<ManualTimer> due;
+        lock (_lock)
+        {
+            _now += time;
+            due = [.. _timers.Where(timer => timer.DueAt <= _now)];
+        }
+        foreach (ManualTimer timer in due)
+            timer.Fire();
+    }
+
+    private sealed class ManualTimer(ManualTime time, Action callback) : ITimer
+    {
+        public TimeSpan? DueAt { get; private set; }
+
+        public void Fire()
+        {
+            Dispose();
+            callback();
+        }
+
+        public bool Change(TimeSpan dueTime, TimeSpan period)
+        {
+            lock (time._lock)
+                DueAt = dueTime == Timeout.InfiniteTimeSpan ? null : time._now + dueTime;
+            return true;
+        }
+
+        public void Dispose()
+        {
+            lock (time._lock)
+                DueAt = null;
+        }
+
+        public ValueTask DisposeAsync()
+        {
+            Dispose();
+            return ValueTask.CompletedTask;
+        }
+    }
+}
