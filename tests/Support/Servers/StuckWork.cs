@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Text;
 using System.Text.Json.Serialization;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -42,7 +43,7 @@ internal sealed partial class StuckWork : IScheduledJob, IQueueHandler<string>, 
         _clock.HoursBehind = 3;
 
         // The serializer would escape the text. This keeps all characters that JSON allows.
-        await store.Queues.EnqueueAsync("mails", KeyRange.ToUtf8($"\"receipt {string.Concat(Text.Where(static c => c >= ' '))}\""));
+        await store.Queues.EnqueueAsync("mails", Encoding.UTF8.GetBytes($"\"receipt {string.Concat(Text.Where(static c => c >= ' '))}\""));
         foreach (string mail in Enumerable.Range(2, DeadLetters - 1).Select(static number => $"receipt {number}").Append("newsletter"))
             await store.Queues.EnqueueAsync("mails", mail, TextJson.Default.String);
         await store.Queues.EnqueueAsync("mails", "\"reminder\""u8.ToArray(), TimeSpan.FromDays(1));
