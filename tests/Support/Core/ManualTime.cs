@@ -49,6 +49,10 @@ internal sealed class ManualTime : TimeProvider
         return timer;
     }
 
+    /// <summary>
+    /// Moves the clock in one jump, and fires the timers that are due. Like a system timer after a pause, a periodic timer fires once however many
+    /// periods it has missed, and is due again one period later.
+    /// </summary>
     public void Advance(TimeSpan time)
     {
         List<ManualTimer> due;
@@ -56,6 +60,7 @@ internal sealed class ManualTime : TimeProvider
         {
             _now += time;
             due = [.. _timers.Where(timer => timer.DueAt <= _now)];
+            due.ForEach(static timer => timer.StartNextPeriod());
         }
         foreach (ManualTimer timer in due)
             timer.Fire();
@@ -63,18 +68,21 @@ internal sealed class ManualTime : TimeProvider
 
     private sealed class ManualTimer(ManualTime time, Action callback) : ITimer
     {
+        private TimeSpan _period;
+
         public TimeSpan? DueAt { get; private set; }
 
-        public void Fire()
-        {
-            Dispose();
-            callback();
-        }
+        public void StartNextPeriod() => DueAt = _period > TimeSpan.Zero ? time._now + _period : null;
+
+        public void Fire() => callback();
 
         public bool Change(TimeSpan dueTime, TimeSpan period)
         {
             lock (time._lock)
+            {
                 DueAt = dueTime == Timeout.InfiniteTimeSpan ? null : time._now + dueTime;
+                _period = period;
+            }
             return true;
         }
 
