@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Primitives;
@@ -41,11 +42,19 @@ public sealed class HostedContextTests : IDisposable
     public async Task Each_callback_of_live_settings_sees_only_the_context_of_the_start(string kind)
     {
         ContextRecorder.User.Value = Starter;
+        ConcurrentQueue<int> validatedSizes = new();
         await using TestHost host = await TestHost.StartAsync(_folder, builder =>
         {
             builder.AddRaftKv().AddLiveConfiguration(builder.Configuration);
             if (kind == "validator")
-                builder.Services.AddOptions<Limits>().Bind(builder.Configuration.GetSection("Limits")).Validate(_ => _recorder.Observe(Starter) > 0);
+            {
+                builder.Services.AddOptions<Limits>().Bind(builder.Configuration.GetSection("Limits")).Validate(limits =>
+                {
+                    _recorder.Observe(Starter);
+                    validatedSizes.Enqueue(limits.Size);
+                    return true;
+                });
+            }
         });
         IConfiguration configuration = host.Services.GetRequiredService<IConfiguration>();
         int calls = 0;
@@ -57,10 +66,12 @@ public sealed class HostedContextTests : IDisposable
         });
 
         ContextRecorder.User.Value = "writer";
-        foreach (string size in new[] { "1", "2", "3" })
+        foreach (int size in new[] { 1, 2, 3 })
         {
-            await host.Store.PutAsync("settings/Limits/Size", size);
-            await Until.True(() => configuration["Limits:Size"] == size, "the setting applies");
+            await host.Store.PutAsync("settings/Limits/Size", $"{size}");
+            await Until.True(() => configuration["Limits:Size"] == $"{size}", "the setting applies");
+            if (kind == "validator")
+                await Until.True(() => validatedSizes.Contains(size), "the validator has seen the setting");
         }
 
         _recorder.AssertExpectedContexts();

@@ -10,7 +10,8 @@ namespace RaftKv.Simulator.Floods;
 /// <summary>Callers offer more than the links and disks can carry, while the replicas keep their holds.</summary>
 /// <remarks>
 /// <see cref="FloodLedger"/> checks every run. The setting <c>alone bytesPerSecond budgetMiB</c> sets the memory budget. It also states that the
-/// scenario has that capacity and no other fault, which turns <see cref="OverloadChecker"/> on.
+/// scenario has that capacity and no other fault, which turns <see cref="OverloadChecker"/> on. With <c>steady</c> instead of <c>alone</c>,
+/// the flood must also use nearly all of that capacity.
 /// </remarks>
 internal sealed class FloodWorkload : FeatureWorkload
 {
@@ -33,11 +34,11 @@ internal sealed class FloodWorkload : FeatureWorkload
     {
         _app = app;
         Ledger = new FloodLedger(app);
-        if (settings is not ["alone", var bytesPerSecond, var budgetMiB])
+        if (settings is not [("alone" or "steady") and var mode, var bytesPerSecond, var budgetMiB])
             return;
         app.RequestTimeout = new KeyValueStoreOptions().RequestTimeout;
         app.MemoryBudgetBytes = long.Parse(budgetMiB, CultureInfo.InvariantCulture) << 20;
-        _overloadChecker = new OverloadChecker(app, Ledger, long.Parse(bytesPerSecond, CultureInfo.InvariantCulture));
+        _overloadChecker = new OverloadChecker(app, Ledger, long.Parse(bytesPerSecond, CultureInfo.InvariantCulture), isSteady: mode == "steady");
     }
 
     public FloodLedger Ledger { get; }

@@ -9,7 +9,8 @@ namespace RaftKv.Simulator.Floods;
 /// <param name="app">The application.</param>
 /// <param name="ledger">The floods' calls.</param>
 /// <param name="bytesPerSecond">The bandwidth of the links or the disks, whichever is less.</param>
-internal sealed class OverloadChecker(SimulatedApplication app, FloodLedger ledger, long bytesPerSecond)
+/// <param name="isSteady">Whether the scenario is one long, even flood, which must keep the bottleneck busy.</param>
+internal sealed class OverloadChecker(SimulatedApplication app, FloodLedger ledger, long bytesPerSecond, bool isSteady)
 {
     private const int TimersMax = 200;
     private const int TimersPerAdmittedCallMax = 2;
@@ -18,14 +19,19 @@ internal sealed class OverloadChecker(SimulatedApplication app, FloodLedger ledg
     private const int LastingFloodMillisMin = 10_000;
     private const double UnknownShareMax = 0.01;
     private const double UsefulShareMin = 0.3;
+    private const double SteadyUsefulShareMin = 0.85;
 
     private readonly HashSet<Replica> _floodedReplicas = [];
     private Term? _term;
     private long _polledAtMicros;
     private long _backlogMicros;
+    private long _usefulBytesAtPoll;
+    private long _usefulBytesInBacklog;
     private bool _hasCheckedHolds;
 
     private long InFlightBytesMax => InFlightSecondsMax * bytesPerSecond;
+
+    private long UsefulBytes => BytesOf(ledger.Calls.Where(static call => call.Outcome == WriteOutcome.Applied));
 
     public void RecordFlood(Replica replica, Flood flood)
     {
@@ -47,7 +53,13 @@ internal sealed class OverloadChecker(SimulatedApplication app, FloodLedger ledg
     public void Poll(int clientTimerCount)
     {
         FloodCall[] pending = [.. ledger.Calls.Where(static call => call.Outcome is null)];
-        _backlogMicros += BytesOf(pending) > bytesPerSecond ? app.Now - _polledAtMicros : 0;
+        long usefulBytes = UsefulBytes;
+        if (BytesOf(pending) > bytesPerSecond)
+        {
+            _backlogMicros += app.Now - _polledAtMicros;
+            _usefulBytesInBacklog += usefulBytes - _usefulBytesAtPoll;
+        }
+        _usefulBytesAtPoll = usefulBytes;
         _polledAtMicros = app.Now;
         // The final healing removes the limits, and then pauses members.
         if (!app.Cluster.Network.BandwidthLimiter.IsLimited)
@@ -79,7 +91,7 @@ internal sealed class OverloadChecker(SimulatedApplication app, FloodLedger ledg
         // A write that its caller's release or revocation has overtaken fails with LeaseNotFound.
         foreach (FloodCall call in ledger.Calls.Where(static call => call.Failure is { Error: not (RaftKvError.Busy or RaftKvError.Timeout) }))
             app.Fail($"{call} failed with {call.Failure!.Error}: {call.Failure.Message}");
-        long usefulBytes = BytesOf(ledger.Calls.Where(static call => call.Outcome == WriteOutcome.Applied));
+        long usefulBytes = UsefulBytes;
         // The window needs the first second to grow, and the callers of a burst may all give up by then.
         long capacityBytes = bytesPerSecond * (_backlogMicros - FeatureWorkload.Second) / FeatureWorkload.Second;
         // Only a lasting backlog prefers the callers that still have time, and only if their writes are known to be unrelated.
@@ -90,12 +102,24 @@ internal sealed class OverloadChecker(SimulatedApplication app, FloodLedger ledg
         app.Require(
             usefulBytes >= UsefulShareMin * capacityBytes || servesLateCallers,
             $"Successful writes used {usefulBytes} of {capacityBytes} bytes of capacity.");
+        if (isSteady)
+            CheckSteadyThroughput();
         CheckOrder(storedIds);
         if (_hasCheckedHolds && _backlogMicros > 0)
             app.Cluster.ActiveCheckers.Add(typeof(OverloadChecker));
     }
 
     private static long BytesOf(IEnumerable<FloodCall> calls) => calls.Sum(static call => (long)call.Flood.ValueBytes);
+
+    // Writes that complete before or after the backlog do not count, because they would hide an idle link.
+    private void CheckSteadyThroughput()
+    {
+        app.Require(_backlogMicros >= LastingFloodMillisMin * 1000L, $"The backlog of a steady flood lasted only {_backlogMicros / 1000} ms.");
+        long capacityBytes = bytesPerSecond * _backlogMicros / FeatureWorkload.Second;
+        app.Require(
+            _usefulBytesInBacklog >= SteadyUsefulShareMin * capacityBytes,
+            $"A steady flood used {_usefulBytesInBacklog} of {capacityBytes} bytes of capacity.");
+    }
 
     // Objects and direct proposals have limits of their own, which these floods do not reach. An admitted call may exceed the store's limit.
     private void CheckMemory(Replica replica, FloodCall[] pending)

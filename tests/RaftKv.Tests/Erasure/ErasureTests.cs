@@ -1,6 +1,7 @@
 using System.Text;
 using RaftKv.Commands;
 using RaftKv.Objects;
+using RaftKv.Raft;
 using RaftKv.Testing.World;
 using RaftKv.Tests.Objects;
 using RaftKv.Tests.Support;
@@ -128,10 +129,23 @@ public sealed class ErasureTests
     public void An_erasure_is_refused_until_all_members_support_it()
     {
         StoreWorld world = World(format: MachineFormat.Sixth);
+        Plant(world);
 
-        Assert.Equal(RaftKvError.FormatNotActive, Assert.Throws<RaftKvException>(() => Erase(world)).Error);
-        ErasureStatus status = world.Run(new ValueTask<ErasureStatus>(world.Store(world.Cluster.Nodes[0]).GetErasureStatusAsync()));
-        Assert.Equal((false, "Nothing was erased yet."), (status.IsComplete, status.ToString()));
+        foreach (SimulatedNode node in world.Cluster.Nodes)
+        {
+            Assert.Equal(RaftKvError.FormatNotActive, Assert.Throws<RaftKvException>(() => Erase(world)).Error);
+            ErasureStatus status = world.Run(new ValueTask<ErasureStatus>(world.Store(world.Cluster.Nodes[0]).GetErasureStatusAsync()));
+            Assert.Equal((false, "Nothing was erased yet."), (status.IsComplete, status.ToString()));
+
+            node.Kill();
+            node.Formats = new LogFormatRange(LogFormat.First, node.Formats.Max with { Machine = MachineFormat.Newest });
+            node.Start();
+            world.Run(world.Store(node).ReadBarrierAsync());
+        }
+        world.Cluster.RunUntil(() => world.Cluster.Nodes.All(static node => node.Requests!.Status.ActiveFormat.Machine == MachineFormat.Newest));
+
+        Assert.True(Erase(world).IsComplete);
+        Assert.DoesNotContain(world.Cluster.Nodes, Holds);
     }
 
     private static StoreWorld World(int members = 3, int format = MachineFormat.Newest) => new(seed: 1, members: members, format: format);
