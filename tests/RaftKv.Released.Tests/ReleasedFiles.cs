@@ -71,7 +71,8 @@ internal sealed class ReleasedFiles : IDisposable
     /// <summary>The revisions of a backup chain that the release has described.</summary>
     public long[] SavedRevisions(string chain) =>
     [
-        .. _directory.Info.EnumerateFiles($"{chain}.*.txt").Select(file => long.Parse(file.Name.Split('.')[1], CultureInfo.InvariantCulture)).Distinct(),
+        .. _directory.Info.EnumerateFiles($"{chain}.*.txt")
+            .Select(file => long.Parse(file.Name.Split('.')[1], CultureInfo.InvariantCulture)).Distinct(),
     ];
 
     /// <summary>Restores a revision of a backup chain, or with 0 its newest state, and opens the result.</summary>

@@ -71,7 +71,7 @@ public sealed class HostedContextTests : IDisposable
             await host.Store.PutAsync("settings/Limits/Size", $"{size}");
             await Until.True(() => configuration["Limits:Size"] == $"{size}", "the setting applies");
             if (kind == "validator")
-                await Until.True(() => validatedSizes.Contains(size), "the validator has seen the setting");
+                Assert.Contains(size, validatedSizes);
         }
 
         _recorder.AssertExpectedContexts();

@@ -66,7 +66,7 @@ public sealed class OverloadTests
     public void Enqueues_that_hang_in_a_decorator_block_no_other_writer()
     {
         (StoreWorld world, KeyValueStore store) = Start(new KeyValueStoreOptions());
-        Coordination.InterposedMember hung = new(store) { Before = static _ => new TaskCompletionSource().Task };
+        InterposedMember hung = new(store) { Before = static _ => new TaskCompletionSource().Task };
         Task[] calls = [.. Enumerable.Range(0, Calls).Select(_ => hung.Queues.EnqueueAsync("work", new byte[ValueBytes]).AsTaskInPlace())];
 
         world.Run(store.PutAsync("key", "value"));
