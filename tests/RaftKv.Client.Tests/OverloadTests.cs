@@ -183,7 +183,7 @@ public sealed class OverloadTests : IAsyncLifetime
         await ConnectAsync($"{_server.Url},{_server.Url.Replace("127.0.0.1", "localhost", StringComparison.Ordinal)}");
         AdmissionQueue queue = ((IRemoteStore)_client).WriteQueues!.Writes;
         Task put;
-        using (queue.TryEnter(AdmissionWindow.InitialBytes))
+        using (queue.TryEnter(128 * 1024))
         using (queue.TryEnter(0))
         {
             put = _client.PutAsync("patient", "").AsTask();

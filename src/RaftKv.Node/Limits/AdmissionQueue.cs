@@ -106,7 +106,10 @@ internal sealed class AdmissionQueue(
             return sharedTicket;
         long now = time.GetTimestamp();
         using (Uninterruptible.Enter(_lock))
+        {
+            _window.OnArrived(_inFlightBytes, GetClusterBytes?.Invoke() ?? 0, time.GetElapsedTime(_createdAt, now));
             return WaitingCount > 0 || _isDispatching || !HasRoom ? null : CreateTicket(CountedBytesOf(payloadBytes), now, now);
+        }
     }
 
     /// <summary>Waits until a write is admitted.</summary>
@@ -178,8 +181,8 @@ internal sealed class AdmissionQueue(
                 _inFlightCount--;
                 if (hasEnded && ticket.HasResponse)
                     _window.OnCompleted(ticket.Sample, GetClusterBytes?.Invoke() ?? 0, IsLastingBacklog(now), time.GetElapsedTime(_createdAt, now));
-                else if (hasEnded && time.GetElapsedTime(ticket.StartedAt, now) > timeout * 0.9)
-                    _window.OnTimedOut(ticket.Sample, time.GetElapsedTime(_createdAt, now));
+                else if (hasEnded)
+                    _window.OnFailed(ticket.Sample, time.GetElapsedTime(_createdAt, now));
             }
             if (hasEnded && !ticket.IsShared && _freeTickets.Count < FreeTicketsMax)
                 _freeTickets.Push(ticket);

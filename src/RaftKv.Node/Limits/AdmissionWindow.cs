@@ -10,15 +10,15 @@ namespace RaftKv.Node.Limits;
 /// <param name="feedsAnotherWindow">Whether admitted writes pass a second window, so that no renewal waits behind this one.</param>
 internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feedsAnotherWindow = false)
 {
-    /// <summary>What a high latency alone can justify for large writes, or for the application's commands.</summary>
-    public const long InitialBytes = 128 * 1024;
-
     // The first window. It is also added at each growth, so that a small window gains on the large window of another writer.
     private const long StepBytes = 16 * 1024;
 
     // The largest window that no recent write has justified.
     private const long UnprovenBytesMax = 1024 * 1024;
     private const long AssumedBytesPerSecond = 1_000_000;
+
+    // What a high latency alone can justify for large writes, or for the application's commands.
+    private const long CautiousStartBytesMax = 128 * 1024;
 
     // Writers that each queue the same number of bytes at a bottleneck get similar shares of it.
     private const long OverloadQueueBytes = 1536 * 1024;
@@ -28,15 +28,17 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
 
     // A full window never rests, because only shrinking can reveal that the base latency has risen gradually.
     private const double GrowthFactorMin = 1.15;
-    private const double ToleratedGrowthFactor = 2;
-    private const double IdleGrowthFactor = 4;
+    private const double IdleGrowthFactorMin = 2;
+    private const double IdleGrowthFactorMax = 8;
     private const double ShrinkFactorMax = 0.4;
     private const double QueueDelayLimitFactor = 5.0 / 3;
+    private const double LeaderQueueFactor = 0.8;
     private const double BaseLatencyDecayPerSecond = 0.03;
-    private const int MinorShareDivisor = 16;
+    private const double MinorShareMax = 1.0 / 16;
 
     // A very fast write may have met only caches and buffers.
     private static readonly TimeSpan CredibleLatencyMin = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan SaturationLifetime = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
 
     // Renewals and heartbeats wait behind the writes in flight, so a long request timeout must not lengthen the queue.
@@ -44,6 +46,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     private readonly CompletionStatistics _statistics = new();
     private readonly BaseLatencyEstimator _base = new();
     private TimeSpan _shrunkAt = TimeSpan.MinValue;
+    private TimeSpan _saturatedUntil;
     private (long Bytes, long LoadBytes, TimeSpan Latency)? _beforeShrinking;
 
     // A latency that the other writers accept. Unlike the base latency, it allows no queue on top, or writers would outbid each other.
@@ -60,6 +63,9 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     /// <inheritdoc cref="CompletionStatistics.LowestLatency"/>
     public TimeSpan LowestLatency => _statistics.LowestLatency;
 
+    /// <summary>Records a new write, whether or not it is admitted.</summary>
+    public void OnArrived(long inFlightBytes, long clusterBytes, TimeSpan now) => _base.ObserveCluster(clusterBytes, inFlightBytes > 0, now);
+
     public AdmissionSample OnAdmitted(long bytes, long inFlightBytes, long clusterBytes, TimeSpan wait, TimeSpan now)
     {
         // The writes after a pause may meet another bottleneck.
@@ -74,31 +80,37 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     public void OnCompleted(in AdmissionSample write, long clusterBytes, bool isLastingBacklog, TimeSpan now)
     {
         Flight flight = Measure(write, clusterBytes, now);
-        UndoUselessShrinking(write, flight, isLastingBacklog);
+        JudgeShrinking(write, flight, isLastingBacklog);
         _statistics.AddGap(flight.Latency, _base.Latency, now);
 
-        // With group commit, a write also waits for the flush before its own.
-        TimeSpan idleTime = Min(_statistics.IdleTime - write.IdleTime, 2 * _base.Latency);
+        bool isSaturated = now < _saturatedUntil && write.Wait > _queueDelay;
+        // With group commit, a write also waits for the flush before its own. A narrow link delivers batches too, but there shrinking helps.
+        TimeSpan idleTime = isSaturated ? TimeSpan.Zero : Min(_statistics.IdleTime - write.IdleTime, 2 * _base.Latency);
         TimeSpan pipelineLatency = Min(Max(_base.Latency, idleTime), (timeout / 2) - _queueDelay);
-        TimeSpan queueDelay = isLastingBacklog ? OverloadQueueDelay(flight) : _queueDelay;
+        TimeSpan queueDelay = TargetQueueDelay(write, flight, isOverloaded: isLastingBacklog || isSaturated);
         TimeSpan limit = pipelineLatency + (QueueDelayLimitFactor * queueDelay);
         if (_statistics.HighestLatency < limit)
             _toleratedLatency = TimeSpan.Zero;
         // Another writer's flood must not starve this one. A follower passes that writer's queue twice.
-        if (flight.OwnBytes < flight.LoadBytes / MinorShareDivisor)
+        if (flight.Share < MinorShareMax)
             limit += 2 * _queueDelay;
 
         // A deep cut shows sooner whether shrinking helps, but with a short queue it would leave the link idle.
-        double shrinkFactorMax = queueDelay < _queueDelay ? 1 : ShrinkFactorMax;
+        double shrinkFactorMax = queueDelay < LeaderQueueFactor * _queueDelay ? 1 : ShrinkFactorMax;
         if (flight.Latency > Max(limit, _toleratedLatency))
             Shrink(write, Math.Min(shrinkFactorMax, (pipelineLatency + queueDelay) / flight.Latency), flight.LoadBytes, now);
         else if (write.AdmittedAt >= _shrunkAt)
-            Grow(write, flight, pipelineLatency, queueDelay, isLastingBacklog ? TimeSpan.Zero : idleTime);
+            Grow(write, flight, pipelineLatency + queueDelay, isLastingBacklog ? TimeSpan.Zero : idleTime);
     }
 
-    public void OnTimedOut(in AdmissionSample write, TimeSpan now)
+    /// <summary>Records a write that has ended without a response.</summary>
+    public void OnFailed(in AdmissionSample write, TimeSpan now)
     {
-        Shrink(write, _queueDelay / Max(_queueDelay, now - write.AdmittedAt), loadBytes: 0, now);
+        // A write that has spent most of its time waiting for admission does not show that the window is too large.
+        TimeSpan latency = now - write.AdmittedAt;
+        if (write.Wait + latency <= timeout * 0.9 || latency < timeout / 2)
+            return;
+        Shrink(write, _queueDelay / latency, loadBytes: 0, now);
         _beforeShrinking = null;
     }
 
@@ -109,53 +121,48 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     private Flight Measure(in AdmissionSample write, long clusterBytes, TimeSpan now)
     {
         TimeSpan latency = Max(now - write.AdmittedAt, TimeSpan.FromTicks(1));
-        _statistics.AddLatency(write, latency, now);
-        long ownBytes = _statistics.CompletedBytes - write.CompletedBytes;
+        long ownBytes = _statistics.CompletedBytes + write.Bytes - write.CompletedBytes;
         long loadBytes = Math.Max(ownBytes, clusterBytes - write.ClusterBytes);
+        _statistics.AddLatency(write, latency, loadBytes, now);
         // Under a backlog, no write is fast enough to show that the base latency has fallen. A small error is harmless.
         if (write.Wait > TimeSpan.Zero && _base.Latency > _queueDelay)
             _base.Latency *= Math.Exp(-BaseLatencyDecayPerSecond * Min(latency, now - _statistics.LastCompletedAt).TotalSeconds);
+        _base.ObserveCluster(clusterBytes, hasWaited: false, now);
         _base.Add(latency, write.Bytes, loadBytes, loadBytes / _statistics.HighestLatency.TotalSeconds, now);
         return new Flight(latency, ownBytes, loadBytes);
     }
 
-    // In a lasting backlog, a long queue only delays the other writers. With one base latency of queue, a shrunk window still fills the link.
-    private TimeSpan OverloadQueueDelay(Flight flight)
+    private TimeSpan TargetQueueDelay(in AdmissionSample write, Flight flight, bool isOverloaded)
     {
-        long queueBytes = flight.LoadBytes > 1.1 * flight.OwnBytes && IsLeader?.Invoke() == true ? LeaderOverloadQueueBytes : OverloadQueueBytes;
-        return Min(_queueDelay, Max(Max(_queueDelay / 5, _base.Latency), flight.Latency * queueBytes / flight.OwnBytes));
+        // A follower's renewal passes the leader's queue twice: with the heartbeat that confirms it, and as a response.
+        bool isLeaderBacklog = write.Wait > TimeSpan.Zero && IsLeader?.Invoke() == true;
+        TimeSpan delayMax = isLeaderBacklog && !feedsAnotherWindow ? LeaderQueueFactor * _queueDelay : _queueDelay;
+        if (!isOverloaded)
+            return delayMax;
+        // A long queue now only delays the other writers. With one base latency of queue, a shrunk window still fills the link.
+        long queueBytes = isLeaderBacklog && flight.Share < 0.9 ? LeaderOverloadQueueBytes : OverloadQueueBytes;
+        return Min(delayMax, Max(Max(_queueDelay / 5, _base.Latency), flight.Latency * queueBytes / flight.OwnBytes));
     }
 
-    private void Grow(in AdmissionSample write, Flight flight, TimeSpan pipelineLatency, TimeSpan queueDelay, TimeSpan idleTime)
+    private void Grow(in AdmissionSample write, Flight flight, TimeSpan targetLatency, TimeSpan idleTime)
     {
         // Its own latency would overstate the rate of a write that was admitted just before a large batch completed.
         TimeSpan latency = Max(_statistics.HighestLatency, CredibleLatencyMin);
-        // The gaps between a few very large writes may be their own transmissions.
-        bool isMostlyIdle = idleTime >= 0.8 * latency && (write.Bytes < 2 * InitialBytes || flight.OwnBytes >= 4 * write.Bytes);
-        // At a high latency, a burst has few round trips before its deadline. That growth can overshoot, so it ends in a lasting backlog.
-        double factorMin = isMostlyIdle ? IdleGrowthFactorFor(flight)
-            : flight.Latency <= _toleratedLatency && flight.IsShared ? ToleratedGrowthFactor
+        // At a high latency, a burst has few round trips before its deadline.
+        double factorMin = idleTime >= 0.8 * latency
+            ? Math.Clamp(1 + (QueueDelayLimitFactor * _queueDelay / _statistics.LatencyOfLoad), IdleGrowthFactorMin, IdleGrowthFactorMax)
             : GrowthFactorMin;
         // A client's write can pass earlier ones, and then proves nothing about their bytes.
         long provenBytes = Math.Min(flight.OwnBytes, write.InFlightBytes);
-        long bytes = StepBytes + (long)(provenBytes * Math.Max(factorMin, (pipelineLatency + queueDelay) / latency));
-        // Each writer may have measured the whole capacity while the others were quiet. That size is void once they queue together.
-        bool hasMetSharedQueue = flight.IsShared && flight.OwnBytes > flight.LoadBytes / MinorShareDivisor
-            && flight.Latency > Max(pipelineLatency + (queueDelay / 4), _toleratedLatency);
-        Bytes = Math.Max(bytes, hasMetSharedQueue ? write.InFlightBytes : Bytes);
+        Bytes = Math.Max(Bytes, StepBytes + (long)(provenBytes * Math.Max(factorMin, targetLatency / latency)));
         if (write.Wait == TimeSpan.Zero)
             Bytes = Math.Max(Bytes, StartBytes(flight));
     }
 
-    // With only about ten round trips until the deadline, the first steps must be larger. They are too small to overshoot by much.
-    private double IdleGrowthFactorFor(Flight flight) => flight.Latency > _queueDelay && !RunsApplicationCommands
-        ? Math.Clamp(2.0 * UnprovenBytesMax / flight.OwnBytes, IdleGrowthFactor, 2 * IdleGrowthFactor)
-        : IdleGrowthFactor;
-
     // A high latency of few bytes is that of a slow flush or a long distance, unless the application's own code has caused it.
     private long StartBytes(Flight flight) => Math.Min(
         (long)(_base.Latency.TotalSeconds * AssumedBytesPerSecond),
-        RunsApplicationCommands || flight.LoadBytes > StepBytes ? InitialBytes : UnprovenBytesMax);
+        RunsApplicationCommands || flight.LoadBytes > StepBytes ? CautiousStartBytesMax : UnprovenBytesMax);
 
     private void Shrink(in AdmissionSample write, double factor, long loadBytes, TimeSpan now)
     {
@@ -171,7 +178,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         Bytes = Math.Min(Bytes, (long)(write.InFlightBytes * factor));
     }
 
-    private void UndoUselessShrinking(in AdmissionSample write, Flight flight, bool isLastingBacklog)
+    private void JudgeShrinking(in AdmissionSample write, Flight flight, bool isLastingBacklog)
     {
         if (_beforeShrinking is not { } before)
             return;
@@ -180,22 +187,31 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
             _beforeShrinking = (before.Bytes, Math.Max(before.LoadBytes, flight.LoadBytes), Max(before.Latency, flight.Latency));
             return;
         }
+        double latencyRatio = flight.Latency / before.Latency;
+        // A lone write can save one of two flushes, so only a larger gain proves that the load was the cause.
+        if (latencyRatio < 0.45)
+            _saturatedUntil = write.AdmittedAt + SaturationLifetime;
+        if (Bytes >= before.Bytes)
+        {
+            _beforeShrinking = null;
+            return;
+        }
         // Only the end of a batch shows its whole load.
         if (write.InFlightBytes < Bytes / 2)
             return;
-        double latencyRatio = flight.Latency / before.Latency;
         if (latencyRatio >= 0.7 && flight.LoadBytes <= Math.Min(1, latencyRatio) * before.LoadBytes / 2)
         {
-            // The load has halved, so it has not caused the latency.
+            // The load has halved, so it has not caused the latency. Twice the window clears the backlog that the shrinking has left.
             _base.Latency = flight.Latency;
-            Bytes = (long)(before.Bytes * Math.Min((flight.Latency + _queueDelay) / before.Latency, 2));
+            _saturatedUntil = TimeSpan.Zero;
+            Bytes = (long)(2 * before.Bytes * Math.Min((flight.Latency + _queueDelay) / before.Latency, 2));
         }
-        else if (latencyRatio is >= 0.9 and <= 1.25 && flight.OwnBytes <= flight.LoadBytes / 6 && !isLastingBacklog)
+        else if (latencyRatio is >= 0.9 and <= 1.25 && flight.Share <= 1.0 / 6 && !isLastingBacklog)
         {
             // The other writers keep their load, because they know a base latency that this writer has had no chance to measure.
             // In a lasting backlog, many flooding writers would tolerate each other's queues step by step.
             _toleratedLatency = Min(1.1 * Max(flight.Latency, before.Latency), timeout / 2);
-            Bytes = Math.Max(Bytes, before.Bytes);
+            Bytes = before.Bytes;
         }
         else if (latencyRatio >= 0.7 || flight.Latency > _base.Latency + (QueueDelayLimitFactor * _queueDelay))
         {
@@ -210,6 +226,6 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     /// <param name="LoadBytes">What all writers completed.</param>
     private readonly record struct Flight(TimeSpan Latency, long OwnBytes, long LoadBytes)
     {
-        public bool IsShared => LoadBytes > 1.5 * OwnBytes;
+        public double Share => (double)OwnBytes / LoadBytes;
     }
 }

@@ -7,12 +7,33 @@ namespace RaftKv.Node.Limits;
 /// </remarks>
 internal sealed class BaseLatencyEstimator
 {
-    // Entries are applied in batches, so the loads of two writes with the same latency can differ severalfold by chance.
-    private const int LoadRatioMin = 4;
+    // Entries are applied in batches, so the loads of two writes with the same latency differ by chance.
+    private const double LoadWeight = 1.5;
+    private const int LifetimeInLatencies = 4;
+    private const int BatchDurationDivisor = 16;
 
-    private (TimeSpan Latency, long BytesAhead, TimeSpan ExpiresAt) _lightWrite;
+    // The recent delay that its load explains least, and the estimate without it.
+    private (TimeSpan Latency, long BytesAhead, TimeSpan EndedAt, TimeSpan EarlierEstimate) _lightSample;
+    private (long ClusterBytes, TimeSpan From, TimeSpan Until) _gap;
+    private double _bytesPerSecond = 1;
 
     public TimeSpan Latency { get; set; }
+
+    /// <summary>Measures the gap before a batch of other writers. When flushes slow down, only one writer may have a write in the first.</summary>
+    /// <param name="clusterBytes">What all writers have completed.</param>
+    /// <param name="hasWaited">Whether this writer has had writes in flight since the last call, and none has completed.</param>
+    /// <param name="now">The time.</param>
+    public void ObserveCluster(long clusterBytes, bool hasWaited, TimeSpan now)
+    {
+        if (hasWaited && clusterBytes == _gap.ClusterBytes)
+        {
+            _gap.Until = now;
+            return;
+        }
+        if (hasWaited && _gap.Until - _gap.From > Latency)
+            KeepIfLighter(_gap.Until - _gap.From, clusterBytes - _gap.ClusterBytes, now);
+        _gap = (clusterBytes, now, now);
+    }
 
     /// <summary>Records a completed write.</summary>
     /// <param name="latency">Its latency.</param>
@@ -23,16 +44,33 @@ internal sealed class BaseLatencyEstimator
     public void Add(TimeSpan latency, long bytes, long loadBytes, double bytesPerSecond, TimeSpan now)
     {
         long bytesAhead = loadBytes - bytes;
-        if (now > _lightWrite.ExpiresAt || Unexplained(latency, bytesAhead) >= Unexplained(_lightWrite.Latency, _lightWrite.BytesAhead))
-            _lightWrite = (latency, bytesAhead, now + (2 * latency));
-        double lightSeconds = Math.Min(latency.TotalSeconds, _lightWrite.Latency.TotalSeconds);
-        double loadSeconds = _lightWrite.BytesAhead / bytesPerSecond;
+        _bytesPerSecond = bytesPerSecond;
+        // The first write of a large batch looks light until the rest has completed.
+        if (now - _lightSample.EndedAt < _lightSample.Latency / BatchDurationDivisor && bytesAhead > _lightSample.BytesAhead)
+        {
+            _lightSample.BytesAhead = bytesAhead;
+            Latency = Min(Latency, _lightSample.EarlierEstimate);
+        }
+        KeepIfLighter(latency, bytesAhead, now);
+        _lightSample.Latency = Min(_lightSample.Latency, latency);
         // The smallest window has two writes, so no lighter load may ever follow.
-        bool isLight = LoadRatioMin * loadSeconds <= lightSeconds || _lightWrite.BytesAhead < 1.5 * bytes;
-        double lowerBound = isLight ? lightSeconds - loadSeconds : 0;
-        Latency = TimeSpan.FromSeconds(Math.Max(lowerBound, Math.Min(Latency.TotalSeconds, latency.TotalSeconds)));
-
-        // The seconds of a latency that the bytes ahead cannot have caused.
-        double Unexplained(TimeSpan total, long ahead) => total.TotalSeconds - (ahead / bytesPerSecond);
+        double weight = _lightSample.BytesAhead < 1.5 * bytes ? 1 : LoadWeight;
+        double lowerBound = UnexplainedSeconds(_lightSample.Latency, _lightSample.BytesAhead, weight);
+        Latency = TimeSpan.FromSeconds(Math.Max(lowerBound, Min(Latency, latency).TotalSeconds));
     }
+
+    private static TimeSpan Min(TimeSpan left, TimeSpan right) => left < right ? left : right;
+
+    private void KeepIfLighter(TimeSpan latency, long bytesAhead, TimeSpan now)
+    {
+        if (now - _lightSample.EndedAt > LifetimeInLatencies * _lightSample.Latency
+            || UnexplainedSeconds(latency, bytesAhead) >= UnexplainedSeconds(_lightSample.Latency, _lightSample.BytesAhead))
+        {
+            _lightSample = (latency, bytesAhead, now, Latency);
+        }
+    }
+
+    // The part of a latency that the bytes ahead cannot have caused.
+    private double UnexplainedSeconds(TimeSpan latency, long bytesAhead, double weight = LoadWeight) =>
+        latency.TotalSeconds - (weight * bytesAhead / _bytesPerSecond);
 }

@@ -3,7 +3,11 @@ namespace RaftKv.Node.Limits;
 /// <summary>Measures a writer's completed writes for its <see cref="AdmissionWindow"/>. Not thread-safe.</summary>
 internal sealed class CompletionStatistics
 {
-    private (TimeSpan StartedAt, TimeSpan LowestLatency, TimeSpan PreviousLowestLatency) _round;
+    // A smaller change of the latency may be chance.
+    private static readonly TimeSpan LatencyNoise = TimeSpan.FromMilliseconds(30);
+
+    private Round _round;
+    private Round _previousRound;
 
     public long CompletedBytes { get; private set; }
 
@@ -16,16 +20,37 @@ internal sealed class CompletionStatistics
     public TimeSpan HighestLatency { get; private set; }
 
     /// <summary>The lowest latency in the last two round trips. One slow round trip, as during an election, does not raise it.</summary>
-    public TimeSpan LowestLatency => _round.LowestLatency < _round.PreviousLowestLatency ? _round.LowestLatency : _round.PreviousLowestLatency;
+    public TimeSpan LowestLatency => _round.LowestLatency < _previousRound.LowestLatency ? _round.LowestLatency : _previousRound.LowestLatency;
 
-    public void AddLatency(in AdmissionSample write, TimeSpan latency, TimeSpan now)
+    /// <summary>
+    /// How much of the latency the load may cause. That is all of it, unless the load has grown since the previous round trip, and the
+    /// latency has not followed.
+    /// </summary>
+    public TimeSpan LatencyOfLoad
+    {
+        get
+        {
+            if (_round.Bytes <= 1.5 * _previousRound.Bytes)
+                return _round.HighestLatency;
+            TimeSpan change = (_round.HighestLatency - _previousRound.HighestLatency).Duration() + LatencyNoise;
+            return _round.HighestLatency * Math.Min(1, change / _round.HighestLatency * _round.Bytes / (_round.Bytes - _previousRound.Bytes));
+        }
+    }
+
+    public void AddLatency(in AdmissionSample write, TimeSpan latency, long loadBytes, TimeSpan now)
     {
         CompletedBytes += write.Bytes;
         HighestLatency = latency > HighestLatency ? latency : HighestLatency - ((HighestLatency - latency) * write.Bytes / write.InFlightBytes);
         if (write.AdmittedAt >= _round.StartedAt)
-            _round = (now, latency, _round.LowestLatency);
-        else if (latency < _round.LowestLatency)
+        {
+            _previousRound = _round;
+            _round = new Round(now, latency, latency, Bytes: 0);
+        }
+        _round.Bytes = Math.Max(_round.Bytes, loadBytes);
+        if (latency < _round.LowestLatency)
             _round.LowestLatency = latency;
+        if (latency > _round.HighestLatency)
+            _round.HighestLatency = latency;
     }
 
     public void AddGap(TimeSpan latency, TimeSpan baseLatency, TimeSpan now)
@@ -35,4 +60,7 @@ internal sealed class CompletionStatistics
             IdleTime += gap < latency ? gap : latency;
         LastCompletedAt = now;
     }
+
+    // A round trip ends when a write completes that was admitted after its start. Bytes is the highest load of its writes.
+    private record struct Round(TimeSpan StartedAt, TimeSpan LowestLatency, TimeSpan HighestLatency, long Bytes);
 }

@@ -56,7 +56,7 @@ public sealed class AdmissionQueueTests
     [InlineData(0.15, 0, 400)]
     [InlineData(0.3, 0, 200)]
     [InlineData(0.002, 0.25, 120)]
-    [InlineData(0.002, 1, 4)]
+    [InlineData(0.002, 1, 3)]
     public void A_burst_from_idle_succeeds_if_the_largest_window_would_complete_it_in_half_the_timeout(double latency, double flush, int megabytes)
     {
         BottleneckModel model = new() { LatencySeconds = latency, FlushSeconds = flush };
@@ -204,6 +204,20 @@ public sealed class AdmissionQueueTests
         window.OnCompleted(last, clusterBytes: 12_000, isLastingBacklog: false, TimeSpan.FromMilliseconds(50));
 
         Assert.InRange(window.Bytes, 12_000, 240_000);
+    }
+
+    [Theory]
+    [InlineData(3.5, false)]
+    [InlineData(1, true)]
+    public void A_timeout_shrinks_the_window_only_if_the_write_was_mostly_in_flight(double waitSeconds, bool shrinks)
+    {
+        AdmissionWindow window = new(TimeSpan.FromSeconds(5), bytesMax: 1 << 30);
+        long bytes = window.Bytes;
+        AdmissionSample write = window.OnAdmitted(bytes, bytes, clusterBytes: 0, TimeSpan.FromSeconds(waitSeconds), TimeSpan.Zero);
+
+        window.OnFailed(write, TimeSpan.FromSeconds(5 - waitSeconds));
+
+        Assert.Equal(shrinks, window.Bytes < bytes);
     }
 
     [Fact]

@@ -14,6 +14,7 @@ public sealed class AdmissionPropertyTests
     [Long]
     [Theory]
     [MemberData(nameof(Writers))]
+    [InlineData("members")]
     public void A_load_that_needs_half_the_timeout_without_admission_is_neither_refused_nor_slowed(string writer) => Rounds.Run(10, random =>
     {
         GeneratedLoad load = GeneratedLoad.Draw(writer, random);
@@ -27,6 +28,36 @@ public sealed class AdmissionPropertyTests
         limited.AssertAllSucceeded($"{load}");
         double ratio = limited.MedianSeconds(load.SettledAt) / unlimited.MedianSeconds(load.SettledAt);
         Assert.True(ratio <= 1.5, $"The median is {ratio:0.00} times as long. {load}");
+    });
+
+    // Each flush takes as long as its whole batch, so the first write of a batch is slow although nothing was ahead of it.
+    [Long]
+    [Theory]
+    [InlineData("store")]
+    [InlineData("node")]
+    [InlineData("client")]
+    public void A_flood_fills_a_throttled_disk_and_keeps_its_queue_short(string writer) => Rounds.Run(4, random =>
+    {
+        const int Seconds = 20;
+        AdmissionWorld world = new(seed: random.NextUInt64());
+        // Like etcd, the server then has no window of its own.
+        if (writer == "client")
+            world.Store.WriteQueues.Stop();
+        byte[] value = new byte[random.Range(4000, 12_000)];
+        new Random(1).NextBytes(value);
+        int capacity = random.Range(30, 70);
+        world.Node.Conditions.LogBytesPerSecond = capacity * value.Length;
+        world.SetFlushSeconds(random.Range(1, 20) / 1e3);
+        world.Repeat(2 * capacity, Seconds, number => StartWrite(world, writer, number, number, value, default));
+        List<AdmissionWorld.Call> grants = [];
+        world.Repeat(1, Seconds, _ => grants.Add(world.Track(world.Store.Leases.GrantAsync(TimeSpan.FromHours(1)))));
+        world.Run();
+
+        // A grant can wait for one window, and then share its flush with the next.
+        Assert.InRange(grants.Max(static grant => grant.Seconds), 0, 1.5);
+        Assert.DoesNotContain(world.Calls, static call => call.Task.Exception?.InnerException is RaftKvException { Outcome: WriteOutcome.Unknown });
+        int successes = world.Calls.Except(grants).Count(static call => call.HasSucceeded && call.StartedAt + call.Seconds < Seconds);
+        Assert.InRange(successes, 0.8 * capacity * Seconds, capacity * Seconds);
     });
 
     [Long]

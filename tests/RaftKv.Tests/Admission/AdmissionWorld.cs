@@ -43,6 +43,7 @@ internal sealed class AdmissionWorld
         Cluster.Run(500_000);
         Node = Cluster.Nodes.First(node => (node == Cluster.Leader) != usesFollower);
         Store = stores[Node];
+        AllStores = [.. stores.Values];
         _startMicros = Cluster.NowMicros;
     }
 
@@ -51,6 +52,8 @@ internal sealed class AdmissionWorld
     public SimulatedNode Node { get; }
 
     public KeyValueStore Store { get; private set; }
+
+    public KeyValueStore[] AllStores { get; }
 
     public ReplicatedObject<CommandLog> Object => field ??= Store.OpenObject("log", new CommandLog.Serializer());
 

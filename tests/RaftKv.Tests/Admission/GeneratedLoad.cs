@@ -45,7 +45,7 @@ internal sealed record GeneratedLoad(
 
     public AdmissionWorld Run(bool hasAdmission)
     {
-        AdmissionWorld world = new(members: Seed % 3 == 0 ? 3 : 1, hasAdmission, usesFollower: Seed % 3 == 0 && Seed % 5 < 3);
+        AdmissionWorld world = new(members: Seed % 3 == 0 || Writer == "members" ? 3 : 1, hasAdmission, usesFollower: Seed % 3 == 0 && Seed % 5 < 3);
         SplittableRandom jitter = new(Seed);
         byte[] value = new byte[ValueBytes];
         world.Repeat(5, SettledAt + 2, step =>
@@ -84,6 +84,8 @@ internal sealed record GeneratedLoad(
         {
             "object" => world.Track(world.Object.ExecuteAsync(new CommandLog.Append(number, ValueBytes))),
             "node" => world.Track(world.ProposeAsync(Operation.Put(key, value))),
+            // The members have five, two and one of eight calls.
+            "members" => world.Track(world.AllStores[(number % 8) switch { < 5 => 0, < 7 => 1, _ => 2 }].PutAsync(key, value)),
             "client" => world.Track(world.Client.PutAsync(key, value)),
             "expiring put" => world.Track(world.Store.PutAsync(key, value, Expiring)),
             "transaction" => world.Track(world.Store.TransactAsync(Transaction.Always(Operation.Put(key, value)))),

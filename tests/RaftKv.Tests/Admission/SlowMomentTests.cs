@@ -22,6 +22,18 @@ public sealed class SlowMomentTests
     }
 
     [Long]
+    [Theory, InlineData(0.6), InlineData(0.8)]
+    public void The_loads_of_three_members_outlast_suddenly_slower_flushes(double flushSeconds)
+    {
+        AdmissionWorld world = new(members: 3);
+        world.Repeat(200, until: 9, number => world.Track(world.AllStores[number % 3].PutAsync($"{number}", new byte[15_000])));
+        world.At(1, () => world.SetFlushSeconds(flushSeconds));
+        world.Run();
+
+        world.AssertAllSucceeded();
+    }
+
+    [Long]
     [Fact]
     public void An_object_near_its_capacity_outlasts_gradually_slower_flushes() =>
         new GeneratedLoad("object", ["object"], 9962, 100, BurstCount: 0, "ramp", 0.004, 0.126, Seed: 1).Run(hasAdmission: true).AssertAllSucceeded();
