@@ -26,7 +26,7 @@ public sealed class AwaitTests
         "ConnectionProviderAdapter", "CustomConnectionStream", "HttpTunnel", "HttpTunnelDialer", "MachineBackupReader",
 
         // Nothing waits for these. They run the holder's callbacks, or only observe a failure.
-        "HeldLease.NotifyHolder", "SocketDialer.StartDnsLookup",
+        "WaitQueueEntry.CancelHolderToken", "SocketDialer.StartDnsLookup",
 
         // These hand work to the thread pool for all other code.
         "ReusableTaskSource", "ThreadScheduler", "WorkerPool",

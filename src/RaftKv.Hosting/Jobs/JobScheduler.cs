@@ -139,16 +139,16 @@ internal sealed class JobScheduler(
     {
         try
         {
-            registration.StartKeyLossMonitor();
+            registration.MarkAcquired();
             // Stopping cancels the job, but keeps the registration until the job has returned, so that no other replica starts meanwhile.
             using CancellationTokenRegistration stopCallback = stoppingToken.UnsafeRegister(
-                static lease => ((HeldLease)lease!).CancelLostTokens(HoldEndReason.Stopping), registration.Lease);
+                static hold => ((WaitQueueEntry)hold!).NotifyStopping(), registration);
             JobStatePlanner planner = new(job, _storeClock);
             bool staysRegistered = true;
             while (staysRegistered && registration.IsHeld && !drainingToken.IsCancellationRequested)
                 staysRegistered = await RunSchedulingStepAsync(registration, planner, drainingToken, stoppingToken).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (registration.Lease.InternalLostToken.IsCancellationRequested)
+        catch (OperationCanceledException) when (registration.EndedToken.IsCancellationRequested)
         {
             // The registration is lost, or the application stops.
         }
@@ -162,7 +162,7 @@ internal sealed class JobScheduler(
     private async Task<bool> RunSchedulingStepAsync(
         WaitQueueEntry registration, JobStatePlanner planner, CancellationToken drainingToken, CancellationToken stoppingToken)
     {
-        CancellationToken leaseLostToken = registration.Lease.InternalLostToken;
+        CancellationToken leaseLostToken = registration.EndedToken;
         JobKeysSnapshot snapshot = await JobKeysSnapshot.ReadAsync(store, job.Keys, leaseLostToken).ConfigureAwait(false);
         _startedAt = snapshot.StateModRevision == 0 ? _startedAt : null;
         if (snapshot.UnreadableStateReason is { } stateProblem)
@@ -223,7 +223,7 @@ internal sealed class JobScheduler(
         Transaction change = Transaction.When(
             registration.CreateRevisionGuard, Compare.ModRevision(job.Keys.StateKey).Equal(snapshot.StateModRevision), notPausedCondition)
             .Then(Operation.Put(job.Keys.StateKey, nextState.Serialize(), null));
-        TransactionResult result = await store.TransactAsync(change, registration.Lease.InternalLostToken).ConfigureAwait(false);
+        TransactionResult result = await store.TransactAsync(change, registration.EndedToken).ConfigureAwait(false);
         if (!result.Succeeded)
             return null;
         UpdateKeysSnapshotIfNewer(snapshot with { State = nextState, StateModRevision = result.Revision, Revision = result.Revision });

@@ -120,7 +120,7 @@ internal sealed class QueueWorker<T>(
     private void LogInterruption(QueueItem item, Exception? failure, CancellationToken abortToken)
     {
         // If a claim is gone although it has not expired, someone has deleted it on purpose.
-        if (!item.IsHeld && item.WaitEntry.Lease.IsSurelyUnexpired && !abortToken.IsCancellationRequested)
+        if (!item.IsHeld && !item.WaitEntry.MayHaveExpired && !abortToken.IsCancellationRequested)
             QueueLog.Canceled(logger, item.Id, queueName, item.Attempt);
         else
             QueueLog.Interrupted(logger, item.Id, queueName, item.Attempt, failure);
@@ -129,7 +129,7 @@ internal sealed class QueueWorker<T>(
     // The reason tells the next handler that no process has crashed, so that it does not delay the item.
     private async Task ReleaseAtShutdownAsync(QueueItem item)
     {
-        item.WaitEntry.Lease.CancelLostTokens(HoldEndReason.Stopping);
+        item.WaitEntry.NotifyStopping();
         try
         {
             await item.AbandonAsync(reason: DeliveryAttemptRecord.ShutdownReason).ConfigureAwait(false);
@@ -173,8 +173,7 @@ internal sealed class QueueWorker<T>(
             Writes = delivery.CompletionWrites,
             TryComplete = writes => TryCompleteAsync(item, writes, startTakingNextItem),
             // An expired lease says nothing about the handler, so the concurrency limit still applies to it.
-            GracePeriodAfterLoss = () =>
-                item.WaitEntry.Lease.IsSurelyUnexpired ? AttemptSupervisor.CancellationGracePeriod : Timeout.InfiniteTimeSpan,
+            GracePeriodAfterLoss = () => item.WaitEntry.MayHaveExpired ? Timeout.InfiniteTimeSpan : AttemptSupervisor.CancellationGracePeriod,
             OnAbandoned = _ => QueueLog.Detached(logger, item.Id, queueName),
             Span = span?.Activity,
         };

@@ -97,7 +97,7 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
     {
         using CancellationTokenSource supervisionEnded = new();
         TaskCompletionSource holdLost = new();
-        using CancellationTokenRegistration lostRegistration = attempt.Hold.Lease.InternalLostToken.Register(() =>
+        using CancellationTokenRegistration lostRegistration = attempt.Hold.EndedToken.Register(() =>
         {
             attempt.Cancel();
             holdLost.SetResult();
@@ -166,7 +166,7 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
                 && (tries < CommitTriesMax || IsNeverCausedByWork(failure)))
             {
                 reportOutage(failure);
-                await Task.Delay(StoreProbe.RetryInterval, _storeClock, CancellationToken.None).WaitAsync(attempt.Hold.Lease.InternalLostToken)
+                await Task.Delay(StoreProbe.RetryInterval, _storeClock, CancellationToken.None).WaitAsync(attempt.Hold.EndedToken)
                     .ConfigureAwait(false);
             }
         }
@@ -184,7 +184,7 @@ internal sealed class AttemptSupervisor(IKeyValueStore store, KeyRange probeKey,
     private async Task<bool> WaitForStoreAsync(SupervisedAttempt attempt, StoreProbe probe, int unconfirmedOutages, CancellationToken drainingToken)
     {
         using CancellationTokenSource cancellation =
-            CancellationTokenSource.CreateLinkedTokenSource(attempt.Hold.Lease.InternalLostToken, drainingToken);
+            CancellationTokenSource.CreateLinkedTokenSource(attempt.Hold.EndedToken, drainingToken);
         bool isConfirmed = false;
         try
         {

@@ -16,7 +16,7 @@ public abstract class Hold : IAsyncDisposable
     private protected Hold(WaitQueueEntry entry)
     {
         _entry = entry;
-        entry.StartKeyLossMonitor();
+        entry.MarkAcquired();
     }
 
     /// <summary>
@@ -30,7 +30,7 @@ public abstract class Hold : IAsyncDisposable
     /// Callbacks registered on the token run on the thread pool. If someone deletes the holder's key or revokes its lease, the next waiter acquires
     /// the hold immediately, and the token is canceled shortly afterward.
     /// </remarks>
-    public CancellationToken Lost => _entry.Lease.HolderLostToken;
+    public CancellationToken Lost => _entry.HolderLostToken;
 
     /// <summary>
     /// Whether the hold is still valid. This checks the clock, so it is accurate after a process pause, when <see cref="Lost"/> may lag.

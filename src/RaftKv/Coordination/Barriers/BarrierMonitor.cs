@@ -73,7 +73,7 @@ internal sealed class BarrierMonitor(
     {
         Transaction readTransaction = Transaction.Always(
             Operation.Get(name), Operation.Range(BarrierProgressMarker.FallbackKey(name)),
-            Operation.Range(waitQueue.Keys, new RangeOptions { CountOnly = true }));
+            Operation.Range(waitQueue.Reader.Keys, new RangeOptions { CountOnly = true }));
         TransactionResult result = await store.TransactAsync(readTransaction, closedToken).InPlace();
         (KeyValue? primaryMarker, KeyValue? fallbackMarker) = (SinglePairOrNull(result.Results[0]), SinglePairOrNull(result.Results[1]));
         BarrierProgressMarker marker = new(name, primaryMarker, fallbackMarker);
@@ -98,9 +98,9 @@ internal sealed class BarrierMonitor(
     private async ValueTask<bool> HasLaterArrivalAsync(long arrivalRevision)
     {
         RangeOptions newestArrivalQuery = new() { SortBy = SortBy.CreateRevision, Descending = true, Limit = 1 };
-        RangeResult rangeResult = await store.RangeAsync(waitQueue.Keys, newestArrivalQuery, closedToken).InPlace();
+        RangeResult rangeResult = await store.RangeAsync(waitQueue.Reader.Keys, newestArrivalQuery, closedToken).InPlace();
         return rangeResult.Items is [var newestArrival] && newestArrival.CreateRevision > arrivalRevision
-            && waitQueue.IsWaiterOrHolderKey(newestArrival);
+            && waitQueue.Reader.IsWaiterOrHolderKey(newestArrival);
     }
 
     // Lets all complete groups of participants pass. Returns false if no group is complete.
@@ -112,8 +112,8 @@ internal sealed class BarrierMonitor(
             KeysOnly = true,
             CreateRevisionMin = marker.LastPassedArrivalRevision + 1,
         };
-        RangeResult rangeResult = await store.RangeAsync(waitQueue.Keys, waitingArrivalsQuery, closedToken).InPlace();
-        List<KeyValue> arrivals = await waitQueue.SelectContendersAsync(rangeResult, closedToken).InPlace();
+        RangeResult rangeResult = await store.RangeAsync(waitQueue.Reader.Keys, waitingArrivalsQuery, closedToken).InPlace();
+        List<KeyValue> arrivals = await waitQueue.Reader.SelectContendersAsync(rangeResult, closedToken).InPlace();
         int passingCount = arrivals.Count / groupSize * groupSize;
         if (passingCount > 0)
             await marker.AdvanceIfUnchangedAsync(store, waitQueue, arrivals[passingCount - 1].CreateRevision, closedToken).InPlace();

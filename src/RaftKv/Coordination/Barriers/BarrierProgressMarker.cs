@@ -54,7 +54,7 @@ internal sealed class BarrierProgressMarker(string barrierName, KeyValue? primar
         {
             RangeOptions arrivalOptions = new() { Revision = revision, CreateRevisionMin = revision };
             return revision > 0
-                && (await store.RangeAsync(waitQueue.Keys, arrivalOptions, cancellationToken).InPlace()).Items.Any(waitQueue.IsWaiterOrHolderKey);
+                && (await store.RangeAsync(waitQueue.Reader.Keys, arrivalOptions, cancellationToken).InPlace()).Items.Any(waitQueue.Reader.IsWaiterOrHolderKey);
         }
         catch (CompactedException)
         {

@@ -78,9 +78,8 @@ internal sealed class LocalBarrierParticipants
 
     private async ValueTask<ParticipantRegistration?> ArriveAsync(TimeSpan timeToLive, CancellationToken cancellationToken)
     {
-        using WaiterConcurrencyLimiter.AdmissionTicket ticket =
-            await _waiterLimiter.EnqueueAsync(_name + "/", AcquisitionRule.Unlimited, cancellationToken).InPlace();
-        await ticket.WaitForAdmissionAsync(_noDeadline, cancellationToken).InPlace();
+        using WaiterPermit permit = await _waiterLimiter.EnqueueAsync(_name + "/", AcquisitionRule.Unlimited, cancellationToken).InPlace();
+        await permit.WaitAsync(_noDeadline, cancellationToken).InPlace();
         (BarrierLease lease, int keyIndex) = JoinOrCreateLease(timeToLive);
         // Do not cancel a write with a shared lease. Undoing it would require revoking the lease, which would remove the other participants too.
         CancellationToken token = lease.IsShared ? CancellationToken.None : cancellationToken;
@@ -101,7 +100,7 @@ internal sealed class LocalBarrierParticipants
         }
         catch (RaftKvException outage) when (outage.Error is RaftKvError.NoLeader or RaftKvError.Timeout)
         {
-            ticket.FailQueuedCallers(outage);
+            permit.FailQueuedCallers(outage);
             throw;
         }
         finally
@@ -151,14 +150,13 @@ internal sealed class LocalBarrierParticipants
         }
     }
 
-    // Departures use a separate admission queue, so that a participant that gives up is removed promptly even during a burst of arrivals.
+    // Departures use a separate queue of permits, so that a participant that gives up is removed promptly even during a burst of arrivals.
     private async ValueTask LeaveAsync(ParticipantRegistration registration)
     {
-        using WaiterConcurrencyLimiter.AdmissionTicket ticket =
-            await _waiterLimiter.EnqueueAsync(_name + "//", AcquisitionRule.Unlimited, CancellationToken.None).InPlace();
+        using WaiterPermit permit = await _waiterLimiter.EnqueueAsync(_name + "//", AcquisitionRule.Unlimited, CancellationToken.None).InPlace();
         try
         {
-            await ticket.WaitForAdmissionAsync(_noDeadline, CancellationToken.None).InPlace();
+            await permit.WaitAsync(_noDeadline, CancellationToken.None).InPlace();
             if (!registration.HeldLease.InternalLostToken.IsCancellationRequested && !registration.Lease.RemoveParticipant())
             {
                 await DeleteKeyAsync(registration).InPlace();
@@ -169,7 +167,7 @@ internal sealed class LocalBarrierParticipants
         {
             // The key must not outlive the call, so its lease is revoked below, or expires.
             if (error is RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout } outage)
-                ticket.FailQueuedCallers(outage);
+                permit.FailQueuedCallers(outage);
         }
         await registration.Lease.RevokeAsync().InPlace();
     }

@@ -77,7 +77,7 @@ public sealed class Elections
                 yield return new ElectedLeader(leaderPair);
             }
             // While there is a leader, changes of the other candidates' keys do not matter.
-            KeyRange watchedKeys = leaderPair is null ? waitQueue.Keys : KeyRange.Single(leaderPair.Key);
+            KeyRange watchedKeys = leaderPair is null ? waitQueue.Reader.Keys : KeyRange.Single(leaderPair.Key);
             await KeyChangeWaiter.WaitForChangeOrRetryAsync(_store, watchedKeys, revision, _timeProvider, cancellationToken).ConfigureAwait(false);
         }
     }
@@ -86,7 +86,7 @@ public sealed class Elections
     {
         while (true)
         {
-            (KeyValue? leaderPair, long revision) = await waitQueue.ReadFirstContenderAsync(cancellationToken).InPlace();
+            (KeyValue? leaderPair, long revision) = await waitQueue.Reader.ReadFirstContenderAsync(cancellationToken).InPlace();
             if (leaderPair is null || await _restoredLeaseVerifier.WaitForUnconfirmedLeasesAsync([leaderPair], revision, cancellationToken).InPlace())
                 return (leaderPair, revision);
         }
@@ -105,7 +105,7 @@ public sealed class Elections
             {
                 // Stopping only notifies the loop body. The instance stays the leader until the body returns.
                 using CancellationTokenRegistration registration = stopping.UnsafeRegister(
-                    static lease => ((HeldLease)lease!).CancelLostTokens(HoldEndReason.Stopping), entry.Lease);
+                    static hold => ((WaitQueueEntry)hold!).NotifyStopping(), entry);
                 yield return leadership;
             }
             finally
@@ -121,7 +121,7 @@ public sealed class Elections
         ILogger logger = StoreEnvironment.LoggerOf(_store);
         CoordinationLog.LeadershipStarted(logger, candidate, election, entry.CreateRevision);
         TaskCompletionSource<HoldEndReason> ended = new();
-        entry.Lease.ObserveEnd(election, (_, endReason) => ended.SetResult(endReason));
+        entry.ObserveEnd(election, (_, endReason) => ended.SetResult(endReason));
         HoldEndReason reason = await ended.Task.InPlace();
         if (reason.IsLoss)
             CoordinationLog.LeadershipLost(logger, candidate, election, entry.CreateRevision, reason.Text);

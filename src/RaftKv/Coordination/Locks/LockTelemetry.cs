@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using RaftKv.Housekeeping;
 
@@ -23,39 +22,15 @@ internal sealed class LockTelemetry(IKeyValueStore store, TimeProvider timeProvi
     // Null until an embedded store has opened.
     private LockMetrics? Metrics => StoreEnvironment.EmbeddedStoreOf(store) is { } member ? member.LockMetrics : LockMetrics.OfClients;
 
-    /// <summary>Calls <see cref="DistributedWaitQueue.WaitToAcquireAsync"/>, and follows the hold until it ends.</summary>
-    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
-    public async ValueTask<(WaitQueueEntry? WaitEntry, bool IsBlockedLocally)> AcquireAndTrackAsync(
-        DistributedWaitQueue waitQueue, AcquisitionRule rule, TimeSpan timeToLive, TimeSpan timeout, CancellationToken cancellationToken)
-    {
-        long startedAt = timeProvider.GetTimestamp();
-        string outcome = "failed";
-        try
-        {
-            if (timeout == TimeSpan.Zero && rule.ReadsBeforeTry && !await waitQueue.CanAcquireImmediatelyAsync(rule, cancellationToken).InPlace())
-            {
-                outcome = "timeout";
-                return default;
-            }
-            (WaitQueueEntry? entry, bool isBlockedLocally) = await waitQueue.WaitToAcquireAsync(
-                rule, rule.WaiterKeyValue, timeToLive, new WaitDeadline(timeProvider, timeout), cancellationToken).InPlace();
-            outcome = entry is null ? "timeout" : "acquired";
-            if (entry is not null)
-                Track(waitQueue.Name, entry.Lease);
-            return (entry, isBlockedLocally);
-        }
-        finally
-        {
-            Metrics?.RecordWait(timeProvider.GetElapsedTime(startedAt), outcome);
-        }
-    }
+    /// <summary>Starts to measure a wait. It counts as failed if the measurement is disposed of without a result.</summary>
+    public WaitMeasurement MeasureWait(string holdName) => new(this, holdName, timeProvider);
 
     // A hold that began before the metrics existed must not lower their count when it ends.
-    private void Track(string holdName, HeldLease lease)
+    private void Track(string holdName, WaitQueueEntry hold)
     {
         LockMetrics? metrics = Metrics;
         metrics?.RecordAcquired();
-        lease.ObserveEnd(holdName, metrics is null
+        hold.ObserveEnd(holdName, metrics is null
             ? _onUncountedHoldEnded ??= (name, reason) => _ = RecordEndAsync(name, reason, metrics: null)
             : _onCountedHoldEnded ??= (name, reason) => _ = RecordEndAsync(name, reason, Metrics));
     }
@@ -88,5 +63,21 @@ internal sealed class LockTelemetry(IKeyValueStore store, TimeProvider timeProvi
         lock (_lock)
             (count, examples, _lostCount, _examples) = (_lostCount, _examples, 0, []);
         CoordinationLog.LocksLost(_logger, count, string.Join(", ", examples));
+    }
+
+    internal sealed class WaitMeasurement(LockTelemetry telemetry, string holdName, TimeProvider clock) : IDisposable
+    {
+        private readonly long _startedAt = clock.GetTimestamp();
+        private string _outcome = "failed";
+
+        /// <param name="hold">The hold, which is then counted until it ends. Null after a timeout.</param>
+        public void SetResult(WaitQueueEntry? hold)
+        {
+            _outcome = hold is null ? "timeout" : "acquired";
+            if (hold is not null)
+                telemetry.Track(holdName, hold);
+        }
+
+        public void Dispose() => telemetry.Metrics?.RecordWait(clock.GetElapsedTime(_startedAt), _outcome);
     }
 }

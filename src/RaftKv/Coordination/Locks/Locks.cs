@@ -29,7 +29,9 @@ public sealed class Locks
     public async ValueTask<LockHandle> AcquireAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
         LockOptions settings = ValidateOptions(name, options);
+        using LockTelemetry.WaitMeasurement measurement = _telemetry.MeasureWait(name);
         (WaitQueueEntry? entry, bool isBlockedLocally) = await WaitToAcquireAsync(name, settings, settings.WaitTimeout, cancellationToken).InPlace();
+        measurement.SetResult(entry);
         return entry is null
             ? throw CoordinationRules.TimeoutError($"The lock '{name}' could not be acquired", settings.WaitTimeout, isBlockedLocally)
             : new LockHandle(entry, name, settings.Shared);
@@ -47,7 +49,9 @@ public sealed class Locks
         LockOptions settings = ValidateOptions(name, options);
         if (settings.WaitTimeout == TimeSpan.Zero)
             return await TryAcquireAsync(name, settings, cancellationToken).InPlace();
+        using LockTelemetry.WaitMeasurement measurement = _telemetry.MeasureWait(name);
         (WaitQueueEntry? entry, _) = await WaitToAcquireAsync(name, settings, settings.WaitTimeout, cancellationToken).InPlace();
+        measurement.SetResult(entry);
         return entry is null ? null : new LockHandle(entry, name, settings.Shared);
     }
 
@@ -61,15 +65,17 @@ public sealed class Locks
     public async ValueTask<LockHandle?> TryAcquireAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
         LockOptions settings = ValidateOptions(name, options);
-        if (!await _getWaitQueue(name).CanAcquireImmediatelyAsync(AcquisitionRuleFor(settings), cancellationToken).InPlace())
+        if (!await _getWaitQueue(name).Reader.CanAcquireImmediatelyAsync(AcquisitionRuleFor(settings), cancellationToken).InPlace())
             return null;
+        using LockTelemetry.WaitMeasurement measurement = _telemetry.MeasureWait(name);
         (WaitQueueEntry? entry, _) = await WaitToAcquireAsync(name, settings, TimeSpan.Zero, cancellationToken).InPlace();
+        measurement.SetResult(entry);
         return entry is null ? null : new LockHandle(entry, name, settings.Shared);
     }
 
     private ValueTask<(WaitQueueEntry? WaitEntry, bool IsBlockedLocally)> WaitToAcquireAsync(
         string name, LockOptions settings, TimeSpan timeout, CancellationToken cancellationToken) =>
-        _telemetry.AcquireAndTrackAsync(_getWaitQueue(name), AcquisitionRuleFor(settings), settings.TimeToLive, timeout, cancellationToken);
+        _getWaitQueue(name).WaitToAcquireAsync(AcquisitionRuleFor(settings), settings.TimeToLive, timeout, cancellationToken);
 
     private static AcquisitionRule AcquisitionRuleFor(LockOptions options) => options.Shared ? AcquisitionRule.Shared : AcquisitionRule.Exclusive;
 

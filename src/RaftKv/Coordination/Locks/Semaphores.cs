@@ -42,8 +42,14 @@ public sealed class Semaphores
         CoordinationRules.ValidatePositiveCount(countMax, nameof(countMax));
         WaitOptions settings = options ?? WaitOptions.Default;
         CoordinationRules.ValidateOptions(settings);
-        (WaitQueueEntry? entry, _) = await _telemetry.AcquireAndTrackAsync(
-            _getWaitQueue(name), AcquisitionRule.WithHolderLimit(countMax), settings.TimeToLive, settings.WaitTimeout, cancellationToken).InPlace();
+        DistributedWaitQueue waitQueue = _getWaitQueue(name);
+        AcquisitionRule rule = AcquisitionRule.WithHolderLimit(countMax);
+        using LockTelemetry.WaitMeasurement measurement = _telemetry.MeasureWait(name);
+        WaitQueueEntry? entry = null;
+        // A caller that will not wait reads first, because the key of a refused caller would block the next caller.
+        if (settings.WaitTimeout != TimeSpan.Zero || await waitQueue.Reader.CanAcquireImmediatelyAsync(rule, cancellationToken).InPlace())
+            (entry, _) = await waitQueue.WaitToAcquireAsync(rule, settings.TimeToLive, settings.WaitTimeout, cancellationToken).InPlace();
+        measurement.SetResult(entry);
         return entry is null ? null : new SemaphoreHandle(entry, name);
     }
 }

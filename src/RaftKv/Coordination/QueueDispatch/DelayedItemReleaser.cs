@@ -20,6 +20,8 @@ internal sealed class DelayedItemReleaser(QueueContext context, QueueKeyLayout k
     /// <returns>Whether the index has changed.</returns>
     public async ValueTask<bool> ReleaseDueItemsAsync(TimeSpan timeToLive, int batchSizeMax, bool ignoresCheckInterval)
     {
+        // The other consumers need this process's clock even if nothing is due here.
+        await clocks.MaintainAsync(timeToLive, view.SyncedRevision).InPlace();
         if (!(view.ItemIndex.DelayedItems.Min?.DueCheckTime <= context.Now)
             || (!ignoresCheckInterval && _checkedAt is { } lastCheckedAt && context.TimeProvider.GetElapsedTime(lastCheckedAt) < CheckInterval))
             return false;

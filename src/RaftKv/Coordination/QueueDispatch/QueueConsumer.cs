@@ -7,7 +7,8 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeyLayout keyLayo
 {
     private static readonly ReadOptions LocalReadOptions = new() { Serializable = true };
 
-    public QueueDispatcher Dispatcher { get; } = new(context, keyLayout, policy);
+    public QueueDispatcher Dispatcher { get; } =
+        policy is null ? new OnDemandQueueDispatcher(context, keyLayout) : new HostedQueueDispatcher(context, keyLayout, policy);
 
     public long CreatedAt { get; } = context.TimeProvider.GetTimestamp();
 

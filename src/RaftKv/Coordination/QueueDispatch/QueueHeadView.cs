@@ -9,7 +9,7 @@ namespace RaftKv.Coordination;
 /// The copy may be out of date, because every claim is conditional. It must not miss an item, so an item is dropped only on evidence that it is gone
 /// or has a claim. The watch then reports the deletion of that claim.
 /// </remarks>
-internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keyLayout, Action wakeDispatcher, Action<WatchEvent> onConsumerChanged)
+internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayout, WakeSignal wakeSignal, Action<WatchEvent> onConsumerChanged)
     : IDisposable
 {
     private const int PageSizeMin = 16;
@@ -17,6 +17,9 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keyLayo
 
     // Beyond this many ready items, new items are not kept, and are read when they are needed.
     private const int ReadyItemsMax = 2048;
+
+    // If the watch is further behind, the queue is read again.
+    private static readonly TimeSpan WatchLagMax = TimeSpan.FromMilliseconds(250);
 
     // The items that consumers of earlier releases hold. Their completions can leave records behind.
     private readonly HashSet<string> _itemsHeldByLegacyConsumers = [];
@@ -74,6 +77,21 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keyLayo
             if (failure is not null)
                 ExceptionDispatchInfo.Throw(failure);
         }
+    }
+
+    /// <summary>Returns when the copy has reached a revision, or has been discarded.</summary>
+    public async ValueTask CatchUpAsync(long revision)
+    {
+        WaitDeadline deadline = new(context.TimeProvider, WatchLagMax);
+        for (ApplyWatchedChanges(); SyncedRevision != 0 && SyncedRevision < revision; ApplyWatchedChanges())
+        {
+            if (deadline.Remaining is { Ticks: > 0 } remainingTime)
+                await wakeSignal.WaitAsync(remainingTime).InPlace();
+            else
+                Reset();
+        }
+        // The waits may have consumed a consumer's signal.
+        wakeSignal.Set();
     }
 
     /// <summary>Reads an item again before the next search, because it may have changed and the watch may be behind.</summary>
@@ -169,7 +187,8 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keyLayo
         IEnumerable<Operation> reads = folders.Select(folder => Operation.Range(
             folder.Between(_firstUnreadId, QueueKeyLayout.KeyFolder.IdRangeEnd),
             new RangeOptions { Limit = _pageSize, KeysOnly = folder != keyLayout.Claims }));
-        TransactionResult readResult = await store.TransactAsync(Transaction.Always([.. reads, Operation.Range(keyLayout.PausedKey)])).InPlace();
+        TransactionResult readResult =
+            await context.Store.TransactAsync(Transaction.Always([.. reads, Operation.Range(keyLayout.PausedKey)])).InPlace();
         RangeResult[] pages = [.. readResult.Results.Cast<RangeResult>()];
         // Before this ID, the pages have all keys of every item.
         string endId = folders.Zip(
@@ -193,7 +212,7 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keyLayo
         if (_watch is null)
             (SyncedRevision, IsQueuePaused, _watch) = (
                 readResult.Revision, pages[3].Count > 0,
-                new BufferedQueueWatcher(store, keyLayout.WatchedRange, readResult.Revision, wakeDispatcher));
+                new BufferedQueueWatcher(context.Store, keyLayout.WatchedRange, readResult.Revision, wakeSignal.Set));
     }
 
     // Also deletes the keys of items that no longer exist. Earlier releases and manual deletions leave those behind.
@@ -205,7 +224,7 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keyLayo
             Operation.Range(keyLayout.Items.SingleKeyRange(item.Id), countOnlyOptions), Operation.Range(keyLayout.Claims.SingleKeyRange(item.Id)),
             Operation.Range(keyLayout.AttemptRecordRange(item.Id)),
         ])];
-        TransactionResult readResult = await store.TransactAsync(Transaction.Always(reads)).InPlace();
+        TransactionResult readResult = await context.Store.TransactAsync(Transaction.Always(reads)).InPlace();
         List<Operation> cleanupOperations = [];
         foreach (((string id, _, _), RangeResult[] rangeResults) in itemsWithUnknownAttempts.Zip(readResult.Results.Cast<RangeResult>().Chunk(3)))
         {
@@ -230,6 +249,6 @@ internal sealed class QueueHeadView(IKeyValueStore store, QueueKeyLayout keyLayo
                 ItemIndex.AddOrReplace(new ReadyQueueItem(id, DeliveryAttemptRecord.Decode(attemptRecord), attemptRecord?.ModRevision ?? 0));
         }
         if (cleanupOperations.Count > 0)
-            await store.TryCommitAsync(Transaction.Always(cleanupOperations)).InPlace();
+            await context.Store.TryCommitAsync(Transaction.Always(cleanupOperations)).InPlace();
     }
 }

@@ -169,7 +169,7 @@ internal sealed class QueueItemClaimer(
             claimedItems.Add(
                 new(
                     items[itemIndex],
-                    new WaitQueueEntry(context.Store, context.LeasePool, _spareLeases[i], keyLayout.Claims.Key(items[itemIndex].Id), revision)));
+                    new WaitQueueEntry(context.LeasePool, _spareLeases[i], keyLayout.Claims.Key(items[itemIndex].Id), revision)));
             _spareLeases.RemoveAt(i);
         }
         (IsHighlyContended, _needsNewLeases) = (claimedItems.Count == 0 && CandidatesPerConsumer == CandidatesPerConsumerMax, false);

@@ -125,8 +125,7 @@ public sealed class QueueItem : Hold
         Transaction transaction, ReservedSpaceAccessReason reservedSpaceReason, CancellationToken cancellationToken)
     {
         using ReservedSpaceAccessScope reserveScope = new(reservedSpaceReason);
-        KeyLossMonitor monitor = WaitEntry.Lease.Monitor!;
-        monitor.IsHolderDeletingKey = true;
+        WaitEntry.IsHolderDeletingKey = true;
         try
         {
             // Merge the conditions instead of nesting the transaction. Nesting would reduce the caller's share of TransactionOperationsMax.
@@ -143,7 +142,7 @@ public sealed class QueueItem : Hold
         }
         finally
         {
-            monitor.IsHolderDeletingKey = false;
+            WaitEntry.IsHolderDeletingKey = false;
         }
     }
 }

@@ -93,9 +93,9 @@ public sealed class ServiceRegistration : IAsyncDisposable
 
     private async ValueTask WaitForRegistrationLossAsync(WaitQueueEntry entry)
     {
-        entry.StartKeyLossMonitor();
+        entry.MarkAcquired();
         using CancellationTokenSource linkedCancellation = CancellationTokenSource.CreateLinkedTokenSource(
-            entry.Lease.InternalLostToken, _stopSource.Token);
+            entry.EndedToken, _stopSource.Token);
         TaskCompletionSource endedSignal = new();
         using CancellationTokenRegistration cancellationRegistration = linkedCancellation.Token.UnsafeRegister(
             static endedSignal => ((TaskCompletionSource)endedSignal!).TrySetResult(), endedSignal);

@@ -77,7 +77,7 @@ public sealed class Services
             (IReadOnlyList<ServiceInstance> instances, long revision) = await CoordinationRules.RetryTransientFailuresAsync(
                 () => ReadInstancesAsync(waitQueue, cancellationToken), _timeProvider, cancellationToken).ConfigureAwait(false);
             yield return instances;
-            await KeyChangeWaiter.WaitForChangeOrRetryAsync(_store, waitQueue.Keys, revision, _timeProvider, cancellationToken).ConfigureAwait(false);
+            await KeyChangeWaiter.WaitForChangeOrRetryAsync(_store, waitQueue.Reader.Keys, revision, _timeProvider, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -87,8 +87,8 @@ public sealed class Services
         while (true)
         {
             RangeResult rangeResult = await _store.RangeAsync(
-                waitQueue.Keys, new RangeOptions { SortBy = SortBy.CreateRevision }, cancellationToken).InPlace();
-            KeyValue[] instances = [.. rangeResult.Items.Where(waitQueue.IsWaiterOrHolderKey)];
+                waitQueue.Reader.Keys, new RangeOptions { SortBy = SortBy.CreateRevision }, cancellationToken).InPlace();
+            KeyValue[] instances = [.. rangeResult.Items.Where(waitQueue.Reader.IsWaiterOrHolderKey)];
             if (await _restoredLeaseVerifier.WaitForUnconfirmedLeasesAsync(instances, rangeResult.Revision, cancellationToken).InPlace())
                 return ([.. instances.Select(pair => new ServiceInstance(pair))], rangeResult.Revision);
         }

@@ -23,9 +23,6 @@ internal abstract class AcquisitionRule
     /// <summary>Whether the rule needs the values of the older keys.</summary>
     public virtual bool NeedsPredecessorValues => false;
 
-    /// <summary>Whether every caller that will not wait reads the queue first. The key of a refused caller would block the next caller.</summary>
-    public virtual bool ReadsBeforeTry => false;
-
     /// <summary>The number of slots of a semaphore, or null for other rules.</summary>
     public virtual int? HolderLimit => null;
 
@@ -105,8 +102,6 @@ internal abstract class AcquisitionRule
         public override int PredecessorPageSize => (int)Math.Min(int.MaxValue, holdersMax + 1L);
 
         public override bool AdmitsImmediately(long queueLength) => queueLength <= holdersMax;
-
-        public override bool ReadsBeforeTry => true;
 
         public override bool MustSignalSuccessor => true;
 

@@ -3,16 +3,13 @@ using System.Diagnostics.CodeAnalysis;
 namespace RaftKv.Coordination;
 
 /// <summary>A lease that one holder is using, and how long it can be relied on. The pool's lock guards the mutable state.</summary>
-[SuppressMessage("Design", "CA1001", Justification = "Sources without timers hold nothing, and tokens are looked at later.")]
+[SuppressMessage("Design", "CA1001", Justification = "A source without a timer holds nothing, and its token is looked at later.")]
 internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLive, long sentAt, TimeProvider timeProvider)
 {
     private readonly CancellationTokenSource _internalLostSource = new();
-    private readonly CancellationTokenSource _holderLostSource = new();
     private readonly ExecutionContext? _holderContext = ExecutionContext.Capture();
     private long _renewalSentAt = sentAt;
     private HoldEndReason? _endReason;
-    private Action<string, HoldEndReason>? _onEnded;
-    private string? _holdName;
 
     public long Id => id;
 
@@ -24,14 +21,14 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
     /// <summary>Whether a keep-alive is in flight.</summary>
     public bool IsRenewing { get; set; }
 
-    /// <summary>Monitors the holder's key. Null while the holder is still waiting.</summary>
-    public KeyLossMonitor? Monitor { get; set; }
+    /// <summary>The hold that ends with this lease. Null if the lease has no key yet, or is shared by several keys.</summary>
+    public WaitQueueEntry? Hold { get => Volatile.Read(ref field); set => Interlocked.Exchange(ref field, value); }
 
-    /// <summary>Canceled when the hold ends, for waits inside the library. Callbacks run inline.</summary>
+    /// <summary>Why this use of the lease has ended, or null while it lasts.</summary>
+    public HoldEndReason? EndReason => Volatile.Read(ref _endReason);
+
+    /// <summary>Canceled by <see cref="End"/>, for waits inside the library. Callbacks run inline.</summary>
     public CancellationToken InternalLostToken => _internalLostSource.Token;
-
-    /// <summary>Canceled when the hold ends, for the holder. The token changes immediately, and callbacks run on the thread pool.</summary>
-    public CancellationToken HolderLostToken => _holderLostSource.Token;
 
     /// <summary>
     /// Whether the lease cannot have expired yet. A tenth of the time to live is reserved for clock drift and for notifying the holder.
@@ -63,35 +60,22 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
         return true;
     }
 
-    /// <summary>Sets the only callback for the end of the hold. It runs once and inline, after both tokens are canceled.</summary>
-    /// <param name="holdName">Passed to the callback, so that many holds can share one delegate.</param>
-    /// <param name="onEnded">Receives the name and the first reason. It must not throw.</param>
-    public void ObserveEnd(string holdName, Action<string, HoldEndReason> onEnded)
-    {
-        _holdName = holdName;
-        Interlocked.Exchange(ref _onEnded, onEnded);
-        if (_internalLostSource.IsCancellationRequested)
-            ReportEnd();
-    }
-
-    /// <summary>Cancels only the holder's token, which runs no callback on this thread. <see cref="CancelLostTokens"/> must follow.</summary>
+    /// <summary>Notifies only the holder, which runs no callback on this thread. <see cref="End"/> must follow.</summary>
     public void NotifyHolder(HoldEndReason reason)
     {
         // After a process pause, a release or a deleted key can be noticed before the timer has found the real cause.
         Interlocked.CompareExchange(ref _endReason, IsSurelyUnexpired ? reason : HoldEndReason.NotRenewed, null);
-        _ = _holderLostSource.CancelAsync();
+        Hold?.CancelHolderToken();
     }
 
-    /// <summary>Notifies the holder and the library that the hold has ended.</summary>
-    public void CancelLostTokens(HoldEndReason reason)
+    /// <summary>Notifies the holder and the library that they can no longer rely on the lease.</summary>
+    public void End(HoldEndReason reason)
     {
         NotifyHolder(reason);
         InlineCompletionRunner.RunAsLibraryThread(store, this, static lease =>
         {
             lease._internalLostSource.Cancel();
-            lease.ReportEnd();
+            lease.Hold?.OnEnded();
         });
     }
-
-    private void ReportEnd() => Interlocked.Exchange(ref _onEnded, null)?.Invoke(_holdName!, _endReason!);
 }

@@ -3,46 +3,20 @@ using RaftKv.Node.Telemetry;
 namespace RaftKv.Coordination;
 
 /// <summary>Detects that a holder's key was deleted or detached from its lease, while the lease is still valid.</summary>
-/// <param name="store">The store.</param>
-/// <param name="timeProvider">The clock.</param>
-/// <param name="key">The key.</param>
-/// <param name="isStillOwned">Whether a pair read from the key still belongs to the holder.</param>
-/// <param name="onLost">Notifies the holder of the loss.</param>
-/// <param name="endedToken">Canceled when the hold ends.</param>
-internal sealed class KeyLossMonitor(
-    IKeyValueStore store, TimeProvider timeProvider, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isStillOwned, Action onLost,
-    CancellationToken endedToken)
+internal static class KeyLossMonitor
 {
     // The key is watched only after this time. Most holds end sooner, and so need neither a read nor a watch.
     private static readonly TimeSpan WatchStartDelay = TimeSpan.FromMilliseconds(100);
 
-    private readonly long _startedAt = timeProvider.GetTimestamp();
-    private int _isWatching;
-    private volatile bool _isHolderDeletingKey;
-
-    /// <summary>Whether the holder itself is deleting the key, so that a deletion is not a loss.</summary>
-    public bool IsHolderDeletingKey
-    {
-        get => _isHolderDeletingKey;
-        set => _isHolderDeletingKey = value;
-    }
-
-    /// <summary>Whether it is time to <see cref="StartWatching"/>.</summary>
-    public bool ShouldStartWatch => Volatile.Read(ref _isWatching) == 0 && timeProvider.GetElapsedTime(_startedAt) >= WatchStartDelay;
-
-    /// <summary>Watches the key until the hold ends. A second call does nothing.</summary>
-    public void StartWatching()
-    {
-        if (Interlocked.Exchange(ref _isWatching, 1) == 0)
-            _ = WatchAsync();
-    }
+    public static bool IsWatchDue(WaitQueueEntry hold, TimeProvider timeProvider) =>
+        hold is { IsKeyWatched: false, AcquiredAt: { } acquiredAt } && timeProvider.GetElapsedTime(acquiredAt) >= WatchStartDelay;
 
     /// <summary>Reads the key once. A watch alone reports nothing while its member is partitioned, or while the thread pool is blocked.</summary>
-    public async ValueTask CheckOwnershipAsync()
+    public static async ValueTask CheckOwnershipAsync(WaitQueueEntry hold)
     {
         try
         {
-            await ReadRevisionIfOwnedAsync().InPlace();
+            await ReadRevisionIfOwnedAsync(hold).InPlace();
         }
         catch (Exception failure) when (IsRequestFailure(failure))
         {
@@ -50,19 +24,22 @@ internal sealed class KeyLossMonitor(
         }
     }
 
-    private async Task WatchAsync()
+    /// <summary>Watches the key until the hold ends. The caller has set <see cref="WaitQueueEntry.IsKeyWatched"/>.</summary>
+    public static async Task WatchAsync(WaitQueueEntry hold, TimeProvider timeProvider)
     {
         TraceSuppressor.Suppress();
         try
         {
-            while (await CoordinationRules.RetryTransientFailuresAsync(ReadRevisionIfOwnedAsync, timeProvider, endedToken).InPlace() is { } revision)
-                await KeyChangeWaiter.WaitForChangeAsync(store, KeyRange.Single(key), revision, onlyDeletes: false, endedToken).InPlace();
+            Func<ValueTask<long?>> readKey = () => ReadRevisionIfOwnedAsync(hold);
+            KeyRange key = KeyRange.Single(hold.Key);
+            while (await CoordinationRules.RetryTransientFailuresAsync(readKey, timeProvider, hold.EndedToken).InPlace() is { } revision)
+                await KeyChangeWaiter.WaitForChangeAsync(hold.Store, key, revision, onlyDeletes: false, hold.EndedToken).InPlace();
         }
         catch (Exception failure) when (TransientFailureClassifier.IsDecoratorFailure(failure))
         {
             // If the hold lasts that long, the lease pool starts the watch again.
             await CoordinationRules.DelayRetryAsync(timeProvider, CancellationToken.None).InPlace();
-            Volatile.Write(ref _isWatching, 0);
+            hold.IsKeyWatched = false;
         }
         catch (Exception failure) when (IsRequestFailure(failure))
         {
@@ -71,13 +48,13 @@ internal sealed class KeyLossMonitor(
     }
 
     // Returns the revision at which the key was intact, or null if it is not.
-    private async ValueTask<long?> ReadRevisionIfOwnedAsync()
+    private static async ValueTask<long?> ReadRevisionIfOwnedAsync(WaitQueueEntry hold)
     {
-        RangeResult rangeResult = await store.RangeAsync(KeyRange.Single(key), cancellationToken: endedToken).InPlace();
-        if (rangeResult.Items is [var pair] && isStillOwned(pair))
+        RangeResult rangeResult = await hold.Store.RangeAsync(KeyRange.Single(hold.Key), cancellationToken: hold.EndedToken).InPlace();
+        if (rangeResult.Items is [var pair] && pair.CreateRevision == hold.CreateRevision && pair.Lease == hold.Lease.Id)
             return rangeResult.Revision;
-        if (!IsHolderDeletingKey)
-            onLost();
+        if (!hold.IsHolderDeletingKey)
+            hold.MarkLost();
         return null;
     }
 

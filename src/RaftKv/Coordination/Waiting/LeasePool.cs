@@ -33,6 +33,10 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
     // The interval that the timers were set to, or null while they are stopped.
     private TimeSpan? _checkInterval;
 
+    public IKeyValueStore Store => store;
+
+    public TimeProvider TimeProvider => timeProvider;
+
     /// <summary>Reuses an idle lease, or grants a new one.</summary>
     /// <param name="timeToLive">How long the lease lasts without a keep-alive.</param>
     /// <param name="forceNew">Whether to skip the idle leases, because they may have expired unnoticed.</param>
@@ -53,19 +57,12 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
             return [.. _heldLeases.Take(countMax).Select(static lease => lease.Id)];
     }
 
-    /// <summary>Starts to monitor the key that is attached to a lease.</summary>
-    public void MonitorKey(HeldLease lease, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isStillOwned, Action onLost)
-    {
-        lock (_lock)
-            lease.Monitor = new KeyLossMonitor(store, timeProvider, key, isStillOwned, onLost, lease.InternalLostToken);
-    }
-
     /// <summary>Stops renewing a lease, and notifies its holder.</summary>
     public void StopRenewingAndNotify(HeldLease lease, HoldEndReason reason)
     {
         lock (_lock)
             _heldLeases.Remove(lease);
-        lease.CancelLostTokens(reason);
+        lease.End(reason);
     }
 
     /// <summary>Returns a lease to the pool. It must have no attached keys, and no writes in flight.</summary>
@@ -115,9 +112,10 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
 
     private (long Id, long SentAt)? TryTakeIdleLease(TimeSpan timeToLive)
     {
+        long now = _leaseClock.GetTimestamp();
         lock (_lock)
         {
-            _idleLeases.RemoveAll(lease => _leaseClock.GetElapsedTime(lease.SentAt) >= lease.TimeToLive / 2);
+            _idleLeases.RemoveAll(lease => _leaseClock.GetElapsedTime(lease.SentAt, now) >= lease.TimeToLive / 2);
             int index = _idleLeases.FindLastIndex(lease => lease.TimeToLive == timeToLive);
             if (index < 0)
                 return null;
@@ -173,11 +171,13 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
                     lostLeases.Add(lease);
                 else if (lease.IsRenewalDue)
                     leasesToRenew.Add(lease);
-                if (lease.Monitor is { ShouldStartWatch: true })
+                if (lease.Hold is { } hold && KeyLossMonitor.IsWatchDue(hold, timeProvider))
                     leasesToMonitor.Add(lease);
             }
             foreach (HeldLease lease in leasesToRenew)
                 lease.IsRenewing = true;
+            foreach (HeldLease lease in leasesToMonitor)
+                lease.Hold!.IsKeyWatched = true;
             _heldLeases.ExceptWith(lostLeases);
             _checkInterval = null;
             if (_heldLeases.Count > 0)
@@ -200,11 +200,11 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
     private void StartDueWork(List<HeldLease> lostLeases, List<HeldLease> leasesToRenew, List<HeldLease> leasesToMonitor)
     {
         foreach (HeldLease lease in lostLeases)
-            lease.CancelLostTokens(HoldEndReason.NotRenewed);
+            lease.End(HoldEndReason.NotRenewed);
         foreach (HeldLease lease in leasesToRenew)
             lease.RunInHolderContext(() => _ = KeepAliveAsync(lease));
         foreach (HeldLease lease in leasesToMonitor)
-            lease.RunInHolderContext(lease.Monitor!.StartWatching);
+            lease.RunInHolderContext(() => _ = KeyLossMonitor.WatchAsync(lease.Hold!, timeProvider));
     }
 
     private async Task KeepAliveAsync(HeldLease lease)
@@ -212,14 +212,14 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         TraceSuppressor.Suppress();
         long sentAt = _leaseClock.GetTimestamp();
         HoldEndReason? loss = null;
-        KeyLossMonitor? monitor = null;
+        WaitQueueEntry? renewedHold = null;
         try
         {
             await HoldRenewalScope.KeepAliveAsync(store.Leases, lease.Id).InPlace();
             lock (_lock)
             {
                 lease.RecordRenewal(sentAt);
-                monitor = lease.Monitor;
+                renewedHold = lease.Hold;
             }
         }
         catch (Exception failure)
@@ -234,8 +234,8 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
             loss = loss is not null && _heldLeases.Remove(lease) ? loss : null;
         }
         if (loss is not null)
-            lease.CancelLostTokens(loss);
-        else if (monitor is not null)
-            await monitor.CheckOwnershipAsync().InPlace();
+            lease.End(loss);
+        else if (renewedHold is { AcquiredAt: not null })
+            await KeyLossMonitor.CheckOwnershipAsync(renewedHold).InPlace();
     }
 }

@@ -3,26 +3,74 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
-/// <summary>A holder's or waiter's key in a wait queue, and the lease that the key is attached to.</summary>
-internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, HeldLease lease, byte[] key, long createRevision)
+/// <summary>The state of one hold, from the write of its key to its release. The key is a place in a wait queue, or a queue item's claim.</summary>
+internal sealed class WaitQueueEntry
 {
+    private readonly LeasePool _leasePool;
+    private readonly LocalWaiterRegistry? _localWaiters;
+    private readonly KeyRange _keyRange;
     private readonly TaskCompletionSource<WaitQueueEntry?> _releasedSignal = new();
-    private readonly KeyRange _keyRange = KeyRange.SingleWithoutCopy(key);
-    private LocalWaiterRegistry? _localWaiters;
+    private CancellationTokenSource? _holderLostSource;
+    private Action<string, HoldEndReason>? _onEnded;
+    private string? _holdName;
     private int _isReleased;
     private volatile bool _isLost;
+    private volatile bool _isAcquired;
+    private long _acquiredAt;
 
-    public IKeyValueStore Store => store;
+    /// <summary>Takes over a key that was just written. With a registry, other callers in this process can wait for the entry.</summary>
+    public WaitQueueEntry(LeasePool leasePool, HeldLease lease, byte[] key, long createRevision, LocalWaiterRegistry? localWaiters = null)
+    {
+        _leasePool = leasePool;
+        _localWaiters = localWaiters;
+        _keyRange = KeyRange.SingleWithoutCopy(key);
+        Lease = lease;
+        CreateRevision = createRevision;
+        localWaiters?.Add(this);
+        lease.Hold = this;
+        if (EndedToken.IsCancellationRequested)
+            OnEnded();
+    }
 
-    public HeldLease Lease => lease;
+    public IKeyValueStore Store => _leasePool.Store;
+
+    public HeldLease Lease { get; }
 
     public ReadOnlyMemory<byte> Key => _keyRange.Start;
 
     /// <summary>The key's create revision, which determines its position in the queue.</summary>
-    public long CreateRevision => createRevision;
+    public long CreateRevision { get; }
 
     /// <summary>Whether the hold can be relied on now.</summary>
-    public bool IsHeld => !lease.HolderLostToken.IsCancellationRequested && lease.IsSurelyUnexpired;
+    public bool IsHeld => Lease.EndReason is null && Lease.IsSurelyUnexpired;
+
+    /// <summary>Whether the lease may have run out. Otherwise a hold that has ended was released or deleted on purpose.</summary>
+    public bool MayHaveExpired => !Lease.IsSurelyUnexpired;
+
+    /// <summary>Canceled when the hold ends, for waits inside the library. Callbacks run inline.</summary>
+    public CancellationToken EndedToken => Lease.InternalLostToken;
+
+    /// <summary>Canceled when the hold ends, for the holder. The token changes immediately, and callbacks run on the thread pool.</summary>
+    public CancellationToken HolderLostToken
+    {
+        get
+        {
+            // Most holders never ask for the token.
+            CancellationTokenSource source = LazyInitializer.EnsureInitialized(ref _holderLostSource, static () => new());
+            if (Lease.EndReason is not null)
+                CancelHolderToken();
+            return source.Token;
+        }
+    }
+
+    /// <summary>When the hold was acquired, or null while its caller waits.</summary>
+    public long? AcquiredAt => _isAcquired ? _acquiredAt : null;
+
+    /// <summary>Whether <see cref="KeyLossMonitor"/> watches the key.</summary>
+    public bool IsKeyWatched { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    /// <summary>Whether a transaction of the holder is deleting the key, so that a deletion is not a loss.</summary>
+    public bool IsHolderDeletingKey { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>Whether this is an exclusive holder, which means that all older keys are gone.</summary>
     public bool IsExclusiveHolder { get; set; }
@@ -37,14 +85,17 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
     public Task<WaitQueueEntry?> ReleasedTask => _releasedSignal.Task;
 
     /// <summary>A transaction condition that is true while the key exists.</summary>
-    public Compare CreateRevisionGuard => Compare.CreateRevision(_keyRange).Equal(createRevision);
+    public Compare CreateRevisionGuard => Compare.CreateRevision(_keyRange).Equal(CreateRevision);
 
     /// <summary>A transaction condition that is true while the key is attached to the lease. A detached key is not in the queue.</summary>
-    public Compare KeyHasLeaseCondition => Compare.Lease(_keyRange).Equal(lease.Id);
+    public Compare KeyHasLeaseCondition => Compare.Lease(_keyRange).Equal(Lease.Id);
 
     /// <summary>Called once the hold is acquired. From then on, the holder is notified if the key is deleted.</summary>
-    public void StartKeyLossMonitor() =>
-        leasePool.MonitorKey(lease, Key, pair => pair.CreateRevision == createRevision && pair.Lease == lease.Id, MarkLost);
+    public void MarkAcquired()
+    {
+        _acquiredAt = _leasePool.TimeProvider.GetTimestamp();
+        _isAcquired = true;
+    }
 
     /// <summary>Called when the key was deleted, or no longer belongs to the holder.</summary>
     public void MarkLost()
@@ -52,22 +103,32 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
         if (Volatile.Read(ref _isReleased) != 0)
             return;
         _isLost = true;
-        leasePool.StopRenewingAndNotify(lease, HoldEndReason.KeyGone);
+        _leasePool.StopRenewingAndNotify(Lease, HoldEndReason.KeyGone);
     }
 
-    /// <summary>Registers the entry, so that other callers in this process can wait for it.</summary>
-    public void RegisterAsLocalWaiter(LocalWaiterRegistry localWaiters)
+    /// <summary>Tells the holder to stop. The key stays, and its lease is renewed, until the release.</summary>
+    public void NotifyStopping() => Lease.End(HoldEndReason.Stopping);
+
+    /// <summary>Sets the only callback for the end of the hold. It runs once and inline, after both tokens are canceled.</summary>
+    /// <param name="holdName">Passed to the callback, so that many holds can share one delegate.</param>
+    /// <param name="onEnded">Receives the name and the first reason. It must not throw.</param>
+    public void ObserveEnd(string holdName, Action<string, HoldEndReason> onEnded)
     {
-        _localWaiters = localWaiters;
-        localWaiters.Add(this);
+        _holdName = holdName;
+        Interlocked.Exchange(ref _onEnded, onEnded);
+        if (EndedToken.IsCancellationRequested)
+            OnEnded();
+    }
+
+    public void CancelHolderToken() => _ = Volatile.Read(ref _holderLostSource)?.CancelAsync();
+
+    /// <summary>Called at least once after <see cref="EndedToken"/> is canceled.</summary>
+    public void OnEnded()
+    {
         // If the hold ends without a release, wake the local waiters. During a release, they are woken after the key is deleted.
-        lease.InternalLostToken.UnsafeRegister(
-            static entry =>
-            {
-                if (Volatile.Read(ref ((WaitQueueEntry)entry!)._isReleased) == 0)
-                    ((WaitQueueEntry)entry!).SignalReleased(successor: null);
-            },
-            this);
+        if (_localWaiters is not null && Volatile.Read(ref _isReleased) == 0)
+            SignalReleased(successor: null);
+        Interlocked.Exchange(ref _onEnded, null)?.Invoke(_holdName!, Lease.EndReason!);
     }
 
     /// <summary>Called when another transaction has deleted the key. Returns the lease to the pool.</summary>
@@ -75,9 +136,9 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
     {
         if (Interlocked.Exchange(ref _isReleased, 1) != 0)
             return;
-        lease.CancelLostTokens(HoldEndReason.Released);
+        Lease.End(HoldEndReason.Released);
         SignalReleased(successor: null);
-        await leasePool.ReturnAsync(lease).InPlace();
+        await _leasePool.ReturnAsync(Lease).InPlace();
     }
 
     /// <summary>Notifies the holder, and then deletes the key so that the next waiter proceeds.</summary>
@@ -88,19 +149,19 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
     {
         if (Interlocked.Exchange(ref _isReleased, 1) != 0)
             return ReleaseOutcome.ReleasedBefore;
-        lease.CancelLostTokens(HoldEndReason.Released);
+        Lease.End(HoldEndReason.Released);
         ReleaseOutcome outcome = ReleaseOutcome.Lost;
         try
         {
             (bool isDeleted, WaitQueueEntry? successor) =
-                lease.IsSurelyUnexpired ? await DeleteKeyAsync(needsOutcome, commitDeletion).InPlace() : default;
+                Lease.IsSurelyUnexpired ? await DeleteKeyAsync(needsOutcome, commitDeletion).InPlace() : default;
             // A decorator may have routed the releasing caller to another store than the holder's.
-            if (!isDeleted && !_isLost && lease.IsSurelyUnexpired && lease.TrySwitchToHolderContext())
+            if (!isDeleted && !_isLost && Lease.IsSurelyUnexpired && Lease.TrySwitchToHolderContext())
                 (isDeleted, successor) = await DeleteKeyAsync(needsOutcome, commitDeletion).InPlace();
             if (isDeleted)
             {
                 SignalReleased(successor);
-                await leasePool.ReturnAsync(lease).InPlace();
+                await _leasePool.ReturnAsync(Lease).InPlace();
                 return _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Released;
             }
         }
@@ -110,7 +171,7 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
             outcome = _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Unknown;
         }
         SignalReleased(successor: null);
-        await leasePool.DiscardAndRevokeAsync(lease).InPlace();
+        await _leasePool.DiscardAndRevokeAsync(Lease).InPlace();
         return outcome;
     }
 
@@ -128,7 +189,7 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
         // An exclusive holder has no older keys, so its successor acquires the hold, unless the successor has lost its own key. Checking that in the
         // same transaction saves a read. See HandoverTests.
         TransactionResult? result =
-            await store.TryCommitAsync(
+            await Store.TryCommitAsync(
                 deleteTransaction.Then(Operation.Nested(Transaction.When(successor.CreateRevisionGuard, successor.KeyHasLeaseCondition)))).InPlace();
         bool isSuccessorKeyIntact = result is { Succeeded: true, Results: [_, TransactionResult { Succeeded: true }] };
         return (result is null or { Succeeded: true }, isSuccessorKeyIntact ? successor : null);
@@ -136,7 +197,7 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
 
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<bool> TryDeleteAsync(Transaction deleteTransaction) =>
-        await store.TryCommitAsync(deleteTransaction).InPlace() is null or { Succeeded: true };
+        await Store.TryCommitAsync(deleteTransaction).InPlace() is null or { Succeeded: true };
 
     // Waits only for the commit, not for the result. The key is then gone for the next waiter, whether or not it still existed. If the key was
     // already gone, the lease has expired too, and the lease's next user detects that.
@@ -144,7 +205,7 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
     private async ValueTask<bool> DeleteWithoutResultAsync(Transaction deleteTransaction)
     {
         // This shortcut is not part of IKeyValueStore, so it would bypass a decorator.
-        if (store is not KeyValueStore embeddedStore)
+        if (Store is not KeyValueStore embeddedStore)
             return await TryDeleteAsync(deleteTransaction).InPlace();
         try
         {
@@ -160,6 +221,6 @@ internal sealed class WaitQueueEntry(IKeyValueStore store, LeasePool leasePool, 
     private void SignalReleased(WaitQueueEntry? successor)
     {
         _localWaiters?.Remove(this);
-        InlineCompletionRunner.RunAsLibraryThread(store, (Signal: _releasedSignal, successor), static end => end.Signal.TrySetResult(end.successor));
+        InlineCompletionRunner.RunAsLibraryThread(Store, (Signal: _releasedSignal, successor), static end => end.Signal.TrySetResult(end.successor));
     }
 }

@@ -1,0 +1,36 @@
+using static RaftKv.Coordination.ConsumerWaitList;
+
+namespace RaftKv.Coordination;
+
+/// <summary>The loop for a hosted handler. It waits for the store after a failure, and runs until it is stopped.</summary>
+internal sealed class HostedQueueDispatcher(QueueContext context, QueueKeyLayout keyLayout, QueueHandlerPolicy policy)
+    : QueueDispatcher(context, keyLayout, policy)
+{
+    private readonly QueueHandlerPolicy _policy = policy;
+    private bool _hasFailed;
+
+    protected override async ValueTask<TimeSpan?> RunRoundAsync()
+    {
+        (List<WaitingConsumer> batch, WaitingConsumer[] expired) = await BeginRoundAsync().InPlace();
+        TimeSpan? timeUntilSkipsEnd = _policy.ExpireUnreadableItemSkips();
+        // Even while all slots are busy, the handler stays registered and ends delays.
+        TimeSpan? pause = await ServeAsync(batch, expired, _policy.Options.TimeToLive).InPlace();
+        if (_hasFailed)
+            _policy.Observer.OnStoreFailure(null);
+        _hasFailed = false;
+        return ShorterOf(pause, timeUntilSkipsEnd);
+    }
+
+    protected override async ValueTask<bool> TryRecoverAsync(Exception failure)
+    {
+        if (Stopping.IsCompleted)
+        {
+            Consumers.FailAll(failure);
+            return !Consumers.TryCloseIfEmpty();
+        }
+        _hasFailed = true;
+        await Context.Probe.WaitUntilAvailableAsync(
+            KeyLayout.PausedKey, StoreProbe.RetryInterval, () => _policy.Observer.OnStoreFailure(failure), Stopping).InPlace();
+        return true;
+    }
+}
