@@ -5,19 +5,28 @@ namespace RaftKv.Coordination;
 /// <summary>The loop for calls of <see cref="Queues.TakeAsync"/>. It passes failures to the callers, and ends when it is idle.</summary>
 internal sealed class OnDemandQueueDispatcher(QueueContext context, QueueKeyLayout keyLayout) : QueueDispatcher(context, keyLayout, policy: null)
 {
+    // Following this many changes costs about as much as starting a new loop.
+    private const int RestartCostInChanges = 32;
+
     // How long the view is kept without consumers, so that a consumer that polls does not read all delayed items each time.
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(2);
 
     private long _lastUsedAt = context.TimeProvider.GetTimestamp();
+    private long _changeCountAtLastUse;
 
-    protected override bool ShouldEnd => base.ShouldEnd || Context.TimeProvider.GetElapsedTime(_lastUsedAt) >= IdleTimeout;
+    protected override bool ShouldEnd => base.ShouldEnd || Context.TimeProvider.GetElapsedTime(_lastUsedAt) >= IdleTimeout || IsCheaperToRestart;
+
+    // An application may create a decorator for each call, and never use this loop again. All those loops would process every change of the queue.
+    private bool IsCheaperToRestart => StoreEnvironment.IsDecorated(Context.Store)
+        && View.ChangeCount - _changeCountAtLastUse > RestartCostInChanges + Math.Max(View.ReadClaimCount, View.ItemIndex.DelayedItems.Count);
 
     protected override async ValueTask<TimeSpan?> RunRoundAsync()
     {
         (List<WaitingConsumer> batch, WaitingConsumer[] expired) = await BeginRoundAsync().InPlace();
         if (batch.Count == 0)
-            return IdleTimeout;
+            return IsCheaperToRestart ? TimeSpan.Zero : IdleTimeout;
         _lastUsedAt = Context.TimeProvider.GetTimestamp();
+        _changeCountAtLastUse = View.ChangeCount;
         return await ServeAsync(batch, expired, batch[0].ClaimOptions.TimeToLive).InPlace();
     }
 

@@ -46,12 +46,19 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
 
     public bool IsQueuePaused { get; private set; }
 
+    /// <summary>The number of changes that the watches have reported so far.</summary>
+    public long ChangeCount { get; private set; }
+
+    /// <summary>The number of claims that were read to build the copy. A new copy may have to read as many to find a ready item.</summary>
+    public long ReadClaimCount { get; private set; }
+
     /// <summary>Discards the copy. The next search reads the queue again.</summary>
     public void Reset()
     {
         _watch?.Dispose();
         (_watch, ItemIndex, SyncedRevision, _firstUnreadId, _pageSize) = (null, new(), 0, QueueKeyLayout.KeyFolder.IdRangeStart, PageSizeMin);
         _itemsHeldByLegacyConsumers.Clear();
+        ReadClaimCount = 0;
     }
 
     public void Dispose() => Reset();
@@ -66,6 +73,7 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
                 if (change.Revision != SyncedRevision)
                     ApplyRevisionChanges();
                 SyncedRevision = change.Revision;
+                ChangeCount++;
                 RecordChange(change);
             }
             ApplyRevisionChanges();
@@ -196,6 +204,7 @@ internal sealed class QueueHeadView(QueueContext context, QueueKeyLayout keyLayo
             .Min(StringComparer.Ordinal)!;
         HashSet<string> itemIds = [.. pages[0].Items.Select(keyLayout.Items.IdOf)];
         Dictionary<string, KeyValue> claims = pages[1].Items.ToDictionary(keyLayout.Claims.IdOf);
+        ReadClaimCount += claims.Count;
         HashSet<string> attemptRecordIds = [.. pages[2].Items.Select(keyLayout.Attempts.IdOf)];
         foreach (string id in itemIds.Union(claims.Keys).Union(attemptRecordIds.Select(QueueKeyLayout.ItemIdOf)))
         {

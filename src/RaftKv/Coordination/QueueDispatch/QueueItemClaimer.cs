@@ -38,9 +38,12 @@ internal sealed class QueueItemClaimer(
     public void ReturnLeasesToPool()
     {
         foreach (HeldLease lease in _spareLeases)
-            _ = lease.InternalLostToken.IsCancellationRequested
-                ? context.LeasePool.DiscardAndRevokeAsync(lease).AsTaskInPlace()
-                : context.LeasePool.ReturnAsync(lease).AsTaskInPlace();
+        {
+            if (lease.InternalLostToken.IsCancellationRequested)
+                _ = context.LeasePool.DiscardAndRevokeAsync(lease).AsTaskInPlace();
+            else
+                context.LeasePool.Return(lease);
+        }
         _spareLeases.Clear();
     }
 

@@ -47,9 +47,9 @@ internal sealed class PresenceLeasePool(LeasePool leasePool)
             if (isUnused && _leases.GetValueOrDefault(shared.Lease!.TimeToLive) == shared)
                 _leases.Remove(shared.Lease.TimeToLive);
         }
-        return revokes ? leasePool.DiscardAndRevokeAsync(shared.Lease!)
-            : isUnused && !shared.IsRevoked ? leasePool.ReturnAsync(shared.Lease!)
-            : default;
+        if (isUnused && !shared.IsRevoked)
+            leasePool.Return(shared.Lease!);
+        return revokes ? leasePool.DiscardAndRevokeAsync(shared.Lease!) : default;
     }
 
     internal sealed class SharedLease

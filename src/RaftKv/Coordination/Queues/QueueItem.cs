@@ -137,7 +137,7 @@ public sealed class QueueItem : Hold
                 await TransactAsync(Transaction.Always(), cancellationToken).InPlace();
                 return false;
             }
-            await WaitEntry.OnKeyDeletedAsync().InPlace();
+            WaitEntry.OnKeyDeleted();
             return true;
         }
         finally

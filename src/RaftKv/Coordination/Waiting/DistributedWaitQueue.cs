@@ -146,8 +146,7 @@ internal sealed class DistributedWaitQueue(
                 return (WaitResult.TimedOut, awaitedChange.Blocker);
             if (awaitedChange.IsSingleKeyDeletion && localWaiters.Find(awaitedChange.Blocker) is { } predecessor)
             {
-                predecessor.NextLocalWaiter = entry;
-                if (await deadline.WaitForReleaseAsync(predecessor, cancellationToken).InPlace() == entry)
+                if (await entry.WaitForHandoverAsync(predecessor, deadline, cancellationToken).InPlace())
                     return (WaitResult.Acquired, null);
                 revisionMin = revision;
             }

@@ -66,7 +66,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
     }
 
     /// <summary>Returns a lease to the pool. It must have no attached keys, and no writes in flight.</summary>
-    public async ValueTask ReturnAsync(HeldLease lease)
+    public void Return(HeldLease lease)
     {
         lock (_lock)
         {
@@ -77,7 +77,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
                 return;
             }
         }
-        await DiscardAndRevokeAsync(lease).InPlace();
+        _ = RevokeSurplusAsync(lease);
     }
 
     /// <summary>
@@ -96,6 +96,14 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         {
             // The revocation continues in the background.
         }
+    }
+
+    // The lease has no keys, so nobody needs to wait for its end.
+    private async Task RevokeSurplusAsync(HeldLease lease)
+    {
+        lease.TrySwitchToHolderContext();
+        TraceSuppressor.Suppress();
+        await RevokeAsync(lease.Id).InPlace();
     }
 
     private async Task RevokeAsync(long id)

@@ -22,14 +22,6 @@ internal sealed class WaitDeadline(TimeProvider timeProvider, TimeSpan timeout)
         IKeyValueStore store, KeyRange keys, long afterRevision, bool onlyDeletes, CancellationToken cancellationToken) =>
         WaitAsync(token => KeyChangeWaiter.WaitForChangeAsync(store, keys, afterRevision, onlyDeletes, token), cancellationToken);
 
-    /// <summary>Waits until an entry of this process has left its wait queue, or until the deadline.</summary>
-    /// <returns>The waiter that may proceed without reading the wait queue, or null.</returns>
-    public async ValueTask<WaitQueueEntry?> WaitForReleaseAsync(WaitQueueEntry entry, CancellationToken cancellationToken)
-    {
-        await WaitAsync(token => new ValueTask(entry.ReleasedTask.OrCanceled(token)), cancellationToken).InPlace();
-        return entry.ReleasedTask.IsCompleted ? await entry.ReleasedTask.InPlace() : null;
-    }
-
     /// <summary>Runs a wait, and cancels it at the timeout. It may also return earlier, so the caller must check its condition.</summary>
     public async ValueTask WaitAsync(Func<CancellationToken, ValueTask> wait, CancellationToken cancellationToken)
     {

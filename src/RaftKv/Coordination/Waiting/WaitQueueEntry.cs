@@ -9,10 +9,12 @@ internal sealed class WaitQueueEntry
     private readonly LeasePool _leasePool;
     private readonly LocalWaiterRegistry? _localWaiters;
     private readonly KeyRange _keyRange;
-    private readonly TaskCompletionSource<WaitQueueEntry?> _releasedSignal = new();
+    private readonly TaskCompletionSource _releasedSignal = new();
     private CancellationTokenSource? _holderLostSource;
     private Action<string, HoldEndReason>? _onEnded;
     private string? _holdName;
+    private WaitQueueEntry? _nextLocalWaiter;
+    private volatile bool _isHandedOver;
     private int _isReleased;
     private volatile bool _isLost;
     private volatile bool _isAcquired;
@@ -76,19 +78,33 @@ internal sealed class WaitQueueEntry
     public bool IsExclusiveHolder { get; set; }
 
     /// <summary>The caller of this process that most recently began to wait for this key, or null.</summary>
-    public WaitQueueEntry? NextLocalWaiter { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+    public WaitQueueEntry? NextLocalWaiter => Volatile.Read(ref _nextLocalWaiter);
 
-    /// <summary>
-    /// Completes when this process stops maintaining the key. The result is the waiter that may proceed at once, if there is one. All other waiters
-    /// must read the store.
-    /// </summary>
-    public Task<WaitQueueEntry?> ReleasedTask => _releasedSignal.Task;
+    /// <summary>Completes when this process stops maintaining the key.</summary>
+    public Task ReleasedTask => _releasedSignal.Task;
 
     /// <summary>A transaction condition that is true while the key exists.</summary>
     public Compare CreateRevisionGuard => Compare.CreateRevision(_keyRange).Equal(CreateRevision);
 
     /// <summary>A transaction condition that is true while the key is attached to the lease. A detached key is not in the queue.</summary>
     public Compare KeyHasLeaseCondition => Compare.Lease(_keyRange).Equal(Lease.Id);
+
+    /// <summary>Waits until an older entry of this process has left the wait queue, or until the deadline.</summary>
+    /// <returns>Whether its release has handed the hold to this entry. Otherwise the caller must read the wait queue.</returns>
+    public async ValueTask<bool> WaitForHandoverAsync(WaitQueueEntry predecessor, WaitDeadline deadline, CancellationToken cancellationToken)
+    {
+        Volatile.Write(ref predecessor._nextLocalWaiter, this);
+        try
+        {
+            await deadline.WaitAsync(token => new ValueTask(predecessor.ReleasedTask.OrCanceled(token)), cancellationToken).InPlace();
+            return _isHandedOver;
+        }
+        finally
+        {
+            // Otherwise a released handle that the application keeps would keep the chain of all later holders alive.
+            Interlocked.CompareExchange(ref predecessor._nextLocalWaiter, null, this);
+        }
+    }
 
     /// <summary>Called once the hold is acquired. From then on, the holder is notified if the key is deleted.</summary>
     public void MarkAcquired()
@@ -132,13 +148,13 @@ internal sealed class WaitQueueEntry
     }
 
     /// <summary>Called when another transaction has deleted the key. Returns the lease to the pool.</summary>
-    public async ValueTask OnKeyDeletedAsync()
+    public void OnKeyDeleted()
     {
         if (Interlocked.Exchange(ref _isReleased, 1) != 0)
             return;
         Lease.End(HoldEndReason.Released);
         SignalReleased(successor: null);
-        await _leasePool.ReturnAsync(Lease).InPlace();
+        _leasePool.Return(Lease);
     }
 
     /// <summary>Notifies the holder, and then deletes the key so that the next waiter proceeds.</summary>
@@ -161,7 +177,7 @@ internal sealed class WaitQueueEntry
             if (isDeleted)
             {
                 SignalReleased(successor);
-                await _leasePool.ReturnAsync(Lease).InPlace();
+                _leasePool.Return(Lease);
                 return _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Released;
             }
         }
@@ -221,6 +237,7 @@ internal sealed class WaitQueueEntry
     private void SignalReleased(WaitQueueEntry? successor)
     {
         _localWaiters?.Remove(this);
-        InlineCompletionRunner.RunAsLibraryThread(Store, (Signal: _releasedSignal, successor), static end => end.Signal.TrySetResult(end.successor));
+        successor?._isHandedOver = true;
+        InlineCompletionRunner.RunAsLibraryThread(Store, _releasedSignal, static signal => signal.TrySetResult());
     }
 }
