@@ -15,6 +15,7 @@ internal sealed class QueueWorker<T>(
     ILogger logger)
 {
     private readonly TakeOptions _takeOptions = options.ToTakeOptions();
+    private readonly TimeProvider _clock = StoreEnvironment.TimeProviderOf(store);
 
     /// <summary>The name under which operators see this replica's running items.</summary>
     public string ReplicaName { get; init; } = "replica";
@@ -26,37 +27,35 @@ internal sealed class QueueWorker<T>(
     public async Task RunAsync(CancellationToken stoppingToken, CancellationToken abortToken)
     {
         Monitor.Probe = CoordinationServices.GetOrCreateFor(store).Probes.Current;
-        QueueConsumer consumer = store.Queues.CreateConsumer(queueName, new QueueHandlerPolicy(StoreEnvironment.TimeProviderOf(store))
+        QueueHandlerPolicy policy = new(_clock)
         {
             Options = _takeOptions,
             ReplicaName = ReplicaName,
             AttemptTimeout = options.Timeout,
             DelayAfterCrash = options.DelayAfterCrash,
             Observer = Monitor,
-        });
+        };
+        QueueConsumer consumer = store.Queues.CreateConsumer(queueName, policy);
         TraceSuppressor.Suppress();
         using CancellationTokenRegistration stopRegistration = stoppingToken.Register(consumer.Dispatcher.StopWhenIdle);
         Task dispatchTask = consumer.Dispatcher.RunAsync();
         await Task.WhenAll(
-            Enumerable.Range(0, options.ConcurrencyMax).Select(_ => ConsumeAsync(consumer, stoppingToken, abortToken))).ConfigureAwait(false);
+            Enumerable.Range(0, options.ConcurrencyMax).Select(_ => ConsumeAsync(consumer, policy, stoppingToken, abortToken))).ConfigureAwait(false);
         // Without a quorum, the dispatcher's last request must not hold up the shutdown. Its keys then expire.
         await Task.WhenAny(dispatchTask, DelayRetryAsync()).ConfigureAwait(false);
     }
 
-    private async Task ConsumeAsync(QueueConsumer consumer, CancellationToken stoppingToken, CancellationToken abortToken)
+    private async Task ConsumeAsync(QueueConsumer consumer, QueueHandlerPolicy policy, CancellationToken stoppingToken, CancellationToken abortToken)
     {
-        Task<QueueItem?>? nextItemTask = null;
-        Action startTakingNextItem = () => nextItemTask ??= TakeNextItemAsync(consumer, stoppingToken);
-        while (nextItemTask is not null || !stoppingToken.IsCancellationRequested)
+        QueueHandlerSlot slot = new(consumer, policy, isOnlySlot: options.ConcurrencyMax == 1, stoppingToken);
+        while (slot.HasRequestedItem || !stoppingToken.IsCancellationRequested)
         {
             try
             {
-                startTakingNextItem();
-                if (await Interlocked.Exchange(ref nextItemTask, null)!.ConfigureAwait(false) is not { } item)
-                    return;
-                await ProcessAsync(consumer, item, startTakingNextItem, stoppingToken, abortToken).ConfigureAwait(false);
+                if (await slot.TakeAsync().ConfigureAwait(false) is { } item)
+                    await ProcessAsync(consumer, item, slot, stoppingToken, abortToken).ConfigureAwait(false);
             }
-            catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested && nextItemTask is null)
+            catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested && !slot.HasRequestedItem)
             {
                 return;
             }
@@ -68,17 +67,8 @@ internal sealed class QueueWorker<T>(
         }
     }
 
-    // Returns null if the dispatcher has stopped.
-    private async Task<QueueItem?> TakeNextItemAsync(QueueConsumer consumer, CancellationToken stoppingToken)
-    {
-        // The call can begin inside the span of the previous item.
-        TraceSuppressor.Suppress();
-        return (await consumer.TakeAsync(
-            _takeOptions, new WaitDeadline(StoreEnvironment.TimeProviderOf(store), _takeOptions.WaitTimeout), stoppingToken).InPlace()).Item;
-    }
-
     private async Task ProcessAsync(
-        QueueConsumer consumer, QueueItem item, Action startTakingNextItem, CancellationToken stoppingToken, CancellationToken abortToken)
+        QueueConsumer consumer, QueueItem item, QueueHandlerSlot slot, CancellationToken stoppingToken, CancellationToken abortToken)
     {
         // The release does not wait for the handler, so another replica gets the item even if the handler ignores its token.
         Task releaseTask = Task.CompletedTask;
@@ -89,7 +79,7 @@ internal sealed class QueueWorker<T>(
                 return;
             AttemptOutcome outcome;
             if (DeserializeOrGetError(item, out T value) is not { } deserializeError)
-                outcome = await RunAttemptAsync(item, value, startTakingNextItem, stoppingToken).ConfigureAwait(false);
+                outcome = await RunAttemptAsync(item, value, slot, stoppingToken).ConfigureAwait(false);
             else if (!await consumer.TryRequeueUnreadableItemAsync(item).ConfigureAwait(false))
                 outcome = AttemptOutcome.Failed(deserializeError, span: null);
             else
@@ -160,18 +150,23 @@ internal sealed class QueueWorker<T>(
         return new JsonException($"The item cannot be read as {typeof(T).Name}: {fault} Compare its value with that type.");
     }
 
-    private async Task<AttemptOutcome> RunAttemptAsync(QueueItem item, T value, Action startTakingNextItem, CancellationToken stoppingToken)
+    private async Task<AttemptOutcome> RunAttemptAsync(QueueItem item, T value, QueueHandlerSlot slot, CancellationToken stoppingToken)
     {
         GuardedActivity.Current = null;
         using GuardedActivity? span = QueueTracing.StartProcessSpan(queueName, item);
         QueueDelivery<T> delivery = new(item, value);
+        long startedAt = 0;
         SupervisedAttempt attempt = new()
         {
             WorkId = item.Id,
             Hold = item.WaitEntry,
-            Call = cancellationToken => handler(delivery, cancellationToken),
+            Call = cancellationToken =>
+            {
+                startedAt = _clock.GetTimestamp();
+                return handler(delivery, cancellationToken);
+            },
             Writes = delivery.CompletionWrites,
-            TryComplete = writes => TryCompleteAsync(item, writes, startTakingNextItem),
+            TryComplete = writes => TryCompleteAsync(item, writes, slot, startedAt),
             // An expired lease says nothing about the handler, so the concurrency limit still applies to it.
             GracePeriodAfterLoss = () => item.WaitEntry.MayHaveExpired ? Timeout.InfiniteTimeSpan : AttemptSupervisor.CancellationGracePeriod,
             OnAbandoned = _ => QueueLog.Detached(logger, item.Id, queueName),
@@ -183,17 +178,10 @@ internal sealed class QueueWorker<T>(
         return outcome;
     }
 
-    private Task<bool> TryCompleteAsync(QueueItem item, Transaction writes, Action startTakingNextItem)
-    {
-        // A handler that returns because it has lost its item may have done only part of its work.
-        if (!item.IsHeld)
-            throw new AttemptSupervisor.AttemptFencedException();
-        Task<bool> completionTask = item.TryCompleteAsync(writes, CancellationToken.None).AsTask();
-        // The next claim shares a round trip and a flush with the completion. If that fails, the next item overtakes this one.
-        if (options.ConcurrencyMax > 1 && writes.Compares.Count == 0)
-            startTakingNextItem();
-        return completionTask;
-    }
+    // A handler that returns because it has lost its item may have done only part of its work.
+    private Task<bool> TryCompleteAsync(QueueItem item, Transaction writes, QueueHandlerSlot slot, long startedAt) => item.IsHeld
+        ? slot.TryCompleteAsync(item, writes, _clock.GetElapsedTime(startedAt))
+        : throw new AttemptSupervisor.AttemptFencedException();
 
     private async Task RetryOrDeadLetterAsync(QueueItem item, AttemptOutcome outcome)
     {
@@ -205,5 +193,5 @@ internal sealed class QueueWorker<T>(
         await item.AbandonAsync(delay, outcome.Reason, CancellationToken.None).ConfigureAwait(false);
     }
 
-    private Task DelayRetryAsync() => Task.Delay(StoreProbe.RetryInterval, StoreEnvironment.TimeProviderOf(store), CancellationToken.None);
+    private Task DelayRetryAsync() => Task.Delay(StoreProbe.RetryInterval, _clock, CancellationToken.None);
 }

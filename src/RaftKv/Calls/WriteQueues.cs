@@ -49,6 +49,9 @@ internal sealed class WriteQueues
     /// <summary>Grants of new leases. They do not wait behind data, because a holder counts a lease's time from the start of its call.</summary>
     public AdmissionQueue Grants { get; }
 
+    /// <summary>Whether writes wait for admission.</summary>
+    public bool HasWaitingWrites => Writes.WaitingCount > 0;
+
     /// <summary>Classifies a write. Any write that cannot add data may be a release, and so may one that uses the store's reserve.</summary>
     public static AdmissionKind KindOf(bool canGrowStore) =>
         canGrowStore && ReservedSpaceAccessScope.CurrentReason == ReservedSpaceAccessReason.None ? AdmissionKind.Ordinary : AdmissionKind.Release;

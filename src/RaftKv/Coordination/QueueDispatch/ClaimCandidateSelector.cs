@@ -18,14 +18,14 @@ internal sealed class ClaimCandidateSelector(
     private (string? Id, long Since) _firstReadyItem;
 
     public async ValueTask<(List<ReadyQueueItem> Items, TimeSpan? TimeUntilTakeover)> SelectAsync(
-        int consumerCount, int batchSizeMax, bool mayYieldToOlderWaiters)
+        List<ConsumerWaitList.WaitingConsumer> consumers, int batchSizeMax, bool mayYieldToOlderWaiters)
     {
         int olderWaiterCount = mayYieldToOlderWaiters && waiterKey.Exists && waiterKey.OlderConsumerCount >= CompetingProcessesMax
             ? (int)waiterKey.OlderConsumerCount
             : 0;
-        int candidateCount = Math.Max(1, consumerCount * Math.Min(claimer.CandidatesPerConsumer, batchSizeMax));
+        int candidateCount = Math.Max(1, consumers.Count * Math.Min(claimer.CandidatesPerConsumer, batchSizeMax));
         List<ReadyQueueItem> items = await view.FindReadyItemsAsync(
-            olderWaiterCount + candidateCount, batchSizeMax, policy is null ? null : policy.Accepts).InPlace();
+            olderWaiterCount + candidateCount, batchSizeMax, CreateFilter(consumers)).InPlace();
         if (view.IsQueuePaused || items.Count == 0)
             return ([], null);
         if (policy is not null && items.Find(QueueHandlerPolicy.MayHaveCausedCrash) is { } crashSuspectItem)
@@ -37,5 +37,15 @@ internal sealed class ClaimCandidateSelector(
         TimeSpan remainingTime =
             (UnclaimedItemTakeoverDelay * BitOperations.Log2((uint)olderWaiterCount)) - context.TimeProvider.GetElapsedTime(_firstReadyItem.Since);
         return remainingTime > TimeSpan.Zero ? ([.. items.Skip(olderWaiterCount)], remainingTime) : ([.. items.Take(candidateCount)], null);
+    }
+
+    // A watch that lags behind a page read can bring back an item that this process has claimed. A transaction that both completed and claimed that
+    // item would write its keys twice, and be rejected.
+    private Func<ReadyQueueItem, bool>? CreateFilter(List<ConsumerWaitList.WaitingConsumer> consumers)
+    {
+        if (policy is null)
+            return null;
+        HashSet<string?> completingIds = [.. consumers.Select(static consumer => consumer.Completion?.ItemId)];
+        return item => !completingIds.Contains(item.Id) && policy.Accepts(item);
     }
 }

@@ -31,9 +31,10 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wakeDispatch
     }
 
     /// <summary>Waits for a claim. Returns no task if the list is closed, and a null claim if the time is up and no item is ready.</summary>
-    public Task<ClaimedItem?>? WaitForItemUnlessClosed(WaitOptions options, WaitDeadline deadline, CancellationToken cancellationToken)
+    public Task<ClaimedItem?>? WaitForItemUnlessClosed(
+        WaitOptions options, WaitDeadline deadline, OfferedCompletion? completion, CancellationToken cancellationToken)
     {
-        WaitingConsumer consumer = new(options, cancellationToken);
+        WaitingConsumer consumer = new(options, cancellationToken) { Completion = completion };
         lock (_lock)
         {
             if (_isClosed)
@@ -58,12 +59,16 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wakeDispatch
     }
 
     /// <summary>Defers the cancellation of consumers until <see cref="EndClaim"/>, and drops those that are already canceled.</summary>
-    public void BeginClaim(List<WaitingConsumer> consumers)
+    /// <returns>The consumers' completions, which can no longer be declined.</returns>
+    public OfferedCompletion[] BeginClaim(List<WaitingConsumer> consumers)
     {
+        // A token runs its callbacks one after another, and the first one may have woken the loop.
+        consumers.FindAll(static consumer => consumer.Token.IsCancellationRequested).ForEach(Cancel);
         lock (_lock)
         {
             consumers.RemoveAll(static consumer => consumer.WaitListNode.List is null);
             consumers.ForEach(static consumer => consumer.IsClaiming = true);
+            return [.. consumers.Select(static consumer => consumer.Completion).OfType<OfferedCompletion>()];
         }
     }
 
@@ -75,9 +80,29 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wakeDispatch
                 Complete(consumers[i], claimedItems[i]);
             lock (_lock)
                 consumers[i].IsClaiming = false;
+            EndOffer(consumers[i]);
             if (consumers[i].Token.IsCancellationRequested)
                 Cancel(consumers[i]);
         }
+    }
+
+    /// <summary>Detaches a consumer's completion, unless it is in flight. A completion without an outcome then goes alone.</summary>
+    public void EndOffer(WaitingConsumer consumer)
+    {
+        OfferedCompletion? completion;
+        bool isWithdrawn;
+        lock (_lock)
+        {
+            if (consumer.IsClaiming || (completion = consumer.Completion) is null)
+                return;
+            consumer.Completion = null;
+            isWithdrawn = completion.BlocksLaterClaims && TryRemove(consumer, evenIfClaiming: false);
+        }
+        completion.SetOutcome(MergeOutcome.NotCompleted);
+        if (isWithdrawn)
+            InlineCompletionRunner.RunAsLibraryThread(store, consumer, static withdrawn => withdrawn.SetResult(null));
+        // The loop has passed over the completion's item, which is ready if its claim was lost.
+        wakeDispatcher();
     }
 
     public void Complete(WaitingConsumer consumer, ClaimedItem? claimedItem)
@@ -114,6 +139,10 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wakeDispatch
                 _timedOutConsumers.Add(consumer);
         }
         wakeDispatcher();
+        // An idle loop has already sent or declined the completion.
+        using ITimer? offerTimer = consumer is { Completion: not null, IsClaiming: false }
+            ? StoreEnvironment.TimeProviderOf(store).CreateTimer(_ => EndOffer(consumer), null, OfferedCompletion.WaitMax, Timeout.InfiniteTimeSpan)
+            : null;
         return await consumer.Task.InPlace();
     }
 
@@ -146,6 +175,9 @@ internal sealed class ConsumerWaitList(IKeyValueStore store, Action wakeDispatch
         public bool IsPolling => options.WaitTimeout != Timeout.InfiniteTimeSpan && options.WaitTimeout < TimeSpan.FromSeconds(5);
 
         public LinkedListNode<WaitingConsumer> WaitListNode => field ??= new(this);
+
+        /// <summary>The completion of the consumer's previous item, while it is offered or in flight.</summary>
+        public OfferedCompletion? Completion { get; set; }
 
         public bool IsClaiming { get; set; }
 

@@ -10,21 +10,29 @@ internal sealed class QueueConsumer(QueueContext context, QueueKeyLayout keyLayo
     public QueueDispatcher Dispatcher { get; } =
         policy is null ? new OnDemandQueueDispatcher(context, keyLayout) : new HostedQueueDispatcher(context, keyLayout, policy);
 
+    public QueueContext Context => context;
+
+    public QueueKeyLayout KeyLayout => keyLayout;
+
     public long CreatedAt { get; } = context.TimeProvider.GetTimestamp();
 
-    /// <returns>IsClosed is true if the dispatcher has ended. Otherwise the item is null only if the time is up.</returns>
+    /// <returns>
+    /// IsClosed is true if the dispatcher has ended. Otherwise the item is null only if the time is up, or if a completion that gates the claim has
+    /// not succeeded.
+    /// </returns>
     public async ValueTask<(QueueItem? Item, bool IsClosed)> TakeAsync(
-        WaitOptions options, WaitDeadline deadline, CancellationToken cancellationToken)
+        WaitOptions options, WaitDeadline deadline, OfferedCompletion? completion, CancellationToken cancellationToken)
     {
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (Dispatcher.Consumers.WaitForItemUnlessClosed(options, deadline, cancellationToken) is not { } claimTask)
+            if (Dispatcher.Consumers.WaitForItemUnlessClosed(options, deadline, completion, cancellationToken) is not { } claimTask)
                 return (null, true);
             if (await claimTask.InPlace() is not { } claimedItem)
                 return (null, false);
             if (await LoadItemAsync(claimedItem, (options as TakeOptions)?.AttemptsMax).InPlace() is { } item)
                 return (item, false);
+            completion = null;
         }
     }
 

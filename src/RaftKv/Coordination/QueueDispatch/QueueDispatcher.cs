@@ -95,8 +95,7 @@ internal abstract class QueueDispatcher
             {
                 pause = await RunRoundAsync().InPlace();
             }
-            catch (InvalidRequestException tooLargeError)
-                when (tooLargeError.Error is RequestError.TooManyOperations or RequestError.RequestTooLarge && _claimBatchSizeMax > 1)
+            catch (InvalidRequestException error) when (QueueItemClaimer.IsTooLarge(error) && _claimBatchSizeMax > 1)
             {
                 // The store has lower limits than the defaults.
                 _claimBatchSizeMax /= 2;
@@ -142,15 +141,16 @@ internal abstract class QueueDispatcher
     protected async ValueTask<TimeSpan?> ServeAsync(List<WaitingConsumer> consumerBatch, WaitingConsumer[] expiredConsumers, TimeSpan timeToLive)
     {
         bool mayWait = expiredConsumers.Length == 0;
-        (List<ReadyQueueItem> items, TimeSpan? timeUntilTakeover) =
-            await _selector.SelectAsync(consumerBatch.Count, _claimBatchSizeMax, mayWait).InPlace();
+        (List<ReadyQueueItem> items, TimeSpan? timeUntilTakeover) = await _selector.SelectAsync(consumerBatch, _claimBatchSizeMax, mayWait).InPlace();
         bool hasReleasedDelayedItems =
             await _delayedItemReleaser.ReleaseDueItemsAsync(timeToLive, _claimBatchSizeMax, ignoresCheckInterval: !mayWait).InPlace();
         if (hasReleasedDelayedItems)
-            (items, timeUntilTakeover) = await _selector.SelectAsync(consumerBatch.Count, _claimBatchSizeMax, mayWait).InPlace();
+            (items, timeUntilTakeover) = await _selector.SelectAsync(consumerBatch, _claimBatchSizeMax, mayWait).InPlace();
 
         if (consumerBatch.Count > 0 && items.Count > 0)
             await ClaimAsync(consumerBatch, items).InPlace();
+        else if (consumerBatch.Exists(static consumer => consumer.Completion is not null))
+            consumerBatch.ForEach(Consumers.EndOffer);
         else if (hasReleasedDelayedItems)
             return TimeSpan.Zero;
         else if (!mayWait)
@@ -183,10 +183,14 @@ internal abstract class QueueDispatcher
             undeliverableItems.ForEach(item => View.ItemIndex.AddOrReplace(new ReadyQueueItem(item.Id, Attempts: null)));
             return;
         }
-        consumerBatch = consumerBatch.Count > items.Count ? consumerBatch[..items.Count] : consumerBatch;
+        if (consumerBatch.Count > items.Count)
+        {
+            consumerBatch[items.Count..].ForEach(Consumers.EndOffer);
+            consumerBatch = consumerBatch[..items.Count];
+        }
         await _claimer.ReserveLeasesAsync(consumerBatch.Count, timeToLive).InPlace();
         List<ClaimedItem>? claimedItems = null;
-        Consumers.BeginClaim(consumerBatch);
+        OfferedCompletion[] completions = Consumers.BeginClaim(consumerBatch);
         try
         {
             if (consumerBatch.Count == 0)
@@ -196,9 +200,10 @@ internal abstract class QueueDispatcher
                 : null;
             claimedItems = await _claimer.ClaimAsync(
                 items[..Math.Min(items.Count, consumerBatch.Count * _claimer.CandidatesPerConsumer)], consumerBatch.Count,
-                presenceKeyToDelete).InPlace();
+                presenceKeyToDelete, completions).InPlace();
             if (_policy is not null)
                 claimedItems?.ForEach(_policy.TrackClaimIfCrashSuspect);
+            _policy?.BatchWindow.Open(Math.Min(Consumers.Count, _claimBatchSizeMax));
         }
         finally
         {

@@ -29,13 +29,20 @@ internal sealed class QueueHandlerPolicy(TimeProvider timeProvider)
 
     public required IQueueDispatchObserver Observer { get; init; }
 
+    public ClaimBatchWindow BatchWindow { get; } = new(timeProvider);
+
+    /// <summary>Whether the store has rejected a claim with completions as too large. All later completions go alone.</summary>
+    public bool ExceedsLimitsIfMerged { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    public bool HoldsCrashSuspect => _crashSuspectClaim is { ReleasedTask.IsCompleted: false };
+
     /// <summary>Whether an item may have crashed a process. Such items run one at a time, so that a second crash does not affect the rest.</summary>
     public static bool MayHaveCausedCrash(ReadyQueueItem item) => item.Attempts?.Reason == DeliveryAttemptRecord.UnfinishedAttemptReason;
 
     public bool Accepts(ReadyQueueItem item)
     {
         lock (_lock)
-            return !_skippedItemIds.Contains(item.Id) && !(MayHaveCausedCrash(item) && _crashSuspectClaim is { ReleasedTask.IsCompleted: false });
+            return !_skippedItemIds.Contains(item.Id) && !(MayHaveCausedCrash(item) && HoldsCrashSuspect);
     }
 
     public void TrackClaimIfCrashSuspect(ClaimedItem claimedItem) =>

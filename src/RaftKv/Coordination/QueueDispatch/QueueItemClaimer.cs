@@ -26,6 +26,8 @@ internal sealed class QueueItemClaimer(
     /// <summary>Whether the last transaction has lost every item to other processes, although it had the most alternatives.</summary>
     public bool IsHighlyContended { get; private set; }
 
+    public static bool IsTooLarge(InvalidRequestException error) => error.Error is RequestError.TooManyOperations or RequestError.RequestTooLarge;
+
     public async ValueTask ReserveLeasesAsync(int consumerCount, TimeSpan timeToLive)
     {
         if (_spareLeases.Exists(
@@ -71,30 +73,30 @@ internal sealed class QueueItemClaimer(
     /// <param name="items">The items to try, at least one for each consumer.</param>
     /// <param name="consumerCount">The number of consumers. Their leases must have been reserved.</param>
     /// <param name="presenceKeyToDelete">A key that is deleted if the last consumer gets an item.</param>
-    /// <returns>The claims in queue order, or null if the queue is paused.</returns>
-    public async ValueTask<List<ClaimedItem>?> ClaimAsync(List<ReadyQueueItem> items, int consumerCount, ConsumerPresenceKey? presenceKeyToDelete)
+    /// <param name="completions">The completions that travel with the claim. Their items must not be among those to try.</param>
+    /// <returns>The claims in queue order. Null if the queue is paused, or if a completion that gates the claim has failed.</returns>
+    public async ValueTask<List<ClaimedItem>?> ClaimAsync(
+        List<ReadyQueueItem> items, int consumerCount, ConsumerPresenceKey? presenceKeyToDelete, OfferedCompletion[] completions)
     {
-        DateTimeOffset now = context.Now;
-        byte[] encodedClaim = new QueueItemClaimRecord(
-            QueueItemState.Running, now, now + (policy?.AttemptTimeout ?? QueueHandlerPolicy.AttemptOverdueThreshold), _replicaName).Encode();
-        Operation[] claimChains = new Operation[consumerCount];
-        for (int i = 0; i < consumerCount; i++)
-        {
-            claimChains[i] = BuildClaimChain(
-                i, new PutOptions { Lease = _spareLeases[i].Id },
-                i == consumerCount - 1 && presenceKeyToDelete is not null ? [presenceKeyToDelete.DeleteOperation] : []);
-        }
+        Transaction claimTransaction = BuildClaimTransaction(items, consumerCount, presenceKeyToDelete);
         (int Index, long Revision)[] outcomes;
         bool isApplied = false;
         try
         {
             // The transaction cannot be canceled, because that could count an attempt that nobody makes.
-            Transaction claimTransaction = new([Compare.Version(keyLayout.PausedKey).Equal(0)], claimChains, []);
-            TransactionResult? result = await context.Store.TryCommitAsync(claimTransaction).InPlace();
+            TransactionResult? result = completions.Length == 0
+                ? await context.Store.TryCommitAsync(claimTransaction).InPlace()
+                : await MergedClaimTransaction.TryCommitAsync(context.Store, claimTransaction, completions).InPlace();
             if (result is { Succeeded: false })
                 return null;
             isApplied = true;
             outcomes = result is null ? await RecoverClaimOutcomesAsync(items, consumerCount).InPlace() : ClaimOutcomesOf(result, consumerCount);
+        }
+        catch (InvalidRequestException error) when (completions.Length > 0 && IsTooLarge(error))
+        {
+            // The claim alone may fit, so the batches keep their size.
+            policy!.ExceedsLimitsIfMerged = true;
+            return [];
         }
         catch (Exception error) when (error is not (InvalidRequestException or RaftKvException { Error: RaftKvError.NoSpace }))
         {
@@ -116,6 +118,21 @@ internal sealed class QueueItemClaimer(
         if (presenceKeyToDelete is not null && outcomes[^1].Index < items.Count)
             presenceKeyToDelete.ReleaseLease(mayHaveKey: false);
         return CollectClaims(items, outcomes);
+    }
+
+    private Transaction BuildClaimTransaction(List<ReadyQueueItem> items, int consumerCount, ConsumerPresenceKey? presenceKeyToDelete)
+    {
+        DateTimeOffset now = context.Now;
+        byte[] encodedClaim = new QueueItemClaimRecord(
+            QueueItemState.Running, now, now + (policy?.AttemptTimeout ?? QueueHandlerPolicy.AttemptOverdueThreshold), _replicaName).Encode();
+        Operation[] claimChains = new Operation[consumerCount];
+        for (int i = 0; i < consumerCount; i++)
+        {
+            claimChains[i] = BuildClaimChain(
+                i, new PutOptions { Lease = _spareLeases[i].Id },
+                i == consumerCount - 1 && presenceKeyToDelete is not null ? [presenceKeyToDelete.DeleteOperation] : []);
+        }
+        return new([Compare.Version(keyLayout.PausedKey).Equal(0)], claimChains, []);
 
         // The attempt is counted together with the claim, so it counts even if the consumer crashes.
         Operation BuildClaimChain(int itemIndex, PutOptions putOptions, Operation[] extraOperations)

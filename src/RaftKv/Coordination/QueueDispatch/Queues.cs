@@ -240,7 +240,7 @@ public sealed class Queues
                     continue;
                 _ = RunDispatcherAsync(consumerKey, consumer);
             }
-            if (await consumer.TakeAsync(waitOptions, deadline, cancellationToken).InPlace() is (var item, IsClosed: false))
+            if (await consumer.TakeAsync(waitOptions, deadline, completion: null, cancellationToken).InPlace() is (var item, IsClosed: false))
                 return item;
             _consumers.TryRemove(new(consumerKey, consumer));
         }

@@ -28,6 +28,13 @@ internal static class QueueTracing
             .SetTag("raftkv.queue.attempt", item.Attempt);
     }
 
+    /// <summary>Adds a completion that has just ended to its attempt's trace. Its write was shared, and so belongs to no trace.</summary>
+    public static void RecordSettleSpan(string queueName, QueueItem item, TimeSpan duration)
+    {
+        using GuardedActivity? span = StartSpan("settle", queueName, ActivityKind.Client, default)?.SetTag(MessageIdTag, item.Id);
+        span?.Activity.SetStartTime(span.Activity.StartTimeUtc - duration);
+    }
+
     public static byte[] EncodeTraceContext(Activity span) => KeyRange.ToUtf8($"{span.Id}\n{span.TraceStateString}");
 
     public static void RecordFailure(Activity? span, Exception failure) =>
