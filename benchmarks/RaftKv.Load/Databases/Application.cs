@@ -57,8 +57,8 @@ internal sealed class Application(int process, ILockBackend backend, Deliveries 
             case ["pause"]:
                 deliveries.Pause();
                 return [];
-            case ["resume"]:
-                deliveries.Resume();
+            case ["resume", .. var work]:
+                deliveries.Resume(work is [var name] ? Enum.Parse<HandlerWork>(name) : HandlerWork.None);
                 return [];
             case ["enqueue", var queue]:
                 await Data.EnqueueAsync(queue);

@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace RaftKv.Load.Databases;
 
-/// <summary>The work of all queue handlers in a process: it only records the deliveries. While it is paused, a backlog can build up.</summary>
+/// <summary>The work of all queue handlers in a process: it records the deliveries. While it is paused, a backlog can build up.</summary>
 internal sealed class Deliveries
 {
     private const int LatenciesMax = 10_000;
@@ -13,6 +13,8 @@ internal sealed class Deliveries
     private long _count;
     private long _lastAt;
 
+    public HandlerWork Work { get; private set; }
+
     /// <summary>The queues of one of three processes, each with its share of the handlers.</summary>
     public static (string Name, int Handlers)[] QueuesOf(int process) =>
         [("drain64", Deployment.ShareOf(64, process)), ("drain8", Deployment.ShareOf(8, process)), ($"drain1-{process}", 1)];
@@ -20,6 +22,8 @@ internal sealed class Deliveries
     public async Task HandleAsync(WorkItem item)
     {
         await _resumed.Task;
+        if (Work == HandlerWork.Delay)
+            await Task.Delay(Random.Shared.Next(11));
         lock (_lock)
         {
             _lastAt = Stopwatch.GetTimestamp();
@@ -38,7 +42,11 @@ internal sealed class Deliveries
         }
     }
 
-    public void Resume() => _resumed.SetResult();
+    public void Resume(HandlerWork work)
+    {
+        Work = work;
+        _resumed.SetResult();
+    }
 
     /// <summary>The number of deliveries, and the timestamp of the last one.</summary>
     public double[] Progress()

@@ -106,5 +106,21 @@ internal sealed class Deployment(string system) : IDisposable
         throw new TimeoutException($"{system} has not delivered {count} items within {WaitLimit}.");
     }
 
+    /// <summary>Enqueues single items for a time, and returns the milliseconds until each was delivered.</summary>
+    public async Task<double[]> WakeIdleHandlersAsync(int millis, int commitDelayMillis)
+    {
+        await SendAsync("pause");
+        await SendAsync("resume");
+        int count = 0;
+        for (long start = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(start).TotalMilliseconds < millis; count++)
+        {
+            await SendAsync(count % Processes, "enqueue drain8");
+            // Long enough for the item's completion, so that the next item finds idle handlers and an idle disk.
+            await Task.Delay(10 + (5 * commitDelayMillis));
+        }
+        await WaitForDeliveriesAsync(count);
+        return [.. (await SendAsync("latencies")).SelectMany(static one => one)];
+    }
+
     public void Dispose() => ChildProcess.Kill(_processes);
 }

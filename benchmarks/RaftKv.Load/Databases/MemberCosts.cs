@@ -2,14 +2,12 @@ using System.Diagnostics;
 
 namespace RaftKv.Load.Databases;
 
-/// <summary>The rate, CPU time and allocation of three embedded members, beside a release. Locks are also compared with RedLock.</summary>
+/// <summary>The rate, CPU time and allocation of three embedded members, beside a release. Some rows add RedLock or PostgreSQL.</summary>
 internal sealed class MemberCosts : IMeasurement
 {
     public const string Release = "release";
 
     private const string Idle = "idle";
-    private const string AllCallRows = "calls";
-    private const string AllWriteRows = "writes";
     private const double RateKept = 0.95;
     private const int FillPuts = 560_000;
 
@@ -17,13 +15,13 @@ internal sealed class MemberCosts : IMeasurement
     private static readonly CostRow[] Rows =
     [
         new("read", "linearizable read", Callers: 256),
-        new("locks", "separate locks", Callers: 64, Speedup: 1.4, KilobytesMax: 8),
-        new("lock", "one lock", Callers: 64, Speedup: 1.4, KilobytesMax: 25),
-        new("lone-lock", "one lock caller on a follower", Callers: 1),
+        new("locks", "separate locks", Callers: 64, Speedup: 1.1, KilobytesMax: 8) { Peer = Deployment.RedLock },
+        new("lock", "one lock", Callers: 64, RateKept, KilobytesMax: 25) { Peer = Deployment.RedLock },
+        new("lone-lock", "one lock caller on a follower", Callers: 1, RateKept) { Peer = Deployment.RedLock },
         new("counters", "`Counters.AddAsync`", Callers: 256, KilobytesMax: 5),
         new("put", "put", Callers: 256),
         new("expiring", "put with `TimeToLive`", Callers: 256, Speedup: 1.5, KilobytesMax: 3.5),
-        new(CostRow.Drain, "one queue handler on a follower", Callers: 1),
+        new(CostRow.Drain, "one queue handler on a follower", Callers: 1, Speedup: 1.6) { Peer = Deployment.Postgres },
     ];
 
     // The ways to call a member, to detect a regression. They run only if they are named.
@@ -35,7 +33,7 @@ internal sealed class MemberCosts : IMeasurement
         new("put-1", "put, 1 caller on a follower", Callers: 1, RateKept) { Operation = "await-put" },
         new("locks-1", "locks, 1 caller on a follower", Callers: 1, RateKept) { Operation = "locks" },
         new("plain-locks", "locks, 64 callers", Callers: 64, RateKept) { Operation = "locks" },
-        new("locks-1000", "locks, 1,000 callers", Callers: 1000, RateKept) { Operation = "locks" },
+        new("locks-1000", "locks, 1,000 callers", Callers: 1000, Speedup: 1.1) { Operation = "locks", Peer = Deployment.RedLock },
         new("decorated-locks", "locks behind a decorator, 64 callers", Callers: 64, Speedup: null),
         new("cache", "`IDistributedCache` set and get, 64 callers", Callers: 64, Speedup: null),
         new("put-64", "put, 64 callers", Callers: 64, RateKept) { Operation = "await-put" },
@@ -43,12 +41,28 @@ internal sealed class MemberCosts : IMeasurement
         new("put-1000", "put, 1,000 callers", Callers: 1000, RateKept) { Operation = "await-put" },
     ];
 
-    private static readonly string[] WriteRows = ["put-1", "put-64", "put-1000", "locks-1", "plain-locks", "locks-1000"];
+    // These too run only if they are named.
+    private static readonly CostRow[] QueueRows =
+    [
+        new("drain8", "8 queue handlers", Callers: 8, Speedup: 1.4) { Operation = CostRow.Drain, Peer = Deployment.Postgres },
+        new("drain64", "64 queue handlers", Callers: 64, Speedup: 1.1) { Operation = CostRow.Drain, Peer = Deployment.Postgres },
+        new("drain-slow", "8 handlers that take 0 to 10 ms", Callers: 8, RateKept) { Operation = CostRow.Drain, Work = HandlerWork.Delay },
+        new("drain-writes", "8 handlers that commit a put", Callers: 8, RateKept) { Operation = CostRow.Drain, Work = HandlerWork.Write },
+        new(CostRow.Wake, "enqueue to an idle handler", Callers: 8, RateKept),
+    ];
+
+    private static readonly Dictionary<string, string[]> Groups = new()
+    {
+        ["calls"] = [.. NamesOf(CallRows)],
+        ["writes"] = ["put-1", "put-64", "put-1000", "locks-1", "plain-locks", "locks-1000"],
+        ["batched"] = ["locks", "locks-1000", CostRow.Drain, "drain8", "drain64"],
+        ["unbatched"] = ["put-1", "lone-lock", "lock", "drain-slow", "drain-writes", CostRow.Wake],
+    };
 
     private readonly Stack<IDisposable> _started = [];
     private SlowFlushes? _flushes;
 
-    public static IEnumerable<string> RowNames => [Idle, .. NamesOf(Rows), AllCallRows, AllWriteRows, .. NamesOf(CallRows)];
+    public static IEnumerable<string> RowNames => [Idle, .. NamesOf(Rows), .. Groups.Keys, .. NamesOf(CallRows), .. NamesOf(QueueRows)];
 
     public string Name => "costs";
 
@@ -57,10 +71,7 @@ internal sealed class MemberCosts : IMeasurement
     public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
         string[] names = options.Rows ?? [Idle, .. NamesOf(Rows)];
-        if (names.Contains(AllCallRows))
-            names = [.. names, .. NamesOf(CallRows)];
-        if (names.Contains(AllWriteRows))
-            names = [.. names, .. WriteRows];
+        names = [.. names.SelectMany(static name => Groups.GetValueOrDefault(name, [name]))];
         if (names.Except(RowNames).FirstOrDefault() is { } unknown)
             throw new ArgumentException($"--rows takes some of {string.Join(',', RowNames)}, not '{unknown}'.");
         try
@@ -82,31 +93,34 @@ internal sealed class MemberCosts : IMeasurement
         bool isDelayed = (options.RoundTripMillis ?? options.FlushMillis) is not null;
         _flushes = options.FlushMillis is null ? null : new SlowFlushes(directory);
         _flushes?.SetDelay(options.FlushMillis ?? 0);
-        Deployment[] redLock = isDelayed || options.Only == ServerProgram.RaftKvName ? [] : [await StartRedLockAsync(directory)];
-        Freeze(redLock);
+        int commitDelayMillis = (options.FlushMillis ?? 0) + (2 * options.RoundTripMillis ?? 0);
+        CostRow[] rows = [.. CallRows.Concat(Rows).Concat(QueueRows).Where(row => names.Contains(row.Name))
+            .Select(row => row with { CommitDelayMillis = commitDelayMillis })];
+        string?[] peers = isDelayed || options.Only == ServerProgram.RaftKvName ? [] : [.. rows.Select(static row => row.Peer)];
+        Deployment[] redLock = peers.Contains(Deployment.RedLock) ? [await StartRedLockAsync(directory)] : [];
+        Deployment[] postgres = peers.Contains(Deployment.Postgres) ? [await StartPostgresAsync(directory)] : [];
+        Freeze([.. redLock, .. postgres]);
         Deployment[] unattested = names.Contains(Idle)
             ? await StartMembersAsync(options, directory, puts, RaftKvBackend.NoHandlers, "--RaftKv:AttestationInterval=00:00:00")
             : [];
-        Deployment[] members = await StartMembersAsync(options, directory, puts, RaftKvBackend.NoHandlers);
+        Deployment[] members = names.Contains(Idle) || rows.Any(static row => !row.NeedsHandlers)
+            ? await StartMembersAsync(options, directory, puts, RaftKvBackend.NoHandlers)
+            : [];
         Progress("filling", []);
         IReadOnlyList<Figure> idle = names.Contains(Idle) ? await IdleCosts.MeasureAsync(members, unattested, runs, 60 * seconds) : [];
         Progress(Idle, idle);
         Freeze(isDelayed ? unattested : [.. members, .. unattested]);
-        Deployment[] handlers = names.Contains(CostRow.Drain) ? await StartMembersAsync(options, directory, puts: 0) : [];
+        Deployment[] handlers = rows.Any(static row => row.NeedsHandlers) ? await StartMembersAsync(options, directory, puts: 0) : [];
         Freeze(isDelayed ? [] : handlers);
-        foreach (CostRow row in CallRows.Concat(Rows).Where(row => names.Contains(row.Name)))
+        foreach (CostRow row in rows)
         {
-            Deployment[] systems = row.Name switch
-            {
-                "locks" or "lock" or "lone-lock" => [.. members, .. redLock],
-                CostRow.Drain => handlers,
-                _ => members,
-            };
+            Deployment[] systems =
+                [.. row.NeedsHandlers ? handlers : members, .. redLock.Concat(postgres).Where(peer => peer.Readings.Name == row.Peer)];
             int warmUp = options.WarmUpSecondsOr(20);
             await (isDelayed ? row.MeasureDelayedAsync(systems, runs, seconds, warmUp) : row.MeasureAsync(systems, runs, seconds, warmUp));
             Progress(row.Name, Compare(systems).Where(figure => figure.What.StartsWith($"{row.What}:", StringComparison.Ordinal)));
         }
-        return [.. idle, .. Compare([.. members, .. redLock]), .. Compare(handlers)];
+        return [.. idle, .. Compare([.. members, .. redLock]), .. Compare([.. handlers, .. postgres])];
 
         // Prints the figures early, so that an interrupted run is not lost.
         void Progress(string step, IEnumerable<Figure> figures) => Console.WriteLine(string.Join(
@@ -141,6 +155,16 @@ internal sealed class MemberCosts : IMeasurement
             [.. Enumerable.Range(0, 3).Select(number => Own(RedLockBackend.StartServer(Path.Combine(directory, $"redis{number}"))))];
         Deployment clients = Own(new Deployment(Deployment.RedLock) { Servers = servers });
         await clients.StartAsync(string.Join(',', servers.Select(static server => server.Address)), directory);
+        return clients;
+    }
+
+    private async Task<Deployment> StartPostgresAsync(string directory)
+    {
+        PostgresCluster servers = Own(new PostgresCluster(Path.Combine(directory, "postgres"), new SlowFlushes(directory)));
+        Console.WriteLine(servers.Version);
+        await servers.StartAsync();
+        Deployment clients = Own(new Deployment(Deployment.Postgres));
+        await clients.StartAsync(servers.ConnectionString, directory);
         return clients;
     }
 

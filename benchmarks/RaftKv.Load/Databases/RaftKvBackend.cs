@@ -6,6 +6,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using RaftKv.Hosting;
+using RaftKv.Transactions;
 
 namespace RaftKv.Load.Databases;
 
@@ -101,6 +102,11 @@ internal sealed class RaftKvBackend(KeyValueStore store, IDistributedCache cache
 
     private sealed class Handler(Deliveries deliveries) : IQueueHandler<WorkItem>
     {
-        public Task HandleAsync(QueueDelivery<WorkItem> delivery, CancellationToken cancellationToken) => deliveries.HandleAsync(delivery.Value);
+        public async Task HandleAsync(QueueDelivery<WorkItem> delivery, CancellationToken cancellationToken)
+        {
+            await deliveries.HandleAsync(delivery.Value);
+            if (deliveries.Work == HandlerWork.Write)
+                delivery.CommitOnCompletion(Transaction.Always(Operation.Put("result", delivery.Id)));
+        }
     }
 }

@@ -32,18 +32,8 @@ internal sealed class RowRun(Deployment deployment, Readings readings, int secon
 
     public async Task WakeAsync()
     {
-        await deployment.SendAsync("pause");
-        await deployment.SendAsync("resume");
         using CpuProfile? profile = StartProfile();
-        int count = 0;
-        for (long start = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(start).TotalSeconds < seconds; count++)
-        {
-            await deployment.SendAsync(count % Deployment.Processes, "enqueue drain8");
-            // Long enough for the item's completion, so that the next item finds idle handlers and an idle disk.
-            await Task.Delay(10 + (5 * flushMillis));
-        }
-        await deployment.WaitForDeliveriesAsync(count);
-        double median = Timing.Median((await deployment.SendAsync("latencies")).SelectMany(static one => one));
+        double median = Timing.Median(await deployment.WakeIdleHandlersAsync(1000 * seconds, flushMillis));
         Add("enqueue to an idle handler, p50", median, "ms", Target.RatioAtMost(1));
     }
 
