@@ -27,7 +27,7 @@ public sealed class MutantTests
         ("Job", "jobs", true), ("Expiry", "expiry", true), ("Queue", "queues", false), ("CoordinationMisses", "ranges", false),
         ("CoordinationReadsDropped", "ranges", false), ("Coordination", "locks", false), ("Barrier", "barriers", false),
         ("Semaphore", "semaphores", false), ("Quota", "quota", false), ("Update", "updates", false), ("Election", "elections", false),
-        ("Pattern", "patterns", false), ("Decorator", "decorators", false), ("Flood", "floods", false),
+        ("Pattern", "patterns", false), ("Decorator", "decorators", false), ("Flood", "floods", false), ("Drain", "drains", false),
     ];
 
     /// <summary>The mutants that RAFTKV_MUTANTS names, or all.</summary>

@@ -48,6 +48,7 @@ public static class StoreSimulation
         new("quota", QuotaWorkload.Draw, static (app, _) => new QuotaWorkload(app)),
         new("updates", UpdateWorkload.Draw, static (app, _) => new UpdateWorkload(app)),
         new("elections", ElectionWorkload.Draw, static (app, _) => new ElectionWorkload(app)),
+        new("drains", DrainWorkload.Draw, static (app, _) => new DrainWorkload(app)),
     ];
 
     private static readonly WorkloadKind PatternKind =

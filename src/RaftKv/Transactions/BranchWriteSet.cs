@@ -14,6 +14,9 @@ internal sealed class BranchWriteSet
 {
     private const int HashedKeysMax = 1024;
 
+    // The filter compares each deleted range with every put.
+    private const int ScannedRangesMax = 32;
+
     private readonly SortedSet<ReadOnlyMemory<byte>> _putKeys = new(KeyBytesComparer.Instance);
     private readonly KeyRangeSet _deletedRanges = new();
 
@@ -30,12 +33,47 @@ internal sealed class BranchWriteSet
             _ = BuildAndValidate(branch);
     }
 
-    // A filter that allocates nothing: writes to single keys with different hashes cannot overlap, whichever branches run.
+    // A filter that allocates nothing: writes to single keys with different hashes cannot overlap, whichever branches run. Neither
+    // can a deleted range that contains no put.
     private static bool MayHaveOverlappingWrites(IReadOnlyList<Operation> branch)
     {
         Span<int> hashes = stackalloc int[HashedKeysMax];
         int hashCount = 0;
-        return !TryAddHashes(branch, hashes, ref hashCount);
+        int rangeCount = 0;
+        return !TryAddHashes(branch, hashes, ref hashCount) || MayDeletePutKey(branch, branch, ref rangeCount);
+    }
+
+    private static bool MayDeletePutKey(IReadOnlyList<Operation> branch, IReadOnlyList<Operation> outermostBranch, ref int rangeCount)
+    {
+        for (int i = 0; i < branch.Count; i++)
+        {
+            bool mayOverlap = branch[i] switch
+            {
+                DeleteOperation { Keys: { IsSingle: false } range } => ++rangeCount > ScannedRangesMax || HasPutIn(range, outermostBranch),
+                TransactionOperation { Transaction: var nested } => MayDeletePutKey(nested.Success, outermostBranch, ref rangeCount)
+                    || MayDeletePutKey(nested.Failure, outermostBranch, ref rangeCount),
+                _ => false,
+            };
+            if (mayOverlap)
+                return true;
+        }
+        return false;
+    }
+
+    private static bool HasPutIn(KeyRange range, IReadOnlyList<Operation> branch)
+    {
+        for (int i = 0; i < branch.Count; i++)
+        {
+            bool hasPut = branch[i] switch
+            {
+                PutOperation put => range.Contains(put.Key.Span),
+                TransactionOperation { Transaction: var nested } => HasPutIn(range, nested.Success) || HasPutIn(range, nested.Failure),
+                _ => false,
+            };
+            if (hasPut)
+                return true;
+        }
+        return false;
     }
 
     private static bool TryAddHashes(IReadOnlyList<Operation> branch, Span<int> hashes, ref int hashCount)
@@ -45,7 +83,7 @@ internal sealed class BranchWriteSet
             bool isDistinct = branch[i] switch
             {
                 PutOperation put => TryAddHash(put.Key.Span, hashes, ref hashCount),
-                DeleteOperation delete => delete.Keys.IsSingle && TryAddHash(delete.Keys.Start.Span, hashes, ref hashCount),
+                DeleteOperation delete => !delete.Keys.IsSingle || TryAddHash(delete.Keys.Start.Span, hashes, ref hashCount),
                 TransactionOperation { Transaction: var nested } =>
                     TryAddHashes(nested.Success, hashes, ref hashCount) && TryAddHashes(nested.Failure, hashes, ref hashCount),
                 _ => true,

@@ -9,12 +9,12 @@ internal sealed class ClaimBatchWindow(TimeProvider timeProvider)
 
     private static readonly TimeSpan QuickRunTimeMax = TimeSpan.FromMilliseconds(0.5);
 
-    // The loop's timer adds a millisecond, so the claim still leaves within OfferedCompletion.WaitMax.
-    private static readonly TimeSpan Duration = TimeSpan.FromMilliseconds(0.9);
+    // The claim must leave before the first completion goes alone.
+    private static readonly TimeSpan Duration = 0.9 * OfferedCompletion.WaitMax;
 
     private long _quickRunCount;
-    private long _openedAt;
-    private int _expectedConsumerCount;
+    private ITimer? _timer;
+    private volatile int _expectedConsumerCount;
 
     /// <summary>Records that a handler has returned. Only this method may be called outside the dispatcher's loop.</summary>
     public void RecordRun(TimeSpan runTime, bool offersCompletion)
@@ -26,16 +26,23 @@ internal sealed class ClaimBatchWindow(TimeProvider timeProvider)
     }
 
     /// <summary>Called with the number of waiting consumers, just before some of them get their items.</summary>
-    public void Open(int consumerCount)
+    public void Open(int consumerCount) => _expectedConsumerCount = consumerCount;
+
+    /// <summary>Whether the next claim should wait for further consumers. If so, the loop is woken when the time is up.</summary>
+    public bool ShouldWait(int consumerCount, int readyItemCount, WakeSignal wakeSignal)
     {
-        _openedAt = timeProvider.GetTimestamp();
-        _expectedConsumerCount = consumerCount;
+        bool shouldWait = consumerCount > 0 && consumerCount < Math.Min(_expectedConsumerCount, readyItemCount)
+            && Interlocked.Read(ref _quickRunCount) >= QuickRunsMin;
+        if (shouldWait)
+            _timer ??= timeProvider.CreateTimer(signal => Close((WakeSignal)signal!), wakeSignal, Duration, Timeout.InfiniteTimeSpan);
+        else
+            Interlocked.Exchange(ref _timer, null)?.Dispose();
+        return shouldWait;
     }
 
-    /// <summary>Returns how long the next claim should still wait for further consumers, or null.</summary>
-    public TimeSpan? FindRemainingTime(int consumerCount, int readyItemCount) =>
-        consumerCount > 0 && consumerCount < Math.Min(_expectedConsumerCount, readyItemCount) && Interlocked.Read(ref _quickRunCount) >= QuickRunsMin
-            && Duration - timeProvider.GetElapsedTime(_openedAt) is { Ticks: > 0 } remainingTime
-            ? remainingTime
-            : null;
+    private void Close(WakeSignal wakeSignal)
+    {
+        _expectedConsumerCount = 0;
+        wakeSignal.Set();
+    }
 }

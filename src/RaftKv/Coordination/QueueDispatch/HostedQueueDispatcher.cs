@@ -11,8 +11,8 @@ internal sealed class HostedQueueDispatcher(QueueContext context, QueueKeyLayout
 
     protected override async ValueTask<TimeSpan?> RunRoundAsync()
     {
-        if (_policy.BatchWindow.FindRemainingTime(Consumers.Count, View.ItemIndex.ReadyItems.Count) is { } remainingTime)
-            return remainingTime;
+        if (_policy.BatchWindow.ShouldWait(Consumers.Count, View.ItemIndex.ReadyItems.Count, WakeSignal))
+            return null;
         (List<WaitingConsumer> batch, WaitingConsumer[] expired) = await BeginRoundAsync().InPlace();
         TimeSpan? timeUntilSkipsEnd = _policy.ExpireUnreadableItemSkips();
         // Even while all slots are busy, the handler stays registered and ends delays.
