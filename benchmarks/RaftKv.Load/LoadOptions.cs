@@ -67,6 +67,8 @@ internal sealed class LoadOptions(ParseResult parsed)
 
     public int? FlushMillis => Number("--flush");
 
+    public bool DisablesSpinning => parsed.GetValue<bool>("--no-spin");
+
     public bool FloodsLeader => parsed.GetValue<bool>("--on-leader");
 
     public string? Profile => Text("--profile");
@@ -113,6 +115,7 @@ internal sealed class LoadOptions(ParseResult parsed)
             Count("--puts", "The puts that fill each store in costs (560000); the calls of an import in overload (100000)"),
             Count("--round-trip", "For costs: milliseconds that are added to each round trip between members"),
             Count("--flush", "For costs: milliseconds that are added to each flush of a member; needs cc"),
+            new Option<bool>("--no-spin") { Description = "For costs: this build's pool threads do not spin, unlike those of the release" },
             Count("--minutes", "Length of endurance (10, at least 2) and of limits (20)"),
             Count("--megabytes", "Of values in limits (2048), readers (512), backup-encryption (256), and the other backups (1024)"),
             Counts("--store-sizes", "MiB of keys and values in scale (1024,10240)"),

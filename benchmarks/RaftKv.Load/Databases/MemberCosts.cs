@@ -143,7 +143,10 @@ internal sealed class MemberCosts : IMeasurement
                 ? [RaftKvBackend.MembersSetting(peers, Own(new DelayedLinks(TimeSpan.FromMilliseconds(millis))))]
                 : [];
             Deployment cluster = Own(new Deployment(system) { Settings = [.. settings, .. relays], Libraries = folder });
-            await cluster.StartAsync(peers, Path.Combine(directory, $"cluster{_started.Count}"), _flushes?.Variables.ToArray() ?? []);
+            Dictionary<string, string> variables = _flushes?.Variables.ToDictionary() ?? [];
+            if (options.DisablesSpinning && system == Deployment.Embedded)
+                variables["DOTNET_ThreadPool_UnfairSemaphoreSpinLimit"] = "0";
+            await cluster.StartAsync(peers, Path.Combine(directory, $"cluster{_started.Count}"), [.. variables]);
             return cluster;
         }
     }
