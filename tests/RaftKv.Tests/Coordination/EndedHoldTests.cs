@@ -11,8 +11,7 @@ public sealed class EndedHoldTests
     [Fact]
     public void A_release_does_not_wait_for_the_revocation_of_a_surplus_lease() => SimulatedMember.Run(async member =>
     {
-        TaskCompletionSource mayRevoke = new();
-        InterposedClient store = new(member.Store) { Before = call => call == "Revoke" ? mayRevoke.Task : Task.CompletedTask };
+        InterposedClient store = new(member.Store) { Before = call => call == "Revoke" ? member.DelayAsync(900_000) : Task.CompletedTask };
         LockHandle[] handles = await Task.WhenAll(Enumerable.Range(0, 70).Select(number => store.Locks.AcquireAsync($"{number}").AsTask()));
 
         Task<ReleaseOutcome[]> releases = Task.WhenAll(handles.Select(static handle => handle.ReleaseAsync().AsTask()));
@@ -20,7 +19,6 @@ public sealed class EndedHoldTests
 
         Assert.True(releases.IsCompleted);
         Assert.All(await releases, static outcome => Assert.Equal(ReleaseOutcome.Released, outcome));
-        mayRevoke.SetResult();
         await member.SettleAsync();
         Assert.Equal(64, (await member.Store.Leases.ListAsync()).Count);
     });
