@@ -124,5 +124,6 @@ internal sealed record CostRow(string Name, string What, int Callers, double? Sp
         return new Run(_drainRates[system], count, await system.UsageAsync() - before, SlowestMillis: null);
     }
 
-    private sealed record Run(double Rate, double Count, Usage Used, double? SlowestMillis, double? RateWithLastCalls = null, double? MedianMillis = null);
+    private sealed record Run(
+        double Rate, double Count, Usage Used, double? SlowestMillis, double? RateWithLastCalls = null, double? MedianMillis = null);
 }

@@ -54,7 +54,8 @@ internal sealed class BarrierProgressMarker(string barrierName, KeyValue? primar
         {
             RangeOptions arrivalOptions = new() { Revision = revision, CreateRevisionMin = revision };
             return revision > 0
-                && (await store.RangeAsync(waitQueue.Reader.Keys, arrivalOptions, cancellationToken).InPlace()).Items.Any(waitQueue.Reader.IsWaiterOrHolderKey);
+                && (await store.RangeAsync(waitQueue.Reader.Keys, arrivalOptions, cancellationToken).InPlace())
+                    .Items.Any(waitQueue.Reader.IsWaiterOrHolderKey);
         }
         catch (CompactedException)
         {

@@ -77,7 +77,8 @@ public sealed class Services
             (IReadOnlyList<ServiceInstance> instances, long revision) = await CoordinationRules.RetryTransientFailuresAsync(
                 () => ReadInstancesAsync(waitQueue, cancellationToken), _timeProvider, cancellationToken).ConfigureAwait(false);
             yield return instances;
-            await KeyChangeWaiter.WaitForChangeOrRetryAsync(_store, waitQueue.Reader.Keys, revision, _timeProvider, cancellationToken).ConfigureAwait(false);
+            await KeyChangeWaiter.WaitForChangeOrRetryAsync(
+                _store, waitQueue.Reader.Keys, revision, _timeProvider, cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -136,7 +136,11 @@ internal sealed class WaitQueueEntry
             OnEnded();
     }
 
-    public void CancelHolderToken() => _ = Volatile.Read(ref _holderLostSource)?.CancelAsync();
+    public void CancelHolderToken()
+    {
+        if (Volatile.Read(ref _holderLostSource) is { } source)
+            _ = source.CancelAsync();
+    }
 
     /// <summary>Called at least once after <see cref="EndedToken"/> is canceled.</summary>
     public void OnEnded()
