@@ -27,6 +27,36 @@ public sealed class LostLockTests
         Assert.Null(await member.Store.Locks.TryAcquireAsync("job"));
     });
 
+    [Theory]
+    [InlineData(6, 6)]
+    [InlineData(100, 0)]
+    public void A_lock_survives_slow_renewals_and_one_without_a_response(int firstSeconds, int laterSeconds) => SimulatedMember.Run(async member =>
+    {
+        int renewals = 0;
+        InterposedClient store = new(member.Store)
+        {
+            After = call => call == "KeepAlive" ? member.DelayAsync(1_000_000 * (renewals++ == 0 ? firstSeconds : laterSeconds)) : Task.CompletedTask,
+        };
+        await using LockHandle held = await AcquireForTenSecondsAsync(member, store);
+
+        await member.DelayAsync(60_000_000);
+
+        Assert.True(held.IsHeld);
+        Assert.InRange(renewals, 10, 24);
+    });
+
+    [Fact]
+    public void A_store_that_does_not_respond_gets_only_three_renewals() => SimulatedMember.Run(async member =>
+    {
+        InterposedClient store = new(member.Store) { Before = call => call == "KeepAlive" ? new TaskCompletionSource().Task : Task.CompletedTask };
+        await using LockHandle held = await AcquireForTenSecondsAsync(member, store);
+
+        await member.DelayAsync(60_000_000);
+
+        Assert.True(held.Lost.IsCancellationRequested);
+        Assert.Equal(3, store.Calls.Count(static call => call == "KeepAlive"));
+    });
+
     [Fact]
     public void Lease_time_is_measured_from_sending_the_request_and_not_from_its_response() => SimulatedMember.Run(async member =>
     {
@@ -153,4 +183,8 @@ public sealed class LostLockTests
 
     private static async Task<long> NewestAsync(KeyValueStore store) =>
         (await store.RangeAsync(KeyRange.Prefix("job/"))).Items.Max(pair => pair.CreateRevision);
+
+    private static ValueTask<LockHandle> AcquireForTenSecondsAsync(SimulatedMember member, InterposedClient store) =>
+        new CoordinationServices(store, StoreEnvironment.TimeProviderOf(member.Store)).Locks
+            .AcquireAsync("job", new LockOptions { TimeToLive = TimeSpan.FromSeconds(10) });
 }

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Diagnostics.CodeAnalysis;
 using RaftKv.Leases;
 using RaftKv.Transactions;
 using RaftKv.Watch;
@@ -7,7 +6,6 @@ using RaftKv.Watch;
 namespace RaftKv.Tests.Support;
 
 /// <summary>A store behind which another one does the work: shows what is asked of it, and lets a test hold calls up or have them fail.</summary>
-[SuppressMessage("Performance", "CA1852", Justification = "Several projects compile this file, and only one derives from the class.")]
 internal class Interposed(IKeyValueStore store) : IKeyValueStore, ILeases
 {
     private long _keysReturned;

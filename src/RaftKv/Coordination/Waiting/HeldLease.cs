@@ -18,8 +18,8 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
     /// <summary>When the last successful grant or keep-alive was sent. The leader counts the time to live from a later moment.</summary>
     public long RenewalSentAt => Volatile.Read(ref _renewalSentAt);
 
-    /// <summary>Whether a keep-alive is in flight.</summary>
-    public bool IsRenewing { get; set; }
+    /// <summary>The number of keep-alives in flight. The lease is lost before a fourth is due.</summary>
+    public int RenewalsInFlight { get; set; }
 
     /// <summary>The hold that ends with this lease. Null if the lease has no key yet, or is shared by several keys.</summary>
     public WaitQueueEntry? Hold { get => Volatile.Read(ref field); set => Interlocked.Exchange(ref field, value); }
@@ -35,8 +35,9 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
     /// </summary>
     public bool IsSurelyUnexpired => TimeSinceRenewal < timeToLive - timeToLive / 10;
 
-    /// <summary>Whether a keep-alive is due. This leaves time for two more calls to fail before the lease is lost.</summary>
-    public bool IsRenewalDue => !IsRenewing && TimeSinceRenewal >= timeToLive / 4;
+    /// <summary>Whether a keep-alive is due. One is sent in each quarter of the time to live, and a failed one is repeated at once.</summary>
+    /// <remarks>If it waited for the previous response, two round trips would have to fit into the time to live.</remarks>
+    public bool IsRenewalDue => TimeSinceRenewal >= timeToLive / 4 * (RenewalsInFlight + 1);
 
     private TimeSpan TimeSinceRenewal => timeProvider.GetElapsedTime(RenewalSentAt);
 

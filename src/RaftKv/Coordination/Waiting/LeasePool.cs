@@ -183,7 +183,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
                     leasesToMonitor.Add(lease);
             }
             foreach (HeldLease lease in leasesToRenew)
-                lease.IsRenewing = true;
+                lease.RenewalsInFlight++;
             foreach (HeldLease lease in leasesToMonitor)
                 lease.Hold!.IsKeyWatched = true;
             _heldLeases.ExceptWith(lostLeases);
@@ -238,7 +238,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         }
         lock (_lock)
         {
-            lease.IsRenewing = false;
+            lease.RenewalsInFlight--;
             loss = loss is not null && _heldLeases.Remove(lease) ? loss : null;
         }
         if (loss is not null)
