@@ -10,7 +10,8 @@ internal sealed class Overloads : IMeasurement
 
     // Longer than the time to live of a hold, so that delayed renewals lose it.
     private const int MultipleSeconds = 12;
-    private const double ImportShareOfReleaseMin = 0.9;
+
+    private static readonly Target ImportTarget = Target.RatioAtLeast(0.9) with { Peer = MemberCosts.Release };
 
     private static readonly OverloadRow[] Rows =
     [
@@ -49,7 +50,7 @@ internal sealed class Overloads : IMeasurement
             .GroupBy(static row => (row.UsesClient, row.UsesLink, row.RequestTimeout), static (_, group) => group.ToArray()))
         {
             Subject[] subjects = [.. SubjectsOf(rows[0], options)];
-            foreach (Subject subject in subjects)
+            foreach (Subject subject in Enumerable.Repeat(subjects, options.RunsOr(1)).SelectMany(static round => round))
             {
                 // Rows share a cluster, to save its warm-up. If a row fails, the remaining rows get a new cluster.
                 for (Queue<OverloadRow> pending = new(rows); pending.Count > 0;)
@@ -68,17 +69,10 @@ internal sealed class Overloads : IMeasurement
                 }
             }
             if (subjects is [var own, var other])
-                figures.AddRange(CompareImports(own, other));
+                figures.AddRange(own.ImportRates.Beside(other.ImportRates));
         }
         return figures;
     }
-
-    private static IEnumerable<Figure> CompareImports(Subject own, Subject release) =>
-        from today in own.ImportRates
-        join released in release.ImportRates on today.Key equals released.Key
-        select Figure.Against(
-            $"{today.Key}: useful writes; the release's", today.Value, released.Value, "/s", $"at least {ImportShareOfReleaseMin} x",
-            today.Value >= ImportShareOfReleaseMin * released.Value);
 
     private static IEnumerable<Subject> SubjectsOf(OverloadRow row, LoadOptions options)
     {
@@ -115,7 +109,7 @@ internal sealed class Overloads : IMeasurement
             Console.WriteLine(string.Join("\n  ", result.Lines().Prepend($"{label}, {clock.Elapsed.TotalSeconds:0} s")));
             clock.Restart();
             if (row.IsImport)
-                subject.ImportRates.Add(row.Name, result.UsefulRate);
+                subject.ImportRates.Add($"{row.Name}: useful writes", result.UsefulRate, "/s", ImportTarget);
             Figure figure = result.ToFigure(label);
             figures.Add(subject.Suffix.Length == 0 ? figure : figure with { Target = "", Passes = null });
         }
@@ -124,6 +118,6 @@ internal sealed class Overloads : IMeasurement
     // The suffix marks the rows of a system that is measured only for comparison.
     private sealed record Subject(string Suffix, string Libraries, ServerProgram? Server)
     {
-        public Dictionary<string, double> ImportRates { get; } = [];
+        public Readings ImportRates { get; } = new(Suffix.Length == 0 ? Deployment.Embedded : MemberCosts.Release);
     }
 }
