@@ -10,7 +10,6 @@ internal sealed class BaseLatencyEstimator
     // Entries are applied in batches, so the loads of two writes with the same latency differ by chance.
     private const double LoadWeight = 1.5;
     private const int LifetimeInLatencies = 4;
-    private const int BatchDurationDivisor = 16;
 
     // The recent delay that its load explains least, and the estimate without it.
     private (TimeSpan Latency, long BytesAhead, TimeSpan EndedAt, TimeSpan EarlierEstimate) _lightSample;
@@ -46,7 +45,7 @@ internal sealed class BaseLatencyEstimator
         long bytesAhead = loadBytes - bytes;
         _bytesPerSecond = bytesPerSecond;
         // The first write of a large batch looks light until the rest has completed.
-        if (now - _lightSample.EndedAt < _lightSample.Latency / BatchDurationDivisor && bytesAhead > _lightSample.BytesAhead)
+        if (CompletionStatistics.IsSameBatch(_lightSample.EndedAt, _lightSample.Latency, now) && bytesAhead > _lightSample.BytesAhead)
         {
             _lightSample.BytesAhead = bytesAhead;
             Latency = Min(Latency, _lightSample.EarlierEstimate);

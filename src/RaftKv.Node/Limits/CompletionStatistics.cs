@@ -3,6 +3,8 @@ namespace RaftKv.Node.Limits;
 /// <summary>Measures a writer's completed writes for its <see cref="AdmissionWindow"/>. Not thread-safe.</summary>
 internal sealed class CompletionStatistics
 {
+    private const int BatchDurationDivisor = 6;
+
     // A smaller change of the latency may be chance.
     private static readonly TimeSpan LatencyNoise = TimeSpan.FromMilliseconds(30);
 
@@ -30,12 +32,16 @@ internal sealed class CompletionStatistics
     {
         get
         {
-            if (_round.Bytes <= 1.5 * _previousRound.Bytes)
+            // A client only estimates the bytes of other writers, so their growth alone proves nothing.
+            if (_round.Bytes <= 1.5 * _previousRound.Bytes || _round.OwnBytes <= 1.5 * _previousRound.OwnBytes)
                 return _round.HighestLatency;
             TimeSpan change = (_round.HighestLatency - _previousRound.HighestLatency).Duration() + LatencyNoise;
             return _round.HighestLatency * Math.Min(1, change / _round.HighestLatency * _round.Bytes / (_round.Bytes - _previousRound.Bytes));
         }
     }
+
+    /// <summary>Whether two completions belong to one flush. Its writes do not complete at once, because they still pass the links.</summary>
+    public static bool IsSameBatch(TimeSpan completedAt, TimeSpan latency, TimeSpan now) => now - completedAt < latency / BatchDurationDivisor;
 
     public void AddLatency(in AdmissionSample write, TimeSpan latency, long loadBytes, TimeSpan now)
     {
@@ -44,9 +50,14 @@ internal sealed class CompletionStatistics
         if (write.AdmittedAt >= _round.StartedAt)
         {
             _previousRound = _round;
-            _round = new Round(now, latency, latency, Bytes: 0);
+            _round = new Round(now, latency, latency);
         }
+        // If one batch ends two round trips, its whole load has delayed both.
+        if (IsSameBatch(_previousRound.EndedAt, latency, now))
+            _previousRound.Bytes = Math.Max(_previousRound.Bytes, loadBytes);
         _round.Bytes = Math.Max(_round.Bytes, loadBytes);
+        _round.OwnBytes = Math.Max(_round.OwnBytes, CompletedBytes - write.CompletedBytes);
+        _round.EndedAt = now;
         if (latency < _round.LowestLatency)
             _round.LowestLatency = latency;
         if (latency > _round.HighestLatency)
@@ -62,5 +73,6 @@ internal sealed class CompletionStatistics
     }
 
     // A round trip ends when a write completes that was admitted after its start. Bytes is the highest load of its writes.
-    private record struct Round(TimeSpan StartedAt, TimeSpan LowestLatency, TimeSpan HighestLatency, long Bytes);
+    private record struct Round(
+        TimeSpan StartedAt, TimeSpan LowestLatency, TimeSpan HighestLatency, long Bytes = 0, long OwnBytes = 0, TimeSpan EndedAt = default);
 }
