@@ -50,6 +50,9 @@ internal sealed class AdmissionQueue(
     private long _inFlightBytes;
     private int _inFlightCount;
 
+    // Changing it takes all tickets out of the window.
+    private int _windowEpoch;
+
     // The window when it last had room. After shrinking, the writes in flight exceed it for a while, which must not exclude releases.
     private long _filledWindowBytes;
     private long _waitingBytes;
@@ -75,6 +78,9 @@ internal sealed class AdmissionQueue(
     /// <summary>Whether a pause of the process extends the waiters' deadlines, as it does for a member's proposals, which count ticks.</summary>
     public bool IgnoresPauses { get; init; }
 
+    /// <summary>Null for a member, which itself repeats the proposals that a leader has lost.</summary>
+    public LostWriteDetector? LostWrites { get; init; }
+
     /// <summary>Returns why no write can be served now, or null. A refused waiter reports that instead of overload.</summary>
     public Func<RaftKvException?>? FindOutage { get; init; }
 
@@ -85,6 +91,8 @@ internal sealed class AdmissionQueue(
     private long Now => _isStopped ? _createdAt : time.GetTimestamp();
 
     private bool HasRoom => _inFlightBytes < _window.Bytes || _inFlightCount < WritesInFlightMin || _isStopped;
+
+    private long AverageBytesInFlight => _inFlightBytes / Math.Max(1, _inFlightCount);
 
     /// <summary>How long a write may wait now. If it were sent later, it would probably end with an unknown outcome.</summary>
     public TimeSpan WaitMax => timeout - TimeSpan.FromTicks(Math.Min((timeout.Ticks / 5) + _window.LowestLatency.Ticks, timeout.Ticks / 2));
@@ -174,13 +182,13 @@ internal sealed class AdmissionQueue(
         long now = Now;
         using (Uninterruptible.Enter(_lock))
         {
-            if (ticket.IsInWindow)
+            if (ticket.WindowEpoch == _windowEpoch)
             {
-                ticket.IsInWindow = false;
+                ticket.WindowEpoch = null;
                 _inFlightBytes -= ticket.Sample.Bytes;
                 _inFlightCount--;
                 if (hasEnded && ticket.HasResponse)
-                    _window.OnCompleted(ticket.Sample, GetClusterBytes?.Invoke() ?? 0, IsLastingBacklog(now), time.GetElapsedTime(_createdAt, now));
+                    OnResponse(ticket.Sample, now);
                 else if (hasEnded)
                     _window.OnFailed(ticket.Sample, time.GetElapsedTime(_createdAt, now));
             }
@@ -208,9 +216,19 @@ internal sealed class AdmissionQueue(
         _inFlightBytes += bytes;
         _inFlightCount++;
         AdmissionTicket ticket = _freeTickets.TryPop(out AdmissionTicket? freeTicket) ? freeTicket : new AdmissionTicket(this);
-        ticket.Reset(startedAt, _window.OnAdmitted(
+        ticket.Reset(startedAt, _windowEpoch, _window.OnAdmitted(
             bytes, _inFlightBytes, GetClusterBytes?.Invoke() ?? 0, time.GetElapsedTime(startedAt, now), time.GetElapsedTime(_createdAt, now)));
+        LostWrites?.OnAdmitted(ticket.Sample);
         return ticket;
+    }
+
+    private void OnResponse(in AdmissionSample write, long now)
+    {
+        TimeSpan elapsed = time.GetElapsedTime(_createdAt, now);
+        if (LostWrites?.OnResponse(write, AverageBytesInFlight, elapsed) == true)
+            (_windowEpoch, _inFlightBytes, _inFlightCount) = (_windowEpoch + 1, 0, 0);
+        else
+            _window.OnCompleted(write, GetClusterBytes?.Invoke() ?? 0, IsLastingBacklog(now), elapsed);
     }
 
     private void AddHeld(int count, long payloadBytes)
@@ -365,7 +383,12 @@ internal sealed class AdmissionQueue(
             return late;
         if (_resumedWaiters.Count == 0 && _waiters.First is { Value.Kind: AdmissionKind.Marker } marker)
             return marker;
-        return _waiters.Count > 0 && HasRoom ? _order.ChooseNext(_waiters, IsLastingBacklog(now), WaitMax, now) : null;
+        if (_waiters.First is not { } oldest)
+            return null;
+        if (HasRoom)
+            return _order.ChooseNext(_waiters, IsLastingBacklog(now), WaitMax, now);
+        long writeBytes = Math.Max(oldest.Value.Bytes, AverageBytesInFlight);
+        return LostWrites?.IsProbeDue(writeBytes, _window.LowestLatency, time.GetElapsedTime(_createdAt, now)) == true ? oldest : null;
     }
 
     // Stops at a late waiter that may exceed the window, and returns it.

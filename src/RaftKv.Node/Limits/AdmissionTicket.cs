@@ -24,8 +24,8 @@ internal sealed class AdmissionTicket(AdmissionQueue queue) : IDisposable
     /// <summary>Whether an execution context may still refer to this object, so that it must not be reused.</summary>
     public bool IsShared { get; private set; }
 
-    /// <summary>Whether the ticket still has its part of the window. The queue's lock guards it.</summary>
-    public bool IsInWindow { get; set; }
+    /// <summary>The ticket has its part of the window while this is the queue's epoch. The queue's lock guards it.</summary>
+    public int? WindowEpoch { get; set; }
 
     private AdmissionQueue Queue => queue;
 
@@ -33,12 +33,12 @@ internal sealed class AdmissionTicket(AdmissionQueue queue) : IDisposable
     public static AdmissionTicket? TryJoinCurrent(AdmissionQueue queue) =>
         _current.Value is { } ticket && ticket.Queue == queue && ticket.TryAddOwner() ? ticket : null;
 
-    public void Reset(long startedAt, in AdmissionSample sample)
+    public void Reset(long startedAt, int windowEpoch, in AdmissionSample sample)
     {
         StartedAt = startedAt;
         Sample = sample;
         HasResponse = false;
-        IsInWindow = true;
+        WindowEpoch = windowEpoch;
         _ownerCount = 1;
     }
 

@@ -101,6 +101,7 @@ internal sealed class WriteQueues
             GetClusterBytes = appliedCommands is null ? _getClusterBytes : appliedCommands.Read,
             IsLeader = () => _member?.Status.Raft.Role == Role.Leader,
             IgnoresPauses = _member is not null,
+            LostWrites = _member is null ? new LostWriteDetector() : null,
             FindOutage = Timeout.FindOutage,
         };
         if (_isStopped)

@@ -61,6 +61,9 @@ internal sealed class AdmissionWorld
 
     public double ClientRoundTripSeconds { get; set; } = 0.001;
 
+    /// <summary>Whether the client's server drops the next request, and reports that only after the timeout.</summary>
+    public Func<bool> DropsClientRequest { get; set; } = static () => false;
+
     public List<Call> Calls { get; } = [];
 
     public double Seconds => (Cluster.NowMicros - _startMicros) / 1e6;

@@ -44,6 +44,11 @@ internal sealed class DistantServer(AdmissionWorld world) : CallInvoker, IGrpcCh
     {
         if (request is OpenSessionRequest)
             throw new RpcException(new Status(StatusCode.Unimplemented, "unknown service"));
+        if (world.DropsClientRequest())
+        {
+            await world.DelayAsync(AdmissionWorld.TimeoutSeconds);
+            throw new RpcException(new Status(StatusCode.Unavailable, "etcdserver: request timed out"));
+        }
         Task<object> response = ServeAsync(request);
         await response.WhenEnded().InPlace();
         await world.DelayAsync(world.ClientRoundTripSeconds);
