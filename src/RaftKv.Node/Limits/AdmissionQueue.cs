@@ -23,9 +23,6 @@ internal sealed class AdmissionQueue(
     public const int OverheadBytes = 512;
 
     private const int ApplicationCommandOverheadBytes = 2048;
-
-    // However large they are, so that one is transmitted while the other is flushed.
-    private const int WritesInFlightMin = 2;
     private const int FreeTicketsMax = 1024;
     private const int ReleaseBytesMax = 4096;
     private const int ReleasesInFlightMin = 16;
@@ -90,7 +87,7 @@ internal sealed class AdmissionQueue(
     // The owner may have stopped because the application's clock throws.
     private long Now => _isStopped ? _createdAt : time.GetTimestamp();
 
-    private bool HasRoom => _inFlightBytes < _window.Bytes || _inFlightCount < WritesInFlightMin || _isStopped;
+    private bool HasRoom => _inFlightBytes < _window.Bytes || _inFlightCount < AdmissionWindow.WritesInFlightMin || _isStopped;
 
     private long AverageBytesInFlight => _inFlightBytes / Math.Max(1, _inFlightCount);
 
@@ -115,7 +112,7 @@ internal sealed class AdmissionQueue(
         long now = time.GetTimestamp();
         using (Uninterruptible.Enter(_lock))
         {
-            _window.OnArrived(_inFlightBytes, GetClusterBytes?.Invoke() ?? 0, time.GetElapsedTime(_createdAt, now));
+            _window.Observe(LoadAt(now));
             return WaitingCount > 0 || _isDispatching || !HasRoom ? null : CreateTicket(CountedBytesOf(payloadBytes), now, now);
         }
     }
@@ -209,6 +206,8 @@ internal sealed class AdmissionQueue(
     private bool IsLastingBacklog(long now) =>
         WaitingCount > 0 && time.GetElapsedTime(_backlogStartedAt, now) >= (timeout < LastingBacklogMin ? timeout : LastingBacklogMin);
 
+    private ObservedLoad LoadAt(long now) => new(time.GetElapsedTime(_createdAt, now), _inFlightBytes, GetClusterBytes?.Invoke() ?? 0);
+
     private AdmissionTicket CreateTicket(long bytes, long startedAt, long now)
     {
         if (HasRoom)
@@ -216,19 +215,17 @@ internal sealed class AdmissionQueue(
         _inFlightBytes += bytes;
         _inFlightCount++;
         AdmissionTicket ticket = _freeTickets.TryPop(out AdmissionTicket? freeTicket) ? freeTicket : new AdmissionTicket(this);
-        ticket.Reset(startedAt, _windowEpoch, _window.OnAdmitted(
-            bytes, _inFlightBytes, GetClusterBytes?.Invoke() ?? 0, time.GetElapsedTime(startedAt, now), time.GetElapsedTime(_createdAt, now)));
+        ticket.Reset(startedAt, _windowEpoch, _window.OnAdmitted(bytes, LoadAt(now), time.GetElapsedTime(startedAt, now)));
         LostWrites?.OnAdmitted(ticket.Sample);
         return ticket;
     }
 
     private void OnResponse(in AdmissionSample write, long now)
     {
-        TimeSpan elapsed = time.GetElapsedTime(_createdAt, now);
-        if (LostWrites?.OnResponse(write, AverageBytesInFlight, elapsed) == true)
+        if (LostWrites?.OnResponse(write, AverageBytesInFlight, time.GetElapsedTime(_createdAt, now)) == true)
             (_windowEpoch, _inFlightBytes, _inFlightCount) = (_windowEpoch + 1, 0, 0);
         else
-            _window.OnCompleted(write, GetClusterBytes?.Invoke() ?? 0, IsLastingBacklog(now), elapsed);
+            _window.OnCompleted(write, LoadAt(now), IsLastingBacklog(now));
     }
 
     private void AddHeld(int count, long payloadBytes)
@@ -368,6 +365,7 @@ internal sealed class AdmissionQueue(
         using (Uninterruptible.Enter(_lock))
         {
             SkipPause(now);
+            _window.Observe(LoadAt(now));
             LinkedListNode<AdmissionWaiter>? next = ChooseNext(now);
             _isDispatching = next is not null;
             return next is null ? null : (Remove(next), CreateTicket(next.Value.Bytes, next.Value.StartedAt, now));

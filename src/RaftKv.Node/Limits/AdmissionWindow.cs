@@ -1,15 +1,20 @@
+using static RaftKv.Node.Limits.Durations;
+
 namespace RaftKv.Node.Limits;
 
 /// <summary>Decides how many bytes of writes may be in flight, from the latencies of completed writes. Not thread-safe.</summary>
 /// <remarks>
-/// The window grows until writes queue for half a second, and then shrinks. If that does not help, the delay was no queue of this writer, and the
-/// window returns. docs/internals/admission.md has an example.
+/// The window grows until writes queue for half a second, and then shrinks. If a light load is slow too, the delay was no queue, and the window is
+/// restored. docs/internals/admission.md has an example.
 /// </remarks>
 /// <param name="timeout">The request timeout.</param>
 /// <param name="bytesMax">The largest window.</param>
 /// <param name="feedsAnotherWindow">Whether admitted writes pass a second window, so that no renewal waits behind this one.</param>
 internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feedsAnotherWindow = false)
 {
+    /// <summary>How many writes are admitted however large they are, so that one is transmitted while the other is flushed.</summary>
+    public const int WritesInFlightMin = 2;
+
     // The first window. It is also added at each growth, so that a small window gains on the large window of another writer.
     private const long StepBytes = 16 * 1024;
 
@@ -30,27 +35,35 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     private const double GrowthFactorMin = 1.15;
     private const double IdleGrowthFactorMin = 2;
     private const double IdleGrowthFactorMax = 8;
-    private const double ShrinkFactorMax = 0.4;
+    private const double ShrinkFactorMax = 0.3;
     private const double QueueDelayLimitFactor = 5.0 / 3;
+    private const double ObjectQueueDelayLimitFactor = 5;
     private const double LeaderQueueFactor = 0.8;
-    private const double BaseLatencyDecayPerSecond = 0.03;
     private const double MinorShareMax = 1.0 / 16;
+
+    // One part carries the steady load, and the other clears the backlog that the shrinking has left.
+    private const double RestoredLoadFactor = 2;
+
+    // A call with two steps can wait for this many flushes.
+    private const int FlushesPerWriteMax = 4;
 
     // A very fast write may have met only caches and buffers.
     private static readonly TimeSpan CredibleLatencyMin = TimeSpan.FromMilliseconds(10);
-    private static readonly TimeSpan SaturationLifetime = TimeSpan.FromSeconds(5);
+
+    // At a lower base latency, growing restores the window soon enough.
+    private static readonly TimeSpan SlowBaseLatencyMin = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
 
     // Renewals and heartbeats wait behind the writes in flight, so a long request timeout must not lengthen the queue.
     private readonly TimeSpan _queueDelay = Min(timeout / 8, TimeSpan.FromMilliseconds(feedsAnotherWindow ? 600 : 300));
     private readonly CompletionStatistics _statistics = new();
     private readonly BaseLatencyEstimator _base = new();
+    private readonly SilenceMeter _silences = new();
     private TimeSpan _shrunkAt = TimeSpan.MinValue;
-    private TimeSpan _saturatedUntil;
-    private (long Bytes, long LoadBytes, TimeSpan Latency)? _beforeShrinking;
+    private AdmissionSample _lastCompleted;
 
-    // A latency that the other writers accept. Unlike the base latency, it allows no queue on top, or writers would outbid each other.
-    private TimeSpan _toleratedLatency;
+    // A latency that shrinking has recently failed to cure. It prevents another cut, but no growth relies on it, because the cause may be gone.
+    private RecentMaximum _toleratedSeconds;
 
     public long Bytes { get; private set => field = Math.Min(value, bytesMax); } = Math.Min(StepBytes, bytesMax);
 
@@ -63,43 +76,34 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     /// <inheritdoc cref="CompletionStatistics.LowestLatency"/>
     public TimeSpan LowestLatency => _statistics.LowestLatency;
 
-    /// <summary>Records a new write, whether or not it is admitted.</summary>
-    public void OnArrived(long inFlightBytes, long clusterBytes, TimeSpan now) => _base.ObserveCluster(clusterBytes, inFlightBytes > 0, now);
+    /// <summary>Records the load between completions. Call it for each new write, and regularly while writes wait.</summary>
+    public void Observe(in ObservedLoad load) => Observe(load, hasCompleted: false);
 
-    public AdmissionSample OnAdmitted(long bytes, long inFlightBytes, long clusterBytes, TimeSpan wait, TimeSpan now)
+    public AdmissionSample OnAdmitted(long bytes, in ObservedLoad load, TimeSpan wait)
     {
         // The writes after a pause may meet another bottleneck.
-        if (inFlightBytes == bytes && now - _statistics.LastCompletedAt > PauseMin)
-        {
+        if (load.InFlightBytes == bytes && load.Now - _statistics.LastCompletedAt > PauseMin)
             Bytes = Math.Min(Bytes, UnprovenBytesMax);
-            _beforeShrinking = null;
-        }
-        return new AdmissionSample(now, wait, bytes, inFlightBytes, _statistics.CompletedBytes, clusterBytes, _statistics.IdleTime);
+        AdmissionSample write = new(load.Now, wait, bytes, load.InFlightBytes, _statistics.CompletedBytes, load.ClusterBytes, _statistics.IdleTime);
+        _silences.OnAdmitted(write);
+        return write;
     }
 
-    public void OnCompleted(in AdmissionSample write, long clusterBytes, bool isLastingBacklog, TimeSpan now)
+    public void OnCompleted(in AdmissionSample write, in ObservedLoad load, bool isLastingBacklog)
     {
-        Flight flight = Measure(write, clusterBytes, now);
-        JudgeShrinking(write, flight, isLastingBacklog);
-        _statistics.AddGap(flight.Latency, _base.Latency, now);
-
-        bool isSaturated = now < _saturatedUntil && write.Wait > _queueDelay;
-        // With group commit, a write also waits for the flush before its own. A narrow link delivers batches too, but there shrinking helps.
-        TimeSpan idleTime = isSaturated ? TimeSpan.Zero : Min(_statistics.IdleTime - write.IdleTime, 2 * _base.Latency);
+        Flight flight = Measure(write, load);
+        // With group commit, a write also waits for the flush before its own. A saturated link is never idle.
+        TimeSpan idleTime = Min(_statistics.IdleTime - write.IdleTime, 2 * _base.Latency);
         TimeSpan pipelineLatency = Min(Max(_base.Latency, idleTime), (timeout / 2) - _queueDelay);
-        TimeSpan queueDelay = TargetQueueDelay(write, flight, isOverloaded: isLastingBacklog || isSaturated);
-        TimeSpan limit = pipelineLatency + (QueueDelayLimitFactor * queueDelay);
-        if (_statistics.HighestLatency < limit)
-            _toleratedLatency = TimeSpan.Zero;
-        // Another writer's flood must not starve this one. A follower passes that writer's queue twice.
-        if (flight.Share < MinorShareMax)
-            limit += 2 * _queueDelay;
+        TimeSpan queueDelay = TargetQueueDelay(write, flight, isLastingBacklog);
+        TimeSpan queueDelayLimit = QueueDelayLimit(queueDelay, flight, isLastingBacklog);
+        _toleratedSeconds.Expire(load.Now);
 
-        // A deep cut shows sooner whether shrinking helps, but with a short queue it would leave the link idle.
+        // A deep cut shows whether the load causes the latency, but with a short queue it would leave the link idle.
         double shrinkFactorMax = queueDelay < LeaderQueueFactor * _queueDelay ? 1 : ShrinkFactorMax;
-        if (flight.Latency > Max(limit, _toleratedLatency))
-            Shrink(write, Math.Min(shrinkFactorMax, (pipelineLatency + queueDelay) / flight.Latency), flight.LoadBytes, now);
-        else if (write.AdmittedAt >= _shrunkAt)
+        if (flight.Latency > Max(pipelineLatency, TimeSpan.FromSeconds(_toleratedSeconds.Value)) + queueDelayLimit)
+            Shrink(write, Math.Min(shrinkFactorMax, (pipelineLatency + queueDelay) / flight.Latency), load.Now);
+        else if (flight.Latency <= pipelineLatency + queueDelayLimit && write.AdmittedAt >= _shrunkAt)
             Grow(write, flight, pipelineLatency + queueDelay, isLastingBacklog ? TimeSpan.Zero : idleTime);
     }
 
@@ -108,40 +112,49 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     {
         // A write that has spent most of its time waiting for admission does not show that the window is too large.
         TimeSpan latency = now - write.AdmittedAt;
-        if (write.Wait + latency <= timeout * 0.9 || latency < timeout / 2)
-            return;
-        Shrink(write, _queueDelay / latency, loadBytes: 0, now);
-        _beforeShrinking = null;
+        if (write.Wait + latency > timeout * 0.9 && latency >= timeout / 2)
+            Shrink(write, _queueDelay / latency, now);
     }
 
-    private static TimeSpan Min(TimeSpan left, TimeSpan right) => left < right ? left : right;
-
-    private static TimeSpan Max(TimeSpan left, TimeSpan right) => left > right ? left : right;
-
-    private Flight Measure(in AdmissionSample write, long clusterBytes, TimeSpan now)
+    private void Observe(in ObservedLoad load, bool hasCompleted)
     {
-        TimeSpan latency = Max(now - write.AdmittedAt, TimeSpan.FromTicks(1));
+        LoadedDelay? silence = _silences.Observe(load, hasCompleted);
+        if (_base.Update(silence, WritesInFlightMin * _lastCompleted.Bytes, load.Now) && _base.Latency >= SlowBaseLatencyMin)
+            Restore(load.Now);
+    }
+
+    private Flight Measure(in AdmissionSample write, in ObservedLoad load)
+    {
+        TimeSpan latency = Max(load.Now - write.AdmittedAt, TimeSpan.FromTicks(1));
         long ownBytes = _statistics.CompletedBytes + write.Bytes - write.CompletedBytes;
-        long loadBytes = Math.Max(ownBytes, clusterBytes - write.ClusterBytes);
-        _statistics.AddLatency(write, latency, loadBytes, now);
-        // Under a backlog, no write is fast enough to show that the base latency has fallen. A small error is harmless.
-        if (write.Wait > TimeSpan.Zero && _base.Latency > _queueDelay)
-            _base.Latency *= Math.Exp(-BaseLatencyDecayPerSecond * Min(latency, now - _statistics.LastCompletedAt).TotalSeconds);
-        _base.ObserveCluster(clusterBytes, hasWaited: false, now);
-        _base.Add(latency, write.Bytes, loadBytes, loadBytes / _statistics.HighestLatency.TotalSeconds, now);
+        long loadBytes = Math.Max(ownBytes, load.ClusterBytes - write.ClusterBytes);
+        _statistics.AddLatency(write, latency, loadBytes, load.Now);
+        Observe(load, hasCompleted: true);
+        _base.AddWrite(new LoadedDelay(latency, loadBytes, load.Now), _statistics.HighestLatency);
+        _statistics.AddGap(latency, _base.Latency, load.Now);
+        _lastCompleted = write;
         return new Flight(latency, ownBytes, loadBytes);
     }
 
-    private TimeSpan TargetQueueDelay(in AdmissionSample write, Flight flight, bool isOverloaded)
+    private TimeSpan TargetQueueDelay(in AdmissionSample write, Flight flight, bool isLastingBacklog)
     {
         // A follower's renewal passes the leader's queue twice: with the heartbeat that confirms it, and as a response.
         bool isLeaderBacklog = write.Wait > TimeSpan.Zero && IsLeader?.Invoke() == true;
         TimeSpan delayMax = isLeaderBacklog && !feedsAnotherWindow ? LeaderQueueFactor * _queueDelay : _queueDelay;
-        if (!isOverloaded)
+        if (!isLastingBacklog)
             return delayMax;
         // A long queue now only delays the other writers. With one base latency of queue, a shrunk window still fills the link.
         long queueBytes = isLeaderBacklog && flight.Share < 0.9 ? LeaderOverloadQueueBytes : OverloadQueueBytes;
         return Min(delayMax, Max(Max(_queueDelay / 5, _base.Latency), flight.Latency * queueBytes / flight.OwnBytes));
+    }
+
+    private TimeSpan QueueDelayLimit(TimeSpan queueDelay, Flight flight, bool isLastingBacklog)
+    {
+        // An object sends one batch at a time, so slow flushes give it a real queue. No renewal waits behind it.
+        if (feedsAnotherWindow && !isLastingBacklog)
+            return ObjectQueueDelayLimitFactor * _queueDelay;
+        // Another writer's flood must not starve this one. A follower passes that writer's queue twice.
+        return (QueueDelayLimitFactor * queueDelay) + (flight.Share < MinorShareMax ? 2 * _queueDelay : TimeSpan.Zero);
     }
 
     private void Grow(in AdmissionSample write, Flight flight, TimeSpan targetLatency, TimeSpan idleTime)
@@ -155,70 +168,29 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         // A client's write can pass earlier ones, and then proves nothing about their bytes.
         long provenBytes = Math.Min(flight.OwnBytes, write.InFlightBytes);
         Bytes = Math.Max(Bytes, StepBytes + (long)(provenBytes * Math.Max(factorMin, targetLatency / latency)));
-        if (write.Wait == TimeSpan.Zero)
-            Bytes = Math.Max(Bytes, StartBytes(flight));
     }
 
-    // A high latency of few bytes is that of a slow flush or a long distance, unless the application's own code has caused it.
-    private long StartBytes(Flight flight) => Math.Min(
-        (long)(_base.Latency.TotalSeconds * AssumedBytesPerSecond),
-        RunsApplicationCommands || flight.LoadBytes > StepBytes ? CautiousStartBytesMax : UnprovenBytesMax);
-
-    private void Shrink(in AdmissionSample write, double factor, long loadBytes, TimeSpan now)
+    private void Shrink(in AdmissionSample write, double factor, TimeSpan now)
     {
-        // A write in a nearly empty window says nothing about the window's size.
-        if (write.InFlightBytes < Bytes / 2)
-            return;
         if (write.AdmittedAt >= _shrunkAt)
-        {
-            _beforeShrinking ??= (Bytes, loadBytes, _statistics.HighestLatency);
             _shrunkAt = now;
-            _toleratedLatency = TimeSpan.Zero;
-        }
         Bytes = Math.Min(Bytes, (long)(write.InFlightBytes * factor));
     }
 
-    private void JudgeShrinking(in AdmissionSample write, Flight flight, bool isLastingBacklog)
+    // Only a rate that needed no waiting is restored, so this cannot feed a flood.
+    private void Restore(TimeSpan now)
     {
-        if (_beforeShrinking is not { } before)
-            return;
-        if (write.AdmittedAt < _shrunkAt)
-        {
-            _beforeShrinking = (before.Bytes, Math.Max(before.LoadBytes, flight.LoadBytes), Max(before.Latency, flight.Latency));
-            return;
-        }
-        double latencyRatio = flight.Latency / before.Latency;
-        // A lone write can save one of two flushes, so only a larger gain proves that the load was the cause.
-        if (latencyRatio < 0.45)
-            _saturatedUntil = write.AdmittedAt + SaturationLifetime;
-        if (Bytes >= before.Bytes)
-        {
-            _beforeShrinking = null;
-            return;
-        }
-        // Only the end of a batch shows its whole load.
-        if (write.InFlightBytes < Bytes / 2)
-            return;
-        if (latencyRatio >= 0.7 && flight.LoadBytes <= Math.Min(1, latencyRatio) * before.LoadBytes / 2)
-        {
-            // The load has halved, so it has not caused the latency. Twice the window clears the backlog that the shrinking has left.
-            _base.Latency = flight.Latency;
-            _saturatedUntil = TimeSpan.Zero;
-            Bytes = (long)(2 * before.Bytes * Math.Min((flight.Latency + _queueDelay) / before.Latency, 2));
-        }
-        else if (latencyRatio is >= 0.9 and <= 1.25 && flight.Share <= 1.0 / 6 && !isLastingBacklog)
-        {
-            // The other writers keep their load, because they know a base latency that this writer has had no chance to measure.
-            // In a lasting backlog, many flooding writers would tolerate each other's queues step by step.
-            _toleratedLatency = Min(1.1 * Max(flight.Latency, before.Latency), timeout / 2);
-            Bytes = before.Bytes;
-        }
-        else if (latencyRatio >= 0.7 || flight.Latency > _base.Latency + (QueueDelayLimitFactor * _queueDelay))
-        {
-            return;
-        }
-        _beforeShrinking = null;
+        TimeSpan latency = Min(Max(_base.Latency, Min(2 * _base.Latency, _base.HeavyLatency)), timeout / 2);
+        Bytes = Math.Max(Bytes, StepBytes + (long)(RestoredLoadFactor * _statistics.SteadyBytesPerSecond * latency.TotalSeconds));
+        _toleratedSeconds.Add(Min(FlushesPerWriteMax * _base.Latency, _base.HeavyLatency).TotalSeconds, now);
+        if (_lastCompleted.Wait == TimeSpan.Zero)
+            Bytes = Math.Max(Bytes, StartBytes());
     }
+
+    // A high latency of few bytes is that of a slow flush or a long distance, unless the application's own code has caused it.
+    private long StartBytes() => Math.Min(
+        (long)(_base.Latency.TotalSeconds * AssumedBytesPerSecond),
+        RunsApplicationCommands || _base.LightBytes > StepBytes ? CautiousStartBytesMax : UnprovenBytesMax);
 
     /// <summary>What happened while a write was in flight.</summary>
     /// <param name="Latency">How long that was.</param>

@@ -8,10 +8,17 @@ internal sealed class CompletionStatistics
     // A smaller change of the latency may be chance.
     private static readonly TimeSpan LatencyNoise = TimeSpan.FromMilliseconds(30);
 
+    private static readonly TimeSpan SteadyIntervalMin = TimeSpan.FromMilliseconds(500);
+
+    private (TimeSpan StartedAt, long CompletedBytes) _steadyInterval;
+    private RecentMaximum _steadyBytesPerSecond;
     private Round _round;
     private Round _previousRound;
 
     public long CompletedBytes { get; private set; }
+
+    /// <summary>The highest recent rate that was completed while no write had to wait.</summary>
+    public double SteadyBytesPerSecond => _steadyBytesPerSecond.Value;
 
     /// <summary>The sum of the gaps between completions that lasted at least half the base latency. A saturated link has none.</summary>
     public TimeSpan IdleTime { get; private set; }
@@ -40,20 +47,18 @@ internal sealed class CompletionStatistics
         }
     }
 
-    /// <summary>Whether two completions belong to one flush. Its writes do not complete at once, because they still pass the links.</summary>
-    public static bool IsSameBatch(TimeSpan completedAt, TimeSpan latency, TimeSpan now) => now - completedAt < latency / BatchDurationDivisor;
-
     public void AddLatency(in AdmissionSample write, TimeSpan latency, long loadBytes, TimeSpan now)
     {
         CompletedBytes += write.Bytes;
+        MeasureSteadyRate(hasWaited: write.Wait > TimeSpan.Zero, now);
         HighestLatency = latency > HighestLatency ? latency : HighestLatency - ((HighestLatency - latency) * write.Bytes / write.InFlightBytes);
         if (write.AdmittedAt >= _round.StartedAt)
         {
             _previousRound = _round;
             _round = new Round(now, latency, latency);
         }
-        // If one batch ends two round trips, its whole load has delayed both.
-        if (IsSameBatch(_previousRound.EndedAt, latency, now))
+        // If one batch ends two round trips, its whole load has delayed both. Its writes do not complete at once, because they still pass the links.
+        if (now - _previousRound.EndedAt < latency / BatchDurationDivisor)
             _previousRound.Bytes = Math.Max(_previousRound.Bytes, loadBytes);
         _round.Bytes = Math.Max(_round.Bytes, loadBytes);
         _round.OwnBytes = Math.Max(_round.OwnBytes, CompletedBytes - write.CompletedBytes);
@@ -70,6 +75,15 @@ internal sealed class CompletionStatistics
         if (gap >= baseLatency / 2)
             IdleTime += gap < latency ? gap : latency;
         LastCompletedAt = now;
+    }
+
+    private void MeasureSteadyRate(bool hasWaited, TimeSpan now)
+    {
+        TimeSpan duration = now - _steadyInterval.StartedAt;
+        if (!hasWaited && duration < SteadyIntervalMin)
+            return;
+        _steadyBytesPerSecond.Add(hasWaited ? 0 : (CompletedBytes - _steadyInterval.CompletedBytes) / duration.TotalSeconds, now);
+        _steadyInterval = (now, CompletedBytes);
     }
 
     // A round trip ends when a write completes that was admitted after its start. Bytes is the highest load of its writes.

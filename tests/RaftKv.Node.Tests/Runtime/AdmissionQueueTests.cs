@@ -199,9 +199,9 @@ public sealed class AdmissionQueueTests
     public void A_write_that_passes_earlier_ones_does_not_grow_the_window_by_their_bytes()
     {
         AdmissionWindow window = new(TimeSpan.FromSeconds(10), bytesMax: 1 << 30);
-        AdmissionSample last = window.OnAdmitted(12_000, inFlightBytes: 240_000, clusterBytes: 0, TimeSpan.Zero, TimeSpan.Zero);
+        AdmissionSample last = window.OnAdmitted(12_000, new ObservedLoad(TimeSpan.Zero, InFlightBytes: 240_000, ClusterBytes: 0), TimeSpan.Zero);
 
-        window.OnCompleted(last, clusterBytes: 12_000, isLastingBacklog: false, TimeSpan.FromMilliseconds(50));
+        window.OnCompleted(last, new ObservedLoad(TimeSpan.FromMilliseconds(50), 228_000, ClusterBytes: 12_000), isLastingBacklog: false);
 
         Assert.InRange(window.Bytes, 12_000, 240_000);
     }
@@ -213,7 +213,7 @@ public sealed class AdmissionQueueTests
     {
         AdmissionWindow window = new(TimeSpan.FromSeconds(5), bytesMax: 1 << 30);
         long bytes = window.Bytes;
-        AdmissionSample write = window.OnAdmitted(bytes, bytes, clusterBytes: 0, TimeSpan.FromSeconds(waitSeconds), TimeSpan.Zero);
+        AdmissionSample write = window.OnAdmitted(bytes, new ObservedLoad(TimeSpan.Zero, bytes, ClusterBytes: 0), TimeSpan.FromSeconds(waitSeconds));
 
         window.OnFailed(write, TimeSpan.FromSeconds(5 - waitSeconds));
 

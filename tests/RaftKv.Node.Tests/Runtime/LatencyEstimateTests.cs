@@ -7,16 +7,25 @@ public sealed class LatencyEstimateTests
 {
     private const int WriteBytes = 25_000;
 
-    [Fact]
-    public void The_first_part_of_a_large_batch_does_not_raise_the_base_latency()
+    [Theory]
+    [InlineData(800_000, false)]
+    [InlineData(2 * WriteBytes, true)]
+    public void A_silence_measures_the_base_latency_only_if_its_whole_batch_is_light(int batchBytes, bool isMeasured)
     {
+        SilenceMeter silences = new();
         BaseLatencyEstimator estimator = new();
-        estimator.Add(Millis(100), WriteBytes, loadBytes: WriteBytes, bytesPerSecond: 250_000, now: Millis(100));
+        estimator.AddWrite(new LoadedDelay(Millis(1500), 800_000, MeasuredAt: Millis(1500)), highestLatency: Millis(1500));
+        silences.OnAdmitted(new AdmissionSample(Millis(1500), TimeSpan.Zero, WriteBytes, WriteBytes, 0, ClusterBytes: 0, TimeSpan.Zero));
 
-        estimator.Add(Millis(1400), WriteBytes, loadBytes: 200_000, bytesPerSecond: 140_000, now: Millis(2000));
-        estimator.Add(Millis(1500), WriteBytes, loadBytes: 800_000, bytesPerSecond: 530_000, now: Millis(2100));
+        // The batch includes the writes of other writers, and arrives in two parts.
+        Observe(at: 2900, clusterBytes: WriteBytes, hasCompleted: true);
+        Observe(at: 2930, clusterBytes: batchBytes, hasCompleted: false);
+        Observe(at: 3000, clusterBytes: batchBytes, hasCompleted: false);
 
-        Assert.InRange(estimator.Latency, TimeSpan.Zero, Millis(100));
+        Assert.Equal(isMeasured ? Millis(1400) : TimeSpan.Zero, estimator.Latency);
+
+        void Observe(int at, long clusterBytes, bool hasCompleted) =>
+            estimator.Update(silences.Observe(new ObservedLoad(Millis(at), 0, clusterBytes), hasCompleted), WriteBytes, Millis(at));
     }
 
     [Theory]

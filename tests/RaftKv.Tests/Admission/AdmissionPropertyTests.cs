@@ -15,20 +15,21 @@ public sealed class AdmissionPropertyTests
     [Theory]
     [MemberData(nameof(Writers))]
     [InlineData("members")]
-    public void A_load_that_needs_half_the_timeout_without_admission_is_neither_refused_nor_slowed(string writer) => Rounds.Run(10, random =>
-    {
-        GeneratedLoad load = GeneratedLoad.Draw(writer, random);
-        AdmissionWorld unlimited = load.Run(hasAdmission: false);
-        // An easier load replaces one that the cluster cannot carry, so that every round checks something.
-        while (unlimited.Calls.Exists(static call => !call.HasSucceeded || call.Seconds > AdmissionWorld.TimeoutSeconds / 2))
-            unlimited = (load = load.Eased()).Run(hasAdmission: false);
+    public void A_load_that_needs_half_the_timeout_without_admission_is_neither_refused_nor_slowed(string writer) =>
+        Rounds.Run(10, random => AssertNeitherRefusedNorSlowed(GeneratedLoad.Draw(writer, random)));
 
-        AdmissionWorld limited = load.Run(hasAdmission: true);
-
-        limited.AssertAllSucceeded($"{load}");
-        double ratio = limited.MedianSeconds(load.SettledAt) / unlimited.MedianSeconds(load.SettledAt);
-        Assert.True(ratio <= 1.5, $"The median is {ratio:0.00} times as long. {load}");
-    });
+    // Only about one generated load in five has a latency at which the window shrinks.
+    [Long]
+    [Theory]
+    [InlineData("store", "ramp", 1)]
+    [InlineData("node", "rise", 3)]
+    [InlineData("client", "rise", 2)]
+    [InlineData("client", "jitter", 1)]
+    [InlineData("client", "jitter", 2)]
+    [InlineData("members", "ramp", 1)]
+    [InlineData("members", "jitter", 3)]
+    public void A_steady_load_outlasts_latencies_of_more_than_a_second(string writer, string change, ulong seed) => AssertNeitherRefusedNorSlowed(
+        new GeneratedLoad(writer, [writer], ValueBytes: 3000, PerSecond: 130, BurstCount: 0, change, LowSeconds: 0.008, HighSeconds: 0.75, seed));
 
     // Each flush takes as long as its whole batch, so the first write of a batch is slow although nothing was ahead of it.
     [Long]
@@ -94,6 +95,20 @@ public sealed class AdmissionPropertyTests
                 .Select(static calls => calls.Select(PositionOf).ToArray());
         Assert.All(sequences, static positions => Assert.Equal(positions.Order(), positions));
     });
+
+    private static void AssertNeitherRefusedNorSlowed(GeneratedLoad load)
+    {
+        AdmissionWorld unlimited = load.Run(hasAdmission: false);
+        // An easier load replaces one that the cluster cannot carry, so that every round checks something.
+        while (unlimited.Calls.Exists(static call => !call.HasSucceeded || call.Seconds > AdmissionWorld.TimeoutSeconds / 2))
+            unlimited = (load = load.Eased()).Run(hasAdmission: false);
+
+        AdmissionWorld limited = load.Run(hasAdmission: true);
+
+        limited.AssertAllSucceeded($"{load}");
+        double ratio = limited.MedianSeconds(load.SettledAt) / unlimited.MedianSeconds(load.SettledAt);
+        Assert.True(ratio <= 1.5, $"The median is {ratio:0.00} times as long. {load}");
+    }
 
     private static AdmissionWorld.Call StartWrite(AdmissionWorld world, string writer, int number, int key, byte[]? value, CancellationToken token)
     {

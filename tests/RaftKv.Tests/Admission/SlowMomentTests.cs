@@ -34,9 +34,10 @@ public sealed class SlowMomentTests
     }
 
     [Long]
-    [Fact]
-    public void An_object_near_its_capacity_outlasts_gradually_slower_flushes() =>
-        new GeneratedLoad("object", ["object"], 9962, 100, BurstCount: 0, "ramp", 0.004, 0.126, Seed: 1).Run(hasAdmission: true).AssertAllSucceeded();
+    [Theory, InlineData(9962, 100, 0.004, 0.126), InlineData(3000, 91, 0.008, 0.45)]
+    public void An_object_near_its_capacity_outlasts_gradually_slower_flushes(int bytes, int perSecond, double low, double high) =>
+        new GeneratedLoad("object", ["object"], bytes, perSecond, BurstCount: 0, "ramp", low, high, Seed: 1).Run(hasAdmission: true)
+            .AssertAllSucceeded();
 
     [Fact]
     public void Plain_and_expiring_puts_outlast_a_stall_of_three_seconds()

@@ -1,0 +1,7 @@
+namespace RaftKv.Node.Limits;
+
+/// <summary>What a writer knows about the load at one moment.</summary>
+/// <param name="Now">The time, from any fixed origin.</param>
+/// <param name="InFlightBytes">This writer's bytes in flight.</param>
+/// <param name="ClusterBytes">What all writers have completed.</param>
+internal readonly record struct ObservedLoad(TimeSpan Now, long InFlightBytes, long ClusterBytes);
