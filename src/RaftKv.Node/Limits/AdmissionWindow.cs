@@ -65,6 +65,10 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     // A latency that shrinking has recently failed to cure. It prevents another cut, but no growth relies on it, because the cause may be gone.
     private RecentMaximum _toleratedSeconds;
 
+    // A latency that the other writers accept. Unlike the base latency, it allows no queue on top, or writers would outbid each other.
+    private TimeSpan _acceptedLatency;
+    private (long Bytes, TimeSpan Latency)? _beforeShrinking;
+
     public long Bytes { get; private set => field = Math.Min(value, bytesMax); } = Math.Min(StepBytes, bytesMax);
 
     /// <inheritdoc cref="AdmissionQueue.RunsApplicationCommands"/>
@@ -97,13 +101,18 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         TimeSpan pipelineLatency = Min(Max(_base.Latency, idleTime), (timeout / 2) - _queueDelay);
         TimeSpan queueDelay = TargetQueueDelay(write, flight, isLastingBacklog);
         TimeSpan queueDelayLimit = QueueDelayLimit(queueDelay, flight, isLastingBacklog);
-        _toleratedSeconds.Expire(load.Now);
+        // A steady load must not pay for another cut every few seconds. A flood makes writes wait, which lets the tolerance expire.
+        _toleratedSeconds.Add(write.Wait == TimeSpan.Zero ? Math.Min(flight.Latency.TotalSeconds, _toleratedSeconds.Value) : 0, load.Now);
+        RestoreBesideOtherWriters(write, flight, isLastingBacklog);
+        if (_statistics.HighestLatency < pipelineLatency + (QueueDelayLimitFactor * queueDelay))
+            _acceptedLatency = TimeSpan.Zero;
+        TimeSpan growthLimit = Max(pipelineLatency + queueDelayLimit, _acceptedLatency);
 
         // A deep cut shows whether the load causes the latency, but with a short queue it would leave the link idle.
         double shrinkFactorMax = queueDelay < LeaderQueueFactor * _queueDelay ? 1 : ShrinkFactorMax;
-        if (flight.Latency > Max(pipelineLatency, TimeSpan.FromSeconds(_toleratedSeconds.Value)) + queueDelayLimit)
+        if (flight.Latency > Max(growthLimit, TimeSpan.FromSeconds(_toleratedSeconds.Value) + queueDelayLimit))
             Shrink(write, Math.Min(shrinkFactorMax, (pipelineLatency + queueDelay) / flight.Latency), load.Now);
-        else if (flight.Latency <= pipelineLatency + queueDelayLimit && write.AdmittedAt >= _shrunkAt)
+        else if (flight.Latency <= growthLimit && write.AdmittedAt >= _shrunkAt)
             Grow(write, flight, pipelineLatency + queueDelay, isLastingBacklog ? TimeSpan.Zero : idleTime);
     }
 
@@ -173,7 +182,11 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     private void Shrink(in AdmissionSample write, double factor, TimeSpan now)
     {
         if (write.AdmittedAt >= _shrunkAt)
+        {
+            _beforeShrinking = (_beforeShrinking?.Bytes ?? Bytes, _statistics.HighestLatency);
             _shrunkAt = now;
+            _acceptedLatency = TimeSpan.Zero;
+        }
         Bytes = Math.Min(Bytes, (long)(write.InFlightBytes * factor));
     }
 
@@ -185,6 +198,22 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         _toleratedSeconds.Add(Min(FlushesPerWriteMax * _base.Latency, _base.HeavyLatency).TotalSeconds, now);
         if (_lastCompleted.Wait == TimeSpan.Zero)
             Bytes = Math.Max(Bytes, StartBytes());
+    }
+
+    // Writers with a lower latency, such as the leader beside distant followers, keep their load, so no silence shows this writer's base latency.
+    // In a lasting backlog, many flooding writers would accept each other's queues step by step.
+    private void RestoreBesideOtherWriters(in AdmissionSample write, Flight flight, bool isLastingBacklog)
+    {
+        if (_beforeShrinking is not { } before || write.AdmittedAt < _shrunkAt)
+            return;
+        double latencyRatio = flight.Latency / before.Latency;
+        if (latencyRatio is >= 0.9 and <= 1.25 && flight.Share <= 1.0 / 6 && !isLastingBacklog)
+        {
+            _acceptedLatency = Min(1.1 * Max(flight.Latency, before.Latency), timeout / 2);
+            Bytes = Math.Max(Bytes, before.Bytes);
+        }
+        if (Bytes >= before.Bytes || latencyRatio < 0.7)
+            _beforeShrinking = null;
     }
 
     // A high latency of few bytes is that of a slow flush or a long distance, unless the application's own code has caused it.

@@ -13,16 +13,12 @@ internal struct RecentMaximum
 
     public void Add(double value, TimeSpan now)
     {
-        Expire(now);
+        if (now - _periodStartedAt > Period)
+        {
+            _previous = now - _periodStartedAt > 2 * Period ? 0 : _current;
+            _current = 0;
+            _periodStartedAt = now;
+        }
         _current = Math.Max(_current, value);
-    }
-
-    public void Expire(TimeSpan now)
-    {
-        if (now - _periodStartedAt <= Period)
-            return;
-        _previous = now - _periodStartedAt > 2 * Period ? 0 : _current;
-        _current = 0;
-        _periodStartedAt = now;
     }
 }

@@ -33,6 +33,24 @@ public sealed class SlowMomentTests
         world.AssertAllSucceeded();
     }
 
+    // The leader's writes take half as long as the followers', so it keeps its load while they shrink their windows.
+    [Long]
+    [Theory, InlineData(0.2, 3), InlineData(0.25, 8)]
+    public void The_loads_of_followers_outlast_gradually_slower_links(double delaySeconds, double rampSeconds)
+    {
+        AdmissionWorld world = new(members: 3);
+        world.Repeat(60, until: 30, number => world.Track(world.AllStores[number % 3].PutAsync($"{number}", new byte[7000])));
+        foreach (int step in Enumerable.Range(1, 20))
+        {
+            int micros = (int)(delaySeconds * 1e6 * step / 20);
+            world.At(3 + (rampSeconds * step / 20), () => world.Cluster.Network.Faults = new() { DelayMicrosMin = micros, DelayMicrosMax = micros });
+        }
+        world.Run();
+
+        world.AssertAllSucceeded();
+        Assert.InRange(world.MedianSeconds(from: 20), 0, 1.05 * 4 * delaySeconds);
+    }
+
     [Long]
     [Theory, InlineData(9962, 100, 0.004, 0.126), InlineData(3000, 91, 0.008, 0.45)]
     public void An_object_near_its_capacity_outlasts_gradually_slower_flushes(int bytes, int perSecond, double low, double high) =>
