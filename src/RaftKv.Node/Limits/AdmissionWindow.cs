@@ -40,6 +40,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     private const double ObjectQueueDelayLimitFactor = 5;
     private const double LeaderQueueFactor = 0.8;
     private const double MinorShareMax = 1.0 / 16;
+    private const double AcceptedLatencyFactor = 1.1;
 
     // One part carries the steady load, and the other clears the backlog that the shrinking has left.
     private const double RestoredLoadFactor = 2;
@@ -54,6 +55,9 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     private static readonly TimeSpan SlowBaseLatencyMin = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
 
+    // Writers with long backlogs send in bursts. On a shared link, such a burst delays all responses, and the cluster seems silent.
+    private static readonly TimeSpan LongWaitMin = TimeSpan.FromSeconds(1);
+
     // Renewals and heartbeats wait behind the writes in flight, so a long request timeout must not lengthen the queue.
     private readonly TimeSpan _queueDelay = Min(timeout / 8, TimeSpan.FromMilliseconds(feedsAnotherWindow ? 600 : 300));
     private readonly CompletionStatistics _statistics = new();
@@ -67,7 +71,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
 
     // A latency that the other writers accept. Unlike the base latency, it allows no queue on top, or writers would outbid each other.
     private TimeSpan _acceptedLatency;
-    private (long Bytes, TimeSpan Latency)? _beforeShrinking;
+    private IneffectiveShrinkDetector _ineffectiveShrinks;
 
     public long Bytes { get; private set => field = Math.Min(value, bytesMax); } = Math.Min(StepBytes, bytesMax);
 
@@ -103,7 +107,8 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         TimeSpan queueDelayLimit = QueueDelayLimit(queueDelay, flight, isLastingBacklog);
         // A steady load must not pay for another cut every few seconds. A flood makes writes wait, which lets the tolerance expire.
         _toleratedSeconds.Add(write.Wait == TimeSpan.Zero ? Math.Min(flight.Latency.TotalSeconds, _toleratedSeconds.Value) : 0, load.Now);
-        RestoreBesideOtherWriters(write, flight, isLastingBacklog);
+        if (_ineffectiveShrinks.OnCompleted(write.AdmittedAt, flight.Latency, load.Now) is { } before)
+            (Bytes, _acceptedLatency) = (Math.Max(Bytes, before.WindowBytes), Min(AcceptedLatencyFactor * before.Latency, timeout / 2));
         if (_statistics.HighestLatency < pipelineLatency + (QueueDelayLimitFactor * queueDelay))
             _acceptedLatency = TimeSpan.Zero;
         TimeSpan growthLimit = Max(pipelineLatency + queueDelayLimit, _acceptedLatency);
@@ -111,23 +116,23 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         // A deep cut shows whether the load causes the latency, but with a short queue it would leave the link idle.
         double shrinkFactorMax = queueDelay < LeaderQueueFactor * _queueDelay ? 1 : ShrinkFactorMax;
         if (flight.Latency > Max(growthLimit, TimeSpan.FromSeconds(_toleratedSeconds.Value) + queueDelayLimit))
-            Shrink(write, Math.Min(shrinkFactorMax, (pipelineLatency + queueDelay) / flight.Latency), load.Now);
+            Shrink(write, Math.Min(shrinkFactorMax, (pipelineLatency + queueDelay) / flight.Latency), isLastingBacklog, load.Now);
         else if (flight.Latency <= growthLimit && write.AdmittedAt >= _shrunkAt)
             Grow(write, flight, pipelineLatency + queueDelay, isLastingBacklog ? TimeSpan.Zero : idleTime);
     }
 
     /// <summary>Records a write that has ended without a response.</summary>
-    public void OnFailed(in AdmissionSample write, TimeSpan now)
+    public void OnFailed(in AdmissionSample write, bool isLastingBacklog, TimeSpan now)
     {
         // A write that has spent most of its time waiting for admission does not show that the window is too large.
         TimeSpan latency = now - write.AdmittedAt;
         if (write.Wait + latency > timeout * 0.9 && latency >= timeout / 2)
-            Shrink(write, _queueDelay / latency, now);
+            Shrink(write, _queueDelay / latency, isLastingBacklog, now);
     }
 
     private void Observe(in ObservedLoad load, bool hasCompleted)
     {
-        LoadedDelay? silence = _silences.Observe(load, hasCompleted);
+        LoadedDelay? silence = _silences.Observe(load, hasCompleted, countsOwnSilences: _lastCompleted.Wait > LongWaitMin);
         if (_base.Update(silence, WritesInFlightMin * _lastCompleted.Bytes, load.Now) && _base.Latency >= SlowBaseLatencyMin)
             Restore(load.Now);
     }
@@ -179,11 +184,11 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         Bytes = Math.Max(Bytes, StepBytes + (long)(provenBytes * Math.Max(factorMin, targetLatency / latency)));
     }
 
-    private void Shrink(in AdmissionSample write, double factor, TimeSpan now)
+    private void Shrink(in AdmissionSample write, double factor, bool isLastingBacklog, TimeSpan now)
     {
         if (write.AdmittedAt >= _shrunkAt)
         {
-            _beforeShrinking = (_beforeShrinking?.Bytes ?? Bytes, _statistics.HighestLatency);
+            _ineffectiveShrinks.OnShrinking(Bytes, _statistics.HighestLatency, isLastingBacklog, now);
             _shrunkAt = now;
             _acceptedLatency = TimeSpan.Zero;
         }
@@ -195,25 +200,9 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     {
         TimeSpan latency = Min(Max(_base.Latency, Min(2 * _base.Latency, _base.HeavyLatency)), timeout / 2);
         Bytes = Math.Max(Bytes, StepBytes + (long)(RestoredLoadFactor * _statistics.SteadyBytesPerSecond * latency.TotalSeconds));
-        _toleratedSeconds.Add(Min(FlushesPerWriteMax * _base.Latency, _base.HeavyLatency).TotalSeconds, now);
+        _toleratedSeconds.Add(Min(Min(FlushesPerWriteMax * _base.Latency, _base.HeavyLatency), timeout / 2).TotalSeconds, now);
         if (_lastCompleted.Wait == TimeSpan.Zero)
             Bytes = Math.Max(Bytes, StartBytes());
-    }
-
-    // Writers with a lower latency, such as the leader beside distant followers, keep their load, so no silence shows this writer's base latency.
-    // In a lasting backlog, many flooding writers would accept each other's queues step by step.
-    private void RestoreBesideOtherWriters(in AdmissionSample write, Flight flight, bool isLastingBacklog)
-    {
-        if (_beforeShrinking is not { } before || write.AdmittedAt < _shrunkAt)
-            return;
-        double latencyRatio = flight.Latency / before.Latency;
-        if (latencyRatio is >= 0.9 and <= 1.25 && flight.Share <= 1.0 / 6 && !isLastingBacklog)
-        {
-            _acceptedLatency = Min(1.1 * Max(flight.Latency, before.Latency), timeout / 2);
-            Bytes = Math.Max(Bytes, before.Bytes);
-        }
-        if (Bytes >= before.Bytes || latencyRatio < 0.7)
-            _beforeShrinking = null;
     }
 
     // A high latency of few bytes is that of a slow flush or a long distance, unless the application's own code has caused it.

@@ -27,15 +27,17 @@ internal sealed class SilenceMeter
     /// <summary>Records the load at any moment. Returns a silence whose load is now known.</summary>
     /// <param name="load">The load, without a write that has just completed.</param>
     /// <param name="hasCompleted">Whether one of this writer's writes has just completed.</param>
-    public LoadedDelay? Observe(in ObservedLoad load, bool hasCompleted)
+    /// <param name="countsOwnSilences">Whether a silence lasts until this writer's next completion, and includes what the others complete.</param>
+    public LoadedDelay? Observe(in ObservedLoad load, bool hasCompleted, bool countsOwnSilences)
     {
         LoadedDelay? settled = null;
         if (_ended.Duration > TimeSpan.Zero && load.Now - _ended.EndedAt >= Durations.Min(SettlingTimeMax, _ended.Duration / 4))
         {
-            settled = new LoadedDelay(_ended.Duration, Math.Max(_ended.InFlightBytes, _current.ClusterBytes - _ended.ClusterBytes), load.Now);
+            long completedBytes = (countsOwnSilences ? load.ClusterBytes : _current.ClusterBytes) - _ended.ClusterBytes;
+            settled = new LoadedDelay(_ended.Duration, Math.Max(_ended.InFlightBytes, completedBytes), load.Now);
             _ended = default;
         }
-        bool hasEnded = hasCompleted || load.ClusterBytes != _current.ClusterBytes;
+        bool hasEnded = hasCompleted || (!countsOwnSilences && load.ClusterBytes != _current.ClusterBytes);
         // Another writer's batch is noticed late, so that silence counts only until the previous observation.
         if (hasCompleted || (!hasEnded && load.InFlightBytes > 0))
             _current.EndedAt = load.Now;

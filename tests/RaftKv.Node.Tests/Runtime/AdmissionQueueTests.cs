@@ -215,7 +215,7 @@ public sealed class AdmissionQueueTests
         long bytes = window.Bytes;
         AdmissionSample write = window.OnAdmitted(bytes, new ObservedLoad(TimeSpan.Zero, bytes, ClusterBytes: 0), TimeSpan.FromSeconds(waitSeconds));
 
-        window.OnFailed(write, TimeSpan.FromSeconds(5 - waitSeconds));
+        window.OnFailed(write, isLastingBacklog: false, TimeSpan.FromSeconds(5 - waitSeconds));
 
         Assert.Equal(shrinks, window.Bytes < bytes);
     }

@@ -25,7 +25,7 @@ public sealed class LatencyEstimateTests
         Assert.Equal(isMeasured ? Millis(1400) : TimeSpan.Zero, estimator.Latency);
 
         void Observe(int at, long clusterBytes, bool hasCompleted) =>
-            estimator.Update(silences.Observe(new ObservedLoad(Millis(at), 0, clusterBytes), hasCompleted), WriteBytes, Millis(at));
+            estimator.Update(silences.Observe(new(Millis(at), 0, clusterBytes), hasCompleted, countsOwnSilences: false), WriteBytes, Millis(at));
     }
 
     [Theory]
@@ -45,6 +45,47 @@ public sealed class LatencyEstimateTests
         Assert.Equal(isShown, statistics.LatencyOfLoad < Millis(100));
 
         AdmissionSample Admit(int at) => new(Millis(at), TimeSpan.Zero, WriteBytes, 4 * WriteBytes, statistics.CompletedBytes, 0, TimeSpan.Zero);
+    }
+
+    [Theory]
+    [InlineData(false, 300, 100_000)]
+    [InlineData(true, 900, 600_000)]
+    public void A_writer_with_a_long_backlog_counts_the_load_until_its_own_completion(bool countsOwnSilences, int millis, long loadBytes)
+    {
+        SilenceMeter silences = new();
+        silences.OnAdmitted(new AdmissionSample(TimeSpan.Zero, TimeSpan.Zero, WriteBytes, WriteBytes, 0, ClusterBytes: 0, TimeSpan.Zero));
+        List<LoadedDelay?> measured = [];
+
+        // A burst delays all responses for 300 ms, and then they flow at the link's rate.
+        for (int at = 100; at <= 900; at += 100)
+        {
+            ObservedLoad load = new(Millis(at), WriteBytes, ClusterBytes: Math.Max(0, at - 300) * 1000L);
+            measured.Add(silences.Observe(load, hasCompleted: at == 900, countsOwnSilences));
+        }
+        measured.Add(silences.Observe(new ObservedLoad(Millis(950), 0, 600_000), hasCompleted: false, countsOwnSilences));
+
+        LoadedDelay longest = measured.OfType<LoadedDelay>().MaxBy(static silence => silence.Duration);
+        Assert.Equal((Millis(millis), loadBytes), (longest.Duration, longest.Bytes));
+    }
+
+    [Theory]
+    [InlineData(false, 1000, 2)]
+    [InlineData(true, 1000, 7)]
+    [InlineData(true, 700, null)]
+    public void An_overloaded_writer_accepts_only_a_latency_that_has_stayed_for_five_seconds(bool isOverloaded, int fifthMillis, int? acceptedAt)
+    {
+        IneffectiveShrinkDetector detector = new();
+        detector.OnShrinking(windowBytes: 100_000, Millis(1000), isOverloaded, now: Millis(1000));
+        List<int?> accepted = [];
+
+        for (int second = 2; second <= 10; second++)
+        {
+            TimeSpan latency = Millis(second == 5 ? fifthMillis : 1000);
+            if (detector.OnCompleted(Millis(1000 * second) - latency, latency, Millis(1000 * second)) == (100_000, Millis(1000)))
+                accepted.Add(second);
+        }
+
+        Assert.Equal(acceptedAt, accepted.SingleOrDefault());
     }
 
     private static TimeSpan Millis(int count) => TimeSpan.FromMilliseconds(count);

@@ -15,6 +15,7 @@ public sealed class AdmissionPropertyTests
     [Theory]
     [MemberData(nameof(Writers))]
     [InlineData("members")]
+    [InlineData(GeneratedLoad.DistantMembers)]
     public void A_load_that_needs_half_the_timeout_without_admission_is_neither_refused_nor_slowed(string writer) =>
         Rounds.Run(10, random => AssertNeitherRefusedNorSlowed(GeneratedLoad.Draw(writer, random)));
 

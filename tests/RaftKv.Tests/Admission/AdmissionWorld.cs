@@ -36,8 +36,7 @@ internal sealed class AdmissionWorld
             OpenMachine = static (_, directory) => new KeyValueStateMachine(directory, Files, wakesWatchesInline: true),
             Formats = new LogFormatRange(LogFormat.First, newest),
         });
-        // With a constant delay, messages keep their order, as on a TCP connection.
-        Cluster.Network.Faults = new() { DelayMicrosMin = 200, DelayMicrosMax = 200 };
+        SetLinkDelaySeconds(0.0002);
         Dictionary<SimulatedNode, KeyValueStore> stores = Cluster.Nodes.ToDictionary(static node => node, Open);
         Cluster.RunUntil(() => Cluster.Nodes.All(node => node.Requests!.Status.ActiveFormat == newest));
         Cluster.Run(500_000);
@@ -73,6 +72,10 @@ internal sealed class AdmissionWorld
         foreach (SimulatedNode node in Cluster.Nodes)
             node.Conditions.FlushDelayMicros = (long)(seconds * 1e6);
     }
+
+    /// <summary>Sets the one-way delay between members. While it is constant, messages keep their order, as on a TCP connection.</summary>
+    public void SetLinkDelaySeconds(double seconds) =>
+        Cluster.Network.Faults = new() { DelayMicrosMin = (int)(seconds * 1e6), DelayMicrosMax = (int)(seconds * 1e6) };
 
     public void Stall(double from, double seconds)
     {

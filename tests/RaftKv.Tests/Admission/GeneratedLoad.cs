@@ -8,6 +8,9 @@ namespace RaftKv.Tests.Admission;
 internal sealed record GeneratedLoad(
     string Writer, string[] Kinds, int ValueBytes, double PerSecond, int BurstCount, string Change, double LowSeconds, double HighSeconds, ulong Seed)
 {
+    /// <summary>Three writers whose links slow down. A follower's write passes four links, and the leader's passes two.</summary>
+    public const string DistantMembers = "distant members";
+
     private const double ChangeAt = 2;
     private const double RampSeconds = 3;
 
@@ -45,7 +48,8 @@ internal sealed record GeneratedLoad(
 
     public AdmissionWorld Run(bool hasAdmission)
     {
-        AdmissionWorld world = new(members: Seed % 3 == 0 || Writer == "members" ? 3 : 1, hasAdmission, usesFollower: Seed % 3 == 0 && Seed % 5 < 3);
+        int members = Seed % 3 == 0 || Writer is "members" or DistantMembers ? 3 : 1;
+        AdmissionWorld world = new(members, hasAdmission, usesFollower: Seed % 3 == 0 && Seed % 5 < 3);
         SplittableRandom jitter = new(Seed);
         byte[] value = new byte[ValueBytes];
         world.Repeat(5, SettledAt + 2, step =>
@@ -53,6 +57,8 @@ internal sealed record GeneratedLoad(
             double seconds = LowSeconds + ((HighSeconds - LowSeconds) * HighShareAt(step / 5.0, jitter));
             if (DelaysLink)
                 world.ClientRoundTripSeconds = 2 * seconds;
+            else if (Writer == DistantMembers)
+                world.SetLinkDelaySeconds(seconds / 2);
             else
                 world.SetFlushSeconds(seconds);
         });
@@ -65,7 +71,7 @@ internal sealed record GeneratedLoad(
 
     public override string ToString() =>
         $"{PerSecond:0}/s and a burst of {BurstCount} ({string.Join(", ", Kinds)}) of {ValueBytes} bytes; "
-        + $"{Change} between {LowSeconds:0.000} and {HighSeconds:0.000} s on the {(DelaysLink ? "link" : "disks")}.";
+        + $"{Change} between {LowSeconds:0.000} and {HighSeconds:0.000} s on the {(DelaysLink || Writer == DistantMembers ? "link" : "disks")}.";
 
     private double HighShareAt(double seconds, SplittableRandom jitter) => Change switch
     {
@@ -85,7 +91,7 @@ internal sealed record GeneratedLoad(
             "object" => world.Track(world.Object.ExecuteAsync(new CommandLog.Append(number, ValueBytes))),
             "node" => world.Track(world.ProposeAsync(Operation.Put(key, value))),
             // The members have five, two and one of eight calls.
-            "members" => world.Track(world.AllStores[(number % 8) switch { < 5 => 0, < 7 => 1, _ => 2 }].PutAsync(key, value)),
+            "members" or DistantMembers => world.Track(world.AllStores[(number % 8) switch { < 5 => 0, < 7 => 1, _ => 2 }].PutAsync(key, value)),
             "client" => world.Track(world.Client.PutAsync(key, value)),
             "expiring put" => world.Track(world.Store.PutAsync(key, value, Expiring)),
             "transaction" => world.Track(world.Store.TransactAsync(Transaction.Always(Operation.Put(key, value)))),

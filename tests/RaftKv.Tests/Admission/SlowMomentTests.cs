@@ -35,20 +35,23 @@ public sealed class SlowMomentTests
 
     // The leader's writes take half as long as the followers', so it keeps its load while they shrink their windows.
     [Long]
-    [Theory, InlineData(0.2, 3), InlineData(0.25, 8)]
+    [Theory, InlineData(0.2, 3), InlineData(0.25, 8), InlineData(0.28, 1)]
     public void The_loads_of_followers_outlast_gradually_slower_links(double delaySeconds, double rampSeconds)
     {
-        AdmissionWorld world = new(members: 3);
-        world.Repeat(60, until: 30, number => world.Track(world.AllStores[number % 3].PutAsync($"{number}", new byte[7000])));
-        foreach (int step in Enumerable.Range(1, 20))
-        {
-            int micros = (int)(delaySeconds * 1e6 * step / 20);
-            world.At(3 + (rampSeconds * step / 20), () => world.Cluster.Network.Faults = new() { DelayMicrosMin = micros, DelayMicrosMax = micros });
-        }
-        world.Run();
+        AdmissionWorld world = RunOnSlowingLinks(delaySeconds, rampSeconds, until: 30);
 
         world.AssertAllSucceeded();
         Assert.InRange(world.MedianSeconds(from: 20), 0, 1.05 * 4 * delaySeconds);
+    }
+
+    [Long]
+    [Theory, InlineData(0.45, 5), InlineData(0.4, 6), InlineData(0.5, 7), InlineData(0.55, 3)]
+    public void Followers_with_a_lasting_backlog_recover_beside_a_busy_leader(double delaySeconds, double rampSeconds)
+    {
+        AdmissionWorld world = RunOnSlowingLinks(delaySeconds, rampSeconds, until: 50);
+
+        Assert.DoesNotContain(world.Calls, static call => call.StartedAt > 35 && !call.HasSucceeded);
+        Assert.InRange(world.MedianSeconds(from: 45), 0, 1.05 * 4 * delaySeconds);
     }
 
     [Long]
@@ -137,5 +140,15 @@ public sealed class SlowMomentTests
         world.AssertAllSucceeded();
         // A real start also waits for the flushes of its election.
         Assert.InRange(world.Seconds, 0, AdmissionWorld.TimeoutSeconds - (3 * 0.4));
+    }
+
+    private static AdmissionWorld RunOnSlowingLinks(double delaySeconds, double rampSeconds, double until)
+    {
+        AdmissionWorld world = new(members: 3);
+        world.Repeat(60, until, number => world.Track(world.AllStores[number % 3].PutAsync($"{number}", new byte[7000])));
+        foreach (int step in Enumerable.Range(1, 20))
+            world.At(3 + (rampSeconds * step / 20), () => world.SetLinkDelaySeconds(delaySeconds * step / 20));
+        world.Run();
+        return world;
     }
 }
