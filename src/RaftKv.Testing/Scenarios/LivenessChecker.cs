@@ -15,6 +15,7 @@ internal sealed class LivenessChecker(
     ScenarioRunner runner, Scenario scenario, Workload workload, FaultTracker faultTracker, FaultInjector faultInjector, SplittableRandom random)
 {
     private const long ProgressTimeoutMicros = 60_000_000;
+    private const long RacingChangeMicrosMax = 500_000;
     private const long WriteIntervalMicros = 2_000_000;
     private const int DamagedMemberRestartsMax = 3;
 
@@ -143,7 +144,8 @@ internal sealed class LivenessChecker(
     private void RequireProgress(
         IReadOnlyList<SimulatedNode> probedNodes, Func<List<SimulatedNode>> getRequiredNodes, Func<bool> isDone, string nodeSetDescription)
     {
-        long deadlineMicros = runner.Cluster.NowMicros + ProgressTimeoutMicros;
+        long startedAtMicros = runner.Cluster.NowMicros;
+        long deadlineMicros = startedAtMicros + ProgressTimeoutMicros;
         SortedSet<NodeId> respondingMembers = [];
         int probedCount = 0;
         StartProbes();
@@ -164,6 +166,8 @@ internal sealed class LivenessChecker(
                     + $"Status of each member: {nodeDescriptions}");
             }
             runner.AdvanceTime(ScenarioRunner.ClusterCheckIntervalMicros);
+            if (faultTracker.UsesPeers && faultTracker.IsMembershipChanging && runner.Cluster.NowMicros - startedAtMicros < RacingChangeMicrosMax)
+                HealPausedMembers();
             foreach (SimulatedNode node in runner.Cluster.Nodes.ToArray())
                 Supervise(node);
             StartProbes();
@@ -180,6 +184,14 @@ internal sealed class LivenessChecker(
                     runner.FailRunOnError(ProbeAsync(probedNodes[probedCount], respondingMembers, deadlineMicros));
             }
         }
+    }
+
+    // The leader may still hold the report of a voter that was killed during its graceful stop. It then promotes a learner that answered just before
+    // it was paused, and the healed members are no longer a quorum.
+    private void HealPausedMembers()
+    {
+        foreach (SimulatedNode node in runner.Cluster.Nodes.Where(static node => node.IsPaused))
+            faultInjector.HealAndUpgrade(node);
     }
 
     // Returns null unless intact members have different states at the same index. A member that only lags has made no progress instead.
