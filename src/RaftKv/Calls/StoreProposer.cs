@@ -38,6 +38,11 @@ internal sealed class StoreProposer(
         where T : OperationResult =>
         ProposeAsync(new OperationCommand(operation), operation, static result => (T)EnsureApplied(result).Operation!, cancellationToken);
 
+    /// <summary>Runs a transaction. Returns null without proposing it if it was held at a gate, and has become outdated meanwhile.</summary>
+    public ValueTask<TransactionResult?> RunUnlessOutdatedAsync(Operation transaction, Func<bool> isOutdated) => ProposeAsync(
+        new OperationCommand(transaction), transaction, static result => (TransactionResult?)EnsureApplied(result).Operation, default,
+        isOutdated: isOutdated);
+
     /// <summary>Validates and runs a put. Throws if the state machine rejects it.</summary>
     /// <exception cref="InvalidRequestException">The put is invalid or exceeds a limit.</exception>
     public ValueTask<PutResult> RunAsync(PutCommand put, CancellationToken cancellationToken) =>
@@ -90,7 +95,7 @@ internal sealed class StoreProposer(
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<T> ProposeAsync<T>(
         StoreCommand command, Operation? operationToValidate, Func<StoreResult, T> convertResult, CancellationToken cancellationToken,
-        WriteDeduplicationStamp callerStamp = default)
+        WriteDeduplicationStamp callerStamp = default, Func<bool>? isOutdated = null)
     {
         bool hasCallerStamp = callerStamp.SessionId != 0;
         if (operationToValidate is not null)
@@ -116,6 +121,8 @@ internal sealed class StoreProposer(
             }
             if (FindGatedWrite(ref command, writer, hasSpace, hasCallerStamp) is { } gatedWrite)
                 (ticket, placeAtGates) = await gates.HoldAsync(gatedWrite, ticket, QueueOf(command), cancellationToken).InPlace();
+            if (placeAtGates is not null && isOutdated?.Invoke() == true)
+                return default!;
             for (int attempt = 0; ; attempt++)
             {
                 ReadOnlyMemory<byte> payload = StampAndEncode(command, writer, callerStamp, ref stamp);

@@ -62,6 +62,22 @@ public sealed class AdmissionPropertyTests
         Assert.InRange(successes, 0.8 * capacity * Seconds, capacity * Seconds);
     });
 
+    // An object sends one batch at a time, so its commands can become late although the store admits each batch at once.
+    [Long]
+    [Theory, InlineData(0.3), InlineData(0.5), InlineData(0.7), InlineData(0.9)]
+    public void An_object_refuses_a_late_command_instead_of_leaving_its_outcome_unknown(double flushSeconds)
+    {
+        AdmissionWorld world = new();
+        world.Track(world.Object.ExecuteAsync(new CommandLog.Append(0)));
+        world.Run();
+        world.SetFlushSeconds(flushSeconds);
+        world.Repeat(80, until: 6, number => world.Track(world.Object.ExecuteAsync(new CommandLog.Append(number, PaddingBytes: 12_000))));
+        world.Run();
+
+        Assert.Contains(world.Calls, static call => call.Task.Exception?.InnerException is RaftKvException { Error: RaftKvError.Busy });
+        Assert.DoesNotContain(world.Calls, static call => call.Task.Exception?.InnerException is RaftKvException { Outcome: WriteOutcome.Unknown });
+    }
+
     [Long]
     [Theory]
     [MemberData(nameof(Writers))]

@@ -91,6 +91,26 @@ public sealed class WriteOrderTests : IDisposable
         Assert.Equal(1, _world.Await(_world.Store.GetAsync("doc/1"))?.Version);
     }
 
+    [Theory, InlineData(1), InlineData(2), InlineData(3)]
+    public void A_command_that_is_canceled_while_its_batch_is_held_is_never_sent(int canceled)
+    {
+        _world.Await(_world.Store.PutAsync("expiring", "", new PutOptions { TimeToLive = TimeSpan.FromHours(1) }));
+        _world.Track(_world.Object.ExecuteAsync(new CommandLog.Append(0)));
+        _world.Run();
+        _world.Node.Pause();
+        _world.At(_world.Seconds + 2, _world.Node.Resume);
+        _world.Run();
+        _world.SetFlushSeconds(0.1);
+        for (int number = 1; number <= 3; number++)
+            _world.Track(_world.Object.ExecuteAsync(new CommandLog.Append(number), number == canceled ? _worker.Token : default));
+        Assert.Equal(1, _world.Store.WriteQueues.Reporter.WaitingCount);
+        _worker.Cancel();
+        _world.Run();
+
+        Assert.Equal(
+            Enumerable.Range(0, 4).Where(number => number != canceled), _world.Await(_world.Object.QueryAsync(static log => log.Numbers.ToArray())));
+    }
+
     [Fact]
     public void A_revocation_does_not_pass_a_held_transaction_that_depends_on_a_key_of_its_lease()
     {

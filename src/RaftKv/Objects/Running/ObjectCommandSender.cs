@@ -271,8 +271,11 @@ internal sealed class ObjectCommandSender<TState>(
             {
                 AdmissionRequest request = new(batchBytes, AdmissionKind.Release, CommandKeyLister.OfRange(keyLayout.WatchedRange), default);
                 ticket = await host.Proposer.Queues.Writes.EnterAsync(request, CancellationToken.None).InPlace();
-                // A batch can be admitted just after the store's limit, so a call that has waited only for this batch needs some slack.
-                TakeUnsentCalls(host.Proposer.Queues.Writes.WaitMax + (host.RequestTimeout / 25)).ForEach(call => call.CompleteWith(BusyError()));
+                RefuseLateCalls();
+            }
+            else if (IsOldestCallFromBacklog())
+            {
+                RefuseLateCalls();
             }
             ticket.ShareWithLaterSteps();
             if (TakeNextBatch() is { } sentEntry)
@@ -288,6 +291,17 @@ internal sealed class ObjectCommandSender<TState>(
             ticket?.Dispose();
         }
     }
+
+    // Such a call can also become late behind the object's own batches. Other calls may have waited only for a leader or a paused process.
+    private bool IsOldestCallFromBacklog()
+    {
+        lock (_lock)
+            return _queuedCalls.TryPeek(out PendingObjectCall<TState>? call) && call.Ticket?.Sample.Wait > TimeSpan.Zero;
+    }
+
+    // A batch can be admitted just after the store's limit, so a call that has waited only for this batch needs some slack.
+    private void RefuseLateCalls() =>
+        TakeUnsentCalls(host.Proposer.Queues.Writes.WaitMax + (host.RequestTimeout / 25)).ForEach(call => call.CompleteWith(BusyError()));
 
     private List<PendingObjectCall<TState>> TakeUnsentCalls(TimeSpan olderThan)
     {
@@ -348,9 +362,13 @@ internal sealed class ObjectCommandSender<TState>(
             Transaction guardedTransaction = value.Length > host.PayloadBytesMax - DeclarationConditionBytesMax
                 ? Transaction.When(keyAbsentCondition)
                 : Transaction.When(keyAbsentCondition, Compare.ModRevision(keyLayout.DeclarationKeys).Less(rosterView.Revision + 1));
-            if (!(await host.TransactAsync(
-                guardedTransaction.Then(Operation.Put(key, value), Operation.Put(keyLayout.EntryCounterKey.Start, default))).InPlace())
-                .Succeeded)
+            Operation write =
+                Operation.Nested(guardedTransaction.Then(Operation.Put(key, value), Operation.Put(keyLayout.EntryCounterKey.Start, default)));
+            // A command that is canceled while its batch is held at a gate must not be sent.
+            if (await host.Proposer.RunUnlessOutdatedAsync(write, () => RemoveCalls(sentEntry, static call => call.IsCompleted)).InPlace()
+                is not { } result)
+                continue;
+            if (!result.Succeeded)
             {
                 await new ReadThreadAwaitable(host.Node, default);
                 roster.Refresh();
@@ -379,16 +397,9 @@ internal sealed class ObjectCommandSender<TState>(
         }
         if (rejectionReasonsByCall.Count > 0)
         {
-            lock (_lock)
-            {
-                if (!_sentEntries.ContainsKey(sentEntry.Id))
-                    return null;
-                sentEntry.Calls.RemoveAll(rejectionReasonsByCall.ContainsKey);
-                foreach (PendingObjectCall<TState> call in rejectionReasonsByCall.Keys)
-                    AdjustPendingTotals(call, -1);
-                if ((calls = [.. sentEntry.Calls]).Length == 0)
-                    _sentEntries.Remove(sentEntry.Id);
-            }
+            if (!RemoveCalls(sentEntry, rejectionReasonsByCall.ContainsKey))
+                return null;
+            calls = Array.FindAll(calls, call => !rejectionReasonsByCall.ContainsKey(call));
             foreach ((PendingObjectCall<TState> call, string reason) in rejectionReasonsByCall)
                 call.CompleteWith(new RaftKvException(reason, WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotActive });
         }
@@ -403,6 +414,20 @@ internal sealed class ObjectCommandSender<TState>(
             },
             _ => new ObjectLogEntry { Commands = Array.ConvertAll(calls, static call => (ReadOnlyMemory<byte>)call.SerializedCommand) },
         };
+    }
+
+    // Returns false if no call matches, or if the entry has already failed.
+    private bool RemoveCalls(SentEntry sentEntry, Predicate<PendingObjectCall<TState>> match)
+    {
+        lock (_lock)
+        {
+            HashSet<PendingObjectCall<TState>> removedCalls = _sentEntries.ContainsKey(sentEntry.Id) ? [.. sentEntry.Calls.FindAll(match)] : [];
+            foreach (PendingObjectCall<TState> call in removedCalls)
+                AdjustPendingTotals(call, -1);
+            if (sentEntry.Calls.RemoveAll(removedCalls.Contains) > 0 && sentEntry.Calls.Count == 0)
+                _sentEntries.Remove(sentEntry.Id);
+            return removedCalls.Count > 0;
+        }
     }
 
     // If there is nothing to send, clears _isSendLoopRunning and returns null.
