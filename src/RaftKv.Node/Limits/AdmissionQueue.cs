@@ -92,7 +92,7 @@ internal sealed class AdmissionQueue(
     private long AverageBytesInFlight => _inFlightBytes / Math.Max(1, _inFlightCount);
 
     /// <summary>How long a write may wait now. If it were sent later, it would probably end with an unknown outcome.</summary>
-    public TimeSpan WaitMax => timeout - TimeSpan.FromTicks(Math.Min((timeout.Ticks / 5) + _window.LowestLatency.Ticks, timeout.Ticks / 2));
+    public TimeSpan WaitMax => WaitMaxOf(writeCount: 1);
 
     private Action<object?> CancelCallback => field ??= entry => Cancel((LinkedListNode<AdmissionWaiter>)entry!);
 
@@ -103,6 +103,9 @@ internal sealed class AdmissionQueue(
 
     /// <summary>Returns the time until the deadline of a call. It is negative afterward.</summary>
     public TimeSpan RemainingTimeOf(long startedAt) => timeout - time.GetElapsedTime(startedAt);
+
+    /// <summary>Returns the <see cref="WaitMax"/> of a call that makes several writes, one after another.</summary>
+    public TimeSpan WaitMaxOf(int writeCount) => timeout - Durations.Min((timeout / 5) + (writeCount * _window.ExpectedLatency), timeout / 2);
 
     /// <summary>Admits a write that need not wait, or that is a later step of an admitted call. Otherwise returns null.</summary>
     public AdmissionTicket? TryEnter(long payloadBytes)

@@ -84,6 +84,9 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     /// <inheritdoc cref="CompletionStatistics.LowestLatency"/>
     public TimeSpan LowestLatency => _statistics.LowestLatency;
 
+    /// <inheritdoc cref="CompletionStatistics.ExpectedLatency"/>
+    public TimeSpan ExpectedLatency => _statistics.ExpectedLatency;
+
     /// <summary>Records the load between completions. Call it for each new write, and regularly while writes wait.</summary>
     public void Observe(in ObservedLoad load) => Observe(load, hasCompleted: false);
 
@@ -124,9 +127,13 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     /// <summary>Records a write that has ended without a response.</summary>
     public void OnFailed(in AdmissionSample write, bool isLastingBacklog, TimeSpan now)
     {
-        // A write that has spent most of its time waiting for admission does not show that the window is too large.
         TimeSpan latency = now - write.AdmittedAt;
-        if (write.Wait + latency > timeout * 0.9 && latency >= timeout / 2)
+        if (write.Wait + latency <= timeout * 0.9)
+            return;
+        // A write that has spent most of its time waiting was sent too late. It does not show that the window is too large.
+        if (latency < timeout / 2)
+            _statistics.AddTimeout(write, latency);
+        else
             Shrink(write, _queueDelay / latency, isLastingBacklog, now);
     }
 

@@ -14,6 +14,7 @@ internal sealed class CompletionStatistics
     private RecentMaximum _steadyBytesPerSecond;
     private Round _round;
     private Round _previousRound;
+    private TimeSpan _timedOutLatency;
 
     public long CompletedBytes { get; private set; }
 
@@ -30,6 +31,9 @@ internal sealed class CompletionStatistics
 
     /// <summary>The lowest latency in the last two round trips. One slow round trip, as during an election, does not raise it.</summary>
     public TimeSpan LowestLatency => _round.LowestLatency < _previousRound.LowestLatency ? _round.LowestLatency : _previousRound.LowestLatency;
+
+    /// <summary>The least that the next write will probably take. If all writes time out, it rises although nothing completes.</summary>
+    public TimeSpan ExpectedLatency => Durations.Max(LowestLatency, _timedOutLatency);
 
     /// <summary>
     /// How much of the latency the load may cause. That is all of it, unless the load has grown since the previous round trip, and the
@@ -50,6 +54,7 @@ internal sealed class CompletionStatistics
     public void AddLatency(in AdmissionSample write, TimeSpan latency, long loadBytes, TimeSpan now)
     {
         CompletedBytes += write.Bytes;
+        _timedOutLatency = Durations.Min(_timedOutLatency, latency);
         MeasureSteadyRate(hasWaited: write.Wait > TimeSpan.Zero, now);
         HighestLatency = latency > HighestLatency ? latency : HighestLatency - ((HighestLatency - latency) * write.Bytes / write.InFlightBytes);
         if (write.AdmittedAt >= _round.StartedAt)
@@ -67,6 +72,13 @@ internal sealed class CompletionStatistics
             _round.LowestLatency = latency;
         if (latency > _round.HighestLatency)
             _round.HighestLatency = latency;
+    }
+
+    public void AddTimeout(in AdmissionSample write, TimeSpan latency)
+    {
+        // If other writes have completed meanwhile, they show the latency.
+        if (write.CompletedBytes == CompletedBytes)
+            _timedOutLatency = Durations.Max(_timedOutLatency, latency);
     }
 
     public void AddGap(TimeSpan latency, TimeSpan baseLatency, TimeSpan now)

@@ -1,4 +1,5 @@
 using RaftKv.Raft;
+using RaftKv.Testing.World;
 using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
@@ -61,6 +62,34 @@ public sealed class AdmissionPropertyTests
         int successes = world.Calls.Except(grants).Count(static call => call.HasSucceeded && call.StartedAt + call.Seconds < Seconds);
         Assert.InRange(successes, 0.8 * capacity * Seconds, capacity * Seconds);
     });
+
+    // The oldest waiter has only a fifth of the timeout left, so no write completes and shows the new latency. An object is
+    // overloaded only by that latency, because it sends one batch at a time.
+    [Long]
+    [Theory]
+    [InlineData("store", 1.6, 60), InlineData("store", 2.3, 60), InlineData("node", 1.6, 60), InlineData("client", 1.6, 60)]
+    [InlineData("object", 2.0, 100), InlineData("object", 2.3, 60)]
+    public void A_backlog_does_not_keep_timing_out_after_the_latency_has_risen(string writer, double latencySeconds, int perSecond)
+    {
+        AdmissionWorld world = new(members: 3, usesFollower: true);
+        if (writer == "client")
+            world.Store.WriteQueues.Stop();
+        byte[] value = new byte[3000];
+        new Random(1).NextBytes(value);
+        world.Repeat(perSecond, until: 35, number => StartWrite(world, writer, number, number, value, default));
+        foreach (SimulatedNode node in world.Cluster.Nodes)
+        {
+            world.At(1, () => node.Conditions.LogBytesPerSecond = 60_000);
+            world.At(12, () => node.Conditions.LogBytesPerSecond = null);
+        }
+        // A follower's write passes four links, and an object's command takes two writes.
+        world.At(12, () => world.SetLinkDelaySeconds(latencySeconds / (writer == "object" ? 8 : 4)));
+        world.Run();
+
+        AdmissionWorld.Call[] lateCalls = [.. world.Calls.Where(static call => call.StartedAt > 18)];
+        Assert.Equal(0, lateCalls.Count(static call => call.Task.Exception?.InnerException is RaftKvException { Outcome: WriteOutcome.Unknown }));
+        Assert.Contains(lateCalls, static call => call.HasSucceeded);
+    }
 
     // An object sends one batch at a time, so its commands can become late although the store admits each batch at once.
     [Long]

@@ -19,6 +19,9 @@ internal sealed class ObjectCommandSender<TState>(
     private const int DeclarationConditionBytesMax = 192;
     private const int AttemptsMax = 16;
 
+    // One write stores the command, and the next its outcome.
+    private const int WritesPerCommand = 2;
+
     // Calls beyond these limits are rejected as busy.
     private const int PendingCallsMax = 65_536;
     private const long PendingBytesMax = 32 * 1024 * 1024;
@@ -267,16 +270,15 @@ internal sealed class ObjectCommandSender<TState>(
         AdmissionTicket? ticket = null;
         try
         {
-            if ((ticket = host.Proposer.Queues.Writes.TryEnter(batchBytes)) is null)
+            ticket = host.Proposer.Queues.Writes.TryEnter(batchBytes);
+            bool mustWait = ticket is null;
+            if (ticket is null)
             {
                 AdmissionRequest request = new(batchBytes, AdmissionKind.Release, CommandKeyLister.OfRange(keyLayout.WatchedRange), default);
                 ticket = await host.Proposer.Queues.Writes.EnterAsync(request, CancellationToken.None).InPlace();
-                RefuseLateCalls();
             }
-            else if (IsOldestCallFromBacklog())
-            {
+            if (mustWait || HasBacklog())
                 RefuseLateCalls();
-            }
             ticket.ShareWithLaterSteps();
             if (TakeNextBatch() is { } sentEntry)
                 await AppendOrFailEntryAsync(sentEntry).InPlace();
@@ -292,16 +294,19 @@ internal sealed class ObjectCommandSender<TState>(
         }
     }
 
-    // Such a call can also become late behind the object's own batches. Other calls may have waited only for a leader or a paused process.
-    private bool IsOldestCallFromBacklog()
+    // Calls can also become late behind the object's own batches. Without a backlog, they have waited only for a leader or a paused process.
+    private bool HasBacklog()
     {
         lock (_lock)
-            return _queuedCalls.TryPeek(out PendingObjectCall<TState>? call) && call.Ticket?.Sample.Wait > TimeSpan.Zero;
+        {
+            return _pendingBytes > EntryBytesTarget
+                || (_queuedCalls.TryPeek(out PendingObjectCall<TState>? call) && call.Ticket?.Sample.Wait > TimeSpan.Zero);
+        }
     }
 
     // A batch can be admitted just after the store's limit, so a call that has waited only for this batch needs some slack.
-    private void RefuseLateCalls() =>
-        TakeUnsentCalls(host.Proposer.Queues.Writes.WaitMax + (host.RequestTimeout / 25)).ForEach(call => call.CompleteWith(BusyError()));
+    private void RefuseLateCalls() => TakeUnsentCalls(host.Proposer.Queues.Writes.WaitMaxOf(WritesPerCommand) + (host.RequestTimeout / 25))
+        .ForEach(call => call.CompleteWith(BusyError()));
 
     private List<PendingObjectCall<TState>> TakeUnsentCalls(TimeSpan olderThan)
     {
