@@ -69,7 +69,7 @@ internal sealed class AdmissionQueue(
     /// <summary>Reads an <see cref="AppliedBytesCounter"/>. It is called under the queue's lock.</summary>
     public Func<long>? GetClusterBytes { get; init; }
 
-    /// <summary>Returns whether the writer is on the leader. It is called under the queue's lock.</summary>
+    /// <summary>Returns whether the writer is on the leader. It is called under the queue's lock. Null for a client.</summary>
     public Func<bool>? IsLeader { get => _window.IsLeader; init => _window.IsLeader = value; }
 
     /// <summary>Whether a pause of the process extends the waiters' deadlines, as it does for a member's proposals, which count ticks.</summary>
@@ -115,8 +115,9 @@ internal sealed class AdmissionQueue(
         long now = time.GetTimestamp();
         using (Uninterruptible.Enter(_lock))
         {
-            _window.Observe(LoadAt(now));
-            return WaitingCount > 0 || _isDispatching || !HasRoom ? null : CreateTicket(CountedBytesOf(payloadBytes), now, now);
+            ObservedLoad load = LoadAt(now);
+            _window.Observe(load);
+            return WaitingCount > 0 || _isDispatching || !HasRoom ? null : CreateTicket(CountedBytesOf(payloadBytes), now, now, load);
         }
     }
 
@@ -211,14 +212,15 @@ internal sealed class AdmissionQueue(
 
     private ObservedLoad LoadAt(long now) => new(time.GetElapsedTime(_createdAt, now), _inFlightBytes, GetClusterBytes?.Invoke() ?? 0);
 
-    private AdmissionTicket CreateTicket(long bytes, long startedAt, long now)
+    private AdmissionTicket CreateTicket(long bytes, long startedAt, long now, in ObservedLoad load)
     {
         if (HasRoom)
             _filledWindowBytes = _window.Bytes;
         _inFlightBytes += bytes;
         _inFlightCount++;
         AdmissionTicket ticket = _freeTickets.TryPop(out AdmissionTicket? freeTicket) ? freeTicket : new AdmissionTicket(this);
-        ticket.Reset(startedAt, _windowEpoch, _window.OnAdmitted(bytes, LoadAt(now), time.GetElapsedTime(startedAt, now)));
+        TimeSpan wait = time.GetElapsedTime(startedAt, now);
+        ticket.Reset(startedAt, _windowEpoch, _window.OnAdmitted(bytes, load with { InFlightBytes = _inFlightBytes }, wait));
         LostWrites?.OnAdmitted(ticket.Sample);
         return ticket;
     }
@@ -368,10 +370,11 @@ internal sealed class AdmissionQueue(
         using (Uninterruptible.Enter(_lock))
         {
             SkipPause(now);
-            _window.Observe(LoadAt(now));
+            ObservedLoad load = LoadAt(now);
+            _window.Observe(load);
             LinkedListNode<AdmissionWaiter>? next = ChooseNext(now);
             _isDispatching = next is not null;
-            return next is null ? null : (Remove(next), CreateTicket(next.Value.Bytes, next.Value.StartedAt, now));
+            return next is null ? null : (Remove(next), CreateTicket(next.Value.Bytes, next.Value.StartedAt, now, load));
         }
     }
 

@@ -45,6 +45,10 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     // One part carries the steady load, and the other clears the backlog that the shrinking has left.
     private const double RestoredLoadFactor = 2;
 
+    // Multiples of the target queue: 1 s and 2.5 s by default. An older probe has met a stall or a pause.
+    private const double SlowProbeFactorMin = 10.0 / 3;
+    private const double SlowProbeFactorMax = 25.0 / 3;
+
     // A call with two steps can wait for this many flushes.
     private const int FlushesPerWriteMax = 4;
 
@@ -63,6 +67,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     private readonly CompletionStatistics _statistics = new();
     private readonly BaseLatencyEstimator _base = new();
     private readonly SilenceMeter _silences = new();
+    private readonly SteadyRateMeter _steadyRate = new();
     private TimeSpan _shrunkAt = TimeSpan.MinValue;
     private AdmissionSample _lastCompleted;
 
@@ -72,6 +77,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     // A latency that the other writers accept. Unlike the base latency, it allows no queue on top, or writers would outbid each other.
     private TimeSpan _acceptedLatency;
     private IneffectiveShrinkDetector _ineffectiveShrinks;
+    private ShrinkProbe _probe;
 
     public long Bytes { get; private set => field = Math.Min(value, bytesMax); } = Math.Min(StepBytes, bytesMax);
 
@@ -97,6 +103,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
             Bytes = Math.Min(Bytes, UnprovenBytesMax);
         AdmissionSample write = new(load.Now, wait, bytes, load.InFlightBytes, _statistics.CompletedBytes, load.ClusterBytes, _statistics.IdleTime);
         _silences.OnAdmitted(write);
+        _probe.OnAdmitted(load.Now);
         return write;
     }
 
@@ -119,9 +126,16 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         // A deep cut shows whether the load causes the latency, but with a short queue it would leave the link idle.
         double shrinkFactorMax = queueDelay < LeaderQueueFactor * _queueDelay ? 1 : ShrinkFactorMax;
         if (flight.Latency > Max(growthLimit, TimeSpan.FromSeconds(_toleratedSeconds.Value) + queueDelayLimit))
+        {
+            // The few members shrink at about the same time. One of many clients cannot expect its own cut to shorten the queue.
+            if (write.AdmittedAt >= _shrunkAt && (IsLeader is not null || flight.Share > 0.5))
+                _probe.OnShrinking();
             Shrink(write, Math.Min(shrinkFactorMax, (pipelineLatency + queueDelay) / flight.Latency), isLastingBacklog, load.Now);
+        }
         else if (flight.Latency <= growthLimit && write.AdmittedAt >= _shrunkAt)
+        {
             Grow(write, flight, pipelineLatency + queueDelay, isLastingBacklog ? TimeSpan.Zero : idleTime);
+        }
     }
 
     /// <summary>Records a write that has ended without a response.</summary>
@@ -141,7 +155,16 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     {
         LoadedDelay? silence = _silences.Observe(load, hasCompleted, countsOwnSilences: _lastCompleted.Wait > LongWaitMin);
         if (_base.Update(silence, WritesInFlightMin * _lastCompleted.Bytes, load.Now) && _base.Latency >= SlowBaseLatencyMin)
-            Restore(load.Now);
+        {
+            TimeSpan latency = Max(_base.Latency, Min(2 * _base.Latency, _base.HeavyLatency));
+            Restore(latency, Min(FlushesPerWriteMax * _base.Latency, _base.HeavyLatency), load.Now);
+            if (_lastCompleted.Wait == TimeSpan.Zero)
+                Bytes = Math.Max(Bytes, StartBytes());
+        }
+        // The latency may still be rising, so twice the probe's age is tolerated.
+        TimeSpan probeAge = _probe.MeasureAge(load, hasCompleted), probeAgeMax = SlowProbeFactorMax * _queueDelay;
+        if (probeAge > SlowProbeFactorMin * _queueDelay && probeAge < probeAgeMax && _steadyRate.BytesPerSecond > 0)
+            Restore(probeAge, Min(2 * probeAge, probeAgeMax), load.Now);
     }
 
     private Flight Measure(in AdmissionSample write, in ObservedLoad load)
@@ -150,7 +173,9 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         long ownBytes = _statistics.CompletedBytes + write.Bytes - write.CompletedBytes;
         long loadBytes = Math.Max(ownBytes, load.ClusterBytes - write.ClusterBytes);
         _statistics.AddLatency(write, latency, loadBytes, load.Now);
+        _steadyRate.OnCompleted(write, ownBytes, load.Now);
         Observe(load, hasCompleted: true);
+        _probe.OnCompleted(write.AdmittedAt);
         _base.AddWrite(new LoadedDelay(latency, loadBytes, load.Now), _statistics.HighestLatency);
         _statistics.AddGap(latency, _base.Latency, load.Now);
         _lastCompleted = write;
@@ -203,13 +228,10 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     }
 
     // Only a rate that needed no waiting is restored, so this cannot feed a flood.
-    private void Restore(TimeSpan now)
+    private void Restore(TimeSpan latency, TimeSpan toleratedLatency, TimeSpan now)
     {
-        TimeSpan latency = Min(Max(_base.Latency, Min(2 * _base.Latency, _base.HeavyLatency)), timeout / 2);
-        Bytes = Math.Max(Bytes, StepBytes + (long)(RestoredLoadFactor * _statistics.SteadyBytesPerSecond * latency.TotalSeconds));
-        _toleratedSeconds.Add(Min(Min(FlushesPerWriteMax * _base.Latency, _base.HeavyLatency), timeout / 2).TotalSeconds, now);
-        if (_lastCompleted.Wait == TimeSpan.Zero)
-            Bytes = Math.Max(Bytes, StartBytes());
+        Bytes = Math.Max(Bytes, StepBytes + (long)(RestoredLoadFactor * _steadyRate.BytesPerSecond * Min(latency, timeout / 2).TotalSeconds));
+        _toleratedSeconds.Add(Min(toleratedLatency, timeout / 2).TotalSeconds, now);
     }
 
     // A high latency of few bytes is that of a slow flush or a long distance, unless the application's own code has caused it.

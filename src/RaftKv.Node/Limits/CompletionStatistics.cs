@@ -8,18 +8,11 @@ internal sealed class CompletionStatistics
     // A smaller change of the latency may be chance.
     private static readonly TimeSpan LatencyNoise = TimeSpan.FromMilliseconds(30);
 
-    private static readonly TimeSpan SteadyIntervalMin = TimeSpan.FromMilliseconds(500);
-
-    private (TimeSpan StartedAt, long CompletedBytes) _steadyInterval;
-    private RecentMaximum _steadyBytesPerSecond;
     private Round _round;
     private Round _previousRound;
     private TimeSpan _timedOutLatency;
 
     public long CompletedBytes { get; private set; }
-
-    /// <summary>The highest recent rate that was completed while no write had to wait.</summary>
-    public double SteadyBytesPerSecond => _steadyBytesPerSecond.Value;
 
     /// <summary>The sum of the gaps between completions that lasted at least half the base latency. A saturated link has none.</summary>
     public TimeSpan IdleTime { get; private set; }
@@ -55,7 +48,6 @@ internal sealed class CompletionStatistics
     {
         CompletedBytes += write.Bytes;
         _timedOutLatency = Durations.Min(_timedOutLatency, latency);
-        MeasureSteadyRate(hasWaited: write.Wait > TimeSpan.Zero, now);
         HighestLatency = latency > HighestLatency ? latency : HighestLatency - ((HighestLatency - latency) * write.Bytes / write.InFlightBytes);
         if (write.AdmittedAt >= _round.StartedAt)
         {
@@ -87,15 +79,6 @@ internal sealed class CompletionStatistics
         if (gap >= baseLatency / 2)
             IdleTime += gap < latency ? gap : latency;
         LastCompletedAt = now;
-    }
-
-    private void MeasureSteadyRate(bool hasWaited, TimeSpan now)
-    {
-        TimeSpan duration = now - _steadyInterval.StartedAt;
-        if (!hasWaited && duration < SteadyIntervalMin)
-            return;
-        _steadyBytesPerSecond.Add(hasWaited ? 0 : (CompletedBytes - _steadyInterval.CompletedBytes) / duration.TotalSeconds, now);
-        _steadyInterval = (now, CompletedBytes);
     }
 
     // A round trip ends when a write completes that was admitted after its start. Bytes is the highest load of its writes.

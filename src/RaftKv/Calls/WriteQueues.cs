@@ -99,7 +99,7 @@ internal sealed class WriteQueues
             RunsApplicationCommands = appliedCommands is not null,
             WaitingBytesMax = waitingBytesMax,
             GetClusterBytes = appliedCommands is null ? _getClusterBytes : appliedCommands.Read,
-            IsLeader = () => _member?.Status.Raft.Role == Role.Leader,
+            IsLeader = _member is { } member ? () => member.Status.Raft.Role == Role.Leader : null,
             IgnoresPauses = _member is not null,
             LostWrites = _member is null ? new LostWriteDetector() : null,
             FindOutage = Timeout.FindOutage,

@@ -128,6 +128,22 @@ public sealed class AdmissionQueueTests
         Assert.InRange(model.Calls.Count(static call => call is { EndedAt: > 17 and < 22, IsUseful: true }), 45, 51);
     }
 
+    // A follower's responses wait behind the others' bursts, which looks like a slow flush.
+    [Theory]
+    [InlineData(3, 3), InlineData(5, 1.8), InlineData(5, 2.2), InlineData(7, 1.8), InlineData(7, 2.2)]
+    public void Members_do_not_restore_a_steady_load_that_a_narrowed_link_cannot_carry(int memberCount, double excess)
+    {
+        BottleneckModel model = new();
+        for (int member = 0; member < memberCount; member++)
+            model.Flood(model.AddWriter(isLeader: member == 0), 5000, 350.0 / memberCount, from: member * 0.003, until: 20);
+        model.At(3, () => model.BytesPerSecond = 350 * 5000 / excess);
+        model.Run();
+
+        // The writes that were admitted before the first slow one completed take longer by the same factor.
+        Assert.InRange(model.LinkDelaySecondsMax, 0, excess);
+        Assert.DoesNotContain(model.Calls, static call => call is { SentAs: not null, IsUseful: false });
+    }
+
     [Theory]
     [InlineData(0)]
     [InlineData(1)]

@@ -88,5 +88,37 @@ public sealed class LatencyEstimateTests
         Assert.Equal(acceptedAt, accepted.SingleOrDefault());
     }
 
+    [Theory]
+    [InlineData(100_000, 200, false)]
+    [InlineData(100_000, 800, true)]
+    [InlineData(900_000, 200, true)]
+    public void A_steady_rate_is_forgotten_if_shrinking_cures_the_latency_and_the_throughput_stays_low(int flightBytes, int millis, bool isKept)
+    {
+        SteadyRateMeter meter = new();
+        Complete(bytes: 1_000_000, flightBytes: 1000, admittedAt: 990, latency: 10, wait: 0);
+        Complete(WriteBytes, flightBytes, admittedAt: 1000, latency: 1000, wait: 0);
+
+        Complete(WriteBytes, WriteBytes, admittedAt: 2000, millis, wait: 900);
+
+        Assert.Equal(isKept ? 1_000_000 : 0, meter.BytesPerSecond);
+
+        void Complete(int bytes, int flightBytes, int admittedAt, int latency, int wait) => meter.OnCompleted(
+            new AdmissionSample(Millis(admittedAt), Millis(wait), bytes, bytes, 0, 0, TimeSpan.Zero), flightBytes, Millis(admittedAt + latency));
+    }
+
+    [Theory]
+    [InlineData(WriteBytes, 1500)]
+    [InlineData(0, 0)]
+    public void A_probe_ages_only_while_it_is_in_flight(int inFlightBytes, int ageMillis)
+    {
+        ShrinkProbe probe = new();
+        probe.OnShrinking();
+        probe.OnAdmitted(Millis(500));
+        probe.OnAdmitted(Millis(600));
+        probe.OnCompleted(admittedAt: Millis(400));
+
+        Assert.Equal(Millis(ageMillis), probe.MeasureAge(new ObservedLoad(Millis(2000), inFlightBytes, ClusterBytes: 0), hasCompleted: false));
+    }
+
     private static TimeSpan Millis(int count) => TimeSpan.FromMilliseconds(count);
 }

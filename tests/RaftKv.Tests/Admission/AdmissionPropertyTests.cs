@@ -33,6 +33,16 @@ public sealed class AdmissionPropertyTests
     public void A_steady_load_outlasts_latencies_of_more_than_a_second(string writer, string change, ulong seed) => AssertNeitherRefusedNorSlowed(
         new GeneratedLoad(writer, [writer], ValueBytes: 3000, PerSecond: 130, BurstCount: 0, change, LowSeconds: 0.008, HighSeconds: 0.75, seed));
 
+    // A waiter does not outlast two such round trips, so the window must return before its probe has completed.
+    [Long]
+    [Theory]
+    [InlineData("client", "ramp", 0.95), InlineData("client", "ramp", 1.15)]
+    [InlineData(GeneratedLoad.DistantMembers, "ramp", 0.65), InlineData(GeneratedLoad.DistantMembers, "ramp", 1.15)]
+    [InlineData(GeneratedLoad.DistantMembers, "rise", 0.7), InlineData(GeneratedLoad.DistantMembers, "rise", 0.95)]
+    public void A_steady_load_outlasts_round_trips_of_up_to_half_the_timeout(string writer, string change, double highSeconds) =>
+        AssertNeitherRefusedNorSlowed(
+            new GeneratedLoad(writer, [writer], ValueBytes: 1000, PerSecond: 150, BurstCount: 0, change, LowSeconds: 0.008, highSeconds, Seed: 2));
+
     // Each flush takes as long as its whole batch, so the first write of a batch is slow although nothing was ahead of it.
     [Long]
     [Theory]

@@ -1,4 +1,5 @@
 using RaftKv.Coordination;
+using RaftKv.Testing.World;
 
 namespace RaftKv.Tests.Admission;
 
@@ -36,19 +37,35 @@ public sealed class SlowMomentTests
     // The leader's writes take half as long as the followers', so it keeps its load while they shrink their windows.
     [Long]
     [Theory, InlineData(0.2, 3), InlineData(0.25, 8), InlineData(0.28, 1)]
+    [InlineData(0.45, 5), InlineData(0.4, 6), InlineData(0.5, 7), InlineData(0.55, 3)]
     public void The_loads_of_followers_outlast_gradually_slower_links(double delaySeconds, double rampSeconds)
     {
-        AdmissionWorld world = RunOnSlowingLinks(delaySeconds, rampSeconds, until: 30);
+        AdmissionWorld world = new(members: 3);
+        world.Repeat(60, until: 30, number => world.Track(world.AllStores[number % 3].PutAsync($"{number}", new byte[7000])));
+        foreach (int step in Enumerable.Range(1, 20))
+            world.At(3 + (rampSeconds * step / 20), () => world.SetLinkDelaySeconds(delaySeconds * step / 20));
+        world.Run();
 
         world.AssertAllSucceeded();
         Assert.InRange(world.MedianSeconds(from: 20), 0, 1.05 * 4 * delaySeconds);
     }
 
+    // The overload has left them no steady rate to restore.
     [Long]
-    [Theory, InlineData(0.45, 5), InlineData(0.4, 6), InlineData(0.5, 7), InlineData(0.55, 3)]
-    public void Followers_with_a_lasting_backlog_recover_beside_a_busy_leader(double delaySeconds, double rampSeconds)
+    [Theory, InlineData(0.25), InlineData(0.3), InlineData(0.4), InlineData(0.5)]
+    public void Followers_with_a_lasting_backlog_recover_beside_a_busy_leader(double delaySeconds)
     {
-        AdmissionWorld world = RunOnSlowingLinks(delaySeconds, rampSeconds, until: 50);
+        AdmissionWorld world = new(members: 3);
+        byte[] value = new byte[3000];
+        new Random(1).NextBytes(value);
+        world.Repeat(150, until: 50, number => world.Track(world.AllStores[number % 3].PutAsync($"{number}", value)));
+        foreach (SimulatedNode node in world.Cluster.Nodes)
+        {
+            world.At(1, () => node.Conditions.LogBytesPerSecond = 200_000);
+            world.At(14, () => node.Conditions.LogBytesPerSecond = null);
+        }
+        world.At(10, () => world.SetLinkDelaySeconds(delaySeconds));
+        world.Run();
 
         Assert.DoesNotContain(world.Calls, static call => call.StartedAt > 35 && !call.HasSucceeded);
         Assert.InRange(world.MedianSeconds(from: 45), 0, 1.05 * 4 * delaySeconds);
@@ -140,15 +157,5 @@ public sealed class SlowMomentTests
         world.AssertAllSucceeded();
         // A real start also waits for the flushes of its election.
         Assert.InRange(world.Seconds, 0, AdmissionWorld.TimeoutSeconds - (3 * 0.4));
-    }
-
-    private static AdmissionWorld RunOnSlowingLinks(double delaySeconds, double rampSeconds, double until)
-    {
-        AdmissionWorld world = new(members: 3);
-        world.Repeat(60, until, number => world.Track(world.AllStores[number % 3].PutAsync($"{number}", new byte[7000])));
-        foreach (int step in Enumerable.Range(1, 20))
-            world.At(3 + (rampSeconds * step / 20), () => world.SetLinkDelaySeconds(delaySeconds * step / 20));
-        world.Run();
-        return world;
     }
 }

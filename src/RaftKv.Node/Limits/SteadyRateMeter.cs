@@ -1,0 +1,49 @@
+namespace RaftKv.Node.Limits;
+
+/// <summary>Measures the rate that a writer completes while none of its writes waits. A flood does not raise it. Not thread-safe.</summary>
+internal sealed class SteadyRateMeter
+{
+    // Below this part of the steady rate, the capacity has fallen. A varying latency lets some writes reach the whole rate.
+    private const double CarriedShareMin = 0.7;
+
+    private static readonly TimeSpan IntervalMin = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan FastLatencyMax = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan LongWaitMin = TimeSpan.FromMilliseconds(400);
+
+    // A few bytes in a very short time may have met only buffers.
+    private static readonly TimeSpan ThroughputLatencyMin = TimeSpan.FromMilliseconds(300);
+
+    private TimeSpan _intervalStartedAt;
+    private long _intervalBytes;
+    private RecentMaximum _bytesPerSecond;
+
+    // The highest throughput since a write was fast and had not waited.
+    private double _carriedBytesPerSecond;
+
+    /// <summary>The highest rate of the last five to ten seconds, or 0 if the cluster can no longer carry it.</summary>
+    public double BytesPerSecond => _bytesPerSecond.Value;
+
+    /// <summary>Records a completed write.</summary>
+    /// <param name="write">The write.</param>
+    /// <param name="flightBytes">What this writer completed while the write was in flight.</param>
+    /// <param name="now">The time.</param>
+    public void OnCompleted(in AdmissionSample write, long flightBytes, TimeSpan now)
+    {
+        bool hasWaited = write.Wait > TimeSpan.Zero;
+        _intervalBytes += write.Bytes;
+        if (hasWaited || now - _intervalStartedAt >= IntervalMin)
+        {
+            _bytesPerSecond.Add(hasWaited ? 0 : _intervalBytes / (now - _intervalStartedAt).TotalSeconds, now);
+            (_intervalStartedAt, _intervalBytes) = (now, 0);
+        }
+
+        TimeSpan latency = now - write.AdmittedAt;
+        bool isFast = latency < FastLatencyMax;
+        // Shrinking has cured the latency, so restoring this rate would only build the queue again.
+        if (isFast && write.Wait > LongWaitMin && _carriedBytesPerSecond < CarriedShareMin * BytesPerSecond)
+            _bytesPerSecond = default;
+        _carriedBytesPerSecond = isFast && !hasWaited
+            ? 0
+            : Math.Max(_carriedBytesPerSecond, flightBytes / Durations.Max(latency, ThroughputLatencyMin).TotalSeconds);
+    }
+}
