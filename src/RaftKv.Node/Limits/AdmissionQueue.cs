@@ -81,6 +81,9 @@ internal sealed class AdmissionQueue(
     /// <summary>Returns why no write can be served now, or null. A refused waiter reports that instead of overload.</summary>
     public Func<RaftKvException?>? FindOutage { get; init; }
 
+    /// <summary>Returns a further limit for <see cref="WaitMax"/>, if an admitted call must meet an earlier deadline of its owner.</summary>
+    public Func<TimeSpan>? GetWaitLimit { get; init; }
+
     /// <summary>The approximate number of waiters, without the held writes.</summary>
     public int WaitingCount => _waiters.Count + _resumedWaiters.Count;
 
@@ -92,7 +95,11 @@ internal sealed class AdmissionQueue(
     private long AverageBytesInFlight => _inFlightBytes / Math.Max(1, _inFlightCount);
 
     /// <summary>How long a write may wait now. If it were sent later, it would probably end with an unknown outcome.</summary>
-    public TimeSpan WaitMax => WaitMaxOf(writeCount: 1);
+    public TimeSpan WaitMax =>
+        Durations.Min(timeout - Durations.Min((timeout / 5) + ExpectedLatency, timeout / 2), GetWaitLimit?.Invoke() ?? timeout);
+
+    /// <inheritdoc cref="AdmissionWindow.ExpectedLatency"/>
+    public TimeSpan ExpectedLatency => _window.ExpectedLatency;
 
     private Action<object?> CancelCallback => field ??= entry => Cancel((LinkedListNode<AdmissionWaiter>)entry!);
 
@@ -103,9 +110,6 @@ internal sealed class AdmissionQueue(
 
     /// <summary>Returns the time until the deadline of a call. It is negative afterward.</summary>
     public TimeSpan RemainingTimeOf(long startedAt) => timeout - time.GetElapsedTime(startedAt);
-
-    /// <summary>Returns the <see cref="WaitMax"/> of a call that makes several writes, one after another.</summary>
-    public TimeSpan WaitMaxOf(int writeCount) => timeout - Durations.Min((timeout / 5) + (writeCount * _window.ExpectedLatency), timeout / 2);
 
     /// <summary>Admits a write that need not wait, or that is a later step of an admitted call. Otherwise returns null.</summary>
     public AdmissionTicket? TryEnter(long payloadBytes)

@@ -78,6 +78,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     private TimeSpan _acceptedLatency;
     private IneffectiveShrinkDetector _ineffectiveShrinks;
     private ShrinkProbe _probe;
+    private SaturationDetector _saturation;
 
     public long Bytes { get; private set => field = Math.Min(value, bytesMax); } = Math.Min(StepBytes, bytesMax);
 
@@ -117,7 +118,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         TimeSpan queueDelayLimit = QueueDelayLimit(queueDelay, flight, isLastingBacklog);
         // A steady load must not pay for another cut every few seconds. A flood makes writes wait, which lets the tolerance expire.
         _toleratedSeconds.Add(write.Wait == TimeSpan.Zero ? Math.Min(flight.Latency.TotalSeconds, _toleratedSeconds.Value) : 0, load.Now);
-        if (_ineffectiveShrinks.OnCompleted(write.AdmittedAt, flight.Latency, load.Now) is { } before)
+        if (_ineffectiveShrinks.OnCompleted(write.AdmittedAt, flight.Latency, load.Now) is { } before && !_saturation.IsSaturated(load.Now))
             (Bytes, _acceptedLatency) = (Math.Max(Bytes, before.WindowBytes), Min(AcceptedLatencyFactor * before.Latency, timeout / 2));
         if (_statistics.HighestLatency < pipelineLatency + (QueueDelayLimitFactor * queueDelay))
             _acceptedLatency = TimeSpan.Zero;
@@ -154,7 +155,15 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     private void Observe(in ObservedLoad load, bool hasCompleted)
     {
         LoadedDelay? silence = _silences.Observe(load, hasCompleted, countsOwnSilences: _lastCompleted.Wait > LongWaitMin);
-        if (_base.Update(silence, WritesInFlightMin * _lastCompleted.Bytes, load.Now) && _base.Latency >= SlowBaseLatencyMin)
+        bool hasMeasuredBase = _base.Update(silence, WritesInFlightMin * _lastCompleted.Bytes, load.Now);
+        TimeSpan probeAge = _probe.MeasureAge(load, hasCompleted), probeAgeMax = SlowProbeFactorMax * _queueDelay;
+        // A restored window would now queue several seconds of writes ahead of the renewals and heartbeats.
+        if (_saturation.IsSaturated(load.Now))
+        {
+            _steadyRate.Forget();
+            return;
+        }
+        if (hasMeasuredBase && _base.Latency >= SlowBaseLatencyMin)
         {
             TimeSpan latency = Max(_base.Latency, Min(2 * _base.Latency, _base.HeavyLatency));
             Restore(latency, Min(FlushesPerWriteMax * _base.Latency, _base.HeavyLatency), load.Now);
@@ -162,7 +171,6 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
                 Bytes = Math.Max(Bytes, StartBytes());
         }
         // The latency may still be rising, so twice the probe's age is tolerated.
-        TimeSpan probeAge = _probe.MeasureAge(load, hasCompleted), probeAgeMax = SlowProbeFactorMax * _queueDelay;
         if (probeAge > SlowProbeFactorMin * _queueDelay && probeAge < probeAgeMax && _steadyRate.BytesPerSecond > 0)
             Restore(probeAge, Min(2 * probeAge, probeAgeMax), load.Now);
     }
@@ -174,6 +182,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         long loadBytes = Math.Max(ownBytes, load.ClusterBytes - write.ClusterBytes);
         _statistics.AddLatency(write, latency, loadBytes, load.Now);
         _steadyRate.OnCompleted(write, ownBytes, load.Now);
+        _saturation.OnCompleted(write, load.Now);
         Observe(load, hasCompleted: true);
         _probe.OnCompleted(write.AdmittedAt);
         _base.AddWrite(new LoadedDelay(latency, loadBytes, load.Now), _statistics.HighestLatency);

@@ -23,6 +23,8 @@ internal sealed class SteadyRateMeter
     /// <summary>The highest rate of the last five to ten seconds, or 0 if the cluster can no longer carry it.</summary>
     public double BytesPerSecond => _bytesPerSecond.Value;
 
+    public void Forget() => _bytesPerSecond = default;
+
     /// <summary>Records a completed write.</summary>
     /// <param name="write">The write.</param>
     /// <param name="flightBytes">What this writer completed while the write was in flight.</param>
@@ -41,7 +43,7 @@ internal sealed class SteadyRateMeter
         bool isFast = latency < FastLatencyMax;
         // Shrinking has cured the latency, so restoring this rate would only build the queue again.
         if (isFast && write.Wait > LongWaitMin && _carriedBytesPerSecond < CarriedShareMin * BytesPerSecond)
-            _bytesPerSecond = default;
+            Forget();
         _carriedBytesPerSecond = isFast && !hasWaited
             ? 0
             : Math.Max(_carriedBytesPerSecond, flightBytes / Durations.Max(latency, ThroughputLatencyMin).TotalSeconds);

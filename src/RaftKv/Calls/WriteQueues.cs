@@ -92,7 +92,8 @@ internal sealed class WriteQueues
     /// <summary>Creates another queue, for calls that have a bottleneck of their own.</summary>
     /// <param name="waitingBytesMax">The memory for its waiters.</param>
     /// <param name="appliedCommands">For the queue of an object, counts the commands of all its replicas.</param>
-    public AdmissionQueue CreateQueue(long waitingBytesMax, AppliedBytesCounter? appliedCommands = null)
+    /// <param name="getWaitLimit">See <see cref="AdmissionQueue.GetWaitLimit"/>.</param>
+    public AdmissionQueue CreateQueue(long waitingBytesMax, AppliedBytesCounter? appliedCommands = null, Func<TimeSpan>? getWaitLimit = null)
     {
         AdmissionQueue queue = new(Timeout.TimeProvider, Timeout.Duration, _windowBytesMax, Reporter, feedsAnotherWindow: appliedCommands is not null)
         {
@@ -103,6 +104,7 @@ internal sealed class WriteQueues
             IgnoresPauses = _member is not null,
             LostWrites = _member is null ? new LostWriteDetector() : null,
             FindOutage = Timeout.FindOutage,
+            GetWaitLimit = getWaitLimit,
         };
         if (_isStopped)
             queue.Stop();

@@ -120,5 +120,23 @@ public sealed class LatencyEstimateTests
         Assert.Equal(Millis(ageMillis), probe.MeasureAge(new ObservedLoad(Millis(2000), inFlightBytes, ClusterBytes: 0), hasCompleted: false));
     }
 
+    [Theory]
+    [InlineData(10, 300, true)]
+    [InlineData(10, 120, false)]
+    [InlineData(2000, 0, false)]
+    public void Only_writes_that_keep_falling_behind_show_saturation(int firstLatencyMillis, int riseMillis, bool isSaturated)
+    {
+        SaturationDetector detector = new();
+        TimeSpan now = TimeSpan.Zero;
+        foreach (int number in Enumerable.Range(1, 10))
+        {
+            now = Millis((100 * number) + firstLatencyMillis + (riseMillis * number));
+            detector.OnCompleted(new AdmissionSample(Millis(100 * number), TimeSpan.Zero, WriteBytes, WriteBytes, 0, 0, TimeSpan.Zero), now);
+        }
+
+        Assert.Equal(isSaturated, detector.IsSaturated(now));
+        Assert.False(detector.IsSaturated(now + Millis(5000)));
+    }
+
     private static TimeSpan Millis(int count) => TimeSpan.FromMilliseconds(count);
 }

@@ -1,3 +1,4 @@
+using RaftKv.Coordination;
 using RaftKv.Raft;
 using RaftKv.Testing.World;
 using RaftKv.Tests.Support;
@@ -72,6 +73,45 @@ public sealed class AdmissionPropertyTests
         int successes = world.Calls.Except(grants).Count(static call => call.HasSucceeded && call.StartedAt + call.Seconds < Seconds);
         Assert.InRange(successes, 0.8 * capacity * Seconds, capacity * Seconds);
     });
+
+    // While the other members' queues drain, even two writes are slow, as if the latency had risen.
+    [Long]
+    [Fact]
+    public void Locks_and_the_leader_outlast_links_that_narrow_far_below_a_steady_load() => Rounds.Run(6, random =>
+    {
+        AdmissionWorld world = new(members: 3, seed: random.NextUInt64());
+        byte[] value = new byte[random.Range(2000, 8000)];
+        new Random(1).NextBytes(value);
+        int perSecond = random.Range(60, 180);
+        long bytesPerSecond = 10L * perSecond * value.Length / random.Range(25, 36);
+        // TCP drops nothing.
+        world.Cluster.Network.BandwidthLimiter.QueueMicrosMax = long.MaxValue;
+        LockHandle[] locks = [.. world.AllStores.Select((store, index) => world.Await(store.Locks.AcquireAsync($"lock/{index}")))];
+        Term term = world.Node.Requests!.Status.Raft.Term;
+        world.Repeat(perSecond, until: 16, number => world.Track(world.AllStores[number % 3].PutAsync($"{number}", value)));
+        foreach (SimulatedNode node in world.Cluster.Nodes)
+            world.At(3, () => world.Cluster.Network.BandwidthLimiter.SetLimit(node.Id, bytesPerSecond));
+        world.Run();
+
+        Assert.All(locks, static held => Assert.True(held.IsHeld));
+        Assert.Equal(term, world.Node.Requests!.Status.Raft.Term);
+    });
+
+    // If admitted commands became too old while they wait for the previous batch, each batch would hold only one or two.
+    [Long]
+    [Theory, InlineData(0.15), InlineData(0.2)]
+    public void An_object_that_its_latency_overloads_keeps_sending_many_commands_in_a_batch(double delaySeconds)
+    {
+        AdmissionWorld world = new(members: 3, usesFollower: true);
+        world.Track(world.Object.ExecuteAsync(new CommandLog.Append(0)));
+        world.Run();
+        world.SetLinkDelaySeconds(delaySeconds);
+        world.Repeat(100, until: 25, number => world.Track(world.Object.ExecuteAsync(new CommandLog.Append(number, PaddingBytes: 3000))));
+        world.Run();
+
+        double batchCount = 15 / (4 * delaySeconds);
+        Assert.InRange(world.Calls.Count(static call => call.HasSucceeded && call.StartedAt > 10) / batchCount, 8, 44);
+    }
 
     // The oldest waiter has only a fifth of the timeout left, so no write completes and shows the new latency. An object is
     // overloaded only by that latency, because it sends one batch at a time.

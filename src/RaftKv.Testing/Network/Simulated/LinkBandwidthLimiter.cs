@@ -6,10 +6,11 @@ namespace RaftKv.Testing.Network;
 /// <summary>Limits the bandwidth of a member's links. Each connection has the full rate and a bounded queue.</summary>
 internal sealed class LinkBandwidthLimiter(VirtualTimeEventQueue events)
 {
-    private const long QueueMicrosMax = 1_000_000;
-
     private readonly Dictionary<NodeId, long> _bytesPerSecond = [];
     private readonly Dictionary<(NodeId From, NodeId To), long> _busyUntilMicros = [];
+
+    /// <summary>A message that would queue for longer is dropped.</summary>
+    public long QueueMicrosMax { get; set; } = 1_000_000;
 
     public bool IsLimited => _bytesPerSecond.Count > 0;
 

@@ -19,9 +19,6 @@ internal sealed class ObjectCommandSender<TState>(
     private const int DeclarationConditionBytesMax = 192;
     private const int AttemptsMax = 16;
 
-    // One write stores the command, and the next its outcome.
-    private const int WritesPerCommand = 2;
-
     // Calls beyond these limits are rejected as busy.
     private const int PendingCallsMax = 65_536;
     private const long PendingBytesMax = 32 * 1024 * 1024;
@@ -31,7 +28,8 @@ internal sealed class ObjectCommandSender<TState>(
     private readonly SortedDictionary<long, SentEntry> _sentEntries = [];
 
     // An object can be slower than the store, so it has a window of its own. The limits above bound the waiters.
-    private readonly AdmissionQueue _admission = host.Proposer.Queues.CreateQueue(waitingBytesMax: int.MaxValue, appliedCommands);
+    private readonly AdmissionQueue _admission = host.Proposer.Queues.CreateQueue(
+        waitingBytesMax: int.MaxValue, appliedCommands, new CommandAgeLimits(host.Proposer.Queues.Writes, host.RequestTimeout).AtAdmission);
     private long _lastEntryId = roster.ReplicaId;
     private int _pendingCallCount;
     private long _pendingBytes;
@@ -304,8 +302,7 @@ internal sealed class ObjectCommandSender<TState>(
         }
     }
 
-    // A batch can be admitted just after the store's limit, so a call that has waited only for this batch needs some slack.
-    private void RefuseLateCalls() => TakeUnsentCalls(host.Proposer.Queues.Writes.WaitMaxOf(WritesPerCommand) + (host.RequestTimeout / 25))
+    private void RefuseLateCalls() => TakeUnsentCalls(new CommandAgeLimits(host.Proposer.Queues.Writes, host.RequestTimeout).AtSending())
         .ForEach(call => call.CompleteWith(BusyError()));
 
     private List<PendingObjectCall<TState>> TakeUnsentCalls(TimeSpan olderThan)

@@ -1,0 +1,40 @@
+namespace RaftKv.Node.Limits;
+
+/// <summary>Notices that the capacity has fallen far below a steady load. Not thread-safe.</summary>
+/// <remarks>
+/// The writes then keep completing at less than a third of the pace at which they were admitted. A higher latency spreads them out only once, or
+/// only a little. Until the queues of all writers have drained, even a light load is slow, so it says nothing about the base latency.
+/// </remarks>
+internal struct SaturationDetector
+{
+    private const int SlowdownMin = 3;
+
+    // A higher delay reaches the four links of a follower's write one after another.
+    private const int SlowSamplesMin = 5;
+
+    // Longer than the completions of one batch take.
+    private static readonly TimeSpan SampleIntervalMin = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan SlowLatencyMin = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan DrainingTime = TimeSpan.FromSeconds(5);
+
+    private (TimeSpan AdmittedAt, TimeSpan CompletedAt) _lastSample;
+    private int _slowSampleCount;
+    private TimeSpan _saturatedUntil;
+
+    public readonly bool IsSaturated(TimeSpan now) => now < _saturatedUntil;
+
+    public void OnCompleted(in AdmissionSample write, TimeSpan now)
+    {
+        // Waiters are admitted in bursts, so their pace is not that of the load.
+        if (write.Wait > TimeSpan.Zero || now - _lastSample.CompletedAt < SampleIntervalMin)
+            return;
+        bool isSlower = now - _lastSample.CompletedAt > SlowdownMin * (write.AdmittedAt - _lastSample.AdmittedAt);
+        _lastSample = (write.AdmittedAt, now);
+        _slowSampleCount = Math.Clamp(_slowSampleCount + (isSlower ? 1 : -1), 0, SlowSamplesMin);
+        bool isSlow = now - write.AdmittedAt >= SlowLatencyMin;
+        if (isSlow && _slowSampleCount == SlowSamplesMin)
+            _saturatedUntil = now + DrainingTime;
+        else if (!isSlow && _slowSampleCount == 0)
+            _saturatedUntil = TimeSpan.Zero;
+    }
+}
