@@ -181,7 +181,9 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         long ownBytes = _statistics.CompletedBytes + write.Bytes - write.CompletedBytes;
         long loadBytes = Math.Max(ownBytes, load.ClusterBytes - write.ClusterBytes);
         _statistics.AddLatency(write, latency, loadBytes, load.Now);
-        _steadyRate.OnCompleted(write, ownBytes, load.Now);
+        // Restoring would only build the queue again. A client's write can be fast by chance, because it does not wait for earlier ones.
+        if (_steadyRate.OnCompleted(write, ownBytes, load.Now) && IsLeader is not null)
+            _steadyRate.Forget();
         _saturation.OnCompleted(write, load.Now);
         Observe(load, hasCompleted: true);
         _probe.OnCompleted(write.AdmittedAt);

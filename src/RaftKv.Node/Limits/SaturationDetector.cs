@@ -9,8 +9,8 @@ internal struct SaturationDetector
 {
     private const int SlowdownMin = 3;
 
-    // A higher delay reaches the four links of a follower's write one after another.
-    private const int SlowSamplesMin = 5;
+    // A higher delay reaches the four links of a follower's write one after another, and may rise again meanwhile.
+    private const int SlowSamplesMin = 7;
 
     // Longer than the completions of one batch take.
     private static readonly TimeSpan SampleIntervalMin = TimeSpan.FromMilliseconds(50);
@@ -28,7 +28,9 @@ internal struct SaturationDetector
         // Waiters are admitted in bursts, so their pace is not that of the load.
         if (write.Wait > TimeSpan.Zero || now - _lastSample.CompletedAt < SampleIntervalMin)
             return;
-        bool isSlower = now - _lastSample.CompletedAt > SlowdownMin * (write.AdmittedAt - _lastSample.AdmittedAt);
+        // A client's write that later ones have passed has met no common queue.
+        TimeSpan admissionInterval = write.AdmittedAt - _lastSample.AdmittedAt;
+        bool isSlower = admissionInterval >= TimeSpan.Zero && now - _lastSample.CompletedAt > SlowdownMin * admissionInterval;
         _lastSample = (write.AdmittedAt, now);
         _slowSampleCount = Math.Clamp(_slowSampleCount + (isSlower ? 1 : -1), 0, SlowSamplesMin);
         bool isSlow = now - write.AdmittedAt >= SlowLatencyMin;

@@ -7,7 +7,7 @@ internal sealed class SteadyRateMeter
     private const double CarriedShareMin = 0.7;
 
     private static readonly TimeSpan IntervalMin = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan FastLatencyMax = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan FastLatencyMax = TimeSpan.FromMilliseconds(350);
     private static readonly TimeSpan LongWaitMin = TimeSpan.FromMilliseconds(400);
 
     // A few bytes in a very short time may have met only buffers.
@@ -20,16 +20,16 @@ internal sealed class SteadyRateMeter
     // The highest throughput since a write was fast and had not waited.
     private double _carriedBytesPerSecond;
 
-    /// <summary>The highest rate of the last five to ten seconds, or 0 if the cluster can no longer carry it.</summary>
+    /// <summary>The highest rate of the last five to ten seconds.</summary>
     public double BytesPerSecond => _bytesPerSecond.Value;
 
     public void Forget() => _bytesPerSecond = default;
 
-    /// <summary>Records a completed write.</summary>
+    /// <summary>Records a completed write. Returns whether shrinking has cured the latency at a throughput far below the rate.</summary>
     /// <param name="write">The write.</param>
     /// <param name="flightBytes">What this writer completed while the write was in flight.</param>
     /// <param name="now">The time.</param>
-    public void OnCompleted(in AdmissionSample write, long flightBytes, TimeSpan now)
+    public bool OnCompleted(in AdmissionSample write, long flightBytes, TimeSpan now)
     {
         bool hasWaited = write.Wait > TimeSpan.Zero;
         _intervalBytes += write.Bytes;
@@ -41,11 +41,10 @@ internal sealed class SteadyRateMeter
 
         TimeSpan latency = now - write.AdmittedAt;
         bool isFast = latency < FastLatencyMax;
-        // Shrinking has cured the latency, so restoring this rate would only build the queue again.
-        if (isFast && write.Wait > LongWaitMin && _carriedBytesPerSecond < CarriedShareMin * BytesPerSecond)
-            Forget();
+        bool hasCapacityFallen = isFast && write.Wait > LongWaitMin && _carriedBytesPerSecond < CarriedShareMin * BytesPerSecond;
         _carriedBytesPerSecond = isFast && !hasWaited
             ? 0
             : Math.Max(_carriedBytesPerSecond, flightBytes / Durations.Max(latency, ThroughputLatencyMin).TotalSeconds);
+        return hasCapacityFallen;
     }
 }

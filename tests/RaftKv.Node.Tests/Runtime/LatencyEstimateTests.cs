@@ -89,20 +89,19 @@ public sealed class LatencyEstimateTests
     }
 
     [Theory]
-    [InlineData(100_000, 200, false)]
-    [InlineData(100_000, 800, true)]
-    [InlineData(900_000, 200, true)]
-    public void A_steady_rate_is_forgotten_if_shrinking_cures_the_latency_and_the_throughput_stays_low(int flightBytes, int millis, bool isKept)
+    [InlineData(100_000, 200, true)]
+    [InlineData(100_000, 800, false)]
+    [InlineData(900_000, 200, false)]
+    public void The_capacity_has_fallen_if_shrinking_cures_the_latency_and_the_throughput_stays_low(int flightBytes, int millis, bool hasFallen)
     {
         SteadyRateMeter meter = new();
         Complete(bytes: 1_000_000, flightBytes: 1000, admittedAt: 990, latency: 10, wait: 0);
         Complete(WriteBytes, flightBytes, admittedAt: 1000, latency: 1000, wait: 0);
 
-        Complete(WriteBytes, WriteBytes, admittedAt: 2000, millis, wait: 900);
+        Assert.Equal(hasFallen, Complete(WriteBytes, WriteBytes, admittedAt: 2000, millis, wait: 900));
+        Assert.Equal(1_000_000, meter.BytesPerSecond);
 
-        Assert.Equal(isKept ? 1_000_000 : 0, meter.BytesPerSecond);
-
-        void Complete(int bytes, int flightBytes, int admittedAt, int latency, int wait) => meter.OnCompleted(
+        bool Complete(int bytes, int flightBytes, int admittedAt, int latency, int wait) => meter.OnCompleted(
             new AdmissionSample(Millis(admittedAt), Millis(wait), bytes, bytes, 0, 0, TimeSpan.Zero), flightBytes, Millis(admittedAt + latency));
     }
 
