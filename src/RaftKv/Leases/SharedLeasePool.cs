@@ -69,7 +69,7 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
             SharedLease[] assignedLeases = new SharedLease[puts.Count];
             for (int i = 0; i < assignedLeases.Length; i++)
                 assignedLeases[i] = AssignLease(puts[i], forceNew: false);
-            long[] leaseIds = await deadline.WithDeadline(WaitForGrantsAsync(assignedLeases, cancellationToken), WriteOutcome.NotApplied).InPlace();
+            long[] leaseIds = await WaitForGrantsAsync(assignedLeases, deadline, cancellationToken).InPlace();
             Interlocked.Increment(ref _writesInFlight);
             try
             {
@@ -185,12 +185,17 @@ internal sealed class SharedLeasePool(ILeases leases, TimeProvider time, Func<lo
             _leasesByTimeToLive.Remove(roundedTtlMillis);
     }
 
-    private static async ValueTask<long[]> WaitForGrantsAsync(SharedLease[] assignedLeases, CancellationToken cancellationToken)
+    // In an import, nearly every put waits here, because a lease is full before its grant has completed.
+    [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
+    private static async ValueTask<long[]> WaitForGrantsAsync(
+        SharedLease[] assignedLeases, StoreCallDeadline deadline, CancellationToken cancellationToken)
     {
         try
         {
-            if (!Array.TrueForAll(assignedLeases, static sharedLease => sharedLease.GrantTask.IsCompletedSuccessfully))
-                await Task.WhenAll(assignedLeases.Select(static sharedLease => sharedLease.GrantTask)).OrCanceled(cancellationToken).InPlace();
+            if (assignedLeases is [var onlyLease])
+                return [(await deadline.WithDeadline(onlyLease.GrantTask.OrCanceled(cancellationToken), WriteOutcome.NotApplied).InPlace()).Id];
+            Task<LeaseGrant[]> grants = Task.WhenAll(assignedLeases.Select(static sharedLease => sharedLease.GrantTask));
+            await deadline.WithDeadline(grants.OrCanceled(cancellationToken), WriteOutcome.NotApplied).InPlace();
             return Array.ConvertAll(assignedLeases, static sharedLease => sharedLease.Id);
         }
         catch (RaftKvException failure) when (failure.Outcome != WriteOutcome.NotApplied)

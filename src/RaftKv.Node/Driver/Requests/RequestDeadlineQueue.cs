@@ -1,8 +1,13 @@
 namespace RaftKv.Node.Driver;
 
-/// <summary>Pending requests in deadline order. That is nearly the order of arrival, so a new request is inserted from the end.</summary>
+/// <summary>Pending requests in the order of their deadlines, and then of their arrival.</summary>
+/// <remarks>
+/// Calls with several steps arrive out of order, so a request may belong before thousands of others. The search for its place passes all requests
+/// of one tick in one step.
+/// </remarks>
 internal sealed class RequestDeadlineQueue(int timeoutTicks)
 {
+    private readonly Dictionary<long, RequestInput> _firstByDeadlineTick = [];
     private RequestInput? _first;
     private RequestInput? _last;
 
@@ -12,10 +17,10 @@ internal sealed class RequestDeadlineQueue(int timeoutTicks)
     {
         request.DeadlineTick = nowTick + Math.Min(timeoutTicks, request.TimeoutTicksMax);
         RequestInput? previous = _last;
-        while (previous?.DeadlineTick > request.DeadlineTick + 1)
-            previous = previous.PreviousInQueue;
-        // Rounding makes the deadlines of consecutive calls differ by a tick in either direction. Sorting those would cost a scan for each call.
-        request.DeadlineTick = Math.Max(request.DeadlineTick, previous?.DeadlineTick ?? 0);
+        while (previous?.DeadlineTick > request.DeadlineTick)
+            previous = _firstByDeadlineTick[previous.DeadlineTick].PreviousInQueue;
+        if (previous?.DeadlineTick != request.DeadlineTick)
+            _firstByDeadlineTick.Add(request.DeadlineTick, request);
         RequestInput? next = previous is null ? _first : previous.NextInQueue;
         (request.PreviousInQueue, request.NextInQueue) = (previous, next);
         if (previous is null)
@@ -34,6 +39,8 @@ internal sealed class RequestDeadlineQueue(int timeoutTicks)
     {
         Invariant.Check(!request.IsCompleted);
         request.IsCompleted = true;
+        if (request.PreviousInQueue?.DeadlineTick != request.DeadlineTick)
+            RemoveFirstOfTick(request);
         if (request.PreviousInQueue is null)
             _first = request.NextInQueue;
         else
@@ -51,4 +58,12 @@ internal sealed class RequestDeadlineQueue(int timeoutTicks)
 
     /// <summary>The request with the earliest deadline.</summary>
     public RequestInput? First => _first;
+
+    private void RemoveFirstOfTick(RequestInput request)
+    {
+        if (request.NextInQueue is { } next && next.DeadlineTick == request.DeadlineTick)
+            _firstByDeadlineTick[request.DeadlineTick] = next;
+        else
+            _firstByDeadlineTick.Remove(request.DeadlineTick);
+    }
 }
