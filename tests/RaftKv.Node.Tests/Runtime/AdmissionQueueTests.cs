@@ -117,6 +117,19 @@ public sealed class AdmissionQueueTests
     }
 
     [Fact]
+    public void An_import_on_a_fast_link_keeps_few_megabytes_in_flight()
+    {
+        BottleneckModel model = new() { BytesPerSecond = 20_000_000 };
+        model.Flood(model.AddWriter(), 10_000, perSecond: 7000, from: 0, until: 1);
+        model.Run();
+
+        Assert.All(model.Calls, static call => Assert.True(call.IsUseful));
+        Assert.InRange(model.Seconds, 3.5, 3.5 / 0.9);
+        double flightSecondsMax = model.Calls.Where(static call => call.SentAt > 1).Max(static call => call.EndedAt - call.SentAt);
+        Assert.InRange(flightSecondsMax * model.BytesPerSecond, 0, 4_000_000);
+    }
+
+    [Fact]
     public void The_window_shrinks_when_the_link_narrows()
     {
         BottleneckModel model = new() { BytesPerSecond = 12_500_000 };

@@ -105,18 +105,18 @@ public sealed class LatencyEstimateTests
             new AdmissionSample(Millis(admittedAt), Millis(wait), bytes, bytes, 0, 0, TimeSpan.Zero), flightBytes, Millis(admittedAt + latency));
     }
 
-    [Theory]
-    [InlineData(WriteBytes, 1500)]
-    [InlineData(0, 0)]
-    public void A_probe_ages_only_while_it_is_in_flight(int inFlightBytes, int ageMillis)
+    [Fact]
+    public void A_probe_ages_only_while_it_is_in_flight()
     {
         ShrinkProbe probe = new();
         probe.OnShrinking();
         probe.OnAdmitted(Millis(500));
         probe.OnAdmitted(Millis(600));
         probe.OnCompleted(admittedAt: Millis(400));
+        Assert.Equal(Millis(1500), probe.AgeAt(Millis(2000)));
 
-        Assert.Equal(Millis(ageMillis), probe.MeasureAge(new ObservedLoad(Millis(2000), inFlightBytes, ClusterBytes: 0), hasCompleted: false));
+        probe.OnWindowEmpty();
+        Assert.Equal(TimeSpan.Zero, probe.AgeAt(Millis(2000)));
     }
 
     [Theory]
@@ -133,6 +133,7 @@ public sealed class LatencyEstimateTests
             detector.OnCompleted(new AdmissionSample(Millis(100 * number), TimeSpan.Zero, WriteBytes, WriteBytes, 0, 0, TimeSpan.Zero), now);
         }
 
+        Assert.Equal(1 + (riseMillis / 100.0), detector.Slowdown, tolerance: 0.3);
         Assert.Equal(isSaturated, detector.IsSaturated(now));
         Assert.False(detector.IsSaturated(now + Millis(5000)));
     }

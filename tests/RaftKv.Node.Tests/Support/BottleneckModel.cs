@@ -72,7 +72,7 @@ internal sealed class BottleneckModel() : SimulatedScheduler(new SplittableRando
         {
             AdmissionRequest request = new(bytes, kind, new LazyWriteKeys(call, static _ => new WriteKeys()), impatience?.Token ?? default);
             using AdmissionTicket ticket = writer.TryEnter(bytes) ?? await writer.EnterAsync(request, request.CallerToken).InPlace();
-            call.SentAs = _eventCount;
+            (call.SentAs, call.SentAt) = (_eventCount, Seconds);
             await WaitUntilAsync(Transmit(bytes) + LatencySeconds).InPlace();
             await WaitUntilAsync(Flush()).InPlace();
             _appliedBytes.Add(1, bytes, writer.RunsApplicationCommands);
@@ -111,6 +111,8 @@ internal sealed class BottleneckModel() : SimulatedScheduler(new SplittableRando
     {
         /// <summary>Orders the calls that were sent.</summary>
         public long? SentAs { get; set; }
+
+        public double SentAt { get; set; }
 
         public double EndedAt { get; set; }
 

@@ -44,6 +44,21 @@ public sealed class AdmissionPropertyTests
         AssertNeitherRefusedNorSlowed(
             new GeneratedLoad(writer, [writer], ValueBytes: 1000, PerSecond: 150, BurstCount: 0, change, LowSeconds: 0.008, highSeconds, Seed: 2));
 
+    // These seeds are rare among the generated loads: a call takes 1.5 to 2.3 s without admission.
+    [Long]
+    [Theory]
+    [InlineData(GeneratedLoad.DistantMembers, 7182), InlineData(GeneratedLoad.DistantMembers, 8068), InlineData(GeneratedLoad.DistantMembers, 8116)]
+    [InlineData("client", 8337), InlineData("store", 7119), InlineData("object", 8156), InlineData("object", 8290)]
+    public void A_load_whose_calls_take_nearly_half_the_timeout_is_neither_refused_nor_slowed(string writer, ulong seed) =>
+        AssertNeitherRefusedNorSlowed(GeneratedLoad.Draw(writer, new SplittableRandom(seed)));
+
+    // The window from before the rise holds only half of what this rate needs afterward.
+    [Long]
+    [Fact]
+    public void A_heavy_load_of_a_follower_outlasts_slower_links() => AssertNeitherRefusedNorSlowed(new GeneratedLoad(
+        GeneratedLoad.DistantMembers, [GeneratedLoad.DistantMembers], ValueBytes: 30_000, PerSecond: 235, BurstCount: 0, "rise", LowSeconds: 0.001,
+        HighSeconds: 0.44, Seed: 3));
+
     // Each flush takes as long as its whole batch, so the first write of a batch is slow although nothing was ahead of it.
     [Long]
     [Theory]

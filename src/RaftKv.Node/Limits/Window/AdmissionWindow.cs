@@ -26,10 +26,10 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     private const long CautiousStartBytesMax = 128 * 1024;
 
     // Writers that each queue the same number of bytes at a bottleneck get similar shares of it.
-    private const long OverloadQueueBytes = 1536 * 1024;
+    private const long BacklogQueueBytes = 1536 * 1024;
 
     // The others pass the queue up to three times: to the leader, back from it, and for the commit index.
-    private const long LeaderOverloadQueueBytes = OverloadQueueBytes / 3;
+    private const long LeaderBacklogQueueBytes = BacklogQueueBytes / 3;
 
     // A full window never rests, because only shrinking can reveal that the base latency has risen gradually.
     private const double GrowthFactorMin = 1.15;
@@ -45,8 +45,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     // One part carries the steady load, and the other clears the backlog that the shrinking has left.
     private const double RestoredLoadFactor = 2;
 
-    // Multiples of the target queue: 1 s and 2.5 s by default. An older probe has met a stall or a pause.
-    private const double SlowProbeFactorMin = 10.0 / 3;
+    // A multiple of the target queue: 2.5 s by default. An older probe has met a stall or a pause.
     private const double SlowProbeFactorMax = 25.0 / 3;
 
     // A call with two steps can wait for this many flushes.
@@ -94,8 +93,18 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     /// <inheritdoc cref="CompletionStatistics.ExpectedLatency"/>
     public TimeSpan ExpectedLatency => _statistics.ExpectedLatency;
 
+    private bool IsMember => IsLeader is not null;
+
+    // A queue that is still growing takes longer to drain, so the probe then gets up to twice the limit of the queue.
+    private TimeSpan SlowProbeAgeMin => QueueDelayLimitFactor * _queueDelay * Math.Clamp(_saturation.Slowdown - 1, 1, 2);
+
     /// <summary>Records the load between completions. Call it for each new write, and regularly while writes wait.</summary>
-    public void Observe(in ObservedLoad load) => Observe(load, hasCompleted: false);
+    public void Observe(in ObservedLoad load)
+    {
+        if (load.InFlightBytes == 0)
+            _probe.OnWindowEmpty();
+        Observe(load, hasCompleted: false);
+    }
 
     public AdmissionSample OnAdmitted(long bytes, in ObservedLoad load, TimeSpan wait)
     {
@@ -114,12 +123,15 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         // With group commit, a write also waits for the flush before its own. A saturated link is never idle.
         TimeSpan idleTime = Min(_statistics.IdleTime - write.IdleTime, 2 * _base.Latency);
         TimeSpan pipelineLatency = Min(Max(_base.Latency, idleTime), (timeout / 2) - _queueDelay);
-        TimeSpan queueDelay = TargetQueueDelay(write, flight, isLastingBacklog);
+        TimeSpan queueDelay = TargetQueueDelay(write, flight);
         TimeSpan queueDelayLimit = QueueDelayLimit(queueDelay, flight, isLastingBacklog);
         // A steady load must not pay for another cut every few seconds. A flood makes writes wait, which lets the tolerance expire.
         _toleratedSeconds.Add(write.Wait == TimeSpan.Zero ? Math.Min(flight.Latency.TotalSeconds, _toleratedSeconds.Value) : 0, load.Now);
         if (_ineffectiveShrinks.OnCompleted(write.AdmittedAt, flight.Latency, load.Now) is { } before && !_saturation.IsSaturated(load.Now))
-            (Bytes, _acceptedLatency) = (Math.Max(Bytes, before.WindowBytes), Min(AcceptedLatencyFactor * before.Latency, timeout / 2));
+        {
+            Bytes = Math.Max(Bytes, Math.Max(before.WindowBytes, SteadyLoadBytesAt(before.Latency)));
+            _acceptedLatency = Min(AcceptedLatencyFactor * before.Latency, timeout / 2);
+        }
         if (_statistics.HighestLatency < pipelineLatency + (QueueDelayLimitFactor * queueDelay))
             _acceptedLatency = TimeSpan.Zero;
         TimeSpan growthLimit = Max(pipelineLatency + queueDelayLimit, _acceptedLatency);
@@ -129,7 +141,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         if (flight.Latency > Max(growthLimit, TimeSpan.FromSeconds(_toleratedSeconds.Value) + queueDelayLimit))
         {
             // The few members shrink at about the same time. One of many clients cannot expect its own cut to shorten the queue.
-            if (write.AdmittedAt >= _shrunkAt && (IsLeader is not null || flight.Share > 0.5))
+            if (write.AdmittedAt >= _shrunkAt && (IsMember || flight.Share > 0.5))
                 _probe.OnShrinking();
             Shrink(write, Math.Min(shrinkFactorMax, (pipelineLatency + queueDelay) / flight.Latency), isLastingBacklog, load.Now);
         }
@@ -156,7 +168,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     {
         LoadedDelay? silence = _silences.Observe(load, hasCompleted, countsOwnSilences: _lastCompleted.Wait > LongWaitMin);
         bool hasMeasuredBase = _base.Update(silence, WritesInFlightMin * _lastCompleted.Bytes, load.Now);
-        TimeSpan probeAge = _probe.MeasureAge(load, hasCompleted), probeAgeMax = SlowProbeFactorMax * _queueDelay;
+        TimeSpan probeAge = _probe.AgeAt(load.Now), probeAgeMax = SlowProbeFactorMax * _queueDelay;
         // A restored window would now queue several seconds of writes ahead of the renewals and heartbeats.
         if (_saturation.IsSaturated(load.Now))
         {
@@ -171,7 +183,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
                 Bytes = Math.Max(Bytes, StartBytes());
         }
         // The latency may still be rising, so twice the probe's age is tolerated.
-        if (probeAge > SlowProbeFactorMin * _queueDelay && probeAge < probeAgeMax && _steadyRate.BytesPerSecond > 0)
+        if (probeAge > SlowProbeAgeMin && probeAge < probeAgeMax && _steadyRate.BytesPerSecond > 0)
             Restore(probeAge, Min(2 * probeAge, probeAgeMax), load.Now);
     }
 
@@ -182,7 +194,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         long loadBytes = Math.Max(ownBytes, load.ClusterBytes - write.ClusterBytes);
         _statistics.AddLatency(write, latency, loadBytes, load.Now);
         // Restoring would only build the queue again. A client's write can be fast by chance, because it does not wait for earlier ones.
-        if (_steadyRate.OnCompleted(write, ownBytes, load.Now) && IsLeader is not null)
+        if (_steadyRate.OnCompleted(write, ownBytes, load.Now) && IsMember)
             _steadyRate.Forget();
         _saturation.OnCompleted(write, load.Now);
         Observe(load, hasCompleted: true);
@@ -193,15 +205,16 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         return new Flight(latency, ownBytes, loadBytes);
     }
 
-    private TimeSpan TargetQueueDelay(in AdmissionSample write, Flight flight, bool isLastingBacklog)
+    private TimeSpan TargetQueueDelay(in AdmissionSample write, Flight flight)
     {
+        if (write.Wait == TimeSpan.Zero)
+            return _queueDelay;
         // A follower's renewal passes the leader's queue twice: with the heartbeat that confirms it, and as a response.
-        bool isLeaderBacklog = write.Wait > TimeSpan.Zero && IsLeader?.Invoke() == true;
-        TimeSpan delayMax = isLeaderBacklog && !feedsAnotherWindow ? LeaderQueueFactor * _queueDelay : _queueDelay;
-        if (!isLastingBacklog)
-            return delayMax;
-        // A long queue now only delays the other writers. With one base latency of queue, a shrunk window still fills the link.
-        long queueBytes = isLeaderBacklog && flight.Share < 0.9 ? LeaderOverloadQueueBytes : OverloadQueueBytes;
+        bool isLeader = IsLeader?.Invoke() == true;
+        TimeSpan delayMax = isLeader && !feedsAnotherWindow ? LeaderQueueFactor * _queueDelay : _queueDelay;
+        // In a backlog, a long queue only delays the other writers, and gives the garbage collector more objects to trace. With one base latency of
+        // queue, a shrunk window still fills the link.
+        long queueBytes = isLeader && flight.Share < 0.9 ? LeaderBacklogQueueBytes : BacklogQueueBytes;
         return Min(delayMax, Max(Max(_queueDelay / 5, _base.Latency), flight.Latency * queueBytes / flight.OwnBytes));
     }
 
@@ -218,10 +231,10 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     {
         // Its own latency would overstate the rate of a write that was admitted just before a large batch completed.
         TimeSpan latency = Max(_statistics.HighestLatency, CredibleLatencyMin);
-        // At a high latency, a burst has few round trips before its deadline.
+        // At a high latency, a burst has few round trips before its deadline. An object's latency rises by three times as much as a flush's.
         double factorMin = idleTime >= 0.8 * latency
             ? Math.Clamp(1 + (QueueDelayLimitFactor * _queueDelay / _statistics.LatencyOfLoad), IdleGrowthFactorMin, IdleGrowthFactorMax)
-            : GrowthFactorMin;
+            : feedsAnotherWindow && write.Wait == TimeSpan.Zero ? IdleGrowthFactorMin : GrowthFactorMin;
         // A client's write can pass earlier ones, and then proves nothing about their bytes.
         long provenBytes = Math.Min(flight.OwnBytes, write.InFlightBytes);
         Bytes = Math.Max(Bytes, StepBytes + (long)(provenBytes * Math.Max(factorMin, targetLatency / latency)));
@@ -238,12 +251,15 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         Bytes = Math.Min(Bytes, (long)(write.InFlightBytes * factor));
     }
 
-    // Only a rate that needed no waiting is restored, so this cannot feed a flood.
     private void Restore(TimeSpan latency, TimeSpan toleratedLatency, TimeSpan now)
     {
-        Bytes = Math.Max(Bytes, StepBytes + (long)(RestoredLoadFactor * _steadyRate.BytesPerSecond * Min(latency, timeout / 2).TotalSeconds));
+        Bytes = Math.Max(Bytes, SteadyLoadBytesAt(latency));
         _toleratedSeconds.Add(Min(toleratedLatency, timeout / 2).TotalSeconds, now);
     }
+
+    // Only a rate that needed no waiting is restored, so this cannot feed a flood.
+    private long SteadyLoadBytesAt(TimeSpan latency) =>
+        StepBytes + (long)(RestoredLoadFactor * _steadyRate.BytesPerSecond * Min(latency, timeout / 2).TotalSeconds);
 
     // A high latency of few bytes is that of a slow flush or a long distance, unless the application's own code has caused it.
     private long StartBytes() => Math.Min(

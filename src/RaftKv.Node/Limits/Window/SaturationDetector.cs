@@ -12,14 +12,21 @@ internal struct SaturationDetector
     // A higher delay reaches the four links of a follower's write one after another, and may rise again meanwhile.
     private const int SlowSamplesMin = 7;
 
+    // About the last three samples count.
+    private const double SampleDecay = 0.7;
+
     // Longer than the completions of one batch take.
     private static readonly TimeSpan SampleIntervalMin = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan SlowLatencyMin = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan DrainingTime = TimeSpan.FromSeconds(5);
 
     private (TimeSpan AdmittedAt, TimeSpan CompletedAt) _lastSample;
+    private (TimeSpan Admissions, TimeSpan Completions) _recentIntervals;
     private int _slowSampleCount;
     private TimeSpan _saturatedUntil;
+
+    /// <summary>How many times as long the recent writes took to complete as to be admitted. It is 1 at any constant latency.</summary>
+    public readonly double Slowdown => _recentIntervals.Completions / Durations.Max(_recentIntervals.Admissions, TimeSpan.FromTicks(1));
 
     public readonly bool IsSaturated(TimeSpan now) => now < _saturatedUntil;
 
@@ -28,10 +35,16 @@ internal struct SaturationDetector
         // Waiters are admitted in bursts, so their pace is not that of the load.
         if (write.Wait > TimeSpan.Zero || now - _lastSample.CompletedAt < SampleIntervalMin)
             return;
-        // A client's write that later ones have passed has met no common queue.
-        TimeSpan admissionInterval = write.AdmittedAt - _lastSample.AdmittedAt;
-        bool isSlower = admissionInterval >= TimeSpan.Zero && now - _lastSample.CompletedAt > SlowdownMin * admissionInterval;
+        TimeSpan admissionInterval = write.AdmittedAt - _lastSample.AdmittedAt, completionInterval = now - _lastSample.CompletedAt;
         _lastSample = (write.AdmittedAt, now);
+        // A client's write that later ones have passed has met no common queue.
+        bool isInOrder = admissionInterval >= TimeSpan.Zero;
+        if (isInOrder)
+        {
+            _recentIntervals = (
+                (SampleDecay * _recentIntervals.Admissions) + admissionInterval, (SampleDecay * _recentIntervals.Completions) + completionInterval);
+        }
+        bool isSlower = isInOrder && completionInterval > SlowdownMin * admissionInterval;
         _slowSampleCount = Math.Clamp(_slowSampleCount + (isSlower ? 1 : -1), 0, SlowSamplesMin);
         bool isSlow = now - write.AdmittedAt >= SlowLatencyMin;
         if (isSlow && _slowSampleCount == SlowSamplesMin)

@@ -24,12 +24,9 @@ internal struct ShrinkProbe
             _admittedAt = null;
     }
 
+    /// <summary>Forgets a write that has left the window without completing, because it was held or lost.</summary>
+    public void OnWindowEmpty() => _admittedAt = null;
+
     /// <summary>Returns how long the write has been in flight, or zero if there is none.</summary>
-    public TimeSpan MeasureAge(in ObservedLoad load, bool hasCompleted)
-    {
-        // A write that is held or lost leaves the window without completing.
-        if (load.InFlightBytes == 0 && !hasCompleted)
-            _admittedAt = null;
-        return load.Now - (_admittedAt ?? load.Now);
-    }
+    public readonly TimeSpan AgeAt(TimeSpan now) => now - (_admittedAt ?? now);
 }

@@ -28,8 +28,8 @@ internal sealed class ObjectCommandSender<TState>(
     private readonly SortedDictionary<long, SentEntry> _sentEntries = [];
 
     // An object can be slower than the store, so it has a window of its own. The limits above bound the waiters.
-    private readonly AdmissionQueue _admission = host.Proposer.Queues.CreateQueue(
-        waitingBytesMax: int.MaxValue, appliedCommands, new CommandAgeLimits(host.Proposer.Queues.Writes, host.RequestTimeout).AtAdmission);
+    private readonly AdmissionQueue _admission =
+        host.Proposer.Queues.CreateQueue(waitingBytesMax: int.MaxValue, appliedCommands, host.CommandAgeLimits.AtAdmission);
     private long _lastEntryId = roster.ReplicaId;
     private int _pendingCallCount;
     private long _pendingBytes;
@@ -302,8 +302,7 @@ internal sealed class ObjectCommandSender<TState>(
         }
     }
 
-    private void RefuseLateCalls() => TakeUnsentCalls(new CommandAgeLimits(host.Proposer.Queues.Writes, host.RequestTimeout).AtSending())
-        .ForEach(call => call.CompleteWith(BusyError()));
+    private void RefuseLateCalls() => TakeUnsentCalls(host.CommandAgeLimits.AtSending()).ForEach(call => call.CompleteWith(BusyError()));
 
     private List<PendingObjectCall<TState>> TakeUnsentCalls(TimeSpan olderThan)
     {
