@@ -29,7 +29,7 @@ internal sealed class ObjectCommandSender<TState>(
 
     // An object can be slower than the store, so it has a window of its own. The limits above bound the waiters.
     private readonly AdmissionQueue _admission =
-        host.Proposer.Queues.CreateQueue(waitingBytesMax: int.MaxValue, appliedCommands, host.CommandAgeLimits.AtAdmission);
+        host.Proposer.Queues.CreateQueue(waitingBytesMax: int.MaxValue, appliedCommands, new CommandAgeLimits(host).AtAdmission);
     private long _lastEntryId = roster.ReplicaId;
     private int _pendingCallCount;
     private long _pendingBytes;
@@ -302,7 +302,7 @@ internal sealed class ObjectCommandSender<TState>(
         }
     }
 
-    private void RefuseLateCalls() => TakeUnsentCalls(host.CommandAgeLimits.AtSending()).ForEach(call => call.CompleteWith(BusyError()));
+    private void RefuseLateCalls() => TakeUnsentCalls(new CommandAgeLimits(host).AtSending()).ForEach(call => call.CompleteWith(BusyError()));
 
     private List<PendingObjectCall<TState>> TakeUnsentCalls(TimeSpan olderThan)
     {

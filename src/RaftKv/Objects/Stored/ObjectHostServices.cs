@@ -49,8 +49,6 @@ internal sealed class ObjectHostServices
     /// <summary>The maximum size of one command or chunk: the request limit minus room for keys and framing.</summary>
     public int PayloadBytesMax => Proposer.RequestBytesMax - 384;
 
-    public CommandAgeLimits CommandAgeLimits => new(Proposer.Queues.Writes, RequestTimeout);
-
     /// <summary>The bytes left until the store reaches its quota.</summary>
     public long BytesUntilQuota => QuotaBytes == 0 ? long.MaxValue : QuotaBytes - GetStoreBytesUsed();
 
