@@ -244,7 +244,7 @@ public sealed class AdmissionQueueTests
         long bytes = window.Bytes;
         AdmissionSample write = window.OnAdmitted(bytes, new ObservedLoad(TimeSpan.Zero, bytes, ClusterBytes: 0), TimeSpan.FromSeconds(waitSeconds));
 
-        window.OnFailed(write, isLastingBacklog: false, TimeSpan.FromSeconds(5 - waitSeconds));
+        window.OnFailed(write, new ObservedLoad(TimeSpan.FromSeconds(5 - waitSeconds), InFlightBytes: 0, ClusterBytes: 0), isLastingBacklog: false);
 
         Assert.Equal(shrinks, window.Bytes < bytes);
     }

@@ -156,6 +156,35 @@ public sealed class AdmissionPropertyTests
         Assert.Contains(lateCalls, static call => call.HasSucceeded);
     }
 
+    // A few small writes cannot have caused the timeouts, so they must not be refused as overload.
+    [Theory]
+    [MemberData(nameof(Writers))]
+    public void A_light_load_is_not_refused_during_a_stall_that_outlasts_the_timeout(string writer)
+    {
+        const double StallEndsAt = 14.5;
+        AdmissionWorld world = new();
+        world.Repeat(1, until: 18, number => StartWrite(world, writer, number, number, new byte[10], default));
+        world.Stall(from: 1.5, seconds: StallEndsAt - 1.5);
+        world.Run();
+
+        Assert.Contains(world.Calls, static call => !call.HasSucceeded);
+        Assert.DoesNotContain(world.Calls, static call => call.Task.Exception?.InnerException is RaftKvException { Error: RaftKvError.Busy });
+        Assert.DoesNotContain(world.Calls, static call => call.StartedAt + AdmissionWorld.TimeoutSeconds > StallEndsAt && !call.HasSucceeded);
+    }
+
+    // The writes that time out in a stall say nothing about the latency after it. A client cannot tell a stall from a higher latency.
+    [Theory, InlineData("store"), InlineData("object"), InlineData("node")]
+    public void A_stall_that_outlasts_the_timeout_does_not_shorten_the_wait(string writer)
+    {
+        const double StallEndsAt = 14.5;
+        AdmissionWorld world = new();
+        world.Repeat(100, until: 15, number => StartWrite(world, writer, number, number, new byte[10], default));
+        world.Stall(from: 1.5, seconds: StallEndsAt - 1.5);
+        world.Run();
+
+        Assert.InRange(StallEndsAt - world.Calls.Last(static call => !call.HasSucceeded).StartedAt, 3.8, AdmissionWorld.TimeoutSeconds);
+    }
+
     // An object sends one batch at a time, so its commands can become late although the store admits each batch at once.
     [Long]
     [Theory, InlineData(0.3), InlineData(0.5), InlineData(0.7), InlineData(0.9)]

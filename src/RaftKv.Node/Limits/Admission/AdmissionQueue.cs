@@ -195,7 +195,7 @@ internal sealed class AdmissionQueue(
                 if (hasEnded && ticket.HasResponse)
                     OnResponse(ticket.Sample, now);
                 else if (hasEnded)
-                    _window.OnFailed(ticket.Sample, IsLastingBacklog(now), time.GetElapsedTime(_createdAt, now));
+                    _window.OnFailed(ticket.Sample, LoadAt(now), IsLastingBacklog(now));
             }
             if (hasEnded && !ticket.IsShared && _freeTickets.Count < FreeTicketsMax)
                 _freeTickets.Push(ticket);

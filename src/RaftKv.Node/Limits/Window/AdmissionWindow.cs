@@ -152,16 +152,22 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
     }
 
     /// <summary>Records a write that has ended without a response.</summary>
-    public void OnFailed(in AdmissionSample write, bool isLastingBacklog, TimeSpan now)
+    public void OnFailed(in AdmissionSample write, in ObservedLoad load, bool isLastingBacklog)
     {
-        TimeSpan latency = now - write.AdmittedAt;
+        TimeSpan latency = load.Now - write.AdmittedAt;
         if (write.Wait + latency <= timeout * 0.9)
             return;
-        // A write that has spent most of its time waiting was sent too late. It does not show that the window is too large.
-        if (latency < timeout / 2)
+        if (latency >= timeout / 2)
+        {
+            // A growing queue shrinks the window before any write times out. So if the window has room, the write has met a stall or was lost.
+            if (load.InFlightBytes + write.Bytes >= Bytes)
+                Shrink(write, _queueDelay / latency, isLastingBacklog, load.Now);
+        }
+        else if (load.ClusterBytes != write.ClusterBytes || !IsMember)
+        {
+            // The write was sent too late. A slow cluster still applies such writes, but a stalled one does not. A client cannot see which it is.
             _statistics.AddTimeout(write, latency);
-        else
-            Shrink(write, _queueDelay / latency, isLastingBacklog, now);
+        }
     }
 
     private void Observe(in ObservedLoad load, bool hasCompleted)

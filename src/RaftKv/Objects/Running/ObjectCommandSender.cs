@@ -310,7 +310,11 @@ internal sealed class ObjectCommandSender<TState>(
         lock (_lock)
         {
             while (_queuedCalls.TryPeek(out PendingObjectCall<TState>? call) && host.Node.Time.GetElapsedTime(call.StartedAt) > olderThan)
+            {
+                // The command was never sent, so the window must not count it as a write that has timed out.
+                call.Ticket?.LeaveWindow();
                 calls.Add(AdjustPendingTotals(_queuedCalls.Dequeue(), -1));
+            }
         }
         return calls;
     }
