@@ -342,7 +342,11 @@ internal sealed class StoreProposer(
         {
             TimeSpan pause = backoff.NextDelay();
             if (ticket.RemainingTime <= pause || !CanRetry(failure, hasSession))
-                throw mayHaveRun && failure.Outcome == WriteOutcome.NotApplied ? UnknownOutcomeError(failure.Message, failure) : failure;
+            {
+                throw mayHaveRun && failure.Outcome == WriteOutcome.NotApplied
+                    ? UnknownOutcomeError($"{failure.Message} An earlier attempt may still be applied.", failure)
+                    : failure;
+            }
             await node.PauseAsync(pause, cancellationToken).InPlace();
             if (ticket.RemainingTime <= TimeSpan.Zero)
                 continue;

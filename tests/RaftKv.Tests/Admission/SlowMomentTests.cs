@@ -88,6 +88,20 @@ public sealed class SlowMomentTests
         _world.AssertAllSucceeded();
     }
 
+    [Fact]
+    public void The_error_of_a_retry_that_finds_no_leader_says_that_the_write_may_be_applied()
+    {
+        AdmissionWorld world = new(members: 3, usesFollower: true);
+        foreach (SimulatedNode node in world.Cluster.Nodes.Where(node => node != world.Node))
+            node.Pause();
+        AdmissionWorld.Call put = world.Track(world.Store.PutAsync("key", "value"));
+        world.Run();
+
+        RaftKvException error = Assert.IsType<RaftKvException>(put.Task.Exception?.InnerException);
+        Assert.Equal((RaftKvError.NoLeader, WriteOutcome.Unknown), (error.Error, error.Outcome));
+        Assert.EndsWith("An earlier attempt may still be applied.", error.Message, StringComparison.Ordinal);
+    }
+
     [Theory, InlineData("expiring put", 2), InlineData("expiring put", 20), InlineData("enqueue", 20), InlineData("command", 20)]
     public void A_step_does_not_wait_for_its_own_call_if_the_caller_suppresses_the_flow_of_its_context(string kind, int count)
     {
