@@ -249,6 +249,24 @@ public sealed class AdmissionQueueTests
         Assert.Equal(shrinks, window.Bytes < bytes);
     }
 
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(20, false)]
+    public void A_slow_write_suggests_a_large_window_only_at_a_start(int earlierWrites, bool isLarge)
+    {
+        const int Bytes = 4000;
+        AdmissionWindow window = new(TimeSpan.FromSeconds(5), bytesMax: 1 << 30);
+        for (int number = 0; number <= earlierWrites; number++)
+        {
+            TimeSpan now = TimeSpan.FromSeconds(number), latency = TimeSpan.FromMilliseconds(number < earlierWrites ? 50 : 600);
+            AdmissionSample write = window.OnAdmitted(Bytes, new ObservedLoad(now, Bytes, number * Bytes), TimeSpan.Zero);
+            window.OnCompleted(write, new ObservedLoad(now + latency, InFlightBytes: 0, (number + 1) * Bytes), isLastingBacklog: false);
+            window.Observe(new ObservedLoad(now + latency + TimeSpan.FromMilliseconds(100), InFlightBytes: 0, (number + 1) * Bytes));
+        }
+
+        Assert.Equal(isLarge, window.Bytes > 500_000);
+    }
+
     [Fact]
     public void Nothing_overtakes_in_a_short_backlog_although_many_callers_give_up()
     {

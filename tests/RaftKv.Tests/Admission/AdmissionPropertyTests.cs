@@ -59,6 +59,12 @@ public sealed class AdmissionPropertyTests
         GeneratedLoad.DistantMembers, [GeneratedLoad.DistantMembers], ValueBytes: 30_000, PerSecond: 235, BurstCount: 0, "rise", LowSeconds: 0.001,
         HighSeconds: 0.44, Seed: 3));
 
+    // The burst fills the window at once, so no light load shows the new latency. That latency is also too low to shrink the window.
+    [Long]
+    [Theory, InlineData(5000, 800), InlineData(900, 1900)]
+    public void A_burst_succeeds_if_the_round_trip_rises_as_it_begins(int valueBytes, int burstCount) => AssertNeitherRefusedNorSlowed(
+        new GeneratedLoad("client", ["client"], valueBytes, PerSecond: 60, burstCount, "rise", LowSeconds: 0.01, HighSeconds: 0.235, Seed: 2));
+
     // Each flush takes as long as its whole batch, so the first write of a batch is slow although nothing was ahead of it.
     [Long]
     [Theory]
@@ -111,6 +117,28 @@ public sealed class AdmissionPropertyTests
         Assert.All(locks, static held => Assert.True(held.IsHeld));
         Assert.Equal(term, world.Node.Requests!.Status.Raft.Term);
     });
+
+    // The first slow writes look like a higher base latency. Neither an assumed bandwidth nor the flood's own rate may then enlarge the windows.
+    [Long]
+    [Theory, InlineData(200_000, 4800, 100), InlineData(140_000, 6500, 70), InlineData(350_000, 7000, 145)]
+    public void Locks_outlast_three_floods_on_narrow_links_whose_delay_rises(int bytesPerSecond, int valueBytes, int perSecond)
+    {
+        AdmissionWorld world = new(members: 3);
+        byte[] value = new byte[valueBytes];
+        new Random(1).NextBytes(value);
+        world.Cluster.Network.BandwidthLimiter.QueueMicrosMax = long.MaxValue;
+        LockHandle[] locks = [.. world.AllStores.Select((store, index) => world.Await(store.Locks.AcquireAsync($"lock/{index}")))];
+        foreach (SimulatedNode node in world.Cluster.Nodes)
+            world.Cluster.Network.BandwidthLimiter.SetLimit(node.Id, bytesPerSecond);
+        world.Repeat(perSecond / 10.0, until: 3, Put);
+        world.At(3, () => world.SetLinkDelaySeconds(0.115));
+        world.At(3, () => world.Repeat(perSecond, until: 16, Put));
+        world.Run();
+
+        Assert.All(locks, static held => Assert.True(held.IsHeld));
+
+        void Put(int number) => world.Track(world.AllStores[number % 3].PutAsync($"{number}", value));
+    }
 
     // If admitted commands became too old while they wait for the previous batch, each batch would hold only one or two.
     [Long]

@@ -95,6 +95,9 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
 
     private bool IsMember => IsLeader is not null;
 
+    // Only the first writes rely on an assumed bandwidth. Later, a slow write may have met other writers' queues on a narrow link.
+    private bool IsCold => _statistics.CompletedBytes <= 2 * Math.Max(StepBytes, _lastCompleted.Bytes);
+
     // A queue that is still growing takes longer to drain, so the probe then gets up to twice the limit of the queue.
     private TimeSpan SlowProbeAgeMin => QueueDelayLimitFactor * _queueDelay * Math.Clamp(_saturation.Slowdown - 1, 1, 2);
 
@@ -147,7 +150,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         }
         else if (flight.Latency <= growthLimit && write.AdmittedAt >= _shrunkAt)
         {
-            Grow(write, flight, pipelineLatency + queueDelay, isLastingBacklog ? TimeSpan.Zero : idleTime);
+            Grow(write, flight, pipelineLatency + queueDelay, idleTime, isLastingBacklog);
         }
     }
 
@@ -185,7 +188,7 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         {
             TimeSpan latency = Max(_base.Latency, Min(2 * _base.Latency, _base.HeavyLatency));
             Restore(latency, Min(FlushesPerWriteMax * _base.Latency, _base.HeavyLatency), load.Now);
-            if (_lastCompleted.Wait == TimeSpan.Zero)
+            if (_lastCompleted.Wait == TimeSpan.Zero && IsCold)
                 Bytes = Math.Max(Bytes, StartBytes());
         }
         // The latency may still be rising, so twice the probe's age is tolerated.
@@ -233,17 +236,22 @@ internal sealed class AdmissionWindow(TimeSpan timeout, long bytesMax, bool feed
         return (QueueDelayLimitFactor * queueDelay) + (flight.Share < MinorShareMax ? 2 * _queueDelay : TimeSpan.Zero);
     }
 
-    private void Grow(in AdmissionSample write, Flight flight, TimeSpan targetLatency, TimeSpan idleTime)
+    private void Grow(in AdmissionSample write, Flight flight, TimeSpan targetLatency, TimeSpan idleTime, bool isLastingBacklog)
     {
         // Its own latency would overstate the rate of a write that was admitted just before a large batch completed.
         TimeSpan latency = Max(_statistics.HighestLatency, CredibleLatencyMin);
-        // At a high latency, a burst has few round trips before its deadline. An object's latency rises by three times as much as a flush's.
-        double factorMin = idleTime >= 0.8 * latency
-            ? Math.Clamp(1 + (QueueDelayLimitFactor * _queueDelay / _statistics.LatencyOfLoad), IdleGrowthFactorMin, IdleGrowthFactorMax)
-            : feedsAnotherWindow && write.Wait == TimeSpan.Zero ? IdleGrowthFactorMin : GrowthFactorMin;
+        double factorMin = isLastingBacklog ? GrowthFactorMin : BurstGrowthFactor(write, isIdle: idleTime >= 0.8 * latency);
         // A client's write can pass earlier ones, and then proves nothing about their bytes.
         long provenBytes = Math.Min(flight.OwnBytes, write.InFlightBytes);
         Bytes = Math.Max(Bytes, StepBytes + (long)(provenBytes * Math.Max(factorMin, targetLatency / latency)));
+    }
+
+    // At a high latency, a burst has few round trips before its deadline. An object's latency rises by three times as much as a flush's.
+    private double BurstGrowthFactor(in AdmissionSample write, bool isIdle)
+    {
+        if (isIdle)
+            return Math.Clamp(1 + (QueueDelayLimitFactor * _queueDelay / _statistics.LatencyOfLoad), IdleGrowthFactorMin, IdleGrowthFactorMax);
+        return _statistics.HasGrownWithoutQueue || (feedsAnotherWindow && write.Wait == TimeSpan.Zero) ? IdleGrowthFactorMin : GrowthFactorMin;
     }
 
     private void Shrink(in AdmissionSample write, double factor, bool isLastingBacklog, TimeSpan now)

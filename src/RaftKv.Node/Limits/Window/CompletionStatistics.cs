@@ -10,6 +10,9 @@ internal sealed class CompletionStatistics
 
     private Round _round;
     private Round _previousRound;
+
+    // The lightest round trip since the latency has last changed.
+    private Round _referenceRound;
     private TimeSpan _timedOutLatency;
 
     public long CompletedBytes { get; private set; }
@@ -44,6 +47,12 @@ internal sealed class CompletionStatistics
         }
     }
 
+    /// <summary>Whether the load has grown by at least a third over several round trips, and the latency has stayed the same.</summary>
+    public bool HasGrownWithoutQueue =>
+        _round.Bytes > 4 * _referenceRound.Bytes / 3 && _round.OwnBytes > 4 * _referenceRound.OwnBytes / 3 && HasReferenceLatency;
+
+    private bool HasReferenceLatency => (_round.HighestLatency - _referenceRound.HighestLatency).Duration() < _round.HighestLatency / 20;
+
     public void AddLatency(in AdmissionSample write, TimeSpan latency, long loadBytes, TimeSpan now)
     {
         CompletedBytes += write.Bytes;
@@ -51,6 +60,8 @@ internal sealed class CompletionStatistics
         HighestLatency = latency > HighestLatency ? latency : HighestLatency - ((HighestLatency - latency) * write.Bytes / write.InFlightBytes);
         if (write.AdmittedAt >= _round.StartedAt)
         {
+            if (!HasReferenceLatency || _round.Bytes < _referenceRound.Bytes)
+                _referenceRound = _round;
             _previousRound = _round;
             _round = new Round(now, latency, latency);
         }

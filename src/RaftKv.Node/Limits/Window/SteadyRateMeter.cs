@@ -6,6 +6,9 @@ internal sealed class SteadyRateMeter
     // Below this part of the steady rate, the capacity has fallen. A varying latency lets some writes reach the whole rate.
     private const double CarriedShareMin = 0.7;
 
+    // A latency that rises by this part of the elapsed time shows a growing queue.
+    private const double LatencySlopeMax = 0.2;
+
     private static readonly TimeSpan IntervalMin = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan FastLatencyMax = TimeSpan.FromMilliseconds(350);
     private static readonly TimeSpan LongWaitMin = TimeSpan.FromMilliseconds(400);
@@ -15,6 +18,7 @@ internal sealed class SteadyRateMeter
 
     private TimeSpan _intervalStartedAt;
     private long _intervalBytes;
+    private TimeSpan _latencyAtIntervalStart;
     private RecentMaximum _bytesPerSecond;
 
     // The highest throughput since a write was fast and had not waited.
@@ -32,14 +36,18 @@ internal sealed class SteadyRateMeter
     public bool OnCompleted(in AdmissionSample write, long flightBytes, TimeSpan now)
     {
         bool hasWaited = write.Wait > TimeSpan.Zero;
+        TimeSpan latency = now - write.AdmittedAt;
         _intervalBytes += write.Bytes;
         if (hasWaited || now - _intervalStartedAt >= IntervalMin)
         {
-            _bytesPerSecond.Add(hasWaited ? 0 : _intervalBytes / (now - _intervalStartedAt).TotalSeconds, now);
-            (_intervalStartedAt, _intervalBytes) = (now, 0);
+            TimeSpan interval = now - _intervalStartedAt;
+            double rate = hasWaited ? 0 : _intervalBytes / interval.TotalSeconds;
+            // A flood fills a queue before any of its writes waits. The rate at which that queue drains is the capacity, and no steady load.
+            bool isQueueGrowing = latency - _latencyAtIntervalStart > LatencySlopeMax * interval;
+            _bytesPerSecond.Add(isQueueGrowing ? Math.Min(rate, BytesPerSecond) : rate, now);
+            (_intervalStartedAt, _intervalBytes, _latencyAtIntervalStart) = (now, 0, latency);
         }
 
-        TimeSpan latency = now - write.AdmittedAt;
         bool isFast = latency < FastLatencyMax;
         bool hasCapacityFallen = isFast && write.Wait > LongWaitMin && _carriedBytesPerSecond < CarriedShareMin * BytesPerSecond;
         _carriedBytesPerSecond = isFast && !hasWaited
