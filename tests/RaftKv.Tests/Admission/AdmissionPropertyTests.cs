@@ -90,7 +90,7 @@ public sealed class AdmissionPropertyTests
 
         // A grant can wait for one window, and then share its flush with the next.
         Assert.InRange(grants.Max(static grant => grant.Seconds), 0, 1.5);
-        Assert.DoesNotContain(world.Calls, static call => call.Task.Exception?.InnerException is RaftKvException { Outcome: WriteOutcome.Unknown });
+        Assert.DoesNotContain(world.Calls, static call => call.Failure is { Outcome: WriteOutcome.Unknown });
         int successes = world.Calls.Except(grants).Count(static call => call.HasSucceeded && call.StartedAt + call.Seconds < Seconds);
         Assert.InRange(successes, 0.8 * capacity * Seconds, capacity * Seconds);
     });
@@ -105,13 +105,10 @@ public sealed class AdmissionPropertyTests
         new Random(1).NextBytes(value);
         int perSecond = random.Range(60, 180);
         long bytesPerSecond = 10L * perSecond * value.Length / random.Range(25, 36);
-        // TCP drops nothing.
-        world.Cluster.Network.BandwidthLimiter.QueueMicrosMax = long.MaxValue;
-        LockHandle[] locks = [.. world.AllStores.Select((store, index) => world.Await(store.Locks.AcquireAsync($"lock/{index}")))];
+        LockHandle[] locks = world.AcquireLockOnEachMember();
         Term term = world.Node.Requests!.Status.Raft.Term;
         world.Repeat(perSecond, until: 16, number => world.Track(world.AllStores[number % 3].PutAsync($"{number}", value)));
-        foreach (SimulatedNode node in world.Cluster.Nodes)
-            world.At(3, () => world.Cluster.Network.BandwidthLimiter.SetLimit(node.Id, bytesPerSecond));
+        world.At(3, () => world.SetLinkBytesPerSecond(bytesPerSecond));
         world.Run();
 
         Assert.All(locks, static held => Assert.True(held.IsHeld));
@@ -126,10 +123,8 @@ public sealed class AdmissionPropertyTests
         AdmissionWorld world = new(members: 3);
         byte[] value = new byte[valueBytes];
         new Random(1).NextBytes(value);
-        world.Cluster.Network.BandwidthLimiter.QueueMicrosMax = long.MaxValue;
-        LockHandle[] locks = [.. world.AllStores.Select((store, index) => world.Await(store.Locks.AcquireAsync($"lock/{index}")))];
-        foreach (SimulatedNode node in world.Cluster.Nodes)
-            world.Cluster.Network.BandwidthLimiter.SetLimit(node.Id, bytesPerSecond);
+        LockHandle[] locks = world.AcquireLockOnEachMember();
+        world.SetLinkBytesPerSecond(bytesPerSecond);
         world.Repeat(perSecond / 10.0, until: 3, Put);
         world.At(3, () => world.SetLinkDelaySeconds(0.115));
         world.At(3, () => world.Repeat(perSecond, until: 16, Put));
@@ -180,7 +175,7 @@ public sealed class AdmissionPropertyTests
         world.Run();
 
         AdmissionWorld.Call[] lateCalls = [.. world.Calls.Where(static call => call.StartedAt > 18)];
-        Assert.Equal(0, lateCalls.Count(static call => call.Task.Exception?.InnerException is RaftKvException { Outcome: WriteOutcome.Unknown }));
+        Assert.Equal(0, lateCalls.Count(static call => call.Failure is { Outcome: WriteOutcome.Unknown }));
         Assert.Contains(lateCalls, static call => call.HasSucceeded);
     }
 
@@ -190,13 +185,10 @@ public sealed class AdmissionPropertyTests
     public void A_light_load_is_not_refused_during_a_stall_that_outlasts_the_timeout(string writer)
     {
         const double StallEndsAt = 14.5;
-        AdmissionWorld world = new();
-        world.Repeat(1, until: 18, number => StartWrite(world, writer, number, number, new byte[10], default));
-        world.Stall(from: 1.5, seconds: StallEndsAt - 1.5);
-        world.Run();
+        AdmissionWorld world = RunThroughStall(writer, perSecond: 1, until: 18, StallEndsAt);
 
         Assert.Contains(world.Calls, static call => !call.HasSucceeded);
-        Assert.DoesNotContain(world.Calls, static call => call.Task.Exception?.InnerException is RaftKvException { Error: RaftKvError.Busy });
+        Assert.DoesNotContain(world.Calls, static call => call.Failure is { Error: RaftKvError.Busy });
         Assert.DoesNotContain(world.Calls, static call => call.StartedAt + AdmissionWorld.TimeoutSeconds > StallEndsAt && !call.HasSucceeded);
     }
 
@@ -205,10 +197,7 @@ public sealed class AdmissionPropertyTests
     public void A_stall_that_outlasts_the_timeout_does_not_shorten_the_wait(string writer)
     {
         const double StallEndsAt = 14.5;
-        AdmissionWorld world = new();
-        world.Repeat(100, until: 15, number => StartWrite(world, writer, number, number, new byte[10], default));
-        world.Stall(from: 1.5, seconds: StallEndsAt - 1.5);
-        world.Run();
+        AdmissionWorld world = RunThroughStall(writer, perSecond: 100, until: 15, StallEndsAt);
 
         Assert.InRange(StallEndsAt - world.Calls.Last(static call => !call.HasSucceeded).StartedAt, 3.8, AdmissionWorld.TimeoutSeconds);
     }
@@ -225,8 +214,8 @@ public sealed class AdmissionPropertyTests
         world.Repeat(80, until: 6, number => world.Track(world.Object.ExecuteAsync(new CommandLog.Append(number, PaddingBytes: 12_000))));
         world.Run();
 
-        Assert.Contains(world.Calls, static call => call.Task.Exception?.InnerException is RaftKvException { Error: RaftKvError.Busy });
-        Assert.DoesNotContain(world.Calls, static call => call.Task.Exception?.InnerException is RaftKvException { Outcome: WriteOutcome.Unknown });
+        Assert.Contains(world.Calls, static call => call.Failure is { Error: RaftKvError.Busy });
+        Assert.DoesNotContain(world.Calls, static call => call.Failure is { Outcome: WriteOutcome.Unknown });
     }
 
     [Long]
@@ -276,6 +265,15 @@ public sealed class AdmissionPropertyTests
         limited.AssertAllSucceeded($"{load}");
         double ratio = limited.MedianSeconds(load.SettledAt) / unlimited.MedianSeconds(load.SettledAt);
         Assert.True(ratio <= 1.5, $"The median is {ratio:0.00} times as long. {load}");
+    }
+
+    private static AdmissionWorld RunThroughStall(string writer, double perSecond, double until, double stallEndsAt)
+    {
+        AdmissionWorld world = new();
+        world.Repeat(perSecond, until, number => StartWrite(world, writer, number, number, new byte[10], default));
+        world.Stall(from: 1.5, seconds: stallEndsAt - 1.5);
+        world.Run();
+        return world;
     }
 
     private static AdmissionWorld.Call StartWrite(AdmissionWorld world, string writer, int number, int key, byte[]? value, CancellationToken token)

@@ -77,6 +77,16 @@ internal sealed class AdmissionWorld
     public void SetLinkDelaySeconds(double seconds) =>
         Cluster.Network.Faults = new() { DelayMicrosMin = (int)(seconds * 1e6), DelayMicrosMax = (int)(seconds * 1e6) };
 
+    /// <summary>Limits the bandwidth of each connection between members. Like TCP, a connection then drops nothing.</summary>
+    public void SetLinkBytesPerSecond(long bytesPerSecond)
+    {
+        Cluster.Network.BandwidthLimiter.QueueMicrosMax = long.MaxValue;
+        foreach (SimulatedNode node in Cluster.Nodes)
+            Cluster.Network.BandwidthLimiter.SetLimit(node.Id, bytesPerSecond);
+    }
+
+    public LockHandle[] AcquireLockOnEachMember() => [.. AllStores.Select((store, index) => Await(store.Locks.AcquireAsync($"lock/{index}")))];
+
     public void Stall(double from, double seconds)
     {
         At(from, () => Node.Conditions.DiskHangs = true);
@@ -196,6 +206,8 @@ internal sealed class AdmissionWorld
         public double Seconds { get; set; }
 
         public bool HasSucceeded => Task.IsCompletedSuccessfully;
+
+        public RaftKvException? Failure => Task.Exception?.InnerException as RaftKvException;
     }
 
     private sealed class ClientScheduler(SimulatedCluster cluster) : SimulatedScheduler(new SplittableRandom(1))

@@ -97,7 +97,7 @@ public sealed class SlowMomentTests
         AdmissionWorld.Call put = world.Track(world.Store.PutAsync("key", "value"));
         world.Run();
 
-        RaftKvException error = Assert.IsType<RaftKvException>(put.Task.Exception?.InnerException);
+        RaftKvException error = Assert.IsType<RaftKvException>(put.Failure);
         Assert.Equal((RaftKvError.NoLeader, WriteOutcome.Unknown), (error.Error, error.Outcome));
         Assert.EndsWith("An earlier attempt may still be applied.", error.Message, StringComparison.Ordinal);
     }
@@ -150,7 +150,7 @@ public sealed class SlowMomentTests
         _world.Run();
 
         Assert.Equal(3000, _world.Calls.Count(
-            static call => call.Task.Exception?.InnerException is RaftKvException { Error: RaftKvError.LeaseNotFound }));
+            static call => call.Failure is { Error: RaftKvError.LeaseNotFound }));
         Assert.InRange(_world.Seconds, 0, 1.4);
     }
 
