@@ -165,6 +165,17 @@ public sealed class GatewayTests
         Assert.Equal("etcdserver: too many operations in txn request", refusal.Status.Detail);
     }
 
+    [Theory, InlineData(false), InlineData(true)]
+    public void Parsing_a_large_put_allocates_no_more_than_its_request_has_reserved(bool isBinary)
+    {
+        byte[] value = isBinary ? Incompressible.Bytes(1 << 20) : Encoding.ASCII.GetBytes(Incompressible.Text(1 << 20));
+        byte[] json = Encoding.ASCII.GetBytes($$"""{"key":"aw==","value":"{{Convert.ToBase64String(value)}}"}""");
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        Wire.PutRequest put = Gateway.GatewayJsonSerializer.Deserialize<Wire.PutRequest>(json);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, Memory.RequestMemoryLimiter.MemoryPerJsonByte * json.Length);
+        Assert.True(put.Value.Span.SequenceEqual(value));
+    }
+
     [Theory]
     [InlineData("raftkv")]
     [InlineData("etcd", Traits = ["Category", "External"])]

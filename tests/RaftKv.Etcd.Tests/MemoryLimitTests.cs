@@ -60,11 +60,13 @@ public sealed class MemoryLimitTests : IAsyncLifetime
         AssertSound();
     }
 
-    [Fact]
-    public async Task Concurrent_large_JSON_puts_stay_within_the_memory_limit()
+    // Only the base64 of binary data has characters that a JSON writer may escape.
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Concurrent_large_JSON_puts_stay_within_the_memory_limit(bool isBinary)
     {
+        string value = isBinary ? Large.ToBase64() : Seat.Base64(Incompressible.Text(Megabyte));
         await Task.WhenAll(Enumerable.Range(0, 40).Select(i => Until.True(
-            async () => (await _seat.PutAsync($"k{i}", Megabyte))["code"] is not { } code || (int)code switch
+            async () => (await PutJsonAsync($"k{i}", value))["code"] is not { } code || (int)code switch
             {
                 (int)StatusCode.ResourceExhausted => false,
                 _ => throw new InvalidOperationException(code.Parent!.ToString()),
@@ -166,6 +168,9 @@ public sealed class MemoryLimitTests : IAsyncLifetime
             return false;
         }
     }
+
+    private Task<JsonNode> PutJsonAsync(string key, string base64Value) =>
+        _seat.CallAsync("kv/put", $$"""{"key":"{{Seat.Base64(key)}}","value":"{{base64Value}}"}""");
 
     private GrpcChannel Connect()
     {

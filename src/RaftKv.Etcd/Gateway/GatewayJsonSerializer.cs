@@ -1,4 +1,6 @@
+using System.Buffers;
 using System.Text;
+using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Google.Protobuf;
@@ -13,8 +15,14 @@ namespace RaftKv.Etcd.Gateway;
 /// </summary>
 internal static class GatewayJsonSerializer
 {
+    // The writer asks for room for the worst case of each token.
+    private const int WriterSlackBytes = 256;
+
     private static readonly JsonParser Parser = new(JsonParser.Settings.Default.WithIgnoreUnknownFields(true));
     private static readonly JsonFormatter Formatter = new(JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));
+
+    // The default encoder escapes the '+' of base64, in a buffer twelve times as large as the text. Only the parser reads this output.
+    private static readonly JsonWriterOptions ParserInputOptions = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     /// <summary>Reads one message.</summary>
     /// <exception cref="RpcException">The message is malformed. The status has the details.</exception>
@@ -28,7 +36,7 @@ internal static class GatewayJsonSerializer
             if (node is not JsonObject fields)
                 throw CreateMalformedJsonError("expected an object");
             AdaptFieldsForProtobufParser(fields, message.Descriptor);
-            return Parser.Parse<T>(fields.ToJsonString());
+            return ParseAdaptedFields<T>(fields, json.Length);
         }
         catch (Exception e) when (e is JsonException or InvalidProtocolBufferException or FormatException or ArgumentException
             or InvalidOperationException or OverflowException)
@@ -60,6 +68,16 @@ internal static class GatewayJsonSerializer
     }
 
     public static RpcException CreateMalformedJsonError(string reason) => new(new Status(StatusCode.InvalidArgument, $"malformed JSON: {reason}"));
+
+    // ToJsonString would rent its buffer from the shared pool, which keeps one for each thread after the request has released its reservation.
+    private static T ParseAdaptedFields<T>(JsonObject fields, int originalBytes) where T : IMessage<T>, new()
+    {
+        ArrayBufferWriter<byte> buffer = new(originalBytes + WriterSlackBytes);
+        using (Utf8JsonWriter writer = new(buffer, ParserInputOptions))
+            fields.WriteTo(writer);
+        using StreamReader reader = new(new MemoryStream(buffer.WrittenSpan.ToArray()));
+        return Parser.Parse<T>(reader);
+    }
 
     // A parsed object takes a hundred times the memory of its text, so an oversized transaction is rejected before parsing. The limit allows two
     // objects per operation in each of a transaction's three lists.
@@ -112,6 +130,9 @@ internal static class GatewayJsonSerializer
         string text = scalar.GetValue<string>();
         if (field.FieldType == FieldType.Bytes)
         {
+            // Most values need no conversion, which would copy them three times.
+            if (IsStandardBase64(text))
+                return;
             string standardBase64 = text.Replace('-', '+').Replace('_', '/').TrimEnd('=');
             replace(JsonValue.Create(standardBase64.PadRight((standardBase64.Length + 3) / 4 * 4, '=')));
         }
@@ -120,4 +141,7 @@ internal static class GatewayJsonSerializer
             throw CreateMalformedJsonError($"unknown value \"{text}\" for enum {field.EnumType.FullName}");
         }
     }
+
+    private static bool IsStandardBase64(ReadOnlySpan<char> text) =>
+        text.Length % 4 == 0 && !text.ContainsAny('-', '_') && !text.EndsWith("====");
 }

@@ -23,12 +23,13 @@ namespace RaftKv.Etcd.Memory;
 /// </remarks>
 internal sealed class RequestMemoryLimiter
 {
+    /// <summary>The memory that a JSON request reserves for each of its bytes. Parsing makes several UTF-16 copies.</summary>
+    public const int MemoryPerJsonByte = 12;
+
     private const int GrpcHeaderBytes = 5;
 
-    // A request takes four times its size in memory: in the connection's buffers, as a message, as a command, and as garbage. JSON adds several
-    // UTF-16 copies.
+    // A request takes four times its size in memory: in the connection's buffers, as a message, as a command, and as garbage.
     private const int MemoryPerGrpcByte = 4;
-    private const int MemoryPerJsonByte = 12;
 
     // The fixed overhead of a call in Kestrel, gRPC and the store.
     private const int CallOverheadBytes = 8 * 1024;
