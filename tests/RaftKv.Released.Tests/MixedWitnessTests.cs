@@ -11,9 +11,11 @@ public sealed class MixedWitnessTests
 {
     private const int Witness = 2;
 
+    // e8dde254 is the last release whose witnesses vote before they have caught up.
     [Theory, External]
     [InlineData("d5c63cea", false)]
     [InlineData("d5c63cea", true)]
+    [InlineData("e8dde254", true)]
     [InlineData(null, true)]
     public async Task Each_full_member_serves_with_the_witness_while_the_other_is_stopped(string? commit, bool isWitnessReleased)
     {

@@ -22,8 +22,10 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
     private long _watched;
 
     // If this build has a newer machine format than the release, the upgrade also activates it while the clients write.
+    // e8dde254 is the last release that neither records nor compares origins.
     [Theory, External]
     [InlineData("d5c63cea")]
+    [InlineData("e8dde254")]
     [InlineData(null)]
     public async Task A_rolling_upgrade_loses_no_acknowledged_write_and_leaves_the_members_identical(string? commit)
     {

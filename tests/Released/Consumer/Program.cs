@@ -16,3 +16,4 @@ await TenantUse.RunAsync(Path.Combine(directory, "tenants"));
 await ArchiveUse.RunAsync(Path.Combine(directory, "archive"));
 await RecoveryUse.RunAsync(Path.Combine(directory, "recovery"));
 await NodeUse.RunAsync(Path.Combine(directory, "node"));
+await ReadinessUse.RunAsync(Path.Combine(directory, "readiness"));
