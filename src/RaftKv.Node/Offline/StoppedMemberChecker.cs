@@ -76,7 +76,13 @@ internal sealed class StoppedMemberChecker
 
         IReadOnlyList<GroupId> storedGroups = WalGroupIdMapper.ListStoredGroups(log.Log);
         StartPlan plan = new(storedGroups.Count == 0 ? StartAction.Bootstrap : StartAction.Resume);
-        foreach (GroupId group in storedGroups.Union(StateFileLocator.ListGroups(_root)).DefaultIfEmpty())
+        GroupId[] sharingGroups = [.. WalGroupIdMapper.FindSharedIds(log.Log).SelectMany(static sharing => sharing).Intersect(storedGroups)];
+        foreach (GroupId group in sharingGroups)
+        {
+            LogDefects.Add($"Group {group} {SharedLogSeparator.Defect}. The next start sets that data aside, and the other members resend theirs.");
+            plan = plan.Then(new StartPlan(StartAction.Repair, StartReason.LostLog));
+        }
+        foreach (GroupId group in storedGroups.Union(StateFileLocator.ListGroups(_root)).DefaultIfEmpty().Except(sharingGroups))
         {
             EntryStore entries = new(log.Log, group, Configuration.Empty);
             if (log.Facts.Log == LogCondition.Present && entries.Repair.Damage.IsDoubtful)

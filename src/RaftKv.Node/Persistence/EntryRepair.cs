@@ -240,7 +240,7 @@ public sealed class EntryRepair
             NeedsStateRebuild = _groupLog.State.NeedsStateRebuild || format is null,
             RebuildsSinceLastMatch = _groupLog.State.RebuildsSinceLastMatch,
         };
-        _groupLog.RedirectToWalGroup(WalGroupIdMapper.FindUnusedReservedId(_groupLog.Log), newState);
+        _groupLog.RedirectToWalGroup(WalGroupIdAllocator.Allocate(_groupLog.Log), newState);
         return damagedFileCopies;
     }
 }

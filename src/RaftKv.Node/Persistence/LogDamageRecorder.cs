@@ -10,8 +10,9 @@ namespace RaftKv.Node.Persistence;
 /// </summary>
 internal static class LogDamageRecorder
 {
-    // The state of this pseudo-group is an 8-byte number, and 1 byte that is 1 if the previous log was quarantined (renamed).
-    private const long MarkerWalGroupId = long.MaxValue;
+    /// <summary>The state of this pseudo-group is an 8-byte number, and 1 byte that is 1 if the previous log was quarantined (renamed).</summary>
+    public const long MarkerWalGroupId = long.MaxValue;
+
     private const int MarkerBytes = 9;
 
     /// <summary>Marks the groups that may have lost an unknown amount of data, and records whether a whole group may have been lost.</summary>

@@ -13,34 +13,52 @@ internal static class WalGroupIdMapper
     /// <summary>The first reserved number. Group IDs are smaller.</summary>
     public const long FirstReservedId = 1L << 62;
 
-    /// <summary>Returns an unused reserved number.</summary>
-    public static long FindUnusedReservedId(WriteAheadLog log)
-    {
-        IReadOnlyList<long> usedIds = log.Groups;
-        long walGroupId = FirstReservedId;
-        while (usedIds.Contains(walGroupId))
-            walGroupId++;
-        return walGroupId;
-    }
+    /// <summary>Returns the number under which the log stores the group with an ID.</summary>
+    public static long Resolve(WriteAheadLog log, long groupId) =>
+        PersistedGroupState.Decode(log.State(groupId).Span) is { MovedToWalGroupId: not 0 } redirectState ? redirectState.MovedToWalGroupId : groupId;
 
     /// <summary>Returns the groups in a log, except forgotten ones, in ascending order.</summary>
     public static IReadOnlyList<GroupId> ListStoredGroups(WriteAheadLog log) =>
-    [
-        .. log.Groups.Where(walGroupId => walGroupId < FirstReservedId && !log.State(walGroupId).IsEmpty && !IsForgotten(log, walGroupId))
-            .Select(walGroupId => new GroupId(walGroupId)),
-    ];
+        [.. ListGroups(log).Where(group => !log.State(group.Value).IsEmpty && !IsForgotten(log, group))];
 
     /// <summary>Returns the group that uses a number, or null if the log under that number was discarded.</summary>
     public static GroupId? FindOwningGroup(WriteAheadLog log, long walGroupId)
     {
-        foreach (long id in walGroupId < FirstReservedId ? [walGroupId] : log.Groups.Where(static id => id < FirstReservedId))
+        foreach (GroupId group in walGroupId < FirstReservedId ? [new GroupId(walGroupId)] : ListGroups(log))
         {
-            if ((PersistedGroupState.Decode(log.State(id).Span) is { MovedToWalGroupId: not 0 } redirectState
-                ? redirectState.MovedToWalGroupId
-                : id) == walGroupId)
-                return new GroupId(id);
+            if (Resolve(log, group.Value) == walGroupId)
+                return group;
         }
         return null;
+    }
+
+    /// <summary>Returns the numbers to which several groups redirect, each with those groups.</summary>
+    public static List<IGrouping<long, GroupId>> FindSharedIds(WriteAheadLog log) =>
+        [.. ListGroups(log).GroupBy(group => Resolve(log, group.Value)).Where(static groups => groups.Count() > 1)];
+
+    /// <summary>Whether a group has been forgotten, and has stored nothing since.</summary>
+    public static bool IsForgotten(WriteAheadLog log, GroupId group) =>
+        PersistedGroupState.Decode(log.State(group.Value).Span) is { MovedToWalGroupId: not 0, NeedsStateRebuild: false } redirectState
+        && PersistedGroupState.Decode(log.State(redirectState.MovedToWalGroupId).Span)
+            is { LogBasePosition.Index.Value: 0, MayHaveLostData: false, PendingInstall: null } state
+        && state.BaseConfiguration.Members() is []
+        && log.LastIndex(redirectState.MovedToWalGroupId) < log.FirstIndex(redirectState.MovedToWalGroupId);
+
+    /// <summary>Stages an empty log without a term or a vote for a group, under a new number.</summary>
+    /// <param name="log">The log.</param>
+    /// <param name="group">The group.</param>
+    /// <param name="incarnationEpoch">A random, nonzero number.</param>
+    /// <param name="hadData">
+    /// Whether the group had data. Its state is then untrusted, in case the application keeps it elsewhere. The same flag on the redirect keeps the
+    /// group among the stored ones, so that the application starts it again.
+    /// </param>
+    /// <param name="batch">Receives the states.</param>
+    public static void StageEmptyLog(WriteAheadLog log, GroupId group, long incarnationEpoch, bool hadData, WalBatch batch)
+    {
+        long walGroupId = WalGroupIdAllocator.Allocate(log);
+        PersistedGroupState emptyState = new(default, LogPosition.Zero, Configuration.Empty) { NeedsStateRebuild = hadData };
+        batch.SetState(walGroupId, (emptyState with { LogIncarnationEpoch = incarnationEpoch }).Encode());
+        batch.SetState(group.Value, (emptyState with { MovedToWalGroupId = walGroupId }).Encode());
     }
 
     /// <summary>Forgets a group that is not running. The log releases its entries and keeps a tombstone.</summary>
@@ -53,7 +71,7 @@ internal static class WalGroupIdMapper
     /// <exception cref="Storage.StorageException">The log cannot be written.</exception>
     public static void ForgetGroup(WriteAheadLog log, GroupId group, long incarnationEpoch)
     {
-        if (!log.State(group.Value).IsEmpty && !IsForgotten(log, group.Value))
+        if (!log.State(group.Value).IsEmpty && !IsForgotten(log, group))
             new EntryStore(log, group, Configuration.Empty).Repair.BeginAnew(incarnationEpoch, LogPosition.Zero);
     }
 
@@ -80,10 +98,6 @@ internal static class WalGroupIdMapper
             log.Release(walGroupId, log.LastIndex(walGroupId));
     }
 
-    private static bool IsForgotten(WriteAheadLog log, long walGroupId) =>
-        PersistedGroupState.Decode(log.State(walGroupId).Span) is { MovedToWalGroupId: not 0 } redirectState
-        && PersistedGroupState.Decode(
-            log.State(redirectState.MovedToWalGroupId).Span) is { LogBasePosition.Index.Value: 0, MayHaveLostData: false } state
-        && state.BaseConfiguration.Members() is []
-        && log.LastIndex(redirectState.MovedToWalGroupId) < log.FirstIndex(redirectState.MovedToWalGroupId);
+    private static IEnumerable<GroupId> ListGroups(WriteAheadLog log) =>
+        log.Groups.Where(static id => id < FirstReservedId).Select(static id => new GroupId(id));
 }

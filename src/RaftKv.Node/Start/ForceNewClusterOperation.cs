@@ -58,7 +58,8 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
             log.Groups.Where(id => id < WalGroupIdMapper.FirstReservedId && !log.State(id).IsEmpty).Select(static id => new GroupId(id));
         if (LogDamageRecorder.WasPreviousLogQuarantined(log))
             groups = groups.Union(StateFileLocator.ListGroups(directory.Root)).DefaultIfEmpty();
-        return [.. groups.OrderBy(static group => group.Value).Select(group => InspectGroup(group, readAppliedPosition))];
+        HashSet<GroupId> sharingGroups = [.. WalGroupIdMapper.FindSharedIds(log).SelectMany(static sharing => sharing)];
+        return [.. groups.OrderBy(static group => group.Value).Select(group => InspectGroup(group, sharingGroups, readAppliedPosition))];
     }
 
     /// <summary>Writes the next identity and completes the move.</summary>
@@ -76,12 +77,15 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
 
     private static bool IsRaiseMarker(string name) => name.StartsWith(RaiseMarkerPrefix, StringComparison.Ordinal);
 
-    private GroupInspection InspectGroup(GroupId group, Func<GroupId, IStorageDirectory, LogPosition>? readAppliedPosition)
+    private GroupInspection InspectGroup(
+        GroupId group, HashSet<GroupId> sharingGroups, Func<GroupId, IStorageDirectory, LogPosition>? readAppliedPosition)
     {
         EntryStore store = new(log, group, Configuration.Empty);
         GroupInspection Skip(string reason) => new(group, store, new RaftRestore { Configuration = store.Configuration }, reason);
         if (store.IsFresh)
             return Skip($"{UnfinishedRepairs.LostLog}. {OtherSourceAdvice.TrimEnd('.')}");
+        if (sharingGroups.Contains(group))
+            return Skip($"{SharedLogSeparator.Defect}. {OtherSourceAdvice.TrimEnd('.')}");
         // A witness is not inspected further, because it has no state machine to query.
         bool isWitness = store.Configuration.IsWitness(self) || (store.LatestConfiguration.IsWitness(self) && !store.Replacement.IsInstalling);
         if (store.Repair.Damage.IsDoubtful || (isWitness && !store.Repair.Damage.IsNone))

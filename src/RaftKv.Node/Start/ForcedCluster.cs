@@ -20,7 +20,7 @@ public sealed class ForcedCluster
     public required IReadOnlyList<ForcedGroup> Groups { get; init; }
 
     /// <summary>
-    /// The groups that cannot continue here, in ascending order. The member does not belong to them, is a witness, or has lost their log.
+    /// The groups that cannot continue here, in ascending order. The member does not belong to them, is a witness, or has no log of them.
     /// </summary>
     public required IReadOnlyList<GroupId> GroupsLeft { get; init; }
 

@@ -43,13 +43,17 @@ public static class MachineFiles
         {
             store.Replacement.Distrust();
             using (IStorageDirectory stateFolder = directory())
-            {
-                foreach (IStorageDirectory folder in StateFolderTree.Walk(stateFolder))
-                    Quarantine(folder);
-            }
+                SetAside(stateFolder);
             setAside(damage);
             return Open(directory(), open);
         }
+    }
+
+    /// <summary>Renames all files in a state machine's folder and its subfolders, durably.</summary>
+    internal static void SetAside(IStorageDirectory stateFolder)
+    {
+        foreach (IStorageDirectory folder in StateFolderTree.Walk(stateFolder))
+            Quarantine(folder);
     }
 
     private static IStateMachine Open(IStorageDirectory stateFolder, Func<IStorageDirectory, IStateMachine> open)

@@ -116,12 +116,20 @@ internal static class MemberStarter
         WalOptions logOptions = new() { KeepWhatFollowsDamage = true, SegmentBytes = options.LogSegmentBytes, SpareSegmentsMax = 1 };
         logOptions = options.TestHooks?.Intercept(logOptions) ?? logOptions;
         directory.RelocateLog(identity, logOptions);
-        long openId = options.TestHooks?.LogOpenId ?? Scheduler.FromTimeProvider(options.TimeProvider).NextRandom();
+        Scheduler scheduler = Scheduler.FromTimeProvider(options.TimeProvider);
+        long openId = options.TestHooks?.LogOpenId ?? scheduler.NextRandom();
         (WriteAheadLog log, Exception? unreadable) = directory.OpenLog(logOptions, StartFactReader.CountOtherMembers(options, identity), openId);
         openedResources.Push(log);
         if (log.Groups.Count == 0 && !directory.Root.Exists(LostLogGuard.MarkerFileName))
             OriginMarkers.CreateDefault(directory.Root);
         LostLogGuard.RecordLogCreated(directory.Root);
+        foreach ((GroupId group, string logCopy) in SharedLogSeparator.Separate(log, directory, scheduler.NextRandom))
+        {
+            NodeLog.DamageReported(
+                GuardedLogger.Create(options.LoggerFactory, NodeLog.LoggerCategory), options.NodeId, group, $"the group {SharedLogSeparator.Defect}",
+                $"Its files were renamed to *{MachineFiles.AsideSuffix}, and the log was copied to {logCopy}. Start the group with JoinGroupAsync, "
+                + "and its other members resend the data. If this host is not a member, call ForgetGroupAsync.");
+        }
         HostRuntime host = new(options, directory, identity.DeriveRaftIncarnation(log.Identity), log, listener, additionalListeners)
         {
             StartPlan = unreadable is null ? plan : new StartPlan(StartAction.Repair, StartReason.UnreadableLog),

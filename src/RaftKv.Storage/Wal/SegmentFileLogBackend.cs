@@ -11,6 +11,9 @@ internal sealed class SegmentFileLogBackend : ILogBackend
     private readonly GroupCommitQueue _queue;
     private readonly WalOptions _options;
     private readonly SegmentFileManager _fileManager;
+
+    // Concurrent copies of a damaged segment would write the same temporary file.
+    private readonly Lock _copyLock = new();
     private volatile bool _disposed;
     private bool _hasSubmitted;
 
@@ -206,8 +209,11 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         _fileManager.DeleteSegmentsOutside(_state.FirstRetainedSegment, CurrentSegmentSequence + 1);
     }
 
-    public IReadOnlyList<string> CopyDamagedSegments() =>
-        [.. RecoveryReport.Damage.Select(damage => damage.File).Distinct().Select(_fileManager.CopyDamagedFile).OfType<string>()];
+    public IReadOnlyList<string> CopyDamagedSegments()
+    {
+        using (Uninterruptible.Enter(_copyLock))
+            return [.. RecoveryReport.Damage.Select(damage => damage.File).Distinct().Select(_fileManager.CopyDamagedFile).OfType<string>()];
+    }
 
     public IReadOnlyList<string> DeleteDamagedSegments() => _fileManager.DeleteDamagedCopies();
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using RaftKv.Raft;
@@ -9,19 +10,16 @@ namespace RaftKv.Node.Tests.Support;
 internal sealed class HostCluster : IAsyncDisposable
 {
     private readonly Dictionary<NodeId, EndPoint> _members = [];
+    private readonly List<ReservedPort> _formerPorts = [];
     private readonly SortedList<long, ReservedPort> _ports = [];
     private readonly SortedList<long, NodeHost> _hosts = [];
-    private readonly Dictionary<(long Host, long Group), ListMachine> _machines = [];
+    private readonly ConcurrentDictionary<(long Host, long Group), ListMachine> _machines = [];
     private readonly TemporaryFolder _directory = new();
 
     public HostCluster(int hosts)
     {
-        for (int i = 1; i <= hosts; i++)
-        {
-            ReservedPort port = new();
-            _ports.Add(i, port);
-            _members.Add(new NodeId(i), port.Address);
-        }
+        for (int host = 1; host <= hosts; host++)
+            AssignNewAddress(host);
     }
 
     /// <summary>Idle ticks after which groups quiesce, or 0 for never.</summary>
@@ -42,6 +40,18 @@ internal sealed class HostCluster : IAsyncDisposable
     public RaftNode Node(long host, long group) => _hosts[host].Find(new GroupId(group))!;
 
     public ListMachine Machine(long host, long group) => _machines[(host, group)];
+
+    public EndPoint AddressOf(long host) => _ports[host].Address;
+
+    public string DirectoryOf(long host) => Path.Combine(_directory.Path, $"host{host}");
+
+    /// <summary>Adds or moves a host in the settings. A running host keeps the settings with which it has started.</summary>
+    public void AssignNewAddress(long host)
+    {
+        if (_ports.TryGetValue(host, out ReservedPort? formerPort))
+            _formerPorts.Add(formerPort);
+        _members[new NodeId(host)] = (_ports[host] = new ReservedPort()).Address;
+    }
 
     public async Task StartHostAsync(long host, IStorageDirectory? storage = null) =>
         _hosts[host] = await NodeHost.OpenAsync(Options(host, storage, _ports[host].Bind()));
@@ -82,10 +92,10 @@ internal sealed class HostCluster : IAsyncDisposable
     {
         NodeId = new NodeId(host),
         ClusterId = ClusterId,
-        DataDirectory = storage is null ? Path.Combine(_directory.Path, $"host{host}") : null,
+        DataDirectory = storage is null ? DirectoryOf(host) : null,
         Storage = storage,
         ListenSocket = socket,
-        Members = _members,
+        Members = _members.ToDictionary(),
         TickInterval = TimeSpan.FromMilliseconds(10),
         RequestTimeout = Until.WaitLimit,
         PendingProposalsMax = 500,
@@ -99,7 +109,7 @@ internal sealed class HostCluster : IAsyncDisposable
     {
         foreach (NodeHost host in _hosts.Values)
             await host.DisposeAsync();
-        foreach (ReservedPort port in _ports.Values)
+        foreach (ReservedPort port in _ports.Values.Concat(_formerPorts))
             port.Dispose();
         _directory.Dispose();
     }
