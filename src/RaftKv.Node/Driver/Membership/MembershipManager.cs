@@ -34,6 +34,9 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
 
     // The configuration at that entry, unless the entry dates from before the start. It may turn out later to be a former cluster's.
     private Configuration? _admittingConfiguration;
+
+    // Whether that configuration records this disk. If not, the member may be replaying the removal of an earlier disk, and has been added again.
+    private bool _isAdmittedWithThisDisk = context.Options.AdmittedAt is { } admittedAt && RecordsDisk(context, admittedAt);
     private (LogIndex Commit, LogIndex Index, Role Role) _lastCheckedRaftState;
     private bool _hasReportedNotAdmitted;
 
@@ -101,6 +104,7 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         {
             _admittedAtIndex = core.Commit;
             _admittingConfiguration = core.ConfigurationAt(core.Commit);
+            _isAdmittedWithThisDisk = RecordsDisk(context, core.Commit);
         }
         foreach (MembershipInput request in _pendingChanges)
             AdvanceRequest(request, core);
@@ -108,9 +112,9 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         return true;
     }
 
-    /// <summary>Whether the current configuration is committed and removes this member.</summary>
+    /// <summary>Whether the current configuration is committed and removes this member with its current disk.</summary>
     public bool IsSelfRemoved(LogIndex commitIndex) =>
-        IsConfigurationCommitted(commitIndex) && IsSelfRemovedBy(_configurationIndex, Configuration);
+        _isAdmittedWithThisDisk && IsConfigurationCommitted(commitIndex) && IsSelfRemovedBy(_configurationIndex, Configuration);
 
     /// <summary>Whether the configuration committed at an index removes this member, which was admitted earlier.</summary>
     public bool IsSelfRemovedBy(LogIndex index, Configuration committedConfiguration) =>
@@ -128,7 +132,8 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         if (announcement.Index < _configurationIndex || (announcement.Index == _configurationIndex && !announcement.IsCommitted))
             QueueAnnouncement(from);
         bool isRemoved = announcement.IsCommittedWithout(_options.Self) && IsSelfRemovedBy(announcement.Index, announcement.Configuration)
-            && (announcement.Index > _configurationIndex || !Configuration.IsMember(_options.Self));
+            && (announcement.Index > _configurationIndex || !Configuration.IsMember(_options.Self))
+            && (_isAdmittedWithThisDisk || context.Core.Leader == NodeId.None);
         if (!isRemoved)
             return false;
         foreach (MembershipInput request in _pendingChanges)
@@ -171,7 +176,9 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         // _lastCheckedRaftState.
         if (_pendingChanges.Count > 0)
             _lastCheckedRaftState = default;
-        SendAnnouncements(nowTick, core.Leader, IsConfigurationCommitted(core.Commit), transport);
+        // A member that doubts its removal states its list as uncommitted, so that members with the same list respond too.
+        bool isCommitted = IsConfigurationCommitted(core.Commit) && !IsSelfRemovedBy(_configurationIndex, Configuration);
+        SendAnnouncements(nowTick, core.Leader, isCommitted, transport);
     }
 
     /// <summary>Queries the members if there is no leader, and sends the configuration to nodes whose view is outdated.</summary>
@@ -201,6 +208,9 @@ internal sealed class MembershipManager(DriverContext context, RaftStatus initia
         }
         _pendingChanges.Clear();
     }
+
+    private static bool RecordsDisk(DriverContext context, LogIndex index) =>
+        context.Core.ConfigurationAt(index).IncarnationOf(context.Options.Self) == context.Options.Incarnation;
 
     private bool IsChangeCommitted(MembershipInput request, RaftCore core) =>
         IsConfigurationCommitted(core.Commit) && request.Change.IsInEffect(Configuration, initialStatus.Formats.Max);
