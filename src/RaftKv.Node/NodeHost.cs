@@ -17,12 +17,9 @@ namespace RaftKv.Node;
 /// <remarks>A group that stops or faults does not affect the others. If the log cannot be written, the host and all its groups fault.</remarks>
 public sealed class NodeHost : IAsyncDisposable
 {
-    private readonly RaftNodeOptions _options;
     private readonly HostRuntime _runtime;
+    private readonly HostGroupTable _groups;
     private readonly Lock _lock = new();
-
-    // Null while a group is being opened.
-    private readonly Dictionary<GroupId, RaftNode?> _groups = [];
     private readonly TaskCompletionSource<RaftKvException?> _stopCompletion = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // Operations that open or forget groups. They use the directory, so the host stays open until they finish.
@@ -31,41 +28,24 @@ public sealed class NodeHost : IAsyncDisposable
 
     private NodeHost(RaftNodeOptions options, HostRuntime runtime)
     {
-        _options = options;
         _runtime = runtime;
+        _groups = new HostGroupTable(runtime, options);
     }
 
     /// <summary>The host's ID, which is also its member ID in each group.</summary>
-    public NodeId NodeId => _options.NodeId;
+    public NodeId NodeId => _runtime.Options.NodeId;
 
     /// <summary>The address that the host listens on, or null if it opened no socket.</summary>
     public IPEndPoint? ListenEndPoint => _runtime.ListenEndPoint;
 
     /// <summary>The groups that are running on this host, in no particular order.</summary>
-    public IReadOnlyList<RaftNode> Groups
-    {
-        get
-        {
-            lock (_lock)
-                return [.. _groups.Values.OfType<RaftNode>().Where(node => !node.Stopped.ToLibrary().IsCompleted)];
-        }
-    }
+    public IReadOnlyList<RaftNode> Groups => _groups.Running;
 
     /// <summary>
     /// The groups that have data in the log, whether they run or not, in ascending order. A group that does not run keeps its entries
     /// until it runs again or you call <see cref="ForgetGroupAsync"/>.
     /// </summary>
-    public IReadOnlyList<GroupId> StoredGroups
-    {
-        get
-        {
-            lock (_lock)
-            {
-                RequireOpen();
-                return WalGroupIdMapper.ListStoredGroups(_runtime.Log);
-            }
-        }
-    }
+    public IReadOnlyList<GroupId> StoredGroups => _groups.Stored;
 
     /// <summary>Completes when the host has stopped. The result is null if it was disposed, and otherwise the error that stopped it.</summary>
     public Task<RaftKvException?> Stopped => _stopCompletion.Task;
@@ -81,11 +61,14 @@ public sealed class NodeHost : IAsyncDisposable
     {
         NodeOptionsValidator.ThrowIfInvalid(options);
         if (options.UsesDiscovery)
-            throw InvalidOptionsError("Peers and PeerSource work only for a node with one group. A NodeHost needs Members.");
+        {
+            throw new RaftKvException("Peers and PeerSource work only for a node with one group. A NodeHost needs Members.", WriteOutcome.NotApplied)
+            { Error = RaftKvError.InvalidOptions };
+        }
         cancellationToken.ThrowIfCancellationRequested();
         HostRuntime runtime = await DedicatedThreadContext.RunOnNewThreadAsync(
             "RaftKv opening", () => StorageExceptionTranslator.Run(() => MemberStarter.OpenHost(options))).InPlace();
-        runtime.EnableSharedLogCompaction();
+        runtime.PrepareForManyGroups();
         runtime.Start();
         NodeHost host = new(options, runtime);
         _ = runtime.WorkThreads.RunAsync(host.CloseWhenFaultedAsync);
@@ -93,47 +76,82 @@ public sealed class NodeHost : IAsyncDisposable
     }
 
     /// <summary>Returns a group that is running on this host, or null.</summary>
-    public RaftNode? Find(GroupId group)
-    {
-        lock (_lock)
-            return _groups.GetValueOrDefault(group) is { Stopped.IsCompleted: false } node ? node : null;
-    }
+    public RaftNode? Find(GroupId group) => _groups.Find(group);
 
-    /// <summary>Starts a group with an existing state machine, which is in memory or has its own storage.</summary>
+    /// <summary>Creates or resumes a group with an existing state machine, which is in memory or has its own storage.</summary>
     /// <param name="group">The group's ID. A group that ran here before continues from the log.</param>
-    /// <param name="members">The initial members, including this host, or empty for all hosts. Used only if the group is new.</param>
+    /// <param name="members">
+    /// The initial members, including this host, or empty for all hosts in <see cref="RaftNodeOptions.Members"/>. You can also name a host that a
+    /// running group has as a member. A stored group keeps its own members. If it has never changed them, and lacks half of this list or more, it
+    /// does not start.
+    /// </param>
     /// <param name="machine">The state machine. The caller disposes of it after the group.</param>
     /// <param name="cancellationToken">Cancels starting.</param>
     /// <returns>The group's node. Disposing of it stops only this group.</returns>
+    /// <remarks>
+    /// Call it only for a group's initial members. Hosts that lack the group bootstrap it, even if it exists on other hosts. To add a replica or to
+    /// restart one, call <see cref="JoinGroupAsync(GroupId, IStateMachine, CancellationToken)"/>. A host that has
+    /// <see cref="ForgetGroupAsync">forgotten</see> the group never bootstraps it again, so a new group needs a new ID.
+    /// </remarks>
     /// <exception cref="RaftKvException">The group cannot start; see the message. Other groups are not affected.</exception>
     public Task<RaftNode> StartGroupAsync(
         GroupId group, IReadOnlyCollection<NodeId> members, IStateMachine machine, CancellationToken cancellationToken = default)
     {
-        ArgumentNullException.ThrowIfNull(machine);
-        return OpenGroupAsync(
-            group, members, machine is InMemoryStateMachine ? _runtime.CreateStateMachineFactory(group, _ => machine) : _ => machine,
-            cancellationToken);
+        Func<EntryStore, IStateMachine> factory = CreateFactory(group, machine);
+        return OpenGroupAsync(group, () => _groups.PrepareStart(group, members, factory), cancellationToken);
     }
 
-    /// <summary>Starts a group with a state machine that keeps its files in the host's directory.</summary>
+    /// <summary>Creates or resumes a group with a state machine that keeps its files in the host's directory.</summary>
     /// <param name="group">The group's ID. A group that ran here before continues from the log.</param>
-    /// <param name="members">The initial members, including this host, or empty for all hosts. Used only if the group is new.</param>
+    /// <param name="members">
+    /// <inheritdoc cref="StartGroupAsync(GroupId, IReadOnlyCollection{NodeId}, IStateMachine, CancellationToken)" path="/param[@name='members']"/>
+    /// </param>
     /// <param name="openMachine">
     /// Opens the state machine in its directory: <c>store</c> for group 0, and <c>groups/N</c> for group N. The caller disposes of it after the
     /// group, even if starting fails. If it throws <see cref="StorageCorruptException"/> and the state can be rebuilt, the damaged files are renamed
     /// and it is called again; see <see cref="MachineFiles"/>.
     /// </param>
     /// <param name="cancellationToken">Cancels starting.</param>
-    /// <returns>The group's node. Disposing of it stops only this group.</returns>
-    /// <exception cref="RaftKvException">The group cannot start; see the message. Other groups are not affected.</exception>
+    /// <inheritdoc cref="StartGroupAsync(GroupId, IReadOnlyCollection{NodeId}, IStateMachine, CancellationToken)"/>
     public Task<RaftNode> StartGroupAsync(
         GroupId group,
         IReadOnlyCollection<NodeId> members,
         Func<IStorageDirectory, IStateMachine> openMachine,
         CancellationToken cancellationToken = default)
     {
-        ArgumentNullException.ThrowIfNull(openMachine);
-        return OpenGroupAsync(group, members, _runtime.CreateStateMachineFactory(group, openMachine), cancellationToken);
+        Func<EntryStore, IStateMachine> factory = CreateFactory(group, openMachine);
+        return OpenGroupAsync(group, () => _groups.PrepareStart(group, members, factory), cancellationToken);
+    }
+
+    /// <summary>Resumes a stored group, or starts an empty replica of a group that exists on other hosts. It never bootstraps a group.</summary>
+    /// <param name="group">The group's ID.</param>
+    /// <param name="machine">The state machine, which is in memory or has its own storage. The caller disposes of it after the group.</param>
+    /// <param name="cancellationToken">Cancels starting.</param>
+    /// <returns>The group's node. Disposing of it stops only this group.</returns>
+    /// <remarks>
+    /// The call does not wait for a leader. An empty replica serves once a member has added this host with <see cref="ClusterMembers.AddAsync"/>.
+    /// Until it has received data, <see cref="StoredGroups"/> does not list it.
+    /// </remarks>
+    /// <exception cref="RaftKvException">The group cannot start; see the message. Other groups are not affected.</exception>
+    public Task<RaftNode> JoinGroupAsync(GroupId group, IStateMachine machine, CancellationToken cancellationToken = default)
+    {
+        Func<EntryStore, IStateMachine> factory = CreateFactory(group, machine);
+        return OpenGroupAsync(group, () => _groups.PrepareJoin(group, factory), cancellationToken);
+    }
+
+    /// <summary>Resumes or joins a group with a state machine that keeps its files in the host's directory. It never bootstraps a group.</summary>
+    /// <param name="group">The group's ID.</param>
+    /// <param name="openMachine">
+    /// Opens the state machine in its directory, as for
+    /// <see cref="StartGroupAsync(GroupId, IReadOnlyCollection{NodeId}, Func{IStorageDirectory, IStateMachine}, CancellationToken)"/>.
+    /// </param>
+    /// <param name="cancellationToken">Cancels starting.</param>
+    /// <inheritdoc cref="JoinGroupAsync(GroupId, IStateMachine, CancellationToken)"/>
+    public Task<RaftNode> JoinGroupAsync(
+        GroupId group, Func<IStorageDirectory, IStateMachine> openMachine, CancellationToken cancellationToken = default)
+    {
+        Func<EntryStore, IStateMachine> factory = CreateFactory(group, openMachine);
+        return OpenGroupAsync(group, () => _groups.PrepareJoin(group, factory), cancellationToken);
     }
 
     /// <summary>
@@ -142,135 +160,83 @@ public sealed class NodeHost : IAsyncDisposable
     /// </summary>
     /// <param name="group">A group that is not running here. Nothing happens if the host has no data of it.</param>
     /// <param name="cancellationToken">Cancels the call before it begins.</param>
+    /// <remarks>
+    /// The host remembers the ID. It can join the group again, but never bootstraps it, because a host that has missed the deletion could return with
+    /// the old data. So a group that all of its hosts have forgotten starts without ever getting a leader. Give a new group a new ID.
+    /// </remarks>
     /// <exception cref="RaftKvException">The group is running, or the deletion failed. Repeating the call completes it.</exception>
     [AsyncMethodBuilder(typeof(ApplicationTaskBuilder))]
     public async Task ForgetGroupAsync(GroupId group, CancellationToken cancellationToken = default)
     {
-        InitialConfigurationFactory.RequireValidGroupId(group);
-        ReserveGroupId(group, "is running on this host; stop it before you call ForgetGroupAsync");
-        bool ForgetGroup() => StorageExceptionTranslator.Run(() =>
+        Action forget = _groups.PrepareForget(group);
+        await RunOnOwnThreadAsync(group, () =>
         {
-            _runtime.DeleteGroup(group);
+            forget();
             return true;
-        });
+        }, cancellationToken).InPlace();
+    }
+
+    /// <summary>Stops all groups in parallel, as <see cref="RaftNode.DisposeAsync"/> does, and closes connections and files.</summary>
+    public ValueTask DisposeAsync() => new ValueTask(BeginClosing(error: null)).ToApplication();
+
+    private Func<EntryStore, IStateMachine> CreateFactory(GroupId group, IStateMachine machine)
+    {
+        ArgumentNullException.ThrowIfNull(machine);
+        return machine is InMemoryStateMachine ? _runtime.CreateStateMachineFactory(group, _ => machine) : _ => machine;
+    }
+
+    private Func<EntryStore, IStateMachine> CreateFactory(GroupId group, Func<IStorageDirectory, IStateMachine> openMachine)
+    {
+        ArgumentNullException.ThrowIfNull(openMachine);
+        return _runtime.CreateStateMachineFactory(group, openMachine);
+    }
+
+    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
+    private async Task<RaftNode> OpenGroupAsync(GroupId group, Func<Func<RaftNode>> prepare, CancellationToken cancellationToken)
+    {
+        RaftNode node = await RunOnOwnThreadAsync(group, prepare(), cancellationToken).InPlace();
+        await node.Runtime.ConfirmStartAsync(cancellationToken).InPlace();
+        return node;
+    }
+
+    // Runs the blocking step of an operation, and tracks it so that closing waits for it.
+    private async Task<T> RunOnOwnThreadAsync<T>(GroupId group, Func<T> step, CancellationToken cancellationToken)
+    {
+        Task<T> task;
+        lock (_lock)
+        {
+            if (cancellationToken.IsCancellationRequested || _disposeTask is not null)
+            {
+                _groups.CancelReservation(group);
+                cancellationToken.ThrowIfCancellationRequested();
+                throw NodeErrorFactory.Stopped();
+            }
+            _inFlightTasks.Add(task = DedicatedThreadContext.RunOnNewThreadAsync("RaftKv opening", step));
+        }
         try
         {
-            await RunTrackedOperationAsync(ForgetGroup, cancellationToken).InPlace();
+            return await task.InPlace();
         }
         finally
         {
             lock (_lock)
-                _groups.Remove(group);
+                _inFlightTasks.Remove(task);
         }
     }
 
-    /// <summary>Stops all groups in parallel, as <see cref="RaftNode.DisposeAsync"/> does, and closes connections and files.</summary>
-    public ValueTask DisposeAsync()
-    {
-        lock (_lock)
-            _disposeTask ??= _runtime.WorkThreads.RunAsync(() => CloseAsync(null));
-        return new ValueTask(_disposeTask).ToApplication();
-    }
+    private async Task CloseWhenFaultedAsync() => await BeginClosing(await _runtime.WhenFaulted.OnExecutor()).OnExecutor();
 
-    [AsyncMethodBuilder(typeof(ApplicationTaskBuilder<>))]
-    private async Task<RaftNode> OpenGroupAsync(
-        GroupId group, IReadOnlyCollection<NodeId> members, Func<EntryStore, IStateMachine> openMachine, CancellationToken cancellationToken)
-    {
-        NodeId[] initialMembers = InitialConfigurationFactory.ResolveMembers(group, members, _options);
-        ReserveGroupId(group, "is already running on this host");
-        GroupRuntime Open() =>
-            StorageExceptionTranslator.Run(() => MemberStarter.OpenGroup(_runtime, group, initialMembers, _options, openMachine, ownsHost: false))
-                .RequireSupportedLogFormat();
-        try
-        {
-            GroupRuntime runtime = await RunTrackedOperationAsync(Open, cancellationToken).InPlace();
-            RaftNode node = new(_options, runtime);
-            RegisterGroup(group, node);
-            runtime.Start();
-            await runtime.ConfirmStartAsync(cancellationToken).InPlace();
-            _ = ReleaseWhenStoppedAsync(group, node);
-            return node;
-        }
-        catch
-        {
-            lock (_lock)
-                _groups.Remove(group);
-            throw;
-        }
-    }
-
-    private void ReserveGroupId(GroupId group, string alreadyRunningText)
+    private Task BeginClosing(RaftKvException? error)
     {
         lock (_lock)
         {
-            RequireOpen();
-            if (_groups.TryGetValue(group, out RaftNode? node) && node?.Stopped.IsCompleted != true)
-                throw InvalidOptionsError($"Group {group} {alreadyRunningText}.");
-            if (node is { AreLogWritesDone: false })
-                throw PendingWritesError(group);
-            _groups[group] = null;
+            (RaftNode[] runningNodes, Task[] inFlightTasks) = (_groups.Close(), [.. _inFlightTasks]);
+            return _disposeTask ??= _runtime.WorkThreads.RunAsync(() => CloseAsync(runningNodes, inFlightTasks, error));
         }
     }
 
-    // Starts an operation that uses the directory, and tracks it so that closing waits for it.
-    private Task<T> RunTrackedOperationAsync<T>(Func<T> action, CancellationToken cancellationToken)
+    private async Task CloseAsync(RaftNode[] runningNodes, Task[] inFlightTasks, RaftKvException? error)
     {
-        cancellationToken.ThrowIfCancellationRequested();
-        lock (_lock)
-        {
-            RequireOpen();
-            _inFlightTasks.RemoveWhere(static task => task.IsCompleted);
-            Task<T> task = DedicatedThreadContext.RunOnNewThreadAsync("RaftKv opening", action);
-            _inFlightTasks.Add(task);
-            return task;
-        }
-    }
-
-    // Registers a group, unless the host was closed while the group was opening. Nothing would stop the group in that case.
-    private void RegisterGroup(GroupId group, RaftNode node)
-    {
-        lock (_lock)
-        {
-            RequireOpen();
-            _groups[group] = node;
-        }
-    }
-
-    // Lets a stopped group and its state be collected. It stays registered if the host must still report its pending writes or failed disposal.
-    private async Task ReleaseWhenStoppedAsync(GroupId group, RaftNode node)
-    {
-        AmbientContext.Clear();
-        await node.Stopped.InPlace();
-        Task disposal = node.DisposeAsync().AsTaskInPlace();
-        await disposal.WhenEnded().InPlace();
-        lock (_lock)
-        {
-            _inFlightTasks.RemoveWhere(static task => task.IsCompleted);
-            if (disposal.Exception is null && node.AreLogWritesDone && _groups.GetValueOrDefault(group) == node)
-                _groups.Remove(group);
-        }
-    }
-
-    private void RequireOpen()
-    {
-        if (_disposeTask is not null)
-            throw NodeErrorFactory.Stopped();
-    }
-
-    private async Task CloseWhenFaultedAsync()
-    {
-        RaftKvException error = await _runtime.WhenFaulted.OnExecutor();
-        lock (_lock)
-            _disposeTask ??= _runtime.WorkThreads.RunAsync(() => CloseAsync(error));
-        await _disposeTask.OnExecutor();
-    }
-
-    private async Task CloseAsync(RaftKvException? error)
-    {
-        RaftNode[] runningNodes;
-        Task[] inFlightTasks;
-        lock (_lock)
-            (runningNodes, inFlightTasks) = ([.. _groups.Values.OfType<RaftNode>()], [.. _inFlightTasks]);
         try
         {
             await Task.WhenAll(runningNodes.Select(node => node.DisposeAsync().AsTaskInPlace())).OnExecutor();
@@ -284,14 +250,4 @@ public sealed class NodeHost : IAsyncDisposable
             _stopCompletion.TrySetResult(error);
         }
     }
-
-    // The error for a stopped group whose writes still wait for disk space. A queued vote or acknowledgement is sent once there is space. A new run
-    // of the group would not know of it, and could contradict it.
-    private static RaftKvException PendingWritesError(GroupId group) => new(
-        $"The disk still has no space for the writes that group {group} had pending when it stopped. Free some space and try again.",
-        WriteOutcome.NotApplied)
-    { Error = RaftKvError.NoSpace };
-
-    private static RaftKvException InvalidOptionsError(string message) =>
-        new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
 }

@@ -28,8 +28,8 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
         _runtime = runtime;
         _stopped = runtime.StatusPublisher.Stopped.ToApplication();
         _closingSignal = new ClosingSignal(_stopped, () => runtime.StatusPublisher.Stopped.IsCompleted);
-        Members = new ClusterMembers(
-            () => Status.Raft, new MembershipChangeRouter(runtime, runtime.Host.Transport, runtime.Host.Clock, options).ChangeAsync);
+        MembershipChangeRouter router = new(runtime, runtime.Host.Transport, runtime.Host.Peers, runtime.Host.Clock, options);
+        Members = new ClusterMembers(() => Status.Raft, router.ChangeAsync);
     }
 
     /// <summary>This member's ID.</summary>
@@ -69,8 +69,7 @@ public sealed class RaftNode : IRaftNode, ILocalRaftNode, IAsyncDisposable
     /// </summary>
     public Task Recovered => _runtime.WhenRecovered;
 
-    /// <inheritdoc cref="GroupRuntime.AreLogWritesDone"/>
-    internal bool AreLogWritesDone => _runtime.AreLogWritesDone;
+    internal GroupRuntime Runtime => _runtime;
 
     bool ILocalRaftNode.IsConfiguredInitialMember => _runtime.IsConfiguredInitialMember;
 

@@ -127,7 +127,8 @@ public sealed class RaftNodeOptions
     /// <value>Default empty: this node is the only member. Give all members the same IDs.</value>
     /// <remarks>
     /// This list bootstraps the cluster. Afterwards, the members that are recorded in the data directory apply, with the changes made through
-    /// <see cref="RaftNode.Members"/>. An address from this list is used only if none is recorded.
+    /// <see cref="RaftNode.Members"/>. An address from this list is used only if none is recorded. A <see cref="NodeHost"/> also tries
+    /// it if the recorded ones fail.
     /// <para>
     /// Keep the list unchanged until you first add or remove a member; after that it is ignored. If at least half of the listed members are not
     /// recorded, the start fails with <see cref="RaftKvError.WrongDirectory"/>, because they could bootstrap a second cluster. That happens if each

@@ -74,6 +74,8 @@ public sealed class MutantTests
     {
         if (Catalog.ScenarioOf(mutant, seed) is { } text)
             return Scenario.Parse(text);
+        if (mutant.Name.StartsWith("Placement", StringComparison.Ordinal))
+            return PlacementScenarios.Draw(seed);
         if (mutant.Name.StartsWith("Peers", StringComparison.Ordinal))
             return StoreSimulation.IsOrderly(seed) ? StoreSimulation.Draw(seed) : null;
         if (mutant.Name.StartsWith("Regrown", StringComparison.Ordinal))

@@ -132,7 +132,8 @@ internal static class RareCombinations
         ProgressScenarioGenerator.Generate(seed, new KeyValueWorkload(), random, hasWitness: random.Chance(0.3), build);
 
     // The faults are rare, so that they seldom keep the combination from taking effect.
-    private static Scenario DrawShortFaults(ulong seed, SplittableRandom random, int memberCount, IEnumerable<string> faults, int? build = null)
+    public static Scenario DrawShortFaults(
+        ulong seed, SplittableRandom random, int memberCount, IEnumerable<string> faults, int? build = null, double faultShare = 0.2)
     {
         KeyValueWorkload workload = new();
         return workload.ExtendScenario(ScenarioGenerator.Generate(seed, workload, new SwarmOptions
@@ -142,7 +143,7 @@ internal static class RareCombinations
             ActionsPerSecond = 10 + random.Next(20),
             Build = build ?? SimulatedBuildCatalog.FirstBuild + random.Next(SimulatedBuildCatalog.LastBuild),
             AttestationTicks = random.Chance(0.5) ? 0 : 1 + random.Next(40),
-            FaultsPerSecond = faults.Where(_ => random.Chance(0.2)).ToDictionary(static fault => fault, static _ => 0.2),
+            FaultsPerSecond = faults.Where(_ => random.Chance(faultShare)).ToDictionary(static fault => fault, static _ => 0.2),
         }));
     }
 

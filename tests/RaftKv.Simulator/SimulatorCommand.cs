@@ -16,7 +16,7 @@ internal static class SimulatorCommand
         Option<SeedRange?> seeds = new("--seeds") { Description = "Seeds FROM..TO, both included; default 1..100.", CustomParser = ParseSeeds };
         Option<FileInfo?> scenario = new("--scenario") { Description = "A scenario file in place of seeds." };
         Option<string?> combination = new("--combination") { Description = "Gives every seed a combination that few seeds have otherwise." };
-        combination.AcceptOnlyFromAmong(["forced", "throws", "floods", "floods-alone", .. RareCombinations.Names]);
+        combination.AcceptOnlyFromAmong(["forced", "throws", "floods", "floods-alone", "placement", .. RareCombinations.Names]);
         Option<bool> trace = new("--trace") { Description = "Prints a line for every change of a member's state." };
         Option<bool> twice = new("--twice") { Description = "Runs each seed twice and demands the same trace hash." };
         Option<bool> shrink = new("--shrink") { Description = "Prints the shortest failing story that is found." };

@@ -32,6 +32,9 @@ public static class StoreSimulation
     // The share of the plain scenarios that are replaced by floods without other faults.
     private const double FloodsAloneShare = 0.04;
 
+    // The share of the remaining plain scenarios that are replaced by PlacementScenarios.
+    private const double PlacementShare = 0.08;
+
     // The share of the other scenarios that get floods, if their checks allow overload.
     private const double FloodShare = 0.08;
 
@@ -74,6 +77,8 @@ public static class StoreSimulation
         bool isPlain = !IsLong(seed) && !IsOrderly(seed) && !Kinds.Append(PatternKind).Any(kind => HasWorkload(scenario, kind.Name));
         if (isPlain && random.Fork("floods alone").Chance(FloodsAloneShare))
             return FloodScenarios.DrawAlone(seed);
+        if (isPlain && !ForcesCluster(seed) && random.Fork("placement").Chance(PlacementShare))
+            return PlacementScenarios.Draw(seed);
         scenario = isPlain && random.Chance(CombinationShare)
             ? RareCombinations.Draw(seed, RareCombinations.Names[random.Next(RareCombinations.Names.Length)])
             : DrawSettings(scenario);
@@ -84,13 +89,15 @@ public static class StoreSimulation
 
     /// <summary>
     /// Returns a seed's scenario for one of the <see cref="RareCombinations"/>, for <c>forced</c> with a forced new cluster, for <c>throws</c>
-    /// with application code that throws, or for <c>floods</c> and <c>floods-alone</c> with <see cref="FloodScenarios"/>.
+    /// with application code that throws, for <c>placement</c> with <see cref="PlacementScenarios"/>,
+    /// or for <c>floods</c> and <c>floods-alone</c> with <see cref="FloodScenarios"/>.
     /// </summary>
     internal static Scenario DrawCombination(ulong seed, string name) => name switch
     {
         "forced" => AddForcedCluster(DrawSettings(DrawFaultsAndWorkloads(seed))),
         "throws" => ApplicationFaultScenarios.Add(DrawWithoutThrows(seed), isForced: true),
         "floods" => FloodScenarios.Add(DrawSettings(DrawFaultsAndWorkloads(seed))),
+        "placement" => PlacementScenarios.Draw(seed),
         "floods-alone" => FloodScenarios.DrawAlone(seed),
         _ => RareCombinations.Draw(seed, name),
     };

@@ -65,12 +65,21 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents c
             _noLeaderReason = context.Options.AppendOutageDescription(NoLeaderMessage);
         ElectionStallReason = DescribeMissingNetworkSettings(membership.Configuration)
             ?? membership.DuplicateBootstrapGuard.BootstrapBlockedReason
-            ?? (_catchUpTracker.IsLeaderElectionOverdue ? membership.WipedVoters.DescribeQuorumLoss(membership.Configuration) : null)
+            ?? DescribeForgottenGroup(membership.Configuration)
+            ?? DescribeQuorumLoss(membership)
             ?? DescribeFullLog();
         if (ElectionStallReason is not null && ElectionStallReason != _loggedStallReason
             && _catchUpTracker.LeaderlessTicks >= StallLogDelayElectionTimeouts * context.Options.ElectionTicks)
             context.Observer.Stalled(_loggedStallReason = ElectionStallReason);
     }
+
+    private string? DescribeForgottenGroup(Configuration configuration) => context.Options.Connections.WasForgotten && configuration.Voters.IsEmpty
+        ? NodeErrorFactory.DescribeForgottenGroup(context.Options.Self, context.Options.Group)
+        : null;
+
+    private string? DescribeQuorumLoss(MembershipManager membership) => _catchUpTracker.IsLeaderElectionOverdue
+        ? membership.WipedVoters.DescribeQuorumLoss(membership.Configuration, context.Options.Connections.SharesHost)
+        : null;
 
     private string? DescribeFullLog() => context.Options.DiskSpace.GetLogFullReason?.Invoke() is { } reason
         ? $"The disk has no space for the log, so this member cannot vote or become the leader. Free disk space. {reason}"

@@ -20,6 +20,11 @@ internal static class NodeErrorFactory
         "move the data directory aside and keep it. If the other members have a quorum, start the member with an empty directory, and they will "
         + "resend the data. Otherwise restore a backup. " + SalvageAdvice;
 
+    /// <summary>Replaces <see cref="ReplaceDirectoryAdvice"/> for one group of a host, whose directory also holds the other groups.</summary>
+    public const string ReplaceGroupAdvice =
+        "copy the data directory, but leave it in place for the other groups. If this group's other members have a quorum, call ForgetGroupAsync "
+        + "and JoinGroupAsync, and they will resend the data.";
+
     public const string SalvageAdvice = "Without a backup, raftkv salvage recovers what is readable of a key-value store and its log.";
 
     public static RaftKvException Stopped() =>
@@ -74,11 +79,16 @@ internal static class NodeErrorFactory
     public static RaftKvException RejectedByWitness() => new(WitnessErrorText.Message, WriteOutcome.NotApplied) { Error = RaftKvError.Witness };
 
     /// <summary>What to do if no leader appears that could readmit a member.</summary>
-    public static string DescribeStalledRepair(NodeId node) =>
+    public static string DescribeStalledRepair(NodeId node, bool sharesHost) =>
         $"Member {node} has lost all or part of its log, and waits for a leader that the other voters elect without it. Start them. If they are no "
         + "quorum, as in a cluster of two voters, stop this member and replace its log's folder with the current, intact one. Damaged files "
         + "are kept in that folder, possibly as *.damaged. If the log is lost permanently, restore a backup, or "
-        + QuorumLossDiagnosis.RecoveryAdvice("an intact voter");
+        + QuorumLossDiagnosis.RecoveryAdvice("an intact voter", sharesHost);
+
+    /// <summary>Why a group that this host has forgotten has no leader.</summary>
+    public static string DescribeForgottenGroup(NodeId node, GroupId group) =>
+        $"Host {node} has forgotten group {group}, and waits until a leader of that group adds it. It never bootstraps the group again, because "
+        + "another host could return with the old data. If the group was deleted on all hosts, use a new group ID.";
 
     public static RaftKvException RepairingLog(string? stallReason) => new(
         stallReason ?? "The member's log is damaged and is being repaired from the other members. Send requests to another member meanwhile.",

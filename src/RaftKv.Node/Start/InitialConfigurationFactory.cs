@@ -12,15 +12,17 @@ internal static class InitialConfigurationFactory
     /// <param name="group">The group.</param>
     /// <param name="members">The members specified for the group, or empty for all hosts.</param>
     /// <param name="options">The host's options.</param>
+    /// <param name="findAddress">Returns a host's address, or null if the host is unknown.</param>
     /// <exception cref="RaftKvException">The group's ID or members are invalid for this host.</exception>
-    public static NodeId[] ResolveMembers(GroupId group, IReadOnlyCollection<NodeId> members, RaftNodeOptions options)
+    public static NodeId[] ResolveMembers(
+        GroupId group, IReadOnlyCollection<NodeId> members, RaftNodeOptions options, Func<NodeId, EndPoint?> findAddress)
     {
         ArgumentNullException.ThrowIfNull(members);
         RequireValidGroupId(group);
         NodeId[] initialMembers = members.Count > 0 ? [.. members.Distinct()] : options.ConfiguredMembersOrSelf();
         foreach (NodeId member in initialMembers)
         {
-            if (member != options.NodeId && !options.Members.ContainsKey(member))
+            if (member != options.NodeId && findAddress(member) is null)
                 throw InvalidOptionsError($"Member {member} of group {group} is not a host of the cluster.");
         }
         return initialMembers.Contains(options.NodeId)
@@ -42,8 +44,8 @@ internal static class InitialConfigurationFactory
     /// </summary>
     public static Configuration Create(FoundedGroup group, RaftNodeOptions options)
     {
-        NodeId[] members = ResolveMembers(group.Group, group.Members, options);
-        Configuration allVotersConfiguration = Create(members, options);
+        NodeId[] members = ResolveMembers(group.Group, group.Members, options, options.Members.GetValueOrDefault);
+        Configuration allVotersConfiguration = Create(members, options, options.Members.GetValueOrDefault);
         LogFormat firstFormat = options.SupportedLogFormats.Min with { Machine = group.MachineFormat ?? options.SupportedLogFormats.Min.Machine };
         return group.Follows is null && group.Learners.Count == 0 && group.MachineFormat is null
             ? allVotersConfiguration
@@ -54,13 +56,13 @@ internal static class InitialConfigurationFactory
                 format: group.Follows is null ? firstFormat : options.SupportedLogFormats.Max);
     }
 
-    /// <summary>Returns a configuration of the given members with their configured addresses.</summary>
-    public static Configuration Create(NodeId[] members, RaftNodeOptions options)
+    /// <summary>Returns a configuration of the given members with their addresses.</summary>
+    public static Configuration Create(NodeId[] members, RaftNodeOptions options, Func<NodeId, EndPoint?> findAddress)
     {
         List<MemberAddress> addresses = [];
         foreach (NodeId member in members)
         {
-            if (options.Members.TryGetValue(member, out EndPoint? address))
+            if (findAddress(member) is { } address)
                 addresses.Add(new MemberAddress(member, MemberEndPoint.Format(address)));
         }
         return new Configuration(members, addresses: [.. addresses], format: options.SupportedLogFormats.Min);

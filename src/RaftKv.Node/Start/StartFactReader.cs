@@ -54,14 +54,19 @@ internal static class StartFactReader
     /// <summary>Returns the facts about a group, except those that need the network.</summary>
     /// <param name="log">The group's part of the log.</param>
     /// <param name="recorded">The members that it records, or null.</param>
-    /// <param name="configured">The group's configured members.</param>
+    /// <param name="configured">The group's configured members, or null if the caller joins or resumes the group.</param>
     /// <param name="options">The member's settings.</param>
     /// <param name="hostIncarnation">The process's incarnation.</param>
     /// <param name="unknownMembers">The configured members that are not among the unchanged initial members.</param>
     public static GroupFacts ReadGroup(
-        EntryStore log, PersistedMembership? recorded, NodeId[] configured, RaftNodeOptions options, long hostIncarnation,
+        EntryStore log, PersistedMembership? recorded, NodeId[]? configured, RaftNodeOptions options, long hostIncarnation,
         out NodeId[] unknownMembers)
     {
+        if (configured is null)
+        {
+            unknownMembers = [];
+            return new GroupFacts(MemberSetting.Joins, IsInLog: !log.IsFresh, ReplacesLostLog: false, WasAlwaysAlone: false, UnknownShare.None);
+        }
         // After a disk replacement, the member may have installed an old snapshot that lists only the initial members.
         NodeId[]? initialMembers = recorded is { HasUnchangedMembers: true } && options.AutomaticVoterCount == 0
             && recorded.LatestConfiguration.Admits(options.NodeId, log.Incarnation(hostIncarnation))

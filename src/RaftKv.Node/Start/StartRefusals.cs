@@ -30,9 +30,20 @@ internal static class StartRefusals
     public static RaftKvException ForLog(StartReason reason, IStorageDirectory root, IStorageDirectory logFolder) => RaftGroupLog.DamagedLogError(
         reason == StartReason.LostIdentity ? DirectoryErrors.DescribeLostIdentity(root.Path) : LostLogGuard.DescribeLoss(root, logFolder));
 
-    public static RaftKvException ForGroup(StartReason reason, Configuration recorded, NodeId[] unknownMembers, RaftNodeOptions options)
+    public static RaftKvException ForGroup(
+        StartReason reason, Configuration recorded, NodeId[] unknownMembers, RaftNodeOptions options, GroupId? hostedGroup)
     {
         string directory = options.DataDirectory ?? options.Storage!.Path;
+        if (hostedGroup is { } group)
+        {
+            string conflict = reason == StartReason.BootstrappedAlone
+                ? "the host is set to join an existing cluster"
+                : $"the call also names {MemberListFormatter.Format(unknownMembers)}, which would bootstrap a second group. An empty list names all "
+                    + "hosts in Members";
+            return DirectoryErrors.WrongDirectory(
+                $"The directory {directory} holds group {group}, which was bootstrapped with {MemberListFormatter.Format(recorded.Members())}, but "
+                + $"{conflict}. To resume the group, call JoinGroupAsync instead of StartGroupAsync. To add hosts, call ClusterMembers.AddAsync.");
+        }
         if (reason == StartReason.BootstrappedAlone)
         {
             return DirectoryErrors.WrongDirectory(

@@ -7,7 +7,7 @@ internal enum MemberSetting
     Alone,
     Listed,
 
-    /// <summary><c>JoinsExisting</c> or <c>JoinThrough</c>.</summary>
+    /// <summary><c>JoinsExisting</c>, <c>JoinThrough</c> or <c>JoinGroupAsync</c>.</summary>
     Joins,
 
     /// <summary><c>Peers</c> or <c>PeerSource</c>.</summary>
@@ -34,7 +34,7 @@ internal enum UnknownShare
 /// <param name="Setting">How the settings name the members.</param>
 /// <param name="IsInLog">Whether the log has anything of the group.</param>
 /// <param name="ReplacesLostLog">Whether the log replaces one that may have held the group.</param>
-/// <param name="WasAlwaysAlone">Whether the group has never had another member. False with automatic membership.</param>
+/// <param name="WasAlwaysAlone">Whether the group has never had another member. False with automatic membership and <c>JoinGroupAsync</c>.</param>
 /// <param name="Unknown">None once the members have changed, because the settings may then list the initial members or any later ones.</param>
 /// <param name="CanBeDialed">Whether the member runs only this group, at an address that others may know.</param>
 /// <param name="IsSecondCluster">Whether the member runs only this group, and has the file <c>second-cluster</c>.</param>

@@ -187,6 +187,8 @@ public sealed class TcpTransport : ITransport, IHostTransport, IMembershipForwar
                 bool isUnchanged = currentSenders.TryGetValue(peer, out PeerSender? sender) && sender.PeerAddress.Equals(address);
                 newSenders.Add(
                     peer, isUnchanged ? sender! : CreateSender(peer, address, sender?.InboundConnections ?? new InboundConnectionTracker()));
+                if (!isUnchanged && sender is not null)
+                    newSenders[peer].ContinueOutageOf(sender);
             }
             _senders = newSenders;
             _sendQueueLimiter.SetPeerCount(newSenders.Count);

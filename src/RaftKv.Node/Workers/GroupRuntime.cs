@@ -75,6 +75,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         {
             GetErasedThroughIndex = () => _logEraser.ReleaseThroughIndex,
             Store = storeMachine,
+            SharesHost = !ownsHost,
         };
         _driverRunner = new GroupDriverRunner(
             _driverFactory.CreateDriver, _machineRunner.ScheduleOrReturnApplyWork, StatusPublisher, () => Admission.WaitingCount, leaseClock,
@@ -294,9 +295,7 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         _host.Discovery?.Stop();
         _host.Loop.RemoveGroup(Id, _driverRunner);
         _host.RemoveGroup(this);
-        // This calls the transport, which may be what has failed.
-        UnhandledErrorReporter.RunEach(() => _host.Peers.RemoveGroup(Id));
-        _host.IdentityTracker.RemoveGroup(Id);
+        _host.RemoveMembersOf(Id);
         await _host.LogWriteWorker.DrainAsync(_logSink, out _logWritesDoneTask).OnExecutor();
         try
         {

@@ -212,9 +212,12 @@ internal sealed class HostRuntime : IHostMetricsSource
         _directory.DeleteStateMachineFiles(group, includesSubfolders: true);
     }
 
-    /// <summary>Prepares the log for several groups. Call it before <see cref="Start"/>.</summary>
-    public void EnableSharedLogCompaction() =>
+    /// <summary>Prepares the log and the peers for several groups. Call it before <see cref="Start"/>.</summary>
+    public void PrepareForManyGroups()
+    {
         LogCompactor = new SharedLogCompactor(Log, LogWriteWorker, Options.LogSegmentBytes, Services, FindGroup);
+        Peers.TryConfiguredAddressesToo();
+    }
 
     /// <summary>Starts the transport, the loop and the clock. Idempotent.</summary>
     public void Start()
@@ -253,6 +256,14 @@ internal sealed class HostRuntime : IHostMetricsSource
         // not grow with the cluster.
         if (Discovery is not null)
             Transport.SetAlwaysConnectedPeers(configuration.IsVoter(_self) ? [.. configuration.Members().Where(configuration.IsVoter)] : []);
+    }
+
+    /// <summary>Undoes <see cref="OnConfigurationChanged"/> for a group that has stopped, or has failed to open.</summary>
+    public void RemoveMembersOf(GroupId group)
+    {
+        // This calls the transport, which may be what has failed.
+        UnhandledErrorReporter.RunEach(() => Peers.RemoveGroup(group));
+        IdentityTracker.RemoveGroup(group);
     }
 
     public void AddGroup(IHostedGroup group)
@@ -314,6 +325,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     {
         Loop.PostTick();
         Transport.Tick();
+        Peers.Tick();
         Discovery?.Tick();
         LogCompactor?.QueueCompactionIfLogChanged();
         StateMachineReadThreads.AddThreadIfBlocked();
@@ -358,7 +370,11 @@ internal sealed class HostRuntime : IHostMetricsSource
     private IHostTransport OpenTransport(RaftNodeOptions options, Socket? listener, List<Socket> additionalListeners)
     {
         Action<NodeId, EndPoint> onNonPeerConnected = Discovery is { } discovery ? discovery.OnNonPeerConnected : Peers.OnNonPeerConnected;
-        TransportToLoopAdapter receiver = new(Loop, onNonPeerConnected, Metrics, FindGroup) { Formats = options.SupportedLogFormats };
+        TransportToLoopAdapter receiver = new(Loop, onNonPeerConnected, Metrics, FindGroup)
+        {
+            Formats = options.SupportedLogFormats,
+            OnPeerUnreachable = Peers.OnPeerUnreachable,
+        };
         if (options.OpenTransport is { } openTransport)
             return OpenCustomTransport(options, openTransport, receiver);
         return listener is null && options.Connections is null

@@ -42,13 +42,13 @@ internal static class MemberStarter
     /// <summary>Runs the stages for one group, and assembles it without starting it. To listen first, this starts the host and blocks.</summary>
     /// <param name="host">The host that runs the group.</param>
     /// <param name="id">The group's ID.</param>
-    /// <param name="members">The configured members.</param>
+    /// <param name="members">The configured members, or null if the group must not be bootstrapped.</param>
     /// <param name="options">The group's options.</param>
     /// <param name="openMachine">Opens the state machine. It may inspect the group's part of the log.</param>
     /// <param name="ownsHost">Whether the host exists only for this group and closes with it.</param>
     /// <exception cref="RaftKvException">The start is refused.</exception>
     public static GroupRuntime OpenGroup(
-        HostRuntime host, GroupId id, NodeId[] members, RaftNodeOptions options, Func<EntryStore, IStateMachine> openMachine, bool ownsHost)
+        HostRuntime host, GroupId id, NodeId[]? members, RaftNodeOptions options, Func<EntryStore, IStateMachine> openMachine, bool ownsHost)
     {
         EntryStore log = new(host.Log, id, Configuration.Empty);
         PersistedMembership? recorded = log.MembershipInLog;
@@ -61,13 +61,13 @@ internal static class MemberStarter
         };
         StartPlan plan = PlanWithListening(host, heard => StartPolicy.PlanGroup(facts with { Heard = heard }));
         if (plan.IsRefusal)
-            throw StartRefusals.ForGroup(plan.Reason, recorded!.LatestConfiguration, unknownMembers, options);
+            throw StartRefusals.ForGroup(plan.Reason, recorded!.LatestConfiguration, unknownMembers, options, hostedGroup: ownsHost ? null : id);
         if (plan.Reason == StartReason.UnknownMembers)
             NodeLog.MembersUnknown(host.Logger, options.NodeId, id, string.Join(", ", unknownMembers));
         if (plan.Reason == StartReason.DialedByCluster)
             NodeLog.RejoinsExistingCluster(host.Logger, options.NodeId);
         if (plan.Action is StartAction.Bootstrap or StartAction.Repair)
-            log = new EntryStore(host.Log, id, InitialConfigurationFactory.Create(members, options));
+            log = new EntryStore(host.Log, id, InitialConfigurationFactory.Create(members!, options, host.Peers.FindAddress));
         foreach (Configuration configuration in recorded?.Configurations ?? [])
             host.IdentityTracker.OnConfigurationChanged(id, configuration);
 

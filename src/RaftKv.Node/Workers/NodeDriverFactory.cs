@@ -36,6 +36,9 @@ internal sealed class NodeDriverFactory(
     /// <summary>The state machine, if it is the key-value store's.</summary>
     public IStoreStateMachine? Store { get; init; }
 
+    /// <inheritdoc cref="DriverConnectionOptions.SharesHost"/>
+    public bool SharesHost { get; init; }
+
     /// <exception cref="RaftKvException">The log cannot be repaired, or the state does not fit it.</exception>
     public NodeDriver CreateDriver()
     {
@@ -200,6 +203,8 @@ internal sealed class NodeDriverFactory(
     private DriverConnectionOptions CreateConnectionOptions(RaftCore core) => new()
     {
         IsStandalone = host.Transport.IsStandalone,
+        SharesHost = SharesHost,
+        WasForgotten = SharesHost && WalGroupIdMapper.IsForgotten(host.Log, id),
         TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
         IsAwaitingHasDataReport = host.IdentityTracker.IsHandshakePending,
         MayLackLeaseReads = options.LeaseReads ? host.Transport.MayLackLeaseReads : null,

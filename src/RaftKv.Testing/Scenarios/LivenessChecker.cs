@@ -92,6 +92,7 @@ internal sealed class LivenessChecker(
         && runner.Cluster.Nodes.All(node => !node.IsWorking || faultTracker.IsMember(node.Id))
         && !runner.Cluster.Nodes.Any(static node => node.IsShuttingDown) && (!faultTracker.UsesPeers || DoMembersMatchReplicas())
         && runner.Cluster.Nodes.All(node => !node.IsWorking || node.ExtraGroups.All(static group => group.HasFinishedWriting))
+        && runner.Placement?.UnsettledGroup is null
         && (IsAnyMemberDown() || runner.Cluster.Nodes.All(node => !node.IsWorking || node.Driver!.ActiveFormat == node.ProcessSupportedFormats.Max))
         && (IsAnyMemberDown()
             || AgreeOnClusterIdentity([.. runner.Cluster.Nodes.Where(node => node.IsWorking).Select(node => node.Driver!.Status.Configuration)]));
@@ -161,6 +162,7 @@ internal sealed class LivenessChecker(
                 throw new SimulationException(
                     $"Seed {scenario.Seed}: {finding} Members that served a request: [{string.Join(' ', respondingMembers)}]. "
                     + $"{(faultTracker.IsMembershipChanging ? "A membership change is in progress. " : "")}"
+                    + $"{(runner.Placement?.UnsettledGroup is { } group ? $"Unsettled: {group}. " : "")}"
                     + $"{(workload.AwaitedCondition is { } awaitedCondition ? $"The workload is waiting for {awaitedCondition}. " : "")}Leader's "
                     + $"configuration: {runner.Cluster.Leader?.Driver?.Status.Configuration}. Injected damage: {faultTracker.DamageDescription}. "
                     + $"Status of each member: {nodeDescriptions}");

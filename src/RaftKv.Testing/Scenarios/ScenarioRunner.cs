@@ -50,6 +50,7 @@ internal sealed class ScenarioRunner : IDisposable
             RaisesFormat = !scenario.HoldsFormat,
             EntryWindowBytes = scenario.EntryWindowBytes,
             ExtraGroupCount = scenario.ExtraGroupCount,
+            PlacesGroups = scenario.Steps.Any(static step => GroupPlacementWorkload.IsStep(step.Words)),
             ApplicationFaults = scenario.Steps.Any(static step => ApplicationFaults.IsStep(step.Words))
                 ? new ApplicationFaults(new SplittableRandom(scenario.Seed).Fork("exceptions"), () => Cluster?.NowMicros ?? 0)
                 : null,
@@ -70,7 +71,11 @@ internal sealed class ScenarioRunner : IDisposable
             OnPowerCutDuringInstall = member => _progressChecker?.MarkFaulty(member),
         };
         new UnexpectedFailureChecker(Cluster, _faultTracker, _faultInjector).SubscribeToClusterEvents();
+        Placement = Cluster.Options.PlacesGroups ? new GroupPlacementWorkload(Cluster, RestartAfterPowerFailure) : null;
     }
+
+    /// <summary>Null unless the scenario places groups.</summary>
+    public GroupPlacementWorkload? Placement { get; }
 
     public SimulatedCluster Cluster { get; }
 
@@ -218,6 +223,11 @@ internal sealed class ScenarioRunner : IDisposable
                 Cluster.Options.ApplicationFaults!.RunStep(step.Words);
                 return;
             }
+            if (GroupPlacementWorkload.IsStep(step.Words))
+            {
+                Placement!.RunStep(step.Words);
+                return;
+            }
             // Resolve the leader only once, because the fault may depose it.
             string faultStep = ReplaceLeaderPlaceholder(step.Words);
             _faultInjector.RunStep(faultStep);
@@ -230,6 +240,12 @@ internal sealed class ScenarioRunner : IDisposable
         _progressChecker?.RecordStep(node, words[3]);
         if (node.IsWorking && _busyClients.Add(words[1]))
             FailRunOnError(RunClientActionAsync(words[1], node, words[3], new SplittableRandom(_scenario.Seed).Fork(step.Words)));
+    }
+
+    private void RestartAfterPowerFailure(NodeId member)
+    {
+        RunStep(new ScenarioStep(Cluster.NowMicros, $"crash {member}"));
+        RunStep(new ScenarioStep(Cluster.NowMicros, $"start {member}"));
     }
 
     private string ReplaceLeaderPlaceholder(string stepText) =>

@@ -402,7 +402,8 @@ public sealed class KeyValueWorkload : Workload
     // StoreRecovery opens the store with the production limit on sessions, and knows neither other groups nor the simulated log store.
     private Task KeepSurvivorAsync(SimulatedNode node, SplittableRandom random)
     {
-        bool isSupported = !StoreFeatures.HasFlag(StoreFeatures.FewSessions) && Cluster.Options.ExtraGroupCount == 0 && !node.UsesCustomLogStore;
+        bool isSupported = !StoreFeatures.HasFlag(StoreFeatures.FewSessions) && Cluster.Options is { ExtraGroupCount: 0, PlacesGroups: false }
+            && !node.UsesCustomLogStore;
         if (isSupported && !node.IsRetired && !IsDamaged(node) && !HasAnyMemberEverDiverged)
             _survivors.Add(new SurvivorDisk(Cluster, node, random));
         return Task.CompletedTask;

@@ -84,7 +84,7 @@ public sealed class SimulatedCluster
     /// <summary>The first violation that a check found inside the runtime. It is thrown at the end of the step.</summary>
     internal Exception? FirstViolation { get; set; }
 
-    /// <summary>Whether the client of each <see cref="ExtraRaftGroupWorkload"/> makes its last write, even if the group was quiet.</summary>
+    /// <summary>Whether the client of each group beside the main one makes its last write, even if the group was quiet.</summary>
     internal bool ShouldExtraGroupsFinish { get; set; }
 
     /// <summary>Called when a leader has decided an automatic membership change.</summary>

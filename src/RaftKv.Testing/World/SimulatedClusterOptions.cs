@@ -80,6 +80,9 @@ public sealed class SimulatedClusterOptions
     /// <summary>How many <see cref="ExtraRaftGroupWorkload"/>s share the process of each initial member.</summary>
     internal int ExtraGroupCount { get; init; }
 
+    /// <summary>Whether the members are hosts for a <see cref="GroupPlacementWorkload"/>.</summary>
+    internal bool PlacesGroups { get; init; }
+
     /// <summary>With <see cref="Voters"/>, the ordinal of each member's pod.</summary>
     internal Func<NodeId, int?>? PodOrdinalOf { get; init; }
 

@@ -118,6 +118,10 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
 
     internal IReadOnlyList<ExtraRaftGroupWorkload> ExtraGroups => _process?.ExtraGroups ?? [];
 
+    internal HostGroupTable? HostGroups => _process?.HostGroups;
+
+    internal HostRuntime? Runtime => _process?.Runtime;
+
     /// <summary>Whether the member's log is in a <see cref="SimulatedLogStore"/>.</summary>
     internal bool UsesCustomLogStore => _cluster.Options.UsesCustomLogStores && Id.Value % 3 != 0;
 
@@ -362,6 +366,9 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
         : _cluster.Nodes.FirstOrDefault(other => other is { IsWorking: true, IsPaused: false } && other._process!.Transport.Peers.Contains(Id)
             && !_cluster.Network.IsCut(other.Id, Id) && other._process.IdentityTracker.ExistingClusterMessage is not null)
             ?._process!.IdentityTracker;
+
+    /// <inheritdoc cref="SimulatedProcess.RunOrDefer"/>
+    internal void RunInProcess(Action work) => _process?.RunOrDefer(work);
 
     /// <summary>Passes an input to the driver. A paused member gets it when it resumes.</summary>
     internal void PostInput(NodeInput input) => _process?.PostInput(input);

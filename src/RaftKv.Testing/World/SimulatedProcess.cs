@@ -60,10 +60,11 @@ internal sealed class SimulatedProcess
                 _host, default, options.ConfiguredMembersOrSelf(), options, store => Machine = OpenMachine(store), ownsHost: true);
             ConfigurationAtStart = Core.Status.Configuration;
             RaftNode = new SimulatedRaftNode(cluster, node, this, new RaftNode(options, _mainGroup), random.Fork("requests"));
+            RaftNodeOptions optionsWithoutTestHooks = cluster.Options.CreateNodeOptions(
+                node, isInitialMember, Scheduler, testHooks: null, openTransport: null);
+            HostGroups = cluster.Options.PlacesGroups ? new HostGroupTable(_host, optionsWithoutTestHooks) : null;
             for (int groupNumber = 0; isInitialMember && groupNumber < cluster.Options.ExtraGroupCount; groupNumber++)
             {
-                RaftNodeOptions optionsWithoutTestHooks = cluster.Options.CreateNodeOptions(
-                    node, isInitialMember, Scheduler, testHooks: null, openTransport: null);
                 ExtraGroups.Add(
                     new ExtraRaftGroupWorkload(groupNumber, cluster, node, _host, optionsWithoutTestHooks, random.Fork($"group {groupNumber}")));
             }
@@ -74,11 +75,16 @@ internal sealed class SimulatedProcess
             _hasEnded = true;
             throw;
         }
-        if (ExtraGroups.Count > 0)
-            _host.EnableSharedLogCompaction();
+        if (ExtraGroups.Count > 0 || HostGroups is not null)
+            _host.PrepareForManyGroups();
     }
 
     public List<ExtraRaftGroupWorkload> ExtraGroups { get; } = [];
+
+    /// <summary>The groups of a <see cref="GroupPlacementWorkload"/>, or null if the scenario has none.</summary>
+    public HostGroupTable? HostGroups { get; }
+
+    public HostRuntime Runtime => _host;
 
     public NodeDriver Driver => _mainGroup.Driver;
 

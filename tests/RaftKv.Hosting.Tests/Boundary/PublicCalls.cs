@@ -213,7 +213,10 @@ internal sealed class PublicCalls(Action<string, Func<Task>> run)
     {
         NodeHost host = CallTask("open host", () => NodeHost.OpenAsync(new() { Storage = new MemoryDirectory() }));
         RaftNode group = CallTask("start group", () => host.StartGroupAsync(new GroupId(1), [], new EmptyMachine()));
+        run("group write", () => group.ProposeAsync(new byte[1]).AsTask());
         run("stop group", () => Task.WhenAll(group.Stopped, group.StopAsync(static () => default)));
+        RaftNode joined = CallTask("join group", () => host.JoinGroupAsync(new GroupId(1), new EmptyMachine()));
+        run("stop joined group", () => joined.DisposeAsync().AsTask());
         run("forget group", () => host.ForgetGroupAsync(new GroupId(1)));
         run("stop host", () => Task.WhenAll(host.Stopped, host.DisposeAsync().AsTask()));
     }

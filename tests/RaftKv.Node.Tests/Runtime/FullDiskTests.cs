@@ -124,7 +124,7 @@ public sealed class FullDiskTests
         RaftKvException forgets = await Assert.ThrowsAsync<RaftKvException>(() => host.ForgetGroupAsync(group, Token));
         Assert.Equal((RaftKvError.NoSpace, RaftKvError.NoSpace), (early.Error, forgets.Error));
         disk.Faults = null;
-        await Until.True(() => node.AreLogWritesDone, "there is room, and all is written");
+        await Until.True(() => node.Runtime.AreLogWritesDone, "there is room, and all is written");
         ListMachine after = new();
         RaftNode again = await host.StartGroupAsync(group, [], after, Token);
         await again.ReadBarrierAsync(Token);

@@ -49,16 +49,41 @@ public sealed class PeerRegistryTests
     }
 
     [Fact]
-    public void The_newest_address_wins_while_groups_disagree()
+    public void An_address_that_works_is_kept_while_groups_disagree()
     {
-        _book.UpdateGroupMembers(new GroupId(1), Members((One, 1), (Two, 2)));
-        _book.UpdateGroupMembers(new GroupId(2), Members((One, 1), (Two, 2)));
         _book.UpdateGroupMembers(new GroupId(1), Members((One, 1), (Two, 22)));
-        Assert.Equal(At(22), _transport.Peers[Two]);
-        _book.UpdateGroupMembers(new GroupId(3), Members((One, 1), (Two, 2)));
-        Assert.Equal(At(22), _transport.Peers[Two]);
+        _transport.Connected[Two] = LogFormatRange.First;
+        _book.UpdateGroupMembers(new GroupId(2), Members((One, 1), (Two, 2)));
+        FailToReach(Two);
+        Assert.Equal((At(22), At(22)), (_transport.Peers[Two], _book.FindAddress(Two)));
         _book.RemoveGroup(new GroupId(1));
         Assert.Equal(At(2), _transport.Peers[Two]);
+    }
+
+    [Fact]
+    public void The_addresses_of_an_unreachable_member_are_tried_in_turn_and_the_configured_one_first()
+    {
+        int[] ports = [22, 2, 23];
+        foreach (int port in ports)
+            _book.UpdateGroupMembers(new GroupId(port), Members((One, 1), (Two, port)));
+        foreach (int port in (int[])[2, 23, 22, 2])
+        {
+            Assert.Equal(At(port), _transport.Peers[Two]);
+            FailToReach(Two);
+        }
+    }
+
+    [Theory]
+    [InlineData(false, 22)]
+    [InlineData(true, 2)]
+    public void Only_a_host_with_many_groups_falls_back_to_a_configured_address_that_no_group_has(bool hasManyGroups, int port)
+    {
+        if (hasManyGroups)
+            _book.TryConfiguredAddressesToo();
+        _book.UpdateGroupMembers(new GroupId(1), Members((One, 1), (Two, 22)));
+        Assert.Equal(At(22), _transport.Peers[Two]);
+        FailToReach(Two);
+        Assert.Equal(At(port), _transport.Peers[Two]);
     }
 
     [Fact]
@@ -84,6 +109,13 @@ public sealed class PeerRegistryTests
         Assert.Equal(At(30), _transport.Peers[Three]);
         _book.UpdateGroupMembers(new GroupId(1), Members((One, 1), (Two, 2), (Three, 3)));
         Assert.Equal(At(3), _transport.Peers[Three]);
+    }
+
+    private void FailToReach(NodeId peer)
+    {
+        _book.OnPeerUnreachable(peer);
+        for (int tick = 0; tick < 20; tick++)
+            _book.Tick();
     }
 
     private static IPEndPoint At(int port) => new(IPAddress.Loopback, port);

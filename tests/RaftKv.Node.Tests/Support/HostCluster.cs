@@ -11,8 +11,11 @@ internal sealed class HostCluster : IAsyncDisposable
 {
     private readonly Dictionary<NodeId, EndPoint> _members = [];
     private readonly List<ReservedPort> _formerPorts = [];
-    private readonly SortedList<long, ReservedPort> _ports = [];
-    private readonly SortedList<long, NodeHost> _hosts = [];
+    private readonly ConcurrentDictionary<long, ReservedPort> _ports = [];
+
+    // A stopped host stays here, so that a concurrent call on it fails as it would in an application.
+    private readonly ConcurrentDictionary<long, NodeHost> _hosts = [];
+    private readonly SortedSet<long> _startedHosts = [];
     private readonly ConcurrentDictionary<(long Host, long Group), ListMachine> _machines = [];
     private readonly TemporaryFolder _directory = new();
 
@@ -33,7 +36,10 @@ internal sealed class HostCluster : IAsyncDisposable
     /// <summary>Whether entries are released right after their checkpoint, so that a late member needs a snapshot.</summary>
     public bool HasShortLogs { get; init; }
 
-    public IList<NodeHost> Hosts => _hosts.Values;
+    public TimeSpan RequestTimeout { get; init; } = Until.WaitLimit;
+
+    /// <summary>The hosts that the test has not stopped, in ascending order.</summary>
+    public IList<NodeHost> Hosts => [.. _startedHosts.Select(host => _hosts[host])];
 
     public NodeHost this[long host] => _hosts[host];
 
@@ -53,8 +59,11 @@ internal sealed class HostCluster : IAsyncDisposable
         _members[new NodeId(host)] = (_ports[host] = new ReservedPort()).Address;
     }
 
-    public async Task StartHostAsync(long host, IStorageDirectory? storage = null) =>
+    public async Task StartHostAsync(long host, IStorageDirectory? storage = null)
+    {
         _hosts[host] = await NodeHost.OpenAsync(Options(host, storage, _ports[host].Bind()));
+        _startedHosts.Add(host);
+    }
 
     /// <summary>Creates a host's directory from existing states.</summary>
     public void Found(long host, params FoundedGroup[] groups)
@@ -72,20 +81,23 @@ internal sealed class HostCluster : IAsyncDisposable
     /// <summary>Starts a group on some hosts, by default on all; each machine keeps its files in its host's directory.</summary>
     public async Task StartGroupAsync(long group, params long[] hosts)
     {
-        foreach (long host in hosts.Length == 0 ? [.. _hosts.Keys] : hosts)
+        foreach (long host in hosts.Length == 0 ? [.. _startedHosts] : hosts)
             await StartMemberAsync(host, group, hosts);
     }
 
     /// <summary>Starts a group on one host, with the given initial members or all hosts.</summary>
-    public Task StartMemberAsync(long host, long group, params long[] members) => _hosts[host].StartGroupAsync(
+    public Task<RaftNode> StartMemberAsync(long host, long group, params long[] members) => _hosts[host].StartGroupAsync(
         new GroupId(group),
         [.. members.Select(member => new NodeId(member))],
         store => _machines[(host, group)] = new ListMachine(store, 100));
 
+    public Task<RaftNode> JoinMemberAsync(long host, long group) =>
+        _hosts[host].JoinGroupAsync(new GroupId(group), store => _machines[(host, group)] = new ListMachine(store, 100));
+
     public async Task StopHostAsync(long host)
     {
         await _hosts[host].DisposeAsync();
-        _hosts.Remove(host);
+        _startedHosts.Remove(host);
     }
 
     private RaftNodeOptions Options(long host, IStorageDirectory? storage, Socket? socket) => new()
@@ -97,7 +109,7 @@ internal sealed class HostCluster : IAsyncDisposable
         ListenSocket = socket,
         Members = _members.ToDictionary(),
         TickInterval = TimeSpan.FromMilliseconds(10),
-        RequestTimeout = Until.WaitLimit,
+        RequestTimeout = RequestTimeout,
         PendingProposalsMax = 500,
         QuiesceTicks = QuiesceTicks,
         MemoryBytesMax = MemoryBytesMax,

@@ -11,6 +11,10 @@ internal sealed class PeerRecorder : ITransport
 {
     public IReadOnlyDictionary<NodeId, EndPoint> Peers { get; private set; } = new Dictionary<NodeId, EndPoint>();
 
+    public Dictionary<NodeId, LogFormatRange> Connected { get; } = [];
+
+    public IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => Connected;
+
     public int Updates { get; private set; }
 
     public void UpdatePeers(IReadOnlyDictionary<NodeId, EndPoint> peers)

@@ -141,7 +141,7 @@ internal sealed class DuplicateBootstrapGuard
             _initialConfiguration.Voters.Length, _initialConfiguration.Voters.Length - 1 - _membersWithEmptyLog.Count);
         return isQuorumLost || HasWaited(LongWaitElectionTimeouts)
             ? $"{message} If a quorum of the voters has lost its data permanently, no leader can be elected: "
-                + $"{QuorumLossDiagnosis.RecoveryAdvice(survivorText)}"
+                + $"{QuorumLossDiagnosis.RecoveryAdvice(survivorText, _context.Options.Connections.SharesHost)}"
             : message;
     }
 }

@@ -22,7 +22,7 @@ internal sealed class WipedVoterTracker
     public void Clear() => _wipedVoters.Clear();
 
     /// <summary>Returns a description of the quorum loss and its remedy, or null if a quorum remains.</summary>
-    public string? DescribeQuorumLoss(Configuration configuration)
+    public string? DescribeQuorumLoss(Configuration configuration, bool sharesHost)
     {
         if (_wipedVoters.Count == 0)
             return null;
@@ -31,6 +31,6 @@ internal sealed class WipedVoterTracker
         return !QuorumLossDiagnosis.IsQuorumLost(configuration.Voters.Length, survivors.Length)
             ? null
             : $"The data of {MemberListFormatter.Format(_wipedVoters)} is gone, so there is no quorum. Restore that data, or "
-                + $"{QuorumLossDiagnosis.RecoveryAdvice(survivorText)}";
+                + $"{QuorumLossDiagnosis.RecoveryAdvice(survivorText, sharesHost)}";
     }
 }

@@ -9,6 +9,12 @@ internal sealed class DriverConnectionOptions
     /// <summary>Whether the member's settings give it no way to connect to other members.</summary>
     public bool IsStandalone { get; init; }
 
+    /// <summary>Whether other groups share the member's directory and connections, so that advice must not harm them.</summary>
+    public bool SharesHost { get; init; }
+
+    /// <summary>Whether the host had forgotten the group when the driver was created. Only a leader can then make it a member again.</summary>
+    public bool WasForgotten { get; init; }
+
     /// <summary>Returns the members that have reported in a handshake, since the last call, that they have the group's data.</summary>
     public Func<IReadOnlyCollection<NodeId>>? TakeMembersWithData { get; init; }
 

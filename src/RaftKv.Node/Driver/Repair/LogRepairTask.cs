@@ -111,7 +111,7 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
         if (!IsIrreparable || !HasTimedOut || RecentLeader.Node != NodeId.None)
             StallReason = null;
         else if (StallReason is null)
-            context.Observer.Stalled(StallReason = NodeErrorFactory.DescribeStalledRepair(_options.Self));
+            context.Observer.Stalled(StallReason = NodeErrorFactory.DescribeStalledRepair(_options.Self, _options.Connections.SharesHost));
     }
 
     private void OnRepairWritten(GroupDamage remainingDamage)

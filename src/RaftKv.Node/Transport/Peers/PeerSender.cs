@@ -85,6 +85,14 @@ internal sealed class PeerSender : IPoolWorkItem, IDisposable
     /// <summary>Why the peer is unreachable. Null if it is reachable or that is not known yet.</summary>
     public string? UnreachableReason => _unreachableReason;
 
+    /// <summary>Takes over the outage of the peer's previous address, so that trying several addresses is logged as one outage.</summary>
+    public void ContinueOutageOf(PeerSender previous)
+    {
+        _unreachableSince = previous._unreachableSince;
+        _isOutageWarning = previous._isOutageWarning;
+        _unreachableReason = previous._unreachableReason;
+    }
+
     /// <summary>Sends this member's updated statement, and closes the connection if the peer now turns out to belong to another cluster.</summary>
     public void ResendIdentity()
     {

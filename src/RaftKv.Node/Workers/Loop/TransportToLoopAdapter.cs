@@ -13,6 +13,8 @@ internal sealed class TransportToLoopAdapter(
 {
     public LogFormatRange? Formats { get; init; }
 
+    public Action<NodeId>? OnPeerUnreachable { get; init; }
+
     public ValueTask ReceiveAsync(IReadOnlyList<Message> messages, CancellationToken stopping)
     {
         ValueTask postTask = loop.PostAsync(messages);
@@ -48,6 +50,7 @@ internal sealed class TransportToLoopAdapter(
     public void PeerUnreachable(NodeId peer)
     {
         metrics.RecordMessageDrop(peer);
+        OnPeerUnreachable?.Invoke(peer);
         loop.PostToAll(new PeerUnreachableInput(peer));
     }
 }

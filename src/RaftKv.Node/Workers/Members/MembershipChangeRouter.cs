@@ -6,7 +6,8 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Workers;
 
 /// <summary>Routes membership changes to the leader: to the local driver if this member leads, and otherwise over the network.</summary>
-internal sealed class MembershipChangeRouter(IHostedGroup group, IHostTransport transport, TimeProvider clock, RaftNodeOptions options)
+internal sealed class MembershipChangeRouter(
+    IHostedGroup group, IHostTransport transport, PeerRegistry peers, TimeProvider clock, RaftNodeOptions options)
 {
     /// <summary>Completes when the change is committed.</summary>
     /// <exception cref="RaftKvException">The change failed or its outcome is unknown. The exception's outcome says which.</exception>
@@ -77,7 +78,7 @@ internal sealed class MembershipChangeRouter(IHostedGroup group, IHostTransport 
         }
         catch (RaftKvException e)
         {
-            return e.Error == RaftKvError.NotLeader && e.LeaderHint is { } leader && AddressOf(leader) is { } address
+            return e.Error == RaftKvError.NotLeader && e.LeaderHint is { } leader && peers.FindAddress(leader) is { } address
                 && FindForwarder(leader) is { } forwarder
                     ? await ForwardToLeaderAsync(forwarder, leader, address, change, token).InPlace()
                     : e;
@@ -116,11 +117,6 @@ internal sealed class MembershipChangeRouter(IHostedGroup group, IHostTransport 
             _ => CreateError(RaftKvError.Timeout, response.Reason, WriteOutcome.Unknown, leaderHint),
         };
     }
-
-    private EndPoint? AddressOf(NodeId leader) =>
-        MemberEndPoint.TryParse(group.Status.Raft.Configuration.AddressOf(leader) ?? "", out EndPoint? address)
-            ? address
-            : options.Members.GetValueOrDefault(leader);
 
     private static RaftKvException CreateError(RaftKvError error, string message, WriteOutcome outcome, NodeId? leader) =>
         new(message, outcome, leader) { Error = error };

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
@@ -10,16 +11,64 @@ namespace RaftKv.Node.Workers;
 /// A non-member that connects may be the leader of a newer configuration, or a removed member with an older one. Both need a response. So does a
 /// departing member, because a departing leader counts the acknowledgements of its own removal. Such guests stay until newer guests evict them.
 /// </remarks>
-internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndPoint> configuredPeers)
+internal sealed class PeerRegistry
 {
     // A sender with many node IDs can evict only guests, never members.
     private const int NonMembersMax = 16;
 
+    // Limits how fast the addresses of a peer that is down are tried, because the transport's backoff begins again with each.
+    private const int TicksPerAddressMin = 5;
+
+    private readonly NodeId _self;
+    private readonly IReadOnlyDictionary<NodeId, EndPoint> _configuredPeers;
     private readonly Lock _lock = new();
     private readonly Dictionary<GroupId, List<(NodeId, EndPoint)>> _membersByGroup = [];
-    private readonly PeerAddressTable _memberAddresses = new();
+    private readonly PeerAddressTable _memberAddresses;
     private readonly LinkedList<KeyValuePair<NodeId, EndPoint>> _nonMembers = [];
+
+    // Not guarded by the lock, because a transport may report a peer while it holds a lock of its own.
+    private readonly ConcurrentDictionary<NodeId, bool> _unreachablePeers = [];
+    private Dictionary<NodeId, EndPoint> _dialedPeers = [];
     private ITransport? _transport;
+    private int _tickCount;
+
+    public PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndPoint> configuredPeers)
+    {
+        _self = self;
+        _configuredPeers = configuredPeers;
+        _memberAddresses = new PeerAddressTable(
+            configuredPeers, node => _transport?.PeerFormats.ContainsKey(node) == true && node != self ? _dialedPeers.GetValueOrDefault(node) : null);
+    }
+
+    /// <inheritdoc cref="PeerAddressTable.TriesConfiguredAddresses"/>
+    public void TryConfiguredAddressesToo()
+    {
+        lock (_lock)
+            _memberAddresses.TriesConfiguredAddresses = true;
+    }
+
+    /// <summary>Returns the address in use for a member of a running group, or else the configured one, or else null.</summary>
+    public EndPoint? FindAddress(NodeId node)
+    {
+        lock (_lock)
+            return _memberAddresses.FindBestAddress(node) ?? _configuredPeers.GetValueOrDefault(node);
+    }
+
+    /// <summary>Called when the transport has failed to reach a peer.</summary>
+    public void OnPeerUnreachable(NodeId peer) => _unreachablePeers[peer] = true;
+
+    /// <summary>Dials each unreachable peer at its next address, if it has several. Called by one thread at a time.</summary>
+    public void Tick()
+    {
+        if (++_tickCount % TicksPerAddressMin != 0 || _unreachablePeers.IsEmpty)
+            return;
+        lock (_lock)
+        {
+            if (_unreachablePeers.Keys.Count(_memberAddresses.TryNextAddress) > 0)
+                UpdateTransport();
+            _unreachablePeers.Clear();
+        }
+    }
 
     /// <summary>Starts keeping a transport's peers up to date.</summary>
     public void AttachTransport(ITransport transport)
@@ -79,7 +128,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     {
         lock (_lock)
         {
-            if (node == self || _memberAddresses.Contains(node))
+            if (node == _self || _memberAddresses.Contains(node))
                 return;
             AddNonMember(node, address);
             UpdateTransport();
@@ -102,7 +151,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     private EndPoint? AddressOf(Configuration configuration, NodeId member) =>
         MemberEndPoint.TryParse(configuration.AddressOf(member) ?? "", out EndPoint? address)
             ? address
-            : configuredPeers.GetValueOrDefault(member);
+            : _configuredPeers.GetValueOrDefault(member);
 
     private void AddNonMember(NodeId node, EndPoint address)
     {
@@ -124,11 +173,11 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
         }
     }
 
-    private void UpdateTransport() => _transport?.UpdatePeers(CurrentPeers());
+    private void UpdateTransport() => _transport?.UpdatePeers(_dialedPeers = CurrentPeers());
 
     private Dictionary<NodeId, EndPoint> CurrentPeers()
     {
-        Dictionary<NodeId, EndPoint> peers = _membersByGroup.Count == 0 ? configuredPeers.ToDictionary() : _memberAddresses.ToDictionary();
+        Dictionary<NodeId, EndPoint> peers = _membersByGroup.Count == 0 ? _configuredPeers.ToDictionary() : _memberAddresses.ToDictionary();
         foreach ((NodeId node, EndPoint address) in _nonMembers)
             peers[node] = address;
         return peers;

@@ -68,7 +68,7 @@ namespace RaftKv.Testing.Scenarios;
 ///   activate          activate the newest log format that every member supports, if that is not automatic
 /// </code>
 /// With <c>Peers</c>, <see cref="DeploymentStepRunner"/> runs the membership steps, and has more.
-/// <see cref="ApplicationFaults"/> runs the step <c>throw</c>.
+/// <see cref="ApplicationFaults"/> runs the step <c>throw</c>, and <see cref="GroupPlacementWorkload"/> the step <c>group</c>.
 /// </remarks>
 internal sealed class FaultInjector
 {
