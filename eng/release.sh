@@ -48,7 +48,7 @@ done
 unset DOTNET_TieredPGO DOTNET_EnableWriteXorExecute
 
 # Two stages are left out: the packages were built above, and all mutants run below.
-RAFTKV_ALL_RELEASES=1 .ci/run build quick long
+RAFTKV_ALL_RELEASES=1 .ci/run build site quick long
 eng/verify-release "$output"
 
 RAFTKV_MUTANT_SEEDS=20000 dotnet run --project tests/RaftKv.Mutants

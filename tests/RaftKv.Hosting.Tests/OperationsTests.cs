@@ -2,18 +2,21 @@ using System.Text.RegularExpressions;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>Source: docs/operating/operations.md, followed word by word against an application that was built from the packages.</summary>
+/// <summary>Source: operations.md and then recovery.md, followed word by word against an application that was built from the packages.</summary>
 [Long]
 public sealed partial class OperationsTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact(Timeout = 900_000)]
-    public async Task Every_command_on_the_operations_page_prints_the_documented_output()
+    public async Task Every_command_on_the_operations_and_recovery_pages_prints_the_documented_output()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "The page is for a shell.");
         IReadOnlyList<Runbook.Step> steps = Runbook.Read(await ReadAsync("docs/operating/operations.md"));
-        Assert.True(steps.Count > 25, "The page shows few commands.");
+        IReadOnlyList<Runbook.Step> recovery = Runbook.Read(await ReadAsync("docs/operating/recovery.md"));
+        Assert.True(recovery.Count > 8, "The recovery from quorum loss shows few commands.");
+        steps = [.. steps, .. recovery];
+        Assert.True(steps.Count > 25, "The pages show few commands.");
         using TemporaryFolder folder = new();
         await using Shell shell = Shell.Start(folder.Path, await BuildShopAsync(folder.Path));
         (string peers, string web) = Shell.FreeTens();

@@ -96,9 +96,10 @@ public sealed class ArrowTests
     public void Every_project_is_in_the_solution()
     {
         string solution = Repository.Read("RaftKv.sln").Replace('\\', '/');
-        // The tests of the mutants pass only in the copy that has them. The Aspire sample needs a large download, so only .ci/run builds it.
+        // The tests of the mutants pass only in the copy that has them. The Aspire sample and the site need large downloads.
         Offenders.None(Repository.Files("", ".csproj").Except(Repository.Files("tests/RaftKv.Mutants.Tests/"))
             .Except(Repository.Files("samples/Aspire/"))
+            .Except(Repository.Files("eng/Site/")).Except(Repository.Files("tests/RaftKv.Site.Tests/"))
             .Where(project => !solution.Contains(project, StringComparison.Ordinal)));
     }
 

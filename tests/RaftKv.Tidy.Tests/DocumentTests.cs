@@ -108,10 +108,10 @@ public sealed partial class DocumentTests
 
     private static IEnumerable<string> Documents() => Repository.Files("", ".md");
 
-    // The fences without a language in the pages for contributors.
-    private static IEnumerable<Match> Diagrams(string document, string page) => document.StartsWith("docs/internals/", StringComparison.Ordinal)
-        ? Fence().Matches(page).Where(static fence => fence.Value.StartsWith("```\n", StringComparison.Ordinal))
-        : [];
+    // Mermaid's fences, and those without a language in the pages for contributors.
+    private static IEnumerable<Match> Diagrams(string document, string page) => Fence().Matches(page).Where(fence =>
+        fence.Value.StartsWith("```mermaid\n", StringComparison.Ordinal)
+        || (document.StartsWith("docs/internals/", StringComparison.Ordinal) && fence.Value.StartsWith("```\n", StringComparison.Ordinal)));
 
     private static string WithoutFences(string text) => Fence().Replace(text, "");
 

@@ -1,0 +1,124 @@
+using System.ComponentModel;
+using System.Diagnostics;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using Microsoft.AspNetCore.Builder;
+
+namespace RaftKv.Site;
+
+/// <summary>Collects DocFX's input in artifacts/site/source, and builds artifacts/site/html from it.</summary>
+internal sealed partial class SiteBuilder(string repository)
+{
+    private readonly string _work = Path.Combine(repository, "artifacts", "site");
+
+    private string Source => Path.Combine(_work, "source");
+
+    private string Html => Path.Combine(_work, "html");
+
+    public static string FindRepository()
+    {
+        for (DirectoryInfo? folder = new(AppContext.BaseDirectory); folder is not null; folder = folder.Parent)
+        {
+            if (File.Exists(Path.Combine(folder.FullName, "RaftKv.sln")))
+                return folder.FullName;
+        }
+
+        throw new SiteException($"There is no RaftKv.sln above {AppContext.BaseDirectory}.");
+    }
+
+    public void Build()
+    {
+        Dotnet("tool", "restore");
+        if (Directory.Exists(_work))
+            Directory.Delete(_work, recursive: true);
+        CopyFolder(Path.Combine(repository, "eng", "Site", "DocFx"), Source);
+        File.Copy(Path.Combine(repository, "eng", "icon.png"), Path.Combine(Source, "icon.png"));
+        string configuration = Path.Combine(Source, "docfx.json");
+        AddAssemblies(configuration);
+        Dotnet("docfx", "metadata", configuration, "--warningsAsErrors", "--logLevel", "warning");
+
+        string docs = Path.Combine(repository, "docs"), manual = Path.Combine(Source, "docs");
+        CopyFolder(docs, manual);
+        File.Move(Path.Combine(manual, "README.md"), Path.Combine(manual, "index.md"));
+        PageRewriter rewriter = new(FindAddress(), ApiTypes.Read(Path.Combine(Source, "api")));
+        foreach (string page in Directory.GetFiles(manual, "*.md", SearchOption.AllDirectories))
+            File.WriteAllText(page, rewriter.Rewrite(Path.GetRelativePath(manual, page).Replace('\\', '/'), File.ReadAllText(page)));
+        Navigation.Write(manual);
+        Dotnet("docfx", "build", configuration, "--warningsAsErrors", "--logLevel", "warning");
+
+        if (LinkChecker.FindBrokenLinks(Html) is [_, ..] broken)
+            throw new SiteException($"The site has broken links:\n{string.Join('\n', broken)}");
+        Console.WriteLine($"The site is in {Html}.");
+    }
+
+    public void Serve() => Dotnet("docfx", "serve", Html, "--hostname", "localhost", "--port", "8080");
+
+    // Assemblies are read in seconds, while DocFX would compile the projects again. Their folders differ between machines.
+    private static void AddAssemblies(string configuration)
+    {
+        string[] folders = [AppContext.BaseDirectory, FolderOf(typeof(object)), FolderOf(typeof(WebApplication))];
+        JsonNode settings = JsonNode.Parse(File.ReadAllText(configuration))!;
+        JsonNode metadata = settings["metadata"]![0]!;
+        metadata["src"] = new JsonArray(Files(AppContext.BaseDirectory, "RaftKv*.dll"));
+        metadata["references"] = new JsonArray([.. folders.Select(static folder => Files(folder, "*.dll"))]);
+        File.WriteAllText(configuration, settings.ToJsonString());
+
+        static string FolderOf(Type type) => Path.GetDirectoryName(type.Assembly.Location)!;
+
+        static JsonObject Files(string folder, string pattern) => new()
+        {
+            ["src"] = folder,
+            ["files"] = new JsonArray(pattern),
+            ["exclude"] = new JsonArray(Path.GetFileName(typeof(SiteBuilder).Assembly.Location)),
+        };
+    }
+
+    // The address under which the repository's files are shown, or null. As for the packages, RepositoryUrl overrides the checkout's remote.
+    private string? FindAddress()
+    {
+        string remote = Environment.GetEnvironmentVariable("RepositoryUrl") is { Length: > 0 } given ? given : Git("remote", "get-url", "origin");
+        if (WebRemote().Match(remote) is not { Success: true } match)
+            return null;
+        string commit = Git("rev-parse", "HEAD") is { Length: > 0 } head ? head : "HEAD";
+        return $"https://{match.Groups["host"]}/{match.Groups["path"]}/blob/{commit}/";
+    }
+
+    // Returns nothing if there is no git, no checkout or no remote.
+    private string Git(params string[] arguments)
+    {
+        try
+        {
+            using Process git = Process.Start(
+                new ProcessStartInfo("git", arguments) { WorkingDirectory = repository, RedirectStandardOutput = true, RedirectStandardError = true })!;
+            string output = git.StandardOutput.ReadToEnd();
+            git.WaitForExit();
+            return git.ExitCode == 0 ? output.Trim() : "";
+        }
+        catch (Win32Exception)
+        {
+            return "";
+        }
+    }
+
+    private void Dotnet(params string[] arguments)
+    {
+        using Process dotnet = Process.Start(new ProcessStartInfo("dotnet", arguments) { WorkingDirectory = repository })!;
+        dotnet.WaitForExit();
+        if (dotnet.ExitCode != 0)
+            throw new SiteException($"'dotnet {string.Join(' ', arguments)}' failed with exit code {dotnet.ExitCode}.");
+    }
+
+    private static void CopyFolder(string from, string to)
+    {
+        foreach (string file in Directory.EnumerateFiles(from, "*", SearchOption.AllDirectories))
+        {
+            string copy = Path.Combine(to, Path.GetRelativePath(from, file));
+            Directory.CreateDirectory(Path.GetDirectoryName(copy)!);
+            File.Copy(file, copy);
+        }
+    }
+
+    // A user name or token in the remote is dropped, so that it is never published.
+    [GeneratedRegex(@"^(?:https?://(?:[^/]*@)?(?<host>[^/]+)/|ssh://(?:[^/]*@)?(?<host>[^/:]+)(?::\d+)?/|\w+@(?<host>[^/:]+):)(?<path>.+?)(?:\.git)?/?$")]
+    private static partial Regex WebRemote();
+}

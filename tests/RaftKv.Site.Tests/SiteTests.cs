@@ -1,0 +1,77 @@
+using Microsoft.Playwright;
+using static Microsoft.Playwright.Assertions;
+
+namespace RaftKv.Site.Tests;
+
+/// <summary>Source: CONTRIBUTING.md, "Build the documentation site".</summary>
+[External]
+public sealed class SiteTests
+{
+    private static readonly string Docs = Path.Combine(SiteVisit.Root, "docs");
+    private static readonly string Html = Path.Combine(SiteVisit.Root, "artifacts", "site", "html");
+
+    [Theory]
+    [InlineData("light")]
+    [InlineData("dark")]
+    public async Task A_visitor_searches_for_fencing_and_follows_a_link_from_the_guide_into_the_API_reference(string theme)
+    {
+        await using SiteVisit visit = await SiteVisit.StartAsync(isDark: theme == "dark");
+        IPage page = visit.Page;
+
+        await visit.OpenAsync("");
+        await Expect(page.Locator("#toc")).ToContainTextAsync("Getting started");
+        await Expect(page.Locator("html")).ToHaveAttributeAsync("data-bs-theme", theme);
+        await visit.SaveAsync($"start-{theme}");
+
+        await page.Locator("#search-query").FillAsync("fencing");
+        ILocator guide = page.Locator("#search-results a[href*='using/coordination.html']");
+        await Expect(guide).ToBeVisibleAsync();
+        await visit.SaveAsync($"search-{theme}");
+        await guide.ClickAsync();
+        await Expect(page.Locator("article h1")).ToHaveTextAsync("Locks and leaders");
+        await Expect(page.Locator("article .mermaid svg")).ToBeVisibleAsync();
+        await page.Locator("#fencing").EvaluateAsync("heading => heading.scrollIntoView({ behavior: 'instant' })");
+        await visit.SaveAsync($"guide-{theme}");
+
+        await page.Locator("article").GetByRole(AriaRole.Link, new() { Name = "LockHandle", Exact = true }).ClickAsync();
+        await Expect(page.Locator("article h1")).ToContainTextAsync("Class LockHandle");
+        await Expect(page.Locator("article .summary").First).ToContainTextAsync("lock", new() { IgnoreCase = true });
+        await Expect(page.Locator("#toc")).ToContainTextAsync("LockOptions");
+        await visit.SaveAsync($"class-{theme}");
+        Assert.Empty(visit.Problems);
+    }
+
+    [Fact]
+    public async Task Every_diagram_is_rendered()
+    {
+        await using SiteVisit visit = await SiteVisit.StartAsync();
+        int rendered = 0;
+        foreach (string file in Directory.EnumerateFiles(Docs, "*.md", SearchOption.AllDirectories))
+        {
+            int count = File.ReadLines(file).Count(static line => line == "```mermaid");
+            if (count == 0)
+                continue;
+            await visit.OpenAsync(Path.ChangeExtension(Path.GetRelativePath(Docs, file), "html").Replace('\\', '/'));
+            // Mermaid also draws an error as a picture, but only a diagram gets the title that its source gives it.
+            ILocator diagrams = visit.Page.Locator("article .mermaid > svg:has(> title)");
+            await Expect(diagrams, $"Each diagram of {file} needs valid syntax and an accTitle.").ToHaveCountAsync(count);
+            foreach (ILocator diagram in await diagrams.AllAsync())
+                await diagram.ScreenshotAsync(new() { Path = SiteVisit.PathOfScreenshot($"diagram-{++rendered}") });
+        }
+
+        Assert.True(rendered >= 6, $"Only {rendered} diagrams were found.");
+        Assert.Empty(visit.Problems);
+    }
+
+    [Fact]
+    public void The_reference_covers_the_libraries_and_leaves_out_what_editors_hide()
+    {
+        string[] pages = [.. Directory.GetFiles(Path.Combine(Html, "api"), "*.html").Select(static file => Path.GetFileNameWithoutExtension(file))];
+
+        Assert.Contains("RaftKv.Raft.RaftCore", pages);
+        Assert.Contains("RaftKv.Hosting.RaftKvBuilder", pages);
+        Assert.Contains("Orleans.Hosting.RaftKvOrleansExtensions", pages);
+        Assert.Empty(pages.Where(static page => page.StartsWith("RaftKv.Node.Driver", StringComparison.Ordinal)));
+        Assert.DoesNotContain("ListenSection", File.ReadAllText(Path.Combine(Html, "api", "RaftKv.KeyValueStoreOptions.html")));
+    }
+}
