@@ -121,6 +121,12 @@ internal static partial class NodeLog
         "Node {Node}, group {Group} discarded its damaged log and waits to be readmitted; it lacked {Missing}. Copies: {Copies}")]
     public static partial void LogGivenUp(ILogger logger, NodeId node, GroupId group, string missing, string copies);
 
+    [LoggerMessage(180, LogLevel.Warning, "Node {Node}, group {Group} must be rebuilt. {Reason}")]
+    public static partial void DataMissing(ILogger logger, NodeId node, GroupId group, string reason);
+
+    [LoggerMessage(181, LogLevel.Information, "Node {Node}, group {Group} gave up its incomplete log and state, and waits to be readmitted")]
+    public static partial void FormerWitnessSetAside(ILogger logger, NodeId node, GroupId group);
+
     [LoggerMessage(44, LogLevel.Warning,
         "Node {Node} could not read its log and set it aside under names that end with .damaged; it waits to be readmitted: {Reason}")]
     public static partial void LogSetAside(ILogger logger, NodeId node, string reason);

@@ -38,7 +38,7 @@ public sealed class RaftNodeStatus
 
     /// <summary>
     /// Whether the state differs from the majority's and is being rebuilt from another member's. The member transfers leadership, rejects requests
-    /// and takes no part in the quorum meanwhile.
+    /// and takes no part in the quorum meanwhile. Also true on a former witness that awaits its rebuild, which votes for as long as it is needed.
     /// </summary>
     public bool IsRebuilding { get; init; }
 

@@ -159,6 +159,14 @@ public sealed class RaftOptions
     /// </remarks>
     public Func<Membership.Configuration, bool>? MayCampaignUnrecorded { get; init; }
 
+    /// <summary>
+    /// Decides whether this member may campaign and become the leader. It still votes and acknowledges entries, and a leader does not step down.
+    /// It must not block or call the core.
+    /// </summary>
+    /// <value>Default null, which allows it.</value>
+    /// <remarks>Return false on a member whose log or state lacks commands, such as a witness that was removed and added as a full member.</remarks>
+    public Func<bool>? MayLead { get; init; }
+
     /// <summary>The bound on one proposal's payload.</summary>
     /// <value>Bytes; default 16 MiB; at least 1; larger ones are <see cref="ProposeStatus.TooLarge"/>.</value>
     public int EntryBytesMax { get; init; } = 16 << 20;

@@ -122,6 +122,12 @@ public interface INodeObserver
         // Optional.
     }
 
+    /// <summary>This full member lacks commands, because it was a witness or has received a witness's entries.</summary>
+    internal void DataMissing()
+    {
+        // Optional.
+    }
+
     /// <summary>A snapshot from another member has replaced the untrusted local state.</summary>
     void StateRebuilt(LogPosition position)
     {

@@ -25,6 +25,7 @@ public sealed class NodeDriver
     private readonly DriverComponents _components;
     private readonly MemberStopCoordinator _stopCoordinator;
     private readonly RepairCoordinator _repairCoordinator;
+    private readonly FormerWitnessCoordinator _formerWitness;
     private readonly RaftReadyDispatcher _readyDispatcher;
     private readonly ReadinessTracker _readiness;
     private readonly HistoryCoordinator? _history;
@@ -46,7 +47,8 @@ public sealed class NodeDriver
         _components = new DriverComponents(_context, initialStatus);
         _stopCoordinator = new MemberStopCoordinator(_context, _components);
         _repairCoordinator = new RepairCoordinator(_context, _components, _stopCoordinator);
-        _readiness = new ReadinessTracker(_context, _components, _stopCoordinator);
+        _formerWitness = new FormerWitnessCoordinator(_context, _components, _stopCoordinator);
+        _readiness = new ReadinessTracker(_context, _components, _stopCoordinator, _formerWitness);
         _inFlightReadies = transport.KeepsMessages ? null : new InFlightReadyTracker(core);
         _history = options.Integrity.History is { } history ? new HistoryCoordinator(_context, _components, _stopCoordinator, history) : null;
         _readyDispatcher = new RaftReadyDispatcher(_context, _components, _inFlightReadies, _stopCoordinator, _history);
@@ -66,10 +68,10 @@ public sealed class NodeDriver
     public bool IsRepairing => _repairCoordinator.IsRepairingLog;
 
     /// <summary>
-    /// Whether the machine's state is damaged, or differs from the majority's. The member rejects requests, and takes no part in the protocol once
-    /// another member leads, until it has installed another member's state. A damaged log is repaired first.
+    /// Whether the machine's state is damaged, lacks commands, or differs from the majority's. The member rejects requests until it has installed
+    /// another member's state. A damaged log is repaired first.
     /// </summary>
-    public bool IsRebuilding => _repairCoordinator.IsRebuildingState;
+    public bool IsRebuilding => _repairCoordinator.IsRebuildingState || _formerWitness.IsFormerWitness;
 
     /// <inheritdoc cref="RaftNodeStatus.IsPartiallyRestored"/>
     internal bool IsPartiallyRestored => _context.Options.Integrity.GetPartialRestoreReason?.Invoke() is not null;
@@ -173,6 +175,8 @@ public sealed class NodeDriver
             _repairCoordinator.HandleInputDuringRepair(input, repair);
         else if (_components.DivergenceDetector.IsStateDivergedOrCorrupt && input is RequestInput or StateOpenedInput)
             _stopCoordinator.RejectInput(input, NodeErrorFactory.RebuildingState());
+        else if (_formerWitness.IsFormerWitness && input is RequestInput and not MembershipInput)
+            _stopCoordinator.RejectInput(input, NodeErrorFactory.FormerWitness());
         else if ((_stopCoordinator.IsStopRequested || _components.ShutdownCoordinator.RefusesRequests) && input is RequestInput)
             _stopCoordinator.RejectInput(input, NodeErrorFactory.Stopping());
         else
@@ -206,8 +210,9 @@ public sealed class NodeDriver
         while (_components.Requests.MustResubmitToCore && StopReason is null);
         if (_inFlightReadies is not null && StopReason is null && !_core.HasReady)
             _components.Requests.Proposals.RecycleCommandBuffers(_core, _inFlightReadies, Applied);
-        // A removed member stops only here, after its last messages to the others have been dispatched.
-        if (_components.Membership.IsSelfRemoved(_core.Commit))
+        // A removed member stops only here, after its last messages to the others have been dispatched. A leader contacts only members, so
+        // a removal that it sends is followed by a new addition.
+        if (_components.Membership.IsSelfRemoved(_core.Commit) && (Leader == NodeId.None || Role == Role.Leader))
             Stop(NodeErrorFactory.RemovedFromCluster(_context.Options.Self));
         _repairCoordinator.RebuildIfUntrusted();
     }
@@ -314,7 +319,7 @@ public sealed class NodeDriver
             _components.SnapshotCoordinator.ReceiveWhileInstalling(message);
             return;
         }
-        if (_history?.MayReceive(message) == false)
+        if (_history?.MayReceive(message) == false || _formerWitness.Intercept(message))
             return;
         _components.Membership.OnMessageFrom(message.From);
         _components.Requests.CatchUpTracker.OnMessage(message);
@@ -367,6 +372,7 @@ public sealed class NodeDriver
         _components.Autopilot.Tick();
         _components.Warnings.Tick(_components.Autopilot.Health);
         _components.SnapshotCoordinator.Tick();
+        _formerWitness.Tick();
     }
 
     private void HandleApplied(AppliedInput appliedInput)
@@ -390,7 +396,9 @@ public sealed class NodeDriver
     private void HandleRepairMessage(NodeId from, RepairNotice repairMessage)
     {
         _components.Membership.OnMessageFrom(from);
-        if (repairMessage is RepairAsk request && !_components.SnapshotCoordinator.IsInstalling)
+        if (repairMessage is RepairAsk refused && _formerWitness.IsFormerWitness)
+            _context.Transport.SendRepair(from, new RepairAnswer(refused.Group, refused.Hole, default));
+        else if (repairMessage is RepairAsk request && !_components.SnapshotCoordinator.IsInstalling)
             _context.LogSink.Serve(from, request);
         if (Role == Role.Leader)
             _unreachablePeers.Add(from);

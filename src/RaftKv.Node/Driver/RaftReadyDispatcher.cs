@@ -1,3 +1,4 @@
+using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
 
@@ -17,6 +18,8 @@ internal sealed class RaftReadyDispatcher(
         if (StopIfFormatUnsupported(ready))
             return;
         ReportConfigurations(ready);
+        if (ready.Persist is { } batch)
+            context.DataGap?.OnEntries(batch.Entries);
         // The leader sends appends in parallel with its own write (thesis 10.2.1). Votes and acknowledgements wait for the write.
         foreach (Message message in ready.SendNow.Span)
         {
@@ -30,7 +33,9 @@ internal sealed class RaftReadyDispatcher(
         {
             Invariant.Check(ready.Apply.Span[^1].Index <= context.Core.Commit);
             components.SnapshotCoordinator.OnApplying(ready.Apply.Span);
-            context.ApplySink.Apply(ready.Apply);
+            context.DataGap?.OnEntries(ready.Apply);
+            // The commands after a gap would run on an incomplete state.
+            context.ApplySink.Apply(context.HasDataGap ? StrippedEntries.Strip(ready.Apply) : ready.Apply);
         }
         foreach (LogRange range in ready.ReadLog.Span)
             context.LogSink.Read(range);
@@ -38,7 +43,7 @@ internal sealed class RaftReadyDispatcher(
             components.Requests.Proposals.OnForwardResponse(result, context.Core);
         foreach (ReadResult result in ready.Reads.Span)
         {
-            components.Requests.Reads.OnReadResult(result, context.State.AppliedIndex);
+            components.Requests.Reads.OnReadResult(result, context.HasDataGap ? LogIndex.Zero : context.State.AppliedIndex);
             components.Requests.CatchUpTracker.OnReadResult(result);
         }
         foreach (RaftEvent raftEvent in ready.Events.Span)
@@ -55,6 +60,7 @@ internal sealed class RaftReadyDispatcher(
             if (raftEvent is not ConfigurationChanged change)
                 continue;
             history?.BeforeStoring(change.Configuration);
+            context.DataGap?.OnConfigurationChanged(change.Index, change.Configuration);
             if (context.Core.Role != Role.Leader)
                 context.Options.Connections.BeforeStoringConfiguration?.Invoke(context.Core.Leader, change.Configuration);
         }

@@ -7,7 +7,8 @@ namespace RaftKv.Node.Driver;
 /// Decides whether a member is ready, so that a rollout may stop the next one. A ready member serves requests, has caught up, and has its intended
 /// role.
 /// </summary>
-internal sealed class ReadinessTracker(DriverContext context, DriverComponents components, MemberStopCoordinator stopCoordinator)
+internal sealed class ReadinessTracker(
+    DriverContext context, DriverComponents components, MemberStopCoordinator stopCoordinator, FormerWitnessCoordinator formerWitness)
 {
     // Election timeouts without a leader after which the reason is logged.
     private const int StallLogDelayElectionTimeouts = 3;
@@ -31,6 +32,8 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents c
             return reason.Message;
         if (stopCoordinator.IsStopRequested || stopCoordinator.IsDraining)
             return "The member is stopping.";
+        if (formerWitness.IsFormerWitness)
+            return WitnessErrorText.FormerWitness;
         if (components.Membership.Configuration.IsWitness(context.Options.Self))
             return WitnessErrorText.Message;
         if (components.ActiveRepair is LogRepairTask logRepair)
@@ -45,7 +48,7 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents c
             return "The member is catching up with the leader.";
         if (!components.Membership.Configuration.IsMember(context.Options.Self))
             return "The member does not belong to the cluster.";
-        return (_hasEverHadIntendedRole = _hasEverHadIntendedRole || HasIntendedRole())
+        return !context.HasDataGap && (_hasEverHadIntendedRole = _hasEverHadIntendedRole || HasIntendedRole())
             ? null
             : "The member has caught up, and waits to become a voter.";
     }

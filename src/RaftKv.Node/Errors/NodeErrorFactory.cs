@@ -84,6 +84,8 @@ internal static class NodeErrorFactory
         stallReason ?? "The member's log is damaged and is being repaired from the other members. Send requests to another member meanwhile.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Repairing };
 
+    public static RaftKvException FormerWitness() => new(WitnessErrorText.FormerWitness, WriteOutcome.NotApplied) { Error = RaftKvError.Repairing };
+
     public static RaftKvException RebuildingState() => new(
         "The member's state is damaged or has diverged, and is being rebuilt from another member. Send requests to another member meanwhile.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Repairing };
@@ -111,7 +113,7 @@ internal static class NodeErrorFactory
     public static RaftKvException RebuildNeedsSnapshotSupport(NodeId node) => new(
         $"The state of member {node} differs from that of the majority, and its state machine does not support snapshots. Restart the "
         + "member with an empty state machine if the log is complete. Otherwise, if the other members have a quorum, remove the member and "
-        + "add it again.",
+        + "add it again. A former witness sets the files in its state machine's directory aside when you restart it.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
     public static RaftKvException NoRebuildSource(NodeId node) => new(

@@ -39,8 +39,7 @@ internal sealed class SalvageLog(IStorageDirectory root, GroupId group) : IDispo
             EntryStore entries = new(log, group, Configuration.Empty);
             bool isNamed = namedFolder is not null && Path.GetRelativePath(scratch.Folder.Path, namedFolder) == ".";
             // A witness receives commands without their payloads. That shows its role even without an identity.
-            if (entries.LatestConfiguration.IsWitness(identity?.NodeId ?? NodeId.None)
-                || entries.ReadIntactEntries(entries.Base.Index).Any(static entry => entry is { Kind: EntryKind.Command, Payload.IsEmpty: true }))
+            if (entries.LatestConfiguration.IsWitness(identity?.NodeId ?? NodeId.None) || entries.HasStrippedEntries())
                 LossReasons.Add("The member is a witness, which stores no data. Use another member.");
             else if (AcceptOwner(identity, log, entries, scratch.Folder.Path, isNamed))
                 Entries = entries;

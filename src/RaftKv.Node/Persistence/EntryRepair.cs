@@ -42,12 +42,12 @@ public sealed class EntryRepair
     /// <returns>The damage that must be repaired from other members before <see cref="EntryStore.Restore"/>.</returns>
     /// <exception cref="RaftKvException">Data is missing, and no other member could provide it.</exception>
     public GroupDamage Examine(NodeId self, LogPosition machine) =>
-        PrepareRepair(self, machine).IsRefusal ? throw NodeErrorFactory.IrreparableLog(Damage.Places) : Damage;
+        PrepareRepair(self, machine, machine).IsRefusal ? throw NodeErrorFactory.IrreparableLog(Damage.Places) : Damage;
 
     /// <summary>Does the work of <see cref="Examine"/>, and returns the plan that it has followed, or the refusal.</summary>
-    internal StartPlan PrepareRepair(NodeId self, LogPosition machine)
+    internal StartPlan PrepareRepair(NodeId self, LogPosition machine, LogPosition machineApplied)
     {
-        _stateReplacement.ResolveUntrustedState(machine);
+        _stateReplacement.ResolveUntrustedState(machine, isMachineEmpty: machineApplied == LogPosition.Zero);
         IsListOutdated &= !Damage.IsNone;
         if (Damage.IsNone)
             return new StartPlan(StartAction.Resume);
@@ -194,7 +194,8 @@ public sealed class EntryRepair
         {
             // This log is damaged too, but the entries read before the damage are valid.
         }
-        return new RepairAnswer(ask.Group, ask.Hole, WalEntryConverter.ToRaftEntries(walEntries));
+        // A member of an earlier release would store a witness's stripped commands in place of its own.
+        return new RepairAnswer(ask.Group, ask.Hole, StrippedEntries.TakeWhileWhole(WalEntryConverter.ToRaftEntries(walEntries)));
     }
 
     /// <summary>Writes missing entries back into the log.</summary>
@@ -214,6 +215,17 @@ public sealed class EntryRepair
     {
         _groupLog.WriteState(_groupLog.State with { MayHaveLostData = true });
         _groupLog.RefreshDamage();
+    }
+
+    /// <summary>
+    /// Gives up a log and a state that lack commands, with one write. The group keeps its term and vote, and rejoins under a new incarnation.
+    /// </summary>
+    /// <param name="epoch">A random, nonzero number for the new incarnation.</param>
+    internal void SetAside(long epoch)
+    {
+        _groupLog.State = _groupLog.State with { NeedsStateRebuild = true, RebuildsSinceLastMatch = 0 };
+        _groupLog.AwaitsRejoin = true;
+        BeginAnew(epoch, LogPosition.Zero);
     }
 
     /// <summary>

@@ -89,7 +89,8 @@ public sealed class EntryStore
     {
         // A state that the log can rebuild is trusted again below, but its start is still a repair.
         StartPlan rebuildPlan = _groupLog.State.NeedsStateRebuild ? new(StartAction.Repair, StartReason.DamagedState) : default;
-        return Repair.PrepareRepair(self, machineDurable).Then(Replacement.PrepareRebuild(self, machineApplied, supportsSnapshots)).Then(rebuildPlan);
+        return Repair.PrepareRepair(self, machineDurable, machineApplied)
+            .Then(Replacement.PrepareRebuild(self, machineApplied, supportsSnapshots)).Then(rebuildPlan);
     }
 
     /// <summary>Says what the log or the state lacks, and what to do.</summary>
@@ -212,6 +213,12 @@ public sealed class EntryStore
         }
         return WalEntryConverter.ToRaftEntries(walEntries);
     }
+
+    /// <inheritdoc cref="RaftGroupLog.ReadableConfigurations"/>
+    internal Configuration[] ReadableConfigurations() => _groupLog.ReadableConfigurations();
+
+    /// <summary>Whether a command lacks its payload. If none does, this reads the whole log.</summary>
+    internal bool HasStrippedEntries() => ReadIntactEntries(Base.Index).Any(StrippedEntries.IsStripped);
 
     /// <summary>Reads every intact command, without its envelope.</summary>
     internal IEnumerable<ReadOnlyMemory<byte>> ReadCommands() => ReadIntactEntries(Base.Index)

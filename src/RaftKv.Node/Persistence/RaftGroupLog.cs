@@ -47,6 +47,9 @@ internal sealed class RaftGroupLog
     /// <summary>The damage found by the last check.</summary>
     public GroupDamage Damage { get; private set; }
 
+    /// <summary>Whether a redirect must record that the group's empty log is no tombstone.</summary>
+    public bool AwaitsRejoin { get; set; }
+
     public void RefreshDamage() => Damage = GroupDamage.FindInLog(Log, WalGroupId, State);
 
     public void WriteState(PersistedGroupState state)
@@ -63,8 +66,8 @@ internal sealed class RaftGroupLog
         long previousWalGroupId = WalGroupId;
         _batch.Clear();
         _batch.SetState(walGroupId, state.Encode());
-        _batch.SetState(
-            RaftGroupId, new PersistedGroupState(default, LogPosition.Zero, Configuration.Empty) { MovedToWalGroupId = walGroupId }.Encode());
+        PersistedGroupState redirect = new(default, LogPosition.Zero, Configuration.Empty) { MovedToWalGroupId = walGroupId };
+        _batch.SetState(RaftGroupId, (redirect with { NeedsStateRebuild = AwaitsRejoin }).Encode());
         Log.Append(_batch);
         Log.Release(previousWalGroupId, Log.LastIndex(previousWalGroupId));
         (WalGroupId, State, Damage) = (walGroupId, state, GroupDamage.None);
@@ -111,6 +114,10 @@ internal sealed class RaftGroupLog
         }
         return State.BaseConfiguration;
     }
+
+    /// <summary>Returns the configuration at the base, and every later one that is readable.</summary>
+    public Configuration[] ReadableConfigurations() =>
+        [State.BaseConfiguration, .. State.ConfigurationIndexes.Select(TryReadConfigurationAt).OfType<Configuration>()];
 
     /// <summary>The last entry, or the base if the log has none.</summary>
     public LogIndex EndIndex => LogIndex.Max(State.LogBasePosition.Index, new LogIndex(Log.LastIndex(WalGroupId)));

@@ -30,6 +30,9 @@ public sealed class StateReplacement
     /// <summary>Whether a snapshot installation is recorded as pending, as after a crash during one.</summary>
     internal bool IsInstalling => _groupLog.State.PendingInstall is not null;
 
+    /// <summary>Whether the state still is the one that <see cref="EntryRepair.SetAside"/> has given up. Only that counts no rebuild.</summary>
+    internal bool IsSetAside => _groupLog.State is { NeedsStateRebuild: true, RebuildsSinceLastMatch: 0, LogBasePosition.Index.Value: 0 };
+
     /// <summary>Whether the group began with a state that no entry contains (<see cref="InitialStateMarker"/>).</summary>
     internal bool HasInitialState { get; set; }
 
@@ -133,10 +136,10 @@ public sealed class StateReplacement
     /// Calls <see cref="ResolvePendingInstall"/>. Then, if the state machine is empty and no entry has been released, lets the state be rebuilt from
     /// the log.
     /// </summary>
-    internal void ResolveUntrustedState(LogPosition machineApplied)
+    internal void ResolveUntrustedState(LogPosition machineDurable, bool isMachineEmpty)
     {
-        ResolvePendingInstall(machineApplied);
-        if (_groupLog.State.NeedsStateRebuild && machineApplied == LogPosition.Zero && HasWholeHistory)
+        ResolvePendingInstall(machineDurable);
+        if (_groupLog.State.NeedsStateRebuild && isMachineEmpty && HasWholeHistory)
             _groupLog.WriteState(_groupLog.State with { NeedsStateRebuild = false });
     }
 

@@ -81,7 +81,7 @@ internal static class WalGroupIdMapper
     }
 
     private static bool IsForgotten(WriteAheadLog log, long walGroupId) =>
-        PersistedGroupState.Decode(log.State(walGroupId).Span) is { MovedToWalGroupId: not 0 } redirectState
+        PersistedGroupState.Decode(log.State(walGroupId).Span) is { MovedToWalGroupId: not 0, NeedsStateRebuild: false } redirectState
         && PersistedGroupState.Decode(
             log.State(redirectState.MovedToWalGroupId).Span) is { LogBasePosition.Index.Value: 0, MayHaveLostData: false } state
         && state.BaseConfiguration.Members() is []

@@ -84,6 +84,7 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
             return Skip($"{UnfinishedRepairs.LostLog}. {OtherSourceAdvice.TrimEnd('.')}");
         // A witness is not inspected further, because it has no state machine to query.
         bool isWitness = store.Configuration.IsWitness(self) || (store.LatestConfiguration.IsWitness(self) && !store.Replacement.IsInstalling);
+        isWitness = isWitness || store.HasStrippedEntries();
         if (store.Repair.Damage.IsDoubtful || (isWitness && !store.Repair.Damage.IsNone))
             throw NodeErrorFactory.IrreparableLog(store.Repair.Damage.Places);
         if (isWitness)

@@ -35,6 +35,9 @@ public static class MachineFiles
         ArgumentNullException.ThrowIfNull(directory);
         ArgumentNullException.ThrowIfNull(open);
         ArgumentNullException.ThrowIfNull(setAside);
+        // A state machine without snapshots can start over only while it is closed.
+        if (store.Replacement.IsSetAside)
+            QuarantineAll(directory);
         try
         {
             return Open(directory(), open);
@@ -42,11 +45,7 @@ public static class MachineFiles
         catch (StorageCorruptException damage) when (!store.Replacement.PlanDamagedState(self).IsRefusal)
         {
             store.Replacement.Distrust();
-            using (IStorageDirectory stateFolder = directory())
-            {
-                foreach (IStorageDirectory folder in StateFolderTree.Walk(stateFolder))
-                    Quarantine(folder);
-            }
+            QuarantineAll(directory);
             setAside(damage);
             return Open(directory(), open);
         }
@@ -65,6 +64,13 @@ public static class MachineFiles
             stateFolder.Dispose();
             throw;
         }
+    }
+
+    private static void QuarantineAll(Func<IStorageDirectory> directory)
+    {
+        using IStorageDirectory stateFolder = directory();
+        foreach (IStorageDirectory folder in StateFolderTree.Walk(stateFolder))
+            Quarantine(folder);
     }
 
     private static void Quarantine(IStorageDirectory stateFolder)

@@ -8,7 +8,7 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>Creates a group's drivers from its log and state machine: one at startup, and a new one after each repair or rebuild.</summary>
 internal sealed class NodeDriverFactory(
-    GroupId id, RaftNodeOptions options, HostRuntime host, EntryStore entryStore, StateMachineRunner machineRunner, ILogSink logSink,
+    GroupId id, RaftNodeOptions options, HostRuntime host, EntryStore entryStore, StateMachineRunner machineRunner, GroupLogSink logSink,
     NodeStatusPublisher publisher, GroupDiskSpace diskSpace)
 {
     private static readonly long DefaultInflightBytesMax = new RaftOptions { Self = default }.InflightBytesMax;
@@ -40,6 +40,8 @@ internal sealed class NodeDriverFactory(
     public NodeDriver CreateDriver()
     {
         RecoveryPlan = PrepareRecovery();
+        long incarnation = LastDriverIncarnation = entryStore.Incarnation(host.Incarnation);
+        DataGapTracker? dataGap = FindDataGap(incarnation);
         bool isIntact = entryStore.Repair.Damage.IsNone && !entryStore.Replacement.IsDistrusted;
         RaftRestore restoredState = isIntact
             ? entryStore.Restore(options.NodeId, machineRunner.InitialPosition)
@@ -47,12 +49,10 @@ internal sealed class NodeDriverFactory(
         // Each driver gets a new session, so that it does not receive the results of the previous driver's requests.
         long sessionId = host.Scheduler.NextRandom();
         machineRunner.Applier.Begin(sessionId, restoredState);
-        long incarnation = entryStore.Incarnation(host.Incarnation);
-        LastDriverIncarnation = incarnation;
         History.ExamineList(restoredState, isIntact);
         _ownFirstList = FindOwnFirstList(restoredState);
         InitialStateGuard? initialStateGuard = CreateInitialStateGuard(restoredState);
-        RaftCore core = new(CreateCoreOptions(sessionId, incarnation, initialStateGuard), restoredState, _random);
+        RaftCore core = new(CreateCoreOptions(sessionId, incarnation, initialStateGuard, dataGap), restoredState, _random);
         _lastStoredConfiguration = core.Status.Configuration;
         LogIndex? admittedAt = entryStore.AdmittedAt(options.NodeId, IsInherited);
         NodeDriverOptions driverOptions = new()
@@ -68,7 +68,7 @@ internal sealed class NodeDriverFactory(
             HeartbeatTicks = options.HeartbeatTicks,
             ReplaceVoterTicks = ToUnreachableTimeoutTicks(options.ReplaceVoterAfter),
             RemoveMemberTicks = ToUnreachableTimeoutTicks(options.RemoveMemberAfter),
-            AdmittedAt = admittedAt,
+            AdmittedAt = MayHavePassedEarlierRemoval(restoredState, incarnation) ? null : admittedAt,
             IsRemoved = options.AutomaticVoterCount == 0 && admittedAt is not null
                 && entryStore.Repair.IsRemoved(options.NodeId, machineRunner.InitialPosition),
             Voters = options.AutomaticVoterCount,
@@ -90,11 +90,11 @@ internal sealed class NodeDriverFactory(
             ReleaseEntriesMin = options.ReleaseEntriesMin,
             Connections = CreateConnectionOptions(core),
             Autopilot = CreateAutopilotOptions(),
-            Integrity = CreateIntegrityOptions(initialStateGuard),
+            Integrity = CreateIntegrityOptions(initialStateGuard, dataGap),
             DiskSpace = CreateDiskSpaceOptions(),
             Erasure = CreateErasureOptions(),
         };
-        WasMemberAtDriverCreation = driverOptions.AdmittedAt is not null || !isIntact;
+        WasMemberAtDriverCreation = admittedAt is not null || !isIntact;
         INodeObserver observer = options.TestHooks?.Intercept(publisher, core, driverOptions) ?? publisher;
         return new NodeDriver(driverOptions, core, logSink, machineRunner.ApplySink, host.Transport, observer);
     }
@@ -102,6 +102,25 @@ internal sealed class NodeDriverFactory(
     /// <inheritdoc cref="Discovery.IPeerFinderHost.FindIdentityOverride"/>
     public long? FindIdentityOverride(Configuration configuration) =>
         host.JoinedClusters.FindOverride(id, configuration, new MemberIncarnation(options.NodeId, LastDriverIncarnation));
+
+    private DataGapTracker? FindDataGap(long incarnation)
+    {
+        if (options.TestHooks?.IgnoresDataGaps == true)
+            return null;
+        DataGapTracker dataGap = new(options.NodeId, incarnation);
+        LogPosition machineApplied = machineRunner.InitialPosition;
+        dataGap.Examine(entryStore, machineApplied);
+        // A repair may discard the log, and with it the evidence that an earlier release has applied commands beyond the gap.
+        if (!entryStore.Repair.Damage.IsNone && machineApplied != LogPosition.Zero && dataGap.LacksDataIn(entryStore.LatestConfiguration))
+            entryStore.Replacement.Distrust();
+        // A driver that repairs takes no part in Raft, and its successor examines the result.
+        return entryStore.Repair.Damage.IsNone && !entryStore.Replacement.IsDistrusted ? dataGap : null;
+    }
+
+    // A member that replays the history into a new log passes the removal of its previous incarnation, and may have been restarted there.
+    private bool MayHavePassedEarlierRemoval(RaftRestore restoredState, long incarnation) =>
+        incarnation != host.Incarnation && !restoredState.ConfigurationAt(restoredState.Last).IsMember(options.NodeId)
+        && !entryStore.ReadableConfigurations().Any(list => list.IncarnationOf(options.NodeId) == incarnation);
 
     private InitialStateGuard? CreateInitialStateGuard(RaftRestore restoredState)
     {
@@ -217,8 +236,10 @@ internal sealed class NodeDriverFactory(
         PodOrdinal = PodOrdinalParser.OrdinalOf(options),
     };
 
-    private DriverIntegrityOptions CreateIntegrityOptions(InitialStateGuard? initialStateGuard) => new()
+    private DriverIntegrityOptions CreateIntegrityOptions(InitialStateGuard? initialStateGuard, DataGapTracker? dataGap) => new()
     {
+        DataGap = dataGap,
+        SetLogAndStateAside = logSink.SetLogAndStateAside,
         History = History,
         RefuseEmptyMember = initialStateGuard is null ? null : initialStateGuard.RefuseEmptyMember,
         FirstSliceStart = Store?.Integrity.NextSliceStart ?? default,
@@ -242,7 +263,7 @@ internal sealed class NodeDriverFactory(
         CreateMemberRemovalCommand = Store is null ? null : Store.Erasure.CreateMemberRemovalCommand,
     };
 
-    private RaftOptions CreateCoreOptions(long sessionId, long incarnation, InitialStateGuard? initialStateGuard) => new()
+    private RaftOptions CreateCoreOptions(long sessionId, long incarnation, InitialStateGuard? initialStateGuard, DataGapTracker? dataGap) => new()
     {
         Self = options.NodeId,
         Group = id,
@@ -250,6 +271,7 @@ internal sealed class NodeDriverFactory(
         Incarnation = incarnation,
         GroupIdentity = host.Scheduler.NextRandom() | 1,
         MayCampaignUnrecorded = IsOwnFirstList,
+        MayLead = () => dataGap is not { HasGap: true },
         ElectionTicks = options.ElectionTicks,
         HeartbeatTicks = options.HeartbeatTicks,
         ElectionDelayTicks = options.ElectionDelayTicks,

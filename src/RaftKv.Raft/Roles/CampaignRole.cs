@@ -50,7 +50,7 @@ internal abstract class CampaignRole(Protocol protocol, VoteTally? votes) : Raft
     {
         Invariant.Check(Protocol.Role == this);
         VoteResult? result = Votes?.RecordVote(voter, granted, Protocol.Configuration);
-        if (result == VoteResult.Won)
+        if (result == VoteResult.Won && Protocol.MayLead)
             Protocol.TransitionTo(Role.Leader, Protocol.Term, Protocol.Self);
         else if (result == VoteResult.Lost && Kind == Role.Candidate)
             Protocol.TransitionTo(Role.Follower, Protocol.Term, NodeId.None);

@@ -148,7 +148,10 @@ internal sealed class Protocol
     public bool MayCampaign =>
         (Configuration.IsVoter(Self) || Configurations.ConfigurationAt(CommitIndex).IsVoter(Self) || RecentlyRefusedLaggingCandidate)
         && !Configuration.IsWitness(Self) && !IsDiskStuck && !IsAwaitingAdmission && Log.LastIndex >= CandidateLastIndexMin
-        && !MayBeListedForOtherDisk;
+        && !MayBeListedForOtherDisk && MayLead;
+
+    /// <inheritdoc cref="RaftOptions.MayLead"/>
+    public bool MayLead => Options.MayLead?.Invoke() != false;
 
     // Whether the voter with this member's ID may be an earlier disk. A lagging candidate that needs this member shows that the configuration is
     // still in use, and no other member might be able to win. Search: growth_lost_disk.

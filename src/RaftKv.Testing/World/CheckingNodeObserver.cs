@@ -132,6 +132,12 @@ internal sealed class CheckingNodeObserver(SimulatedCluster cluster, SimulatedNo
         testHooks.RunCheck(() => cluster.OnStateEvent?.Invoke(node, StateMachineEventKind.Damaged));
     }
 
+    void INodeObserver.DataMissing()
+    {
+        inner.DataMissing();
+        testHooks.TraceEvent("lacks the data of a full member");
+    }
+
     public void StateRebuilt(LogPosition position)
     {
         inner.StateRebuilt(position);

@@ -48,6 +48,9 @@ public sealed class SimulatedNode : ISimulatedNetworkMember
     /// <summary>Whether a scenario has started this node to be a witness. Clients do not use it, and it has no state to compare.</summary>
     internal bool IsWitness { get; set; }
 
+    /// <inheritdoc cref="INodeTestHooks.IgnoresDataGaps"/>
+    internal bool IgnoresDataGaps { get; set; }
+
     /// <summary>The member's disk; it outlives crashes.</summary>
     public SimulatedDisk Disk { get; private set; }
 

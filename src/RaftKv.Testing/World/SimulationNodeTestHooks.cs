@@ -25,6 +25,8 @@ internal sealed class SimulationNodeTestHooks(SimulatedCluster cluster, Simulate
 
     public int? MessageBytesMax => cluster.Options.MessageBytesMax;
 
+    public bool IgnoresDataGaps => node.IgnoresDataGaps;
+
     public WalOptions Intercept(WalOptions options) => cluster.Options.WalOptionsFor(node.Id, node.BootNumber);
 
     public IStateMachine Intercept(IStateMachine machine) => new InvariantCheckingStateMachine(machine, node, cluster.InvariantChecker, this);

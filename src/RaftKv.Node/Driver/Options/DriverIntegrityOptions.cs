@@ -6,6 +6,12 @@ internal sealed class DriverIntegrityOptions
     /// <summary>Null if the driver does not compare its history with its peers'.</summary>
     public IGroupHistory? History { get; init; }
 
+    /// <summary>Null if the driver does not look for missing commands.</summary>
+    public Persistence.DataGapTracker? DataGap { get; init; }
+
+    /// <summary>Runs <see cref="Persistence.EntryRepair.SetAside"/> after the log's earlier work, and responds as a repair does.</summary>
+    public Action? SetLogAndStateAside { get; init; }
+
     /// <inheritdoc cref="IStoreIntegrity.NextSliceStart"/>
     public ReadOnlyMemory<byte> FirstSliceStart { get; init; }
 

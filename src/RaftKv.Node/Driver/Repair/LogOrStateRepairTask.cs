@@ -9,6 +9,9 @@ namespace RaftKv.Node.Driver;
 /// </summary>
 internal abstract class LogOrStateRepairTask(int electionTicks, NodeId leader)
 {
+    /// <summary>How long a leader must have led. A leader that has lost its quorum steps down within two election timeouts.</summary>
+    protected const int StableLeaderElectionTimeouts = 3;
+
     private readonly SortedDictionary<NodeId, long> _lastContactTickByPeer = [];
 
     /// <summary>Whether the task has finished.</summary>
@@ -25,6 +28,9 @@ internal abstract class LogOrStateRepairTask(int electionTicks, NodeId leader)
 
     /// <summary>The leader seen within the last election timeout, if any, with the ticks of its first and latest message.</summary>
     protected (NodeId Node, Term Term, long Since, long ReceivedAt) RecentLeader { get; private set; } = (leader, default, 0, 0);
+
+    /// <summary>Whether a leader has led for so long since the task began that it must have a quorum without this member.</summary>
+    protected bool HasStableLeader => RecentLeader.ReceivedAt - RecentLeader.Since >= StableLeaderElectionTimeouts * electionTicks;
 
     public void Tick()
     {

@@ -21,10 +21,8 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
     // Ticks between retries of a repair request, and between repeated notices.
     private const int RetryIntervalTicks = 5;
 
-    // In election timeouts: how long a member retries without progress, and how long a leader must have led. A leader that has lost its quorum steps
-    // down within two.
+    // How long a member retries without progress.
     private const int NoProgressElectionTimeouts = 10;
-    private const int StableLeaderElectionTimeouts = 3;
 
     private readonly NodeDriverOptions _options = context.Options;
     private readonly NodeId[] _peers = [.. configuration.Members().Where(member => member != context.Options.Self)];
@@ -137,8 +135,6 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
 
     private bool HasTimedOut => TicksSinceStart - _lastProgressTick >= NoProgressElectionTimeouts * _options.ElectionTicks;
 
-    private bool HasStableLeader => RecentLeader.ReceivedAt - RecentLeader.Since >= StableLeaderElectionTimeouts * _options.ElectionTicks;
-
     private void RequestEntries(bool useNextPeer)
     {
         _lastRequestTick = TicksSinceStart;
@@ -172,11 +168,14 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
 
     private void HandleResponse(NodeId from, RepairAnswer response)
     {
-        ReadOnlySpan<Entry> entries = response.Entries.Span;
-        if (!entries.IsEmpty && AreEntriesValid(response.Hole, entries))
+        // Only a witness can use the commands of a witness or a former witness.
+        ReadOnlyMemory<Entry> entries = configuration.IsWitness(_options.Self)
+            ? StrippedEntries.Strip(response.Entries)
+            : StrippedEntries.TakeWhileWhole(response.Entries);
+        if (!entries.IsEmpty && AreEntriesValid(response.Hole, entries.Span))
         {
             _isWritingRepair = true;
-            context.LogSink.Mend(configuration.IsWitness(_options.Self) ? WithoutPayloads(entries) : response.Entries);
+            context.LogSink.Mend(entries);
             return;
         }
         _peersWithoutEntries.Add(from);
@@ -205,16 +204,5 @@ internal sealed class LogRepairTask(DriverContext context, Configuration configu
             previousPosition = entry.Position;
         }
         return true;
-    }
-
-    private static Entry[] WithoutPayloads(ReadOnlySpan<Entry> entries)
-    {
-        Entry[] strippedEntries = entries.ToArray();
-        for (int i = 0; i < strippedEntries.Length; i++)
-        {
-            if (strippedEntries[i].Kind == EntryKind.Command)
-                strippedEntries[i] = new Entry(strippedEntries[i].Position, EntryKind.Command, default);
-        }
-        return strippedEntries;
     }
 }

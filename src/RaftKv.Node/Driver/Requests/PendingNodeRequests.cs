@@ -46,8 +46,11 @@ internal sealed class PendingNodeRequests(DriverContext context)
     {
         MustResubmitToCore = false;
         FailAllIfWitness();
-        Proposals.SubmitUnsent(_core);
-        Reads.SubmitUnsent(_core);
+        if (!context.HasDataGap)
+        {
+            Proposals.SubmitUnsent(_core);
+            Reads.SubmitUnsent(_core);
+        }
         CatchUpTracker.UpdateIsCaughtUp();
     }
 
@@ -63,6 +66,8 @@ internal sealed class PendingNodeRequests(DriverContext context)
     public void OnApplied(AppliedInput appliedInput)
     {
         FailAllIfWitness();
+        if (context.HasDataGap)
+            return;
         Proposals.OnApplied(appliedInput);
         Reads.OnApplied(_state.AppliedIndex);
     }
@@ -72,7 +77,8 @@ internal sealed class PendingNodeRequests(DriverContext context)
     {
         FailAllIfWitness();
         Proposals.OnSnapshotInstalled(_state.Leader);
-        Reads.OnApplied(_state.AppliedIndex);
+        if (!context.HasDataGap)
+            Reads.OnApplied(_state.AppliedIndex);
     }
 
     /// <summary>Fails the proposals and reads that have timed out.</summary>

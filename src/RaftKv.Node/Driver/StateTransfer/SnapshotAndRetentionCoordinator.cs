@@ -40,6 +40,9 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
     {
         DriverState driverState = context.State;
         _appliedIndexAnnouncer.Tick(driverState.CurrentTick, _retention.DurablyAppliedIndex(driverState.AppliedIndex));
+        // The log is the next start's evidence of a gap. A witness's base records its role instead.
+        if (context.HasDataGap && !context.Core.ConfigurationAt(driverState.AppliedIndex).IsWitness(context.Options.Self))
+            return;
         if (_retention.TryBeginRelease(driverState.AppliedIndex, driverState.CurrentTick) is not { } releaseThroughIndex)
             return;
         Invariant.Check(releaseThroughIndex <= _retention.DurablyAppliedIndex(driverState.AppliedIndex) && !IsInstalling);
@@ -102,7 +105,7 @@ internal sealed class SnapshotAndRetentionCoordinator(DriverContext context, Raf
     private void HandleSnapshotOpened(StateOpenedInput openedSnapshot)
     {
         RaftStatus status = context.Core.Status;
-        if (openedSnapshot.Position.Index < status.Base.Index)
+        if (openedSnapshot.Position.Index < status.Base.Index || context.HasDataGap)
         {
             openedSnapshot.Refuse();
             return;

@@ -43,6 +43,9 @@ internal sealed class SnapshotInstaller(DriverContext context)
         // A new member may have the ID of a former cluster's witness, and must not go without state for that reason.
         if (context.Options.Connections.IsInherited(_core.ConfigurationAt(_core.Commit)))
             request = request with { WithoutState = false };
+        // The entries that changed a witness's role are among those that the snapshot replaces.
+        if (!request.Configuration.IsWitness(context.Options.Self))
+            request = request with { WithoutState = false };
         if (request.WithoutState)
         {
             // A witness stores only log positions, so there is nothing to fetch.
@@ -121,6 +124,7 @@ internal sealed class SnapshotInstaller(DriverContext context)
         Invariant.Check(IsInstalling && !_isInstallRecordedInLog);
         (IsInstalling, _fetchFailureCount) = (false, 0);
         _core.SnapshotInstalled(_snapshotPosition, _snapshotConfiguration);
+        context.DataGap?.OnSnapshotInstalled(_snapshotPosition.Index, _snapshotConfiguration, _snapshotHasState);
         context.Observer.Installed(_snapshotPosition);
         return _snapshotPosition;
     }

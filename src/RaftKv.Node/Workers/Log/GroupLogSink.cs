@@ -86,6 +86,13 @@ internal sealed class GroupLogSink(
         postInput(new RepairDoneInput(entryStore.Repair.Damage));
     });
 
+    public void SetLogAndStateAside() => logWriteWorker.Enqueue(this, () =>
+    {
+        entryStore.Repair.SetAside(scheduler.NextRandom());
+        publisher.OnFormerWitnessSetAside();
+        postInput(new RepairDoneInput(entryStore.Repair.Damage));
+    });
+
     // Reads use separate threads, so that they do not wait behind flushes. The core requests one range per peer and one to apply, and repeats
     // outstanding requests with every heartbeat.
     public void Read(LogRange range)

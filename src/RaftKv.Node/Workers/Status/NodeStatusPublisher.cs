@@ -199,6 +199,10 @@ internal sealed class NodeStatusPublisher(ILogger logger, NodeMetrics metrics, N
     public void OnLogDiscarded(string lossDescription, IReadOnlyList<string> savedCopyNames) =>
         NodeLog.LogGivenUp(logger, self, group, lossDescription, savedCopyNames.Count > 0 ? string.Join(", ", savedCopyNames) : "none");
 
+    public void OnFormerWitnessSetAside() => NodeLog.FormerWitnessSetAside(logger, self, group);
+
+    void INodeObserver.DataMissing() => NodeLog.DataMissing(logger, self, group, WitnessErrorText.FormerWitness);
+
     void INodeObserver.Stopped(RaftKvException reason)
     {
         if (reason.Error == RaftKvError.Stopped)
