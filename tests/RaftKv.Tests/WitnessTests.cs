@@ -41,6 +41,34 @@ public sealed class WitnessTests
         AssertRefused(watch);
     }
 
+    [Fact]
+    public void A_witness_that_is_added_again_as_a_full_member_serves_nothing_until_it_has_every_key()
+    {
+        AddWitness();
+        KeyValueStore leader = _world.Store(_world.Cluster.Leader!);
+        _world.Run(leader.PutAsync("old", "v"));
+        _world.Cluster.Run(1_000_000);
+        _witness.Crash();
+        Change(MembershipChange.Remove(_witness.Id));
+        Change(MembershipChange.Add(_witness.Id, SimulatedCluster.AddressOf(_witness.Id)));
+        _world.Run(leader.PutAsync("new", "v"));
+
+        _witness.Start();
+        KeyValueStore store = _world.Store(_witness);
+        _world.Cluster.RunUntil(() => store.Status.IsRebuilding);
+        RaftKvException refusal = Assert.Throws<RaftKvException>(() => _world.Run(store.GetAsync("old", new ReadOptions { Serializable = true })));
+        _world.Cluster.RunUntil(() => store.Status.NotReadyReason is null);
+
+        Assert.Equal(RaftKvError.Repairing, refusal.Error);
+        Assert.Equal(2, _world.Run(store.CountAsync(KeyRange.All)));
+    }
+
+    private void Change(MembershipChange change)
+    {
+        SimulatedMembership request = _world.Cluster.Leader!.Change(change);
+        _world.Cluster.RunUntil(() => request.Succeeded);
+    }
+
     private void AddWitness()
     {
         SimulatedMembership change = _world.Cluster.Leader!.Change(MembershipChange.AddWitness(_witness.Id, SimulatedCluster.AddressOf(_witness.Id)));

@@ -47,7 +47,8 @@ internal sealed class FormerWitnessCoordinator(DriverContext context, DriverComp
     {
         if (!context.HasDataGap)
             _trial = null;
-        if (!IsFormerWitness)
+        // Until a member has caught up, its list may be outdated: it may get stripped commands because it has become a witness.
+        if (!IsFormerWitness || !(_hasReported || context.DataGap!.WasWitness || components.Requests.CatchUpTracker.IsCaughtUp))
             return;
         if (!_hasReported)
             context.Observer.DataMissing();
@@ -61,10 +62,8 @@ internal sealed class FormerWitnessCoordinator(DriverContext context, DriverComp
             context.Transport.SendRepair(context.State.Leader, new RepairWait(context.Options.Group));
     }
 
-    // Until the member has caught up, its list may be outdated, and it may be a witness by now.
-    private bool SeemsDispensable() => Members.IsVoter(_self)
-        ? components.Requests.CatchUpTracker.IsCaughtUp && components.Autopilot.Health is { FailuresTolerated: > 0 }
-        : components.Requests.CatchUpTracker.IsCaughtUp || context.DataGap!.WasWitness;
+    private bool SeemsDispensable() =>
+        !Members.IsVoter(_self) || (components.Requests.CatchUpTracker.IsCaughtUp && components.Autopilot.Health is { FailuresTolerated: > 0 });
 
     // The leader would promote a learner that acknowledges its addition. As one of two voters, the member could then never leave. The addition need
     // not be committed, because it follows the witness's committed removal.

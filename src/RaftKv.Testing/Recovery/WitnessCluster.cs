@@ -113,8 +113,9 @@ internal sealed class WitnessCluster
 
     public void Run(long micros)
     {
-        long endMicros = Cluster.NowMicros + micros;
-        RunUntil(() => Cluster.NowMicros >= endMicros, "the time has passed");
+        bool hasPassed = false;
+        Cluster.Events.ScheduleAfter(micros, () => hasPassed = true);
+        RunUntil(() => hasPassed, "the time has passed");
     }
 
     public void RunUntil(Func<bool> condition, string goal)

@@ -18,6 +18,7 @@ internal sealed class WitnessStory
     private readonly WitnessCluster _world;
     private readonly SimulatedNode _member;
     private readonly bool _hasShortLogs;
+    private long _incarnationBeforeChange;
 
     private WitnessStory(SplittableRandom random)
     {
@@ -76,6 +77,8 @@ internal sealed class WitnessStory
                 return _world.Members is not null && Cluster.Leader != _member;
             },
             "another member leads");
+        _world.Write(commands: 1);
+        _incarnationBeforeChange = _member.DiskIncarnation;
         if (_random.Chance(0.5))
             _member.Crash();
         else
@@ -129,11 +132,14 @@ internal sealed class WitnessStory
     {
         if (_member.Driver?.StopReason is { Error: RaftKvError.Removed })
         {
-            // It has learned of its removal before its addition, so its directory cannot be used again.
-            _member.Wipe(waits: true);
+            // It has learned of its removal before its addition. That is final only for the incarnation that was removed.
+            if (_member.DiskIncarnation == _incarnationBeforeChange)
+                _member.Wipe(waits: true);
+            _member.Crash();
             _member.Start();
         }
-        else if (_world.Members is { Voters.Length: 2 } pair && pair.IsVoter(_member.Id) && _member.Driver is { IsRebuilding: true })
+        else if (_world.Members is { Voters.Length: 2 } pair && pair.IsVoter(_member.Id) && !pair.IsWitness(_member.Id)
+            && _member.Driver is { IsRebuilding: true })
         {
             _world.Change(MembershipChange.Demote(_member.Id), members => !members.IsVoter(_member.Id));
             _world.RunUntil(() => !_member.Driver!.IsRebuilding, "the demoted member is rebuilt");
