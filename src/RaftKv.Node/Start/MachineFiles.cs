@@ -35,9 +35,12 @@ public static class MachineFiles
         ArgumentNullException.ThrowIfNull(directory);
         ArgumentNullException.ThrowIfNull(open);
         ArgumentNullException.ThrowIfNull(setAside);
-        // A state machine without snapshots can start over only while it is closed.
+        // A former witness's state machine without snapshots can start over only while it is closed.
         if (store.Replacement.IsSetAside)
-            QuarantineAll(directory);
+        {
+            using IStorageDirectory stateFolder = directory();
+            SetAside(stateFolder);
+        }
         try
         {
             return Open(directory(), open);
@@ -45,10 +48,18 @@ public static class MachineFiles
         catch (StorageCorruptException damage) when (!store.Replacement.PlanDamagedState(self).IsRefusal)
         {
             store.Replacement.Distrust();
-            QuarantineAll(directory);
+            using (IStorageDirectory stateFolder = directory())
+                SetAside(stateFolder);
             setAside(damage);
             return Open(directory(), open);
         }
+    }
+
+    /// <summary>Renames all files in a state machine's folder and its subfolders, durably.</summary>
+    internal static void SetAside(IStorageDirectory stateFolder)
+    {
+        foreach (IStorageDirectory folder in StateFolderTree.Walk(stateFolder))
+            Quarantine(folder);
     }
 
     private static IStateMachine Open(IStorageDirectory stateFolder, Func<IStorageDirectory, IStateMachine> open)
@@ -64,13 +75,6 @@ public static class MachineFiles
             stateFolder.Dispose();
             throw;
         }
-    }
-
-    private static void QuarantineAll(Func<IStorageDirectory> directory)
-    {
-        using IStorageDirectory stateFolder = directory();
-        foreach (IStorageDirectory folder in StateFolderTree.Walk(stateFolder))
-            Quarantine(folder);
     }
 
     private static void Quarantine(IStorageDirectory stateFolder)

@@ -4,6 +4,7 @@ using RaftKv.Raft;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Wal;
 using RaftKv.Testing.Disk;
+using RaftKv.Testing.Network;
 using RaftKv.Testing.Recovery;
 using RaftKv.Testing.World;
 
@@ -51,6 +52,8 @@ public sealed class FormerWitnessTests
         Assert.Equal((incarnation, term), (member.DiskIncarnation, member.Driver.Term));
         Assert.Equal(RaftKvError.Repairing, member.Read(static () => { }).Failure?.Error);
         Assert.Contains("was a witness", member.Driver.NotReadyReason, StringComparison.Ordinal);
+        Assert.False(SuppliesSnapshot(world, member));
+        Assert.True(SuppliesSnapshot(world, world.Cluster.Nodes[0]));
         world.Cluster.Heal();
         world.RunUntil(() => member.DiskIncarnation != incarnation, "it has a new incarnation");
         Assert.Equal((term, world.Cluster.Nodes[0].Id), StoredVote(member));
@@ -237,6 +240,14 @@ public sealed class FormerWitnessTests
         world.Run(Second);
         member.Crash();
         member.IgnoresDataGaps = false;
+    }
+
+    private static bool SuppliesSnapshot(WitnessCluster world, ISimulatedNetworkMember member)
+    {
+        bool? isSupplied = null;
+        member.OpenSnapshot(default, LogPosition.Zero, snapshot => isSupplied = snapshot is not null, () => isSupplied = false);
+        world.RunUntil(() => isSupplied is not null, "the snapshot is opened or refused");
+        return isSupplied == true;
     }
 
     private static (Term, NodeId) StoredVote(SimulatedNode member) => ReadLog(member, static log =>
