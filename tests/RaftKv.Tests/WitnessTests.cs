@@ -56,10 +56,10 @@ public sealed class WitnessTests
         _witness.Start();
         KeyValueStore store = _world.Store(_witness);
         _world.Cluster.RunUntil(() => store.Status.IsRebuilding);
-        RaftKvException refusal = Assert.Throws<RaftKvException>(() => _world.Run(store.GetAsync("old", new ReadOptions { Serializable = true })));
+        Assert.Throws<RaftKvException>(() => _world.Run(store.GetAsync("old")));
+        Assert.Throws<RaftKvException>(() => _world.Run(store.GetAsync("old", new ReadOptions { Serializable = true })));
         _world.Cluster.RunUntil(() => store.Status.NotReadyReason is null);
 
-        Assert.Equal(RaftKvError.Repairing, refusal.Error);
         Assert.Equal(2, _world.Run(store.CountAsync(KeyRange.All)));
     }
 

@@ -18,7 +18,7 @@ internal interface INodeTestHooks
     /// <summary>Replaces the default <see cref="RaftOptions.MessageBytesMax"/>, unless it is null.</summary>
     int? MessageBytesMax { get; }
 
-    /// <summary>Whether the member overlooks missing commands, as releases up to 0.9 did. A simulation uses it to produce their directories.</summary>
+    /// <summary>Whether the member overlooks missing commands, as releases up to 0.9 did. Simulations use it to get their directories.</summary>
     bool IgnoresDataGaps => false;
 
     /// <summary>Returns the options that the log is opened with.</summary>

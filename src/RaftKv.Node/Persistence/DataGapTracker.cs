@@ -18,7 +18,7 @@ internal sealed class DataGapTracker(NodeId self, long incarnation)
 
     public bool HasGap => _gapEnd != LogIndex.Zero;
 
-    /// <summary>Whether a list of members has recorded this disk as a witness's. The lists of an earlier disk with the same ID do not count.</summary>
+    /// <summary>Whether a list of members has recorded this disk as a witness's. An earlier disk with the same ID does not count.</summary>
     public bool WasWitness { get; private set; }
 
     /// <summary>Looks for a gap in what is stored.</summary>

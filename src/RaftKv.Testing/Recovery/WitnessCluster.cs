@@ -140,7 +140,8 @@ internal sealed class WitnessCluster
     {
         foreach (SimulatedNode node in Cluster.Nodes)
         {
-            if (node is { IsWorking: true, IgnoresDataGaps: false, Driver: { } driver } && (driver.Role == Role.Leader || driver.NotReadyReason is null)
+            if (node is { IsWorking: true, IgnoresDataGaps: false, Driver: { } driver }
+                && (driver.Role == Role.Leader || driver.NotReadyReason is null)
                 && FindViolation(node, driver.Applied, driver.Role == Role.Leader ? "leads" : "is ready") is { } violation)
                 throw violation;
         }

@@ -148,8 +148,13 @@ public sealed class FormerWitnessTests
     [Fact]
     public void A_state_without_snapshots_is_set_aside_at_the_next_start()
     {
-        SimulatedCluster cluster = new(
-            new SimulatedClusterOptions { Seed = 1, Members = 2, Formats = SimulatedList.Today, OpenMachine = (_, files) => new ListMachine(files, 2) });
+        SimulatedCluster cluster = new(new SimulatedClusterOptions
+        {
+            Seed = 1,
+            Members = 2,
+            Formats = SimulatedList.Today,
+            OpenMachine = (_, files) => new ListMachine(files, commandsPerCheckpoint: 2),
+        });
         SimulatedNode member = AddWitness(cluster);
         SimulatedList.Write(cluster, commands: 10);
         cluster.Run(Second);
