@@ -2,7 +2,7 @@ using System.CommandLine;
 
 namespace RaftKv.Samples.Cluster.Operate;
 
-/// <summary>The operator subcommands. docs/operating/operations.md explains when to use each.</summary>
+/// <summary>The operator subcommands. docs/operating/operations.md and recovery.md explain when to use each.</summary>
 internal static class OperateCommands
 {
     public static IEnumerable<Command> All() =>
