@@ -54,23 +54,29 @@ internal sealed partial class SiteBuilder(string repository)
     public void Serve() => Dotnet("docfx", "serve", Html, "--hostname", "localhost", "--port", "8080");
 
     // Assemblies are read in seconds, while DocFX would compile the projects again. Their folders differ between machines.
-    private static void AddAssemblies(string configuration)
+    private void AddAssemblies(string configuration)
     {
-        string[] folders = [AppContext.BaseDirectory, FolderOf(typeof(object)), FolderOf(typeof(WebApplication))];
+        string libraries = Directory.CreateDirectory(Path.Combine(_work, "libraries")).FullName;
+        foreach (string name in Directory.GetDirectories(Path.Combine(repository, "src")).Select(static folder => Path.GetFileName(folder)))
+        {
+            string built = Path.Combine(AppContext.BaseDirectory, name);
+            if (!File.Exists(built + ".dll"))
+                continue;
+            File.Copy(built + ".dll", Path.Combine(libraries, name + ".dll"));
+            InheritedComments.CopyNarrowed(built + ".xml", Path.Combine(libraries, name + ".xml"));
+        }
+
+        JsonObject dependencies = Assemblies(AppContext.BaseDirectory);
+        dependencies["exclude"] = new JsonArray("RaftKv*");
         JsonNode settings = JsonNode.Parse(File.ReadAllText(configuration))!;
         JsonNode metadata = settings["metadata"]![0]!;
-        metadata["src"] = new JsonArray(Files(AppContext.BaseDirectory, "RaftKv*.dll"));
-        metadata["references"] = new JsonArray([.. folders.Select(static folder => Files(folder, "*.dll"))]);
+        metadata["src"] = new JsonArray(Assemblies(libraries));
+        metadata["references"] = new JsonArray(Assemblies(libraries), dependencies, Framework(typeof(object)), Framework(typeof(WebApplication)));
         File.WriteAllText(configuration, settings.ToJsonString());
 
-        static string FolderOf(Type type) => Path.GetDirectoryName(type.Assembly.Location)!;
+        static JsonObject Framework(Type type) => Assemblies(Path.GetDirectoryName(type.Assembly.Location)!);
 
-        static JsonObject Files(string folder, string pattern) => new()
-        {
-            ["src"] = folder,
-            ["files"] = new JsonArray(pattern),
-            ["exclude"] = new JsonArray(Path.GetFileName(typeof(SiteBuilder).Assembly.Location)),
-        };
+        static JsonObject Assemblies(string folder) => new() { ["src"] = folder, ["files"] = new JsonArray("*.dll") };
     }
 
     // The address under which the repository's files are shown, or null. As for the packages, RepositoryUrl overrides the checkout's remote.
@@ -88,8 +94,8 @@ internal sealed partial class SiteBuilder(string repository)
     {
         try
         {
-            using Process git = Process.Start(
-                new ProcessStartInfo("git", arguments) { WorkingDirectory = repository, RedirectStandardOutput = true, RedirectStandardError = true })!;
+            ProcessStartInfo start = new("git", ["-C", repository, .. arguments]) { RedirectStandardOutput = true, RedirectStandardError = true };
+            using Process git = Process.Start(start)!;
             string output = git.StandardOutput.ReadToEnd();
             git.WaitForExit();
             return git.ExitCode == 0 ? output.Trim() : "";
@@ -119,6 +125,7 @@ internal sealed partial class SiteBuilder(string repository)
     }
 
     // A user name or token in the remote is dropped, so that it is never published.
-    [GeneratedRegex(@"^(?:https?://(?:[^/]*@)?(?<host>[^/]+)/|ssh://(?:[^/]*@)?(?<host>[^/:]+)(?::\d+)?/|\w+@(?<host>[^/:]+):)(?<path>.+?)(?:\.git)?/?$")]
+    [GeneratedRegex(@"^(?:https?://(?:[^/]*@)?(?<host>[^/]+)/|ssh://(?:[^/]*@)?(?<host>[^/:]+)(?::\d+)?/|\w+@(?<host>[^/:]+):)"
+        + @"(?<path>.+?)(?:\.git)?/?$")]
     private static partial Regex WebRemote();
 }
