@@ -30,6 +30,9 @@ internal sealed class MachineBackupReader
 
     public MachineBackupHeader Header { get; }
 
+    /// <summary>After <see cref="Install"/>, whether the backup is the snapshot of a new state machine. The log alone can then rebuild it.</summary>
+    public bool EqualsNewState { get; private set; }
+
     /// <summary>Opens a state machine, installs the backup durably, and disposes of the state machine.</summary>
     public LogPosition Install(IStorageDirectory directory, Func<IStorageDirectory, ISnapshotMachine> openMachine)
     {
@@ -37,6 +40,7 @@ internal sealed class MachineBackupReader
         try
         {
             (machine as InMemoryStateMachine)?.Open(directory);
+            EqualsNewState = Header.Position == LogPosition.Zero && EqualsSnapshotOf(machine);
             InstallInto(machine);
             return machine.Durable == Header.Position
                 ? Header.Position
@@ -48,6 +52,30 @@ internal sealed class MachineBackupReader
             if (machine is IAsyncDisposable disposable and not IDisposable)
                 Task.Run(() => disposable.DisposeAsync().AsTask()).GetAwaiter().GetResult();
             (machine as IDisposable)?.Dispose();
+        }
+    }
+
+    private bool EqualsSnapshotOf(ISnapshotMachine machine)
+    {
+        try
+        {
+            using IMachineSnapshot snapshot = machine.OpenSnapshot();
+            (byte[] actual, byte[] expected) = (new byte[ChunkBytes], new byte[ChunkBytes]);
+            _source.Position = _snapshotOffset;
+            for (long offset = 0; ; offset += ChunkBytes)
+            {
+                Span<byte> chunk = expected.AsSpan(0, (int)Math.Min(ChunkBytes, _snapshotBytes - offset));
+                _source.ReadExactly(chunk);
+                if (!actual.AsSpan(0, snapshot.Read(offset, actual)).SequenceEqual(chunk))
+                    return false;
+                if (chunk.Length < ChunkBytes)
+                    return true;
+            }
+        }
+        catch (Exception e) when (e is not StorageException)
+        {
+            // A state machine need not have a snapshot before it has a state. The backup then counts as a state that the log lacks.
+            return false;
         }
     }
 

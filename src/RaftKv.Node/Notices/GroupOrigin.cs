@@ -20,6 +20,8 @@ internal sealed record GroupOrigin(string Name)
     /// <summary>Whether the name can be part of a file name.</summary>
     public bool IsValid => Name.Length <= NameLengthMax && Name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter == '_');
 
+    private bool IsState => Name.StartsWith("state_", StringComparison.Ordinal);
+
     /// <param name="position">The last entry that the state includes.</param>
     /// <param name="revision">The revision of a key-value store, or null.</param>
     public static GroupOrigin OfState(LogPosition position, long? revision) =>
@@ -29,6 +31,9 @@ internal sealed record GroupOrigin(string Name)
     public static GroupOrigin OfRestoredTakeover(long revision) => new(string.Create(CultureInfo.InvariantCulture, $"{Takeover.Name}_{revision}"));
 
     public bool Matches(GroupOrigin other) => this == other || Includes(other) || other.Includes(this);
+
+    /// <summary>Whether one origin continues another system's log, and the other is a placed state.</summary>
+    public bool DiffersInFollows(GroupOrigin other) => (this == Takeover && other.IsState) || (other == Takeover && IsState);
 
     public override string ToString() => Name.Split('_') switch
     {

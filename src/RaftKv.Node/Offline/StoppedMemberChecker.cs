@@ -16,6 +16,7 @@ internal sealed class StoppedMemberChecker
     private readonly IStorageDirectory _root;
     private readonly Action<IStorageDirectory>? _openStore;
     private readonly NodeId _self;
+    private readonly long _hostIncarnation;
     private readonly List<string> _dependencies = [];
 
     /// <param name="root">The data directory, locked.</param>
@@ -25,11 +26,18 @@ internal sealed class StoppedMemberChecker
     {
         _root = root;
         _openStore = openStore;
-        _self = IdentityFile.Read(root)?.NodeId ?? NodeId.None;
+        NodeIdentity? identity = IdentityFile.Read(root);
+        _self = identity?.NodeId ?? NodeId.None;
+        _hostIncarnation = identity?.DeriveRaftIncarnation(log?.Log.Identity ?? 0) ?? 0;
         DirectoryFacts directory = StartFactReader.ReadDirectory(root, options: null);
         StartPlan directoryPlan = StartPolicy.PlanDirectory(directory).Then(StartPolicy.PlanOperation(directory));
         if (directory.HasUnfinishedForce)
             _dependencies.Add("whether the program can complete the forced new cluster");
+        if (directory.BindingError is { } bindingError)
+        {
+            StateDefects.Add(bindingError.Message);
+            _dependencies.Add("whether Peers is set, which refuses the damaged file binding");
+        }
         StartPlan groupPlan = directory.HasUnfinishedForce ? default : CheckSecondCluster();
         if (log is null)
             _dependencies.Add("the custom log store");
@@ -104,10 +112,12 @@ internal sealed class StoppedMemberChecker
     private StartPlan CheckGroup(StoredGroup group)
     {
         EntryStore log = group.Log;
-        if (InitialStateMarker.LoadAndFindLoss(_root, group.Id, log))
+        MarkerFacts markers = StartFactReader.ReadMarkers(_root, group.Id, log, _hostIncarnation);
+        log.Replacement.HasInitialState = markers.HasInitialState;
+        if (StartPolicy.PlanInitialState(StartFactReader.ReadInitialState(_root, group.Id, log, markers)) is { IsRefusal: true } lostState)
         {
             StateDefects.Add(InitialStateMarker.DescribeLoss(_root, group.Id));
-            return new StartPlan(StartAction.Refuse, StartReason.LostState);
+            return lostState;
         }
         LogPosition? knownPosition = LogPosition.Zero;
         int earlierDefectCount = StateDefects.Count;
@@ -138,6 +148,33 @@ internal sealed class StoppedMemberChecker
             StateDefects.Add(log.CreateRefusal(plan.Reason, applied).Message);
         else if (log.Replacement.IsDistrusted && StateDefects.Count == earlierDefectCount)
             StateDefects.Add($"The state in {group.StateFolder.Path} was found to be damaged, or to differ from the majority's. {RepairAdvice}");
+        return CheckSplitBrain(group, plan).Then(CheckFormat(log.LatestConfiguration));
+    }
+
+    private StartPlan CheckSplitBrain(StoredGroup group, StartPlan recoveryPlan)
+    {
+        MarkerFacts markers = StartFactReader.ReadMarkers(_root, group.Id, group.Log, _hostIncarnation);
+        bool canAskPeers = StartFactReader.MayLackVoters(group.Log, _self, hasNetwork: true);
+        StartPlan plan = StartPolicy.PlanSecondLeader(markers).Then(StartPolicy.AskBeforeRefusing(recoveryPlan, canAskPeers));
+        if (plan.Reason == StartReason.SecondLeader)
+            StateDefects.Add(StartRefusals.SecondLeader(_root.Path, _self, group.Id, sharesHost: group.Id != default).Message);
+        if (plan.Action == StartAction.AskPeers)
+            _dependencies.Add("the peers, which repair the log if they know more voters than it does");
+        if (markers.WasRefusedForOrigin)
+        {
+            Warning ??= $"Group {group.Id} has stopped once, because its leader's data began from another state than this member's. It stops again "
+                + "unless one side has been prepared again since.";
+        }
+        return plan;
+    }
+
+    // Only the application knows which formats its state machine supports.
+    private StartPlan CheckFormat(Configuration list)
+    {
+        LogFormatRange supportedFormats = LibraryFormatVersions.CombineWithMachineFormats(list.Format.Machine, list.Format.Machine);
+        StartPlan plan = StartPolicy.PlanFormat(list, supportedFormats);
+        if (plan.IsRefusal)
+            StateDefects.Add(NodeErrorFactory.FormatNotSupported(_self, list.Format, supportedFormats).Message);
         return plan;
     }
 

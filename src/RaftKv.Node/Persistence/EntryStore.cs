@@ -48,9 +48,6 @@ public sealed class EntryStore
     /// <summary>The file with the state machine's state, for errors. Null if it is unknown.</summary>
     internal string? StatePath { get; set; }
 
-    /// <inheritdoc cref="DataDirectorySeeder.WasSeeded"/>
-    internal bool WasSeeded { get; set; }
-
     /// <summary>Starts the group in a new cluster, or moves it to another one.</summary>
     internal NewClusterLogWriter NewClusterWriter { get; }
 

@@ -51,8 +51,10 @@ internal static class DataDirectorySeeder
                 using IStorageDirectory stateFolder = directory.OpenStateMachineDirectory(group.Group);
                 NewClusterLogWriter logWriter = new EntryStore(log, group.Group, configuration).NewClusterWriter;
                 LogPosition position = group.PlaceState(stateFolder);
-                InitialStateMarker.CreateIfNeeded(root, group.Group, position);
-                OriginMarkers.Create(root, group.Group, OriginOf(root, group, position));
+                bool hasState = position.Index > LogIndex.Zero || InitialStateMarker.HasStateFiles(root, group.Group);
+                if (hasState && position.Index == LogIndex.Zero && group.Backup is not { EqualsNewState: true })
+                    InitialStateMarker.Create(root, group.Group);
+                OriginMarkers.Create(root, group.Group, OriginOf(group, position, hasState));
                 logWriter.StartLogAfter(position);
                 if (group.Follows?.Invoke() is { } importedLog)
                     logWriter.AppendImportedLog(importedLog);
@@ -101,10 +103,10 @@ internal static class DataDirectorySeeder
     /// <summary>Whether a directory's creation has failed or was interrupted. A member would start there without its state.</summary>
     public static bool IsUnfinished(IStorageDirectory root) => root.Exists(IncompleteMarkerFileName) && !root.Exists(IdentityFile.FileName);
 
-    private static GroupOrigin OriginOf(IStorageDirectory root, FoundedGroup group, LogPosition position) =>
+    private static GroupOrigin OriginOf(FoundedGroup group, LogPosition position, bool hasState) =>
         group is { Follows: not null, GetRestoredRevision: null } ? GroupOrigin.Takeover
         : group is { IsTakeover: true, GetRestoredRevision: { } getRevision } ? GroupOrigin.OfRestoredTakeover(getRevision())
-        : position.Index == LogIndex.Zero && !root.Exists(InitialStateMarker.FileName(group.Group)) ? GroupOrigin.Empty
+        : !hasState ? GroupOrigin.Empty
         : GroupOrigin.OfState(position, group.GetRestoredRevision?.Invoke());
 
     private static bool IsCreatedBySeeding(string fileName) =>
@@ -116,7 +118,7 @@ internal static class DataDirectorySeeder
     {
         IStorageDirectory root = directory.Root;
         // Unless the state comes from a backup, a subfolder may hold the only copy of a database that the caller is adopting.
-        bool includesSubfolders = groups.All(static group => group.IsFromBackup);
+        bool includesSubfolders = groups.All(static group => group.Backup is not null);
         if (root.Exists(IncompleteMarkerFileName))
         {
             DataDirectory.DeleteAllFiles(logFolder);

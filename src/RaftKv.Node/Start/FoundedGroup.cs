@@ -23,12 +23,17 @@ public sealed record FoundedGroup(
     /// Default null: none. If set, each member starts from its own committed state, and the positions may differ. The member with the newest log is
     /// elected, and the others catch up from it. Equal positions must mean equal states and commands.
     /// </value>
+    /// <remarks>
+    /// Set it on all members or on none. A member without such entries returns an empty list and its last term. A member without this setting could
+    /// reuse a term of the other system, so it does not serve together with one that has it.
+    /// </remarks>
     public Func<FormerLog>? Follows { get; init; }
 
     /// <summary>The state machine format of the backup, or null. The group starts with it, because a state's format must never decrease.</summary>
-    internal int? MachineFormat { get; private init; }
+    internal int? MachineFormat => Backup?.Header.MachineFormat;
 
-    internal bool IsFromBackup => MachineFormat is not null;
+    /// <summary>The state machine's backup from which the group starts, or null.</summary>
+    internal MachineBackupReader? Backup { get; private init; }
 
     /// <summary>Returns the revision of a restored key-value store, after it is placed. Null for any other state.</summary>
     internal Func<long>? GetRestoredRevision { get; init; }
@@ -53,7 +58,7 @@ public sealed record FoundedGroup(
         if (!backup.CanSeek)
             throw new ArgumentException("The stream must seek, because the backup is verified first. Copy it to a file.", nameof(backup));
         MachineBackupReader reader = new(backup);
-        return new FoundedGroup(group, members, directory => reader.Install(directory, openMachine)) { MachineFormat = reader.Header.MachineFormat };
+        return new FoundedGroup(group, members, directory => reader.Install(directory, openMachine)) { Backup = reader };
     }
 
     internal void RequireSupportedFormat(LogFormatRange supported)

@@ -43,7 +43,7 @@ internal sealed class JoinedClusterMarkers
     }
 
     /// <summary>Whether this member has received a list in which it votes without a recorded disk, as in a cluster's first list.</summary>
-    public bool HasReceivedFirstList(GroupId group) => _root.Exists(FirstListFileNameOf(group));
+    public static bool HasReceivedFirstList(IStorageDirectory root, GroupId group) => root.Exists(FirstListFileNameOf(group));
 
     /// <summary>Called before such a list is stored.</summary>
     /// <exception cref="Storage.StorageException">The file cannot be created. The configuration must then not be stored.</exception>

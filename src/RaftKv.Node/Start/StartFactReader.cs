@@ -14,11 +14,15 @@ internal static class StartFactReader
     /// <param name="options">The member's settings, or null to assume that they match the directory.</param>
     public static DirectoryFacts ReadDirectory(IStorageDirectory root, RaftNodeOptions? options)
     {
+        StorageException? bindingError = FindBindingError(root);
         DirectoryFacts facts = new(
             HasLocalStore: root.Exists(LocalDirectory.MarkerFileName),
             HasUnfinishedRestore: DataDirectorySeeder.IsUnfinished(root),
             HasUnfinishedForce: root.Exists(IdentityFile.PendingFileName),
-            CannotRaiseRevision: options is { StoreRecovery: null } && ForceNewClusterOperation.HasRevisionToRaise(root));
+            CannotRaiseRevision: options is { StoreRecovery: null } && ForceNewClusterOperation.HasRevisionToRaise(root),
+            HasUnreadableBinding: bindingError is not null,
+            UsesDiscovery: options is { UsesDiscovery: true })
+        { BindingError = bindingError };
         try
         {
             return facts with { Identity = Compare(IdentityFile.ReadLatest(root), options) };
@@ -80,6 +84,42 @@ internal static class StartFactReader
             ReplacesLostLog: log.IsFresh && !log.Repair.Damage.IsNone,
             WasAlwaysAlone: initialMembers is [var onlyMember] && onlyMember == options.NodeId,
             Unknown: unknownCount == 0 ? UnknownShare.None : 2 * unknownCount < configured.Length ? UnknownShare.Few : UnknownShare.HalfOrMore);
+    }
+
+    /// <summary>Reads a group's marker files. Their names depend on the log, so read them again after a repair.</summary>
+    public static MarkerFacts ReadMarkers(IStorageDirectory root, GroupId group, EntryStore log, long hostIncarnation)
+    {
+        SplitBrainMarkers splitBrain = new(root, group, log, hostIncarnation);
+        return new MarkerFacts(
+            WasRestored: DataDirectorySeeder.WasSeeded(root),
+            IsSecondCluster: SecondClusterMarker.Exists(root),
+            HasInitialState: log.Base.Index == LogIndex.Zero && root.Exists(InitialStateMarker.FileName(group)),
+            HasReceivedFirstList: JoinedClusterMarkers.HasReceivedFirstList(root, group),
+            splitBrain.HasLedAlone,
+            splitBrain.IsSecondLeader,
+            splitBrain.WasRefusedForOrigin);
+    }
+
+    /// <summary>Call it before the state machine is opened, because that may create empty files.</summary>
+    public static InitialStateFacts ReadInitialState(IStorageDirectory root, GroupId group, EntryStore log, MarkerFacts markers) => new(
+        markers.HasInitialState, HasFiles: markers.HasInitialState && InitialStateMarker.HasStateFiles(root, group), IsInLog: !log.IsFresh,
+        log.Replacement.IsDistrusted);
+
+    /// <summary>Whether the log is damaged, and a peer could show that the cluster has enough voters for a repair after all.</summary>
+    public static bool MayLackVoters(EntryStore log, NodeId self, bool hasNetwork) => log.Repair is { Damage.IsNone: false, IsListOutdated: false }
+        && MemberListRules.MayLackVoters(log.LatestConfiguration, hasNetwork, EntryRepair.HasQuorumWithout(log.LatestConfiguration, [self]));
+
+    private static StorageException? FindBindingError(IStorageDirectory root)
+    {
+        try
+        {
+            _ = BootstrapProposalFile.Read(root);
+            return null;
+        }
+        catch (StorageException error)
+        {
+            return error;
+        }
     }
 
     private static MemberSetting ReadSetting(RaftNodeOptions options) => options switch

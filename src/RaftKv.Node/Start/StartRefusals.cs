@@ -13,6 +13,7 @@ internal static class StartRefusals
         StartReason.LocalStore => LocalStore(root.Path),
         StartReason.UnfinishedRestore => UnfinishedRestore(root.Path),
         StartReason.UnreadableIdentity => facts.ReadError!,
+        StartReason.UnreadableBinding => facts.BindingError!,
         _ => DirectoryErrors.WrongDirectory(DescribeIdentity(reason, IdentityFile.ReadLatest(root)!, root.Path, options)),
     };
 
@@ -57,6 +58,30 @@ internal static class StartRefusals
             + $"but Members also lists {MemberListFormatter.Format(unknownMembers)}, which would bootstrap a second cluster. To keep the data, "
             + $"leave only {members} in Members, {addressAdvice}and add the others with ClusterMembers.AddAsync or JoinThrough. "
             + "For a new, empty cluster, give all members other directories.");
+    }
+
+    public static RaftKvException SecondLeader(string path, NodeId self, GroupId group, bool sharesHost) => DirectoryErrors.WrongDirectory(
+        $"Member {self} does not serve group {group} from {path}, because it has led as the only voter, although its cluster has other voters. Its "
+        + "disk has lost flushed data, or is an older copy. The writes that it has accepted since exist only in this directory. "
+        + (sharesHost
+            ? $"To rejoin, {NodeErrorFactory.ReplaceGroupAdvice} To read those writes, run raftkv force-new-cluster on the copy."
+            : "Move the directory aside and keep it, and start the member with an empty one while the others have a quorum. To read those writes, "
+                + "give the old directory another cluster name with raftkv force-new-cluster."));
+
+    public static RaftKvException OtherOrigin(
+        string path, (NodeId Id, GroupOrigin Origin) self, (NodeId Id, GroupOrigin Origin) leader, GroupId group, bool sharesHost)
+    {
+        // Members without Follows use terms that the other system may have used too, so equal positions need not be equal entries.
+        string cause = self.Origin.DiffersInFollows(leader.Origin)
+            ? "Only one of the two was prepared with FoundedGroup.Follows. Set Follows on all members or on none, also on those without a log tail. "
+            : "";
+        return DirectoryErrors.WrongDirectory(
+            $"Member {self.Id} does not serve group {group}, because its data in {path} began from {self.Origin}, but that of its leader, member "
+            + $"{leader.Id}, began from {leader.Origin}. {cause}Nothing was deleted, and either side may hold the only real data. To keep this "
+            + (sharesHost
+                ? $"member's data, propose it to a new group with a new ID. To keep the leader's data, {NodeErrorFactory.ReplaceGroupAdvice}"
+                : "member's data, stop the others, move their directories aside, and prepare them as this one was prepared. To keep the leader's "
+                    + "data, move this directory aside, and start the member with an empty one while the others have a quorum."));
     }
 
     private static string DescribeIdentity(StartReason reason, NodeIdentity identity, string path, RaftNodeOptions options) => reason switch

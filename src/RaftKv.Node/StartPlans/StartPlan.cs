@@ -23,6 +23,7 @@ internal enum StartReason
     LocalStore,
     UnfinishedRestore,
     UnreadableIdentity,
+    UnreadableBinding,
     OtherCluster,
     OtherMember,
     LogIsInCustomStore,
@@ -44,6 +45,8 @@ internal enum StartReason
     DamagedState,
     LostState,
     StateAheadOfLog,
+    SecondLeader,
+    UnsupportedFormat,
 }
 
 /// <summary>A decision of <see cref="StartPolicy"/>.</summary>

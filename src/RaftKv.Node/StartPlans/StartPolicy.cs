@@ -1,3 +1,5 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
 using static RaftKv.Node.Start.StartAction;
 using static RaftKv.Node.Start.StartReason;
 
@@ -29,6 +31,9 @@ internal static class StartPolicy
         { Identity: IdentityCondition.Unreadable } => new(Refuse, UnreadableIdentity),
         { Identity: IdentityCondition.OtherCluster } => new(Refuse, OtherCluster),
         { Identity: IdentityCondition.OtherMember } => new(Refuse, OtherMember),
+
+        // Without it, the member could agree to a second list of initial members. Next step: delete the file.
+        { HasUnreadableBinding: true, UsesDiscovery: true } => new(Refuse, UnreadableBinding),
 
         // Stage 4 decides about a missing identity.
         _ => new(Resume),
@@ -124,6 +129,13 @@ internal static class StartPolicy
         _ => new(Bootstrap),
     };
 
+    /// <summary>Stage 6: has the group lost the files that were placed at position zero?</summary>
+    /// <remarks>
+    /// A member without a log is readmitted, and then gets the state as a new member does. Next step after a refusal: put the files back.
+    /// </remarks>
+    public static StartPlan PlanInitialState(InitialStateFacts facts) =>
+        facts is { IsMarked: true, HasFiles: false, IsInLog: true, IsDistrusted: false } ? new(Refuse, LostState) : new(Resume);
+
     /// <summary>Stage 6, only if the file "second-cluster" exists: another cluster's leader has claimed this member while it was alone.</summary>
     public static StartPlan PlanSecondCluster(bool wasRestored, Heard heard) => (wasRestored, heard) switch
     {
@@ -176,6 +188,15 @@ internal static class StartPolicy
         StateCondition.AheadOfLog => new(Refuse, StateAheadOfLog),
         _ => new(Resume),
     };
+
+    /// <summary>Stage 9: has this disk led beside its cluster's leader? Its refusal outranks those of stages 7 and 8.</summary>
+    /// <remarks>Next step: rejoin with an empty directory. Only a forced new cluster can read the writes that the member has accepted.</remarks>
+    public static StartPlan PlanSecondLeader(MarkerFacts markers) => markers.IsSecondLeader ? new(Refuse, SecondLeader) : new(Resume);
+
+    /// <summary>Stage 10, and for each list that the member receives later: does this build support the list's log format?</summary>
+    /// <remarks>A node that waits to be added does not know the format yet. Next step after a refusal: install another build.</remarks>
+    public static StartPlan PlanFormat(Configuration list, LogFormatRange supportedFormats) =>
+        list.Voters.IsEmpty || supportedFormats.Covers(list.Format) ? new(Resume) : new(Refuse, UnsupportedFormat);
 
     /// <summary>
     /// Whether a member asks the others for an existing cluster before it helps to elect a first leader (<c>DuplicateBootstrapGuard</c>). It cannot

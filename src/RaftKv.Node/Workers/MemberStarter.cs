@@ -52,12 +52,13 @@ internal static class MemberStarter
     {
         EntryStore log = new(host.Log, id, Configuration.Empty);
         PersistedMembership? recorded = log.MembershipInLog;
+        MarkerFacts markers = StartFactReader.ReadMarkers(host.RootDirectory, id, log, host.Incarnation);
         // A list that was received from another member does not show how this member began.
-        PersistedMembership? ownMembers = host.JoinedClusters.HasReceivedFirstList(id) ? null : recorded;
+        PersistedMembership? ownMembers = markers.HasReceivedFirstList ? null : recorded;
         GroupFacts facts = StartFactReader.ReadGroup(log, ownMembers, members, options, host.Incarnation, out NodeId[] unknownMembers) with
         {
             CanBeDialed = ownsHost && !host.Transport.IsStandalone && options.Listen is not { Port: 0 },
-            IsSecondCluster = ownsHost && SecondClusterMarker.Exists(host.RootDirectory),
+            IsSecondCluster = ownsHost && markers.IsSecondCluster,
         };
         StartPlan plan = PlanWithListening(host, heard => StartPolicy.PlanGroup(facts with { Heard = heard }));
         if (plan.IsRefusal)
@@ -71,16 +72,16 @@ internal static class MemberStarter
         foreach (Configuration configuration in recorded?.Configurations ?? [])
             host.IdentityTracker.OnConfigurationChanged(id, configuration);
 
-        if (InitialStateMarker.LoadAndFindLoss(host.RootDirectory, id, log))
+        log.Replacement.HasInitialState = markers.HasInitialState;
+        if (StartPolicy.PlanInitialState(StartFactReader.ReadInitialState(host.RootDirectory, id, log, markers)).IsRefusal)
             throw RaftGroupLog.DamagedLogError(InitialStateMarker.DescribeLoss(host.RootDirectory, id));
-        log.WasSeeded = DataDirectorySeeder.WasSeeded(host.RootDirectory);
         IStateMachine machine = openMachine(log);
         if (facts.IsSecondCluster)
-            ResumeSecondCluster(host);
+            ResumeSecondCluster(host, markers.WasRestored);
         log.StatePath = StateFileLocator.FilePath(host.RootDirectory, id, machine);
         StateFileLocator.RecordLocation(host.RootDirectory, id, machine);
 
-        // The last two stages run whenever the group creates a driver, because they are repeated after each repair.
+        // Stages 7 to 10 run whenever the group creates a driver, because they are repeated after each repair.
         GroupRuntime group = new(id, options, host, log, machine, ownsHost)
         {
             IsConfiguredInitialMember = recorded is { HasUnchangedMembers: true } && recorded.LatestConfiguration.IsMember(options.NodeId)
@@ -139,9 +140,8 @@ internal static class MemberStarter
         return host;
     }
 
-    private static void ResumeSecondCluster(HostRuntime host)
+    private static void ResumeSecondCluster(HostRuntime host, bool wasRestored)
     {
-        bool wasRestored = DataDirectorySeeder.WasSeeded(host.RootDirectory);
         if (PlanWithListening(host, heard => StartPolicy.PlanSecondCluster(wasRestored, heard)).IsRefusal)
             throw SecondClusterMarker.CreateError(host.RootDirectory, host.Options.NodeId);
         SecondClusterMarker.Delete(host.RootDirectory);

@@ -15,8 +15,7 @@ internal sealed class NodeDriverFactory(
     private static readonly int DefaultMessageBytesMax = new RaftOptions { Self = default }.MessageBytesMax;
 
     private readonly SplittableRandom _random = new((ulong)host.Scheduler.NextRandom());
-    private Configuration _lastStoredConfiguration = Configuration.Empty;
-    private Configuration? _ownFirstList;
+    private volatile MemberListRecorder _memberLists = null!;
 
     /// <summary>Whether this member belonged to the group, according to its own log, when the last driver was created.</summary>
     public bool WasMemberAtDriverCreation { get; private set; }
@@ -24,7 +23,7 @@ internal sealed class NodeDriverFactory(
     /// <summary>What the last driver created does about its log and its state.</summary>
     public StartPlan RecoveryPlan { get; private set; }
 
-    /// <summary>The history of the last driver created.</summary>
+    /// <summary>What the last driver created knows for its checks for a split brain.</summary>
     public GroupHistory History { get; private set; } = null!;
 
     /// <summary>The incarnation of the last driver created.</summary>
@@ -39,10 +38,10 @@ internal sealed class NodeDriverFactory(
     /// <inheritdoc cref="DriverConnectionOptions.SharesHost"/>
     public bool SharesHost { get; init; }
 
-    /// <exception cref="RaftKvException">The log cannot be repaired, or the state does not fit it.</exception>
+    /// <exception cref="RaftKvException"><see cref="StartPolicy"/> refuses the log or the state.</exception>
     public NodeDriver CreateDriver()
     {
-        RecoveryPlan = PrepareRecovery();
+        (RecoveryPlan, MarkerFacts markers) = PrepareRecovery();
         long incarnation = LastDriverIncarnation = entryStore.Incarnation(host.Incarnation);
         DataGapTracker? dataGap = FindDataGap(incarnation);
         bool isIntact = entryStore.Repair.Damage.IsNone && !entryStore.Replacement.IsDistrusted;
@@ -53,11 +52,10 @@ internal sealed class NodeDriverFactory(
         long sessionId = host.Scheduler.NextRandom();
         machineRunner.Applier.Begin(sessionId, restoredState);
         History.ExamineList(restoredState, isIntact);
-        _ownFirstList = FindOwnFirstList(restoredState);
-        InitialStateGuard? initialStateGuard = CreateInitialStateGuard(restoredState);
+        MemberListRecorder memberLists = _memberLists = new(id, host, new MemberIncarnation(options.NodeId, incarnation), restoredState, markers);
+        InitialStateGuard? initialStateGuard = CreateInitialStateGuard(restoredState, markers);
         RaftCore core = new(CreateCoreOptions(sessionId, incarnation, initialStateGuard, dataGap), restoredState, _random);
-        _lastStoredConfiguration = core.Status.Configuration;
-        LogIndex? admittedAt = entryStore.AdmittedAt(options.NodeId, IsInherited);
+        LogIndex? admittedAt = entryStore.AdmittedAt(options.NodeId, memberLists.IsInherited);
         NodeDriverOptions driverOptions = new()
         {
             Self = options.NodeId,
@@ -79,9 +77,9 @@ internal sealed class NodeDriverFactory(
             MembersChanged = configuration =>
             {
                 initialStateGuard?.OnConfigurationChanged(configuration);
-                ReportConfiguration(configuration, core.Leader, isIntact && admittedAt is null);
+                memberLists.OnChanged(configuration, core.Leader, startedAsJoiner: isIntact && admittedAt is null);
             },
-            MembersCommitted = configuration => ReportCommittedConfiguration(configuration, incarnation),
+            MembersCommitted = memberLists.OnCommitted,
             Outages = () => publisher.ExplainNoLeader(host.DescribeUnreachablePeers()),
             Session = sessionId,
             Time = host.Scheduler,
@@ -91,7 +89,7 @@ internal sealed class NodeDriverFactory(
             GivesState = machineRunner.SupportsSnapshots,
             LogBytesKeptMax = options.LogBytesKeptMax,
             ReleaseEntriesMin = options.ReleaseEntriesMin,
-            Connections = CreateConnectionOptions(core),
+            Connections = CreateConnectionOptions(core, memberLists),
             Autopilot = CreateAutopilotOptions(),
             Integrity = CreateIntegrityOptions(initialStateGuard, dataGap),
             DiskSpace = CreateDiskSpaceOptions(),
@@ -103,8 +101,7 @@ internal sealed class NodeDriverFactory(
     }
 
     /// <inheritdoc cref="Discovery.IPeerFinderHost.FindIdentityOverride"/>
-    public long? FindIdentityOverride(Configuration configuration) =>
-        host.JoinedClusters.FindOverride(id, configuration, new MemberIncarnation(options.NodeId, LastDriverIncarnation));
+    public long? FindIdentityOverride(Configuration configuration) => _memberLists.FindIdentityOverride(configuration);
 
     private DataGapTracker? FindDataGap(long incarnation)
     {
@@ -120,101 +117,49 @@ internal sealed class NodeDriverFactory(
         return entryStore.Repair.Damage.IsNone && !entryStore.Replacement.IsDistrusted ? dataGap : null;
     }
 
-    private InitialStateGuard? CreateInitialStateGuard(RaftRestore restoredState)
+    private InitialStateGuard? CreateInitialStateGuard(RaftRestore restoredState, MarkerFacts markers)
     {
-        bool isMarked = entryStore.Replacement.HasInitialState;
-        if (restoredState.Base.Index > LogIndex.Zero || !(isMarked || entryStore.WasSeeded))
+        if (restoredState.Base.Index > LogIndex.Zero || !(markers.HasInitialState || markers.WasRestored))
             return null;
         InitialStateGuard guard = new(
-            id, restoredState.Configuration.Members(), isMarked, machineRunner,
+            id, restoredState.Configuration.Members(), markers.HasInitialState, machineRunner,
             reason => NodeLog.InitialStateNotSent(host.Logger, options.NodeId, id, reason));
         foreach (ConfigurationEntry entry in restoredState.Configurations)
             guard.OnConfigurationChanged(entry.Configuration);
         return guard;
     }
 
-    private StartPlan PrepareRecovery()
+    private (StartPlan Plan, MarkerFacts Markers) PrepareRecovery()
     {
         StartPlan plan = entryStore.PrepareStart(
             options.NodeId, machineRunner.DurablePosition, machineRunner.InitialPosition, machineRunner.SupportsSnapshots);
-        History = new GroupHistory(id, host, entryStore);
-        plan = StartPolicy.AskBeforeRefusing(plan, History.MayLackVoters);
-        if (plan.Action == StartAction.AskPeers)
-            History.PendingRefusal = entryStore.CreateRefusal(plan.Reason, machineRunner.InitialPosition);
+        MarkerFacts markers = StartFactReader.ReadMarkers(host.RootDirectory, id, entryStore, host.Incarnation);
+        bool canAskPeers = StartFactReader.MayLackVoters(entryStore, options.NodeId, hasNetwork: !host.Transport.IsStandalone);
+        plan = StartPolicy.PlanSecondLeader(markers).Then(StartPolicy.AskBeforeRefusing(plan, canAskPeers));
         if (plan.IsRefusal)
-            throw entryStore.CreateRefusal(plan.Reason, machineRunner.InitialPosition);
+            throw CreateRefusal(plan.Reason);
+        History = new GroupHistory(id, host, entryStore, markers, SharesHost)
+        {
+            PendingRefusal = plan.Action == StartAction.AskPeers ? CreateRefusal(plan.Reason) : null,
+        };
         if (plan.Reason == StartReason.LostState)
         {
             NodeLog.DamageReported(
                 host.Logger, options.NodeId, id, $"{entryStore.StatePath ?? "the state"} is missing or too old for the log",
                 "It rejects requests until the state is rebuilt from another member's.");
         }
-        return plan;
+        return (plan, markers);
     }
 
-    // A configuration from before this member's admission may list the leader at an address that it has left, as a survivor often has. The
-    // member's responses would go there, and it would never receive the entry with the new address.
-    private void ReportConfiguration(Configuration configuration, NodeId leader, bool startedAsJoiner)
-    {
-        // After a restart, the member lets the leader introduce itself again, as it did when it was empty.
-        if (leader == NodeId.None && startedAsJoiner && IsInherited(configuration))
-            configuration = Configuration.Empty;
-        bool isAdmitted = leader == options.NodeId || configuration.IncarnationOf(options.NodeId) == LastDriverIncarnation;
-        host.OnConfigurationChanged(id, configuration, memberAtKnownAddress: isAdmitted ? NodeId.None : leader);
-    }
-
-    private void ReportCommittedConfiguration(Configuration configuration, long incarnation)
-    {
-        // A member that has replaced its log may know only the members in its settings, or a snapshot from before the cluster had an identity. If it
-        // stated those with its new incarnation, the others would reject it as having an unknown history, and could never readmit it.
-        long recordedIncarnation = configuration.IncarnationOf(options.NodeId);
-        bool hasReplacedLog = recordedIncarnation == 0 ? incarnation != host.Incarnation : incarnation != recordedIncarnation;
-        long identity = FindIdentityOverride(configuration) ?? configuration.Identity;
-        if (identity != 0 || !hasReplacedLog)
-            host.IdentityTracker.OnConfigurationCommitted(id, configuration, incarnation, identity);
-    }
-
-    private void RecordJoinedCluster(NodeId sender, Configuration configuration)
-    {
-        MemberIncarnation self = new(options.NodeId, LastDriverIncarnation);
-        long clusterIdentity = host.IdentityTracker.IdentityAccordingTo(sender, id);
-        // Most logs begin in a format without identities. Such a configuration matters only if the next one seems to remove this member.
-        // With Peers, a member that is removed while it has only such a configuration also needs the identity to be added again.
-        if (configuration.Format.Library >= ConfigurationCodec.IdentityFormat || options.UsesDiscovery)
-            host.JoinedClusters.RecordIfDifferent(id, configuration, self, clusterIdentity);
-        if (_lastStoredConfiguration.IsMember(self.Node) && !configuration.IsMember(self.Node))
-            host.JoinedClusters.RecordIfDifferent(id, _lastStoredConfiguration, self, clusterIdentity);
-        _lastStoredConfiguration = configuration;
-    }
-
-    // Returns the list with which this directory was bootstrapped, seeded or forced, while that is still in effect. A log that begins without a list
-    // has received all of its lists, except the one of a forced cluster.
-    private Configuration? FindOwnFirstList(RaftRestore restoredState)
-    {
-        Configuration list = restoredState.ConfigurationAt(restoredState.HardState.Commit);
-        bool wasReceived = (restoredState.Configuration.Voters.IsEmpty && list.Voters.Length > 1) || host.JoinedClusters.HasReceivedFirstList(id);
-        return IsUnrecordedVoter(list) && !wasReceived ? list : null;
-    }
-
-    private bool IsUnrecordedVoter(Configuration list) => list.IsVoter(options.NodeId) && list.IncarnationOf(options.NodeId) == 0;
-
-    // The other initial members may change the list before they have recorded this member's disk, but they cannot leave it alone.
-    private bool IsOwnFirstList(Configuration list) => _ownFirstList is { } own && (own.Voters.Length == 1 || list.Voters.Length > 1);
-
-    // Creates a file only where the log will not show that the list was received.
-    private void RecordReceivedFirstList(Configuration list, RaftCore core)
-    {
-        if (IsUnrecordedVoter(list) && !IsOwnFirstList(list) && (list.Voters.Length == 1 || core.Status.Last.Index == LogIndex.Zero))
-            host.JoinedClusters.RecordReceivedFirstList(id);
-    }
-
-    private bool IsInherited(Configuration configuration) => FindIdentityOverride(configuration) is not null;
+    private RaftKvException CreateRefusal(StartReason reason) => reason == StartReason.SecondLeader
+        ? StartRefusals.SecondLeader(host.RootDirectory.Path, options.NodeId, id, SharesHost)
+        : entryStore.CreateRefusal(reason, machineRunner.InitialPosition);
 
     // At least two election timeouts, because a shorter outage may be only a process pause.
     private long ToUnreachableTimeoutTicks(TimeSpan timeout) =>
         Math.Max((long)Math.Ceiling(timeout / options.TickInterval), 2L * options.ElectionTicks);
 
-    private DriverConnectionOptions CreateConnectionOptions(RaftCore core) => new()
+    private DriverConnectionOptions CreateConnectionOptions(RaftCore core, MemberListRecorder memberLists) => new()
     {
         IsStandalone = host.Transport.IsStandalone,
         SharesHost = SharesHost,
@@ -222,12 +167,8 @@ internal sealed class NodeDriverFactory(
         TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
         IsAwaitingHasDataReport = host.IdentityTracker.IsHandshakePending,
         MayLackLeaseReads = options.LeaseReads ? host.Transport.MayLackLeaseReads : null,
-        BeforeStoringConfiguration = (sender, configuration) =>
-        {
-            RecordJoinedCluster(sender, configuration);
-            RecordReceivedFirstList(configuration, core);
-        },
-        IsInherited = IsInherited,
+        BeforeStoringConfiguration = (sender, list) => memberLists.BeforeStoring(sender, list, isLogEmpty: core.Status.Last.Index == LogIndex.Zero),
+        IsInherited = memberLists.IsInherited,
     };
 
     private DriverAutopilotOptions CreateAutopilotOptions() => new()
@@ -270,7 +211,7 @@ internal sealed class NodeDriverFactory(
         Session = sessionId,
         Incarnation = incarnation,
         GroupIdentity = host.Scheduler.NextRandom() | 1,
-        MayCampaignUnrecorded = IsOwnFirstList,
+        MayCampaignUnrecorded = _memberLists.MayCampaignUnrecorded,
         MayLead = () => dataGap is not { HasGap: true },
         ElectionTicks = options.ElectionTicks,
         HeartbeatTicks = options.HeartbeatTicks,

@@ -51,6 +51,60 @@ public sealed class MachineBackupTests
         }
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_backup_from_before_the_first_command_grows_unless_it_holds_placed_state(bool hasPlacedState)
+    {
+        RaftNodeOptions source = NewMember(formatMax: 1);
+        if (hasPlacedState)
+            ClusterRecovery.Found(source, static directory => ExistingList.Place(directory, LogPosition.Zero));
+        byte[] backup;
+        await using (RaftNode node = await RaftNode.StartAsync(source, OpenList, Token))
+            backup = await BackupAsync(node);
+        await using TestCluster cluster = new(1) { Travels = true };
+        Dictionary<NodeId, EndPoint> members = new() { [new NodeId(1)] = cluster.AddressOf(1) };
+
+        Restore(new() { NodeId = new NodeId(1), ClusterId = "orders", DataDirectory = cluster.DirectoryOf(1), Members = members }, backup);
+        await cluster.StartAsync(1);
+        Task adding = cluster[1].Members.AddAsync(new NodeId(2), await cluster.StartJoiningAsync(2), Token);
+
+        Assert.True(File.Exists(Path.Combine(cluster.DirectoryOf(1), "origin-0-state_0_0")));
+        if (hasPlacedState)
+        {
+            Assert.Equal(RaftKvError.MembershipRefused, (await Assert.ThrowsAsync<RaftKvException>(() => adding)).Error);
+            return;
+        }
+        await adding;
+        await Until.True(() => cluster[2].Status.IsReady, "the new member votes");
+        Assert.Equal(0, cluster.Machine(1).Count + cluster.Machine(2).Count);
+    }
+
+    [Long]
+    [Fact]
+    public async Task Replicas_with_Peers_join_an_in_memory_state_that_was_restored_from_before_its_first_command()
+    {
+        byte[] backup;
+        await using (RaftNode source = await RaftNode.StartAsync(NewMember(formatMax: 1), new Counter(), Token))
+            backup = await BackupAsync(source);
+        using TemporaryFolder folder = new();
+        using ReservedPort first = new(), second = new(), third = new();
+        RaftNodeOptions Options(ReservedPort port) => new()
+        {
+            DataDirectory = Path.Combine(folder.Path, $"{port.Address.Port}"),
+            Peers = $"{first.Address},{second.Address},{third.Address}",
+            Listen = port.Address,
+            StopTimeout = TimeSpan.FromMilliseconds(200),
+        };
+
+        ClusterRecovery.Restore(Options(first), new MemoryStream(backup), static _ => new Counter());
+        await using RaftNode restored = await RaftNode.StartAsync(Options(first), new Counter(), Token);
+        await using RaftNode two = await RaftNode.StartAsync(Options(second), new Counter(), Token);
+        await using RaftNode three = await RaftNode.StartAsync(Options(third), new Counter(), Token);
+
+        await Until.True(() => restored.Status.Raft.Configuration.Voters.Length == 3 && two.Status.IsReady && three.Status.IsReady, "all vote");
+    }
+
     [Fact]
     public async Task The_documented_bytes_are_restored_with_their_format_and_written_again()
     {

@@ -79,6 +79,31 @@ public sealed class MistakenRestoreTests
         Assert.Contains($"revision {revision}", refusal.Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Members_converge_only_if_all_or_none_follow_a_former_log(bool doAllFollow)
+    {
+        await using HostCluster cluster = new(2);
+        FoundedGroup plain = new(new GroupId(1), [], static directory => ExistingList.Place(directory, BackupPosition));
+        Command tail = new(BackupPosition with { Index = BackupPosition.Index.Next }, new byte[] { 3 });
+        cluster.Found(1, plain with { Follows = () => new FormerLog(BackupPosition.Term, [tail]) });
+        cluster.Found(2, doAllFollow ? plain with { Follows = () => new FormerLog(BackupPosition.Term, []) } : plain);
+        await cluster.StartHostsAsync();
+
+        RaftNode withoutTail = await cluster.StartMemberAsync(host: 2, group: 1);
+        await cluster.StartMemberAsync(host: 1, group: 1);
+
+        if (doAllFollow)
+        {
+            await withoutTail.ReadBarrierAsync(Token);
+            Assert.Equal([[1], [2], [3]], cluster.Machine(2, 1).Commands);
+            return;
+        }
+        await Until.True(() => withoutTail.Stopped.IsCompleted, "the member without Follows stops");
+        Assert.Contains("Set Follows on all members or on none", (await withoutTail.Stopped)!.Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task Only_the_group_that_differs_is_refused()
     {

@@ -46,8 +46,12 @@ internal static class ForecastVerifier
         {
             // A host never writes the file "second-cluster", and so does not read it.
             { Reason: StartReason.SecondCluster } when settings == "host" => true,
+            // The driver finds the format, after the start has logged its plan.
+            { Reason: StartReason.UnsupportedFormat } => outcome.StartsWith(nameof(RaftKvError.FormatNotSpoken), StringComparison.Ordinal),
             { IsRefusal: true } => loggedPlan is null,
             _ when forecast.Dependencies.Contains("the custom log store") => true,
+            _ when settings == "peers" && forecast.Dependencies.Any(static text => text.StartsWith("whether Peers", StringComparison.Ordinal)) =>
+                loggedPlan is null,
             { Action: StartAction.Bootstrap } => loggedPlan is "bootstrap" or "join" or "discover",
             { Action: StartAction.ListenFirst } => loggedPlan is not null,
             { Action: StartAction.FinishOperation } when loggedPlan is null => outcome.Contains("before the revision", StringComparison.Ordinal),

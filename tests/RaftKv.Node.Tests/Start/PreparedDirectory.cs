@@ -23,15 +23,20 @@ internal sealed class PreparedDirectory
         "raise-0",
     ];
 
+    /// <summary>The disk identity in the names of marker files. The group itself has no identity.</summary>
+    public static readonly string DiskIdentity = $"{new NodeIdentity("orders", new NodeId(1), Incarnation: 7).DeriveRaftIncarnation(5):x16}";
+
     private const int Entries = 24;
 
     private static readonly byte[] MarkedPayload = "this entry is damaged"u8.ToArray();
+
+    private static readonly LogFormatRange Formats = LogFormatRange.First;
 
     private NodeIdentity _identity = new("orders", new NodeId(1), Incarnation: 7);
 
     /// <param name="kind">One of <see cref="Kinds"/>.</param>
     /// <param name="logDirectory">An empty folder, which gets the log if the kind keeps it elsewhere.</param>
-    /// <param name="changes">Some of <see cref="Changes"/>.</param>
+    /// <param name="changes">Some of <see cref="Changes"/>, or a file's name after "with", "without" or "garbled".</param>
     public PreparedDirectory(string kind, string logDirectory, string[] changes)
     {
         bool isElsewhere = kind.EndsWith("elsewhere", StringComparison.Ordinal);
@@ -123,9 +128,44 @@ internal sealed class PreparedDirectory
             "damaged state" => () => Replace(path => path == "store/store.db", Scramble),
             "newer state" => () => WriteState(2 * Entries),
             "forced" => () => IdentityFile.WritePending(Disk.Root, _identity),
-            _ => () => Disk.WriteFile(change, []),
+            "later format" => WriteLaterFormat,
+            _ => change.Split(' ') switch
+            {
+                ["with", var name] => () => WriteIfMissing(name),
+                ["without", var name] => () => Replace(path => path == name, _ => null),
+                ["garbled", var name] => () => Garble(name),
+                _ => () => Disk.WriteFile(change, []),
+            },
         };
         apply();
+    }
+
+    private void WriteIfMissing(string name)
+    {
+        if (Disk.Files().Contains(name))
+            return;
+        if (name == IdentityFile.PendingFileName)
+            IdentityFile.WritePending(Disk.Root, _identity);
+        else if (name == "binding")
+            BootstrapProposalFile.Write(Disk.Root, new() { Node = new(1), Incarnation = 7, ProcessRunId = 1, SupportedFormats = Formats });
+        else
+            Disk.WriteFile(name, []);
+    }
+
+    private void Garble(string name)
+    {
+        WriteIfMissing(name);
+        Replace(path => path == name, static content => content.Length == 0 ? [1, 2, 3] : Scramble(content));
+    }
+
+    private void WriteLaterFormat()
+    {
+        using WriteAheadLog log = WriteAheadLog.Open(Disk.Root.OpenDirectory("wal"), new() { PreparesAhead = false });
+        PersistedGroupState state = PersistedGroupState.Decode(log.State(0).Span)!;
+        Configuration later = new(state.BaseConfiguration.Members(), format: new LogFormat(LibraryFormatVersions.Max + 1, 1));
+        WalBatch batch = new();
+        batch.SetState(0, (state with { BaseConfiguration = later }).Encode());
+        log.Append(batch);
     }
 
     private static byte[] Scramble(byte[] content) => Array.ConvertAll(content, static value => (byte)(value ^ 0x5A));

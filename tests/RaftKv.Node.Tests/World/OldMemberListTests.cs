@@ -1,3 +1,4 @@
+using RaftKv.Node.Start;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Testing.Recovery;
@@ -188,6 +189,37 @@ public sealed class OldMemberListTests : IDisposable
     }
 
     [Fact]
+    public void The_forecast_for_a_member_whose_damage_took_the_third_voter_depends_on_the_peers()
+    {
+        GrowingCluster world = Grown(ClusterBeginning.Alone, usesPeers: false);
+        new GrowthFaults(world).DamagePromotion(world.First);
+
+        StartForecast forecast = Check(world.First).Forecast;
+
+        Assert.Equal(StartAction.AskPeers, forecast.WithOthers.Action);
+        Assert.Contains("on the peers", forecast.ToString(), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_forecast_for_a_second_leader_is_the_refusal_with_its_remedy()
+    {
+        GrowingCluster world = Grown(ClusterBeginning.Alone, usesPeers: false);
+        new GrowthFaults(world).LoseEndOfLog(keepsLearners: true);
+        world.Cluster.InvariantChecker.ExcusedMember = world.First.Id;
+        world.Isolate(world.First);
+        world.First.Start();
+        world.Write(world.First);
+        world.Cluster.Heal();
+        world.RunUntil(() => !world.First.IsWorking, "the second leader stops");
+        world.First.Crash();
+
+        StoppedMemberChecker check = Check(world.First);
+
+        Assert.Equal("refuse (second leader)", check.Forecast.ToString());
+        Assert.Equal(Assert.Throws<RaftKvException>(world.First.Start).Message, Assert.Single(check.StateDefects));
+    }
+
+    [Fact]
     public void A_removed_member_with_an_older_list_does_not_stop_the_sole_voter()
     {
         GrowingCluster world = Grown(ClusterBeginning.Alone, usesPeers: false);
@@ -238,6 +270,12 @@ public sealed class OldMemberListTests : IDisposable
         string failures = string.Join('\n', seeds.Select(GrowthStory.Run).OfType<string>());
 
         Assert.True(failures.Length == 0, failures);
+    }
+
+    private static StoppedMemberChecker Check(SimulatedNode node)
+    {
+        using ScratchLog log = new(node.Disk.Root, node.Disk.Root.OpenDirectory("wal"));
+        return new StoppedMemberChecker(node.Disk.Root, log);
     }
 
     private static void AssertWhole(GrowingCluster world)

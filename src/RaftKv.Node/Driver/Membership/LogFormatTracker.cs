@@ -1,3 +1,4 @@
+using RaftKv.Node.Start;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -46,14 +47,10 @@ internal sealed class LogFormatTracker
     }
 
     /// <summary>Returns an error if the given range does not cover a configuration's format; otherwise null.</summary>
-    public static RaftKvException? FindUnsupportedFormatError(Configuration configuration, LogFormatRange supportedFormats, NodeId self)
-    {
-        // A node that waits to be added does not know the format yet.
-        bool isConfigurationKnown = !configuration.Voters.IsEmpty;
-        return isConfigurationKnown && !supportedFormats.Covers(configuration.Format)
+    public static RaftKvException? FindUnsupportedFormatError(Configuration configuration, LogFormatRange supportedFormats, NodeId self) =>
+        StartPolicy.PlanFormat(configuration, supportedFormats).IsRefusal
             ? NodeErrorFactory.FormatNotSupported(self, configuration.Format, supportedFormats)
             : null;
-    }
 
     /// <summary>Called when a new configuration takes effect.</summary>
     public void OnConfigurationChanged(ConfigurationChanged change)
