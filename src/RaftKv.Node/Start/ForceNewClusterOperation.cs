@@ -88,11 +88,12 @@ internal sealed class ForceNewClusterOperation(DataDirectory directory, WriteAhe
             return Skip($"{SharedLogSeparator.Defect}. {OtherSourceAdvice.TrimEnd('.')}");
         // A witness is not inspected further, because it has no state machine to query.
         bool isWitness = store.Configuration.IsWitness(self) || (store.LatestConfiguration.IsWitness(self) && !store.Replacement.IsInstalling);
-        isWitness = isWitness || store.HasStrippedEntries();
         if (store.Repair.Damage.IsDoubtful || (isWitness && !store.Repair.Damage.IsNone))
             throw NodeErrorFactory.IrreparableLog(store.Repair.Damage.Places);
         if (isWitness)
             return Skip("is a witness and stores no data");
+        if (store.HasStrippedEntries())
+            return Skip($"lacks data, because it was a witness or has received a witness's entries. {OtherSourceAdvice.TrimEnd('.')}");
         using IStorageDirectory stateFolder = directory.OpenStateMachineDirectory(group);
         try
         {
