@@ -36,6 +36,9 @@ internal sealed class NodeDriverFactory(
     /// <summary>The state machine, if it is the key-value store's.</summary>
     public IStoreStateMachine? Store { get; init; }
 
+    /// <inheritdoc cref="DriverConnectionOptions.SharesHost"/>
+    public bool SharesHost { get; init; }
+
     /// <exception cref="RaftKvException">The log cannot be repaired, or the state does not fit it.</exception>
     public NodeDriver CreateDriver()
     {
@@ -68,7 +71,7 @@ internal sealed class NodeDriverFactory(
             HeartbeatTicks = options.HeartbeatTicks,
             ReplaceVoterTicks = ToUnreachableTimeoutTicks(options.ReplaceVoterAfter),
             RemoveMemberTicks = ToUnreachableTimeoutTicks(options.RemoveMemberAfter),
-            AdmittedAt = MayHavePassedEarlierRemoval(restoredState, incarnation) ? null : admittedAt,
+            AdmittedAt = admittedAt,
             IsRemoved = options.AutomaticVoterCount == 0 && admittedAt is not null
                 && entryStore.Repair.IsRemoved(options.NodeId, machineRunner.InitialPosition),
             Voters = options.AutomaticVoterCount,
@@ -116,11 +119,6 @@ internal sealed class NodeDriverFactory(
         // A driver that repairs takes no part in Raft, and its successor examines the result.
         return entryStore.Repair.Damage.IsNone && !entryStore.Replacement.IsDistrusted ? dataGap : null;
     }
-
-    // A member that replays the history into a new log passes the removal of its previous incarnation, and may have been restarted there.
-    private bool MayHavePassedEarlierRemoval(RaftRestore restoredState, long incarnation) =>
-        incarnation != host.Incarnation && !restoredState.ConfigurationAt(restoredState.Last).IsMember(options.NodeId)
-        && !entryStore.ReadableConfigurations().Any(list => list.IncarnationOf(options.NodeId) == incarnation);
 
     private InitialStateGuard? CreateInitialStateGuard(RaftRestore restoredState)
     {
@@ -219,6 +217,8 @@ internal sealed class NodeDriverFactory(
     private DriverConnectionOptions CreateConnectionOptions(RaftCore core) => new()
     {
         IsStandalone = host.Transport.IsStandalone,
+        SharesHost = SharesHost,
+        WasForgotten = SharesHost && WalGroupIdMapper.IsForgotten(host.Log, id),
         TakeMembersWithData = () => host.IdentityTracker.TakeMembersWithData(id),
         IsAwaitingHasDataReport = host.IdentityTracker.IsHandshakePending,
         MayLackLeaseReads = options.LeaseReads ? host.Transport.MayLackLeaseReads : null,
