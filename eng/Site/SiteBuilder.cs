@@ -45,6 +45,7 @@ internal sealed partial class SiteBuilder(string repository)
             File.WriteAllText(page, rewriter.Rewrite(Path.GetRelativePath(manual, page).Replace('\\', '/'), File.ReadAllText(page)));
         Navigation.Write(manual);
         Dotnet("docfx", "build", configuration, "--warningsAsErrors", "--logLevel", "warning");
+        SearchIndex.AddHeadings(Source, Html);
         // No page needs it, and it would publish the paths of this build.
         File.Delete(Path.Combine(Html, "manifest.json"));
 
