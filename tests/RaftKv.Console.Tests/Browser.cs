@@ -5,7 +5,7 @@ namespace RaftKv.WebConsole.Tests;
 /// <summary>Debian's Chromium, or another one that is installed; none is downloaded.</summary>
 internal sealed class Browser(IPlaywright playwright, IBrowser browser) : IAsyncDisposable
 {
-    private const float WaitLimitMs = 120_000;
+    public const float WaitLimitMs = 120_000;
 
     private static readonly string[] Names = ["chromium", "chromium-browser", "google-chrome"];
 

@@ -27,7 +27,7 @@ public sealed class SiteTests
         ILocator guide = page.Locator("#search-results a[href*='using/coordination.html']");
         await Expect(guide).ToBeVisibleAsync();
         await visit.SaveAsync($"search-{theme}");
-        await guide.ClickAsync();
+        page = await visit.FollowToNewTabAsync(guide);
         await Expect(page.Locator("article h1")).ToHaveTextAsync("Locks and leaders");
         await Expect(page.Locator("article .mermaid svg")).ToBeVisibleAsync();
         await page.Locator("#fencing").EvaluateAsync("heading => heading.scrollIntoView({ behavior: 'instant' })");

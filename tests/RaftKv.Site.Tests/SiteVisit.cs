@@ -21,7 +21,7 @@ public sealed class SiteVisit : IAsyncDisposable
 
     public static string Root { get; } = FindRoot();
 
-    public IPage Page { get; }
+    public IPage Page { get; private set; }
 
     /// <summary>Errors of scripts, missing files, and requests that would need the internet.</summary>
     public IEnumerable<string> Problems => _problems;
@@ -46,6 +46,14 @@ public sealed class SiteVisit : IAsyncDisposable
 
     public Task OpenAsync(string path) => Page.GotoAsync(Address + path);
 
+    /// <summary>Clicks a link that opens a new tab, which becomes <see cref="Page"/>.</summary>
+    public async Task<IPage> FollowToNewTabAsync(ILocator link)
+    {
+        Page = await Page.RunAndWaitForPopupAsync(() => link.ClickAsync());
+        Page.SetDefaultTimeout(Browser.WaitLimitMs);
+        return Page;
+    }
+
     public Task SaveAsync(string name) => Page.ScreenshotAsync(new() { Path = PathOfScreenshot(name) });
 
     public static string PathOfScreenshot(string name) => Path.Combine(Root, "artifacts", "site", "screenshots", $"{name}.png");
@@ -58,8 +66,8 @@ public sealed class SiteVisit : IAsyncDisposable
 
     private async Task RecordProblemsAsync()
     {
-        Page.PageError += (_, error) => _problems.Enqueue(error);
-        Page.Response += (_, response) =>
+        Page.Context.WebError += (_, error) => _problems.Enqueue(error.Error);
+        Page.Context.Response += (_, response) =>
         {
             if (response.Status >= 400)
                 _problems.Enqueue($"{response.Status} {response.Url}");
