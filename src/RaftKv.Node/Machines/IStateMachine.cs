@@ -30,6 +30,16 @@ public interface IStateMachine
     bool CheckpointDue { get; }
 
     /// <summary>
+    /// The size of the last checkpoint. When the log of a <see cref="NodeHost"/> is large, the host requests a checkpoint that is not due if the
+    /// commands since the last one are larger than this. Read together with <see cref="Durable"/>.
+    /// </summary>
+    /// <value>
+    /// Bytes; 0 if a checkpoint writes only what has changed. Default null, for which the host assumes a quarter of
+    /// <see cref="RaftNodeOptions.LogSegmentBytes"/>.
+    /// </value>
+    long? LastCheckpointBytes => null;
+
+    /// <summary>
     /// Whether <see cref="Checkpoint"/> may run in parallel with <see cref="Apply"/>. If false, a checkpoint delays all commands and their results.
     /// </summary>
     bool CheckpointsBesideApply => false;

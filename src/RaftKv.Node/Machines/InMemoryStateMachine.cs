@@ -25,6 +25,7 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
     private bool _isStateIncomplete;
 
     /// <summary>How much the log grows between two checkpoints. If the last checkpoint is larger than this, its size is used instead.</summary>
+    /// <remarks>A <see cref="NodeHost"/> whose shared log is large requests checkpoints earlier, but never before that size is reached.</remarks>
     /// <value>Bytes; default 32 MiB; at least 1. Too small: commands often wait for <see cref="Save"/>. Too large: a restart replays more.</value>
     public long CheckpointBytes
     {
@@ -48,6 +49,8 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
     LogPosition IStateMachine.Durable => CheckpointFiles.DurablePosition;
 
     bool IStateMachine.CheckpointDue => _bytesSinceCheckpoint >= Math.Max(CheckpointBytes, CheckpointFiles.SizeBytes);
+
+    long? IStateMachine.LastCheckpointBytes => CheckpointFiles.SizeBytes;
 
     bool IStateMachine.KeepsCommands => false;
 

@@ -163,7 +163,7 @@ public sealed class EntryRepair
             return false;
         try
         {
-            _groupLog.ReleasePrefix(machineDurable.Index, machineDurable);
+            RaftGroupLog.ReleasePrefixes([(_groupLog, machineDurable)]);
         }
         catch (Storage.StorageCorruptException)
         {

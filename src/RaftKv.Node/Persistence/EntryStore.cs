@@ -71,6 +71,9 @@ public sealed class EntryStore
     /// <summary>The last entry that the log no longer holds, regardless of the state machine's position.</summary>
     public LogPosition Base => _groupLog.State.LogBasePosition;
 
+    /// <inheritdoc cref="RaftGroupLog.WalGroupId"/>
+    internal long WalGroupId => _groupLog.WalGroupId;
+
     /// <summary>The last durable entry.</summary>
     internal LogIndex LastIndex => new(_groupLog.Log.LastIndex(_groupLog.WalGroupId));
 
@@ -246,10 +249,15 @@ public sealed class EntryStore
     /// <returns>The position after which the log now begins.</returns>
     public LogPosition Release(LogIndex through)
     {
-        LogPosition basePosition = new(new Term(_groupLog.Log.Tag(_groupLog.WalGroupId, through.Value)), through);
-        _groupLog.ReleasePrefix(through, basePosition);
-        return basePosition;
+        ReleaseTogether([(this, through)]);
+        return Base;
     }
+
+    /// <summary>As <see cref="Release"/>, for different groups of one log, with one flush for all.</summary>
+    internal static void ReleaseTogether(IEnumerable<(EntryStore Store, LogIndex Through)> releases) =>
+        RaftGroupLog.ReleasePrefixes([.. releases.Select(static release => (release.Store._groupLog, release.Store.PositionOf(release.Through)))]);
+
+    private LogPosition PositionOf(LogIndex index) => new(new Term(_groupLog.Log.Tag(WalGroupId, index.Value)), index);
 
     private List<LogPosition> ReadTermStarts(LogIndex baseIndex, LogIndex lastIndex)
     {

@@ -73,11 +73,21 @@ internal sealed class RaftGroupLog
     /// <summary>The last entry that is known to carry a configuration, or the base.</summary>
     public LogIndex LastConfigurationIndex => State.ConfigurationIndexes.Length == 0 ? State.LogBasePosition.Index : State.ConfigurationIndexes[^1];
 
-    /// <summary>Releases the log's prefix. The new base is durable before any entry is removed.</summary>
-    public void ReleasePrefix(LogIndex throughIndex, LogPosition newBase)
+    /// <summary>Releases the prefixes of different groups in one log. The new bases are durable before any entry is removed.</summary>
+    public static void ReleasePrefixes(List<(RaftGroupLog Group, LogPosition NewBase)> releases)
     {
-        WriteState(StateWithBase(newBase));
-        Log.Release(WalGroupId, throughIndex.Value);
+        List<(RaftGroupLog Group, PersistedGroupState State)> newStates =
+            releases.ConvertAll(static release => (release.Group, release.Group.StateWithBase(release.NewBase)));
+        (WriteAheadLog log, WalBatch batch) = (releases[0].Group.Log, releases[0].Group._batch);
+        batch.Clear();
+        foreach ((RaftGroupLog group, PersistedGroupState state) in newStates)
+            batch.SetState(group.WalGroupId, state.Encode());
+        log.Append(batch);
+        foreach ((RaftGroupLog group, PersistedGroupState state) in newStates)
+        {
+            group.State = state;
+            log.Release(group.WalGroupId, state.LogBasePosition.Index.Value);
+        }
     }
 
     /// <summary>Returns the state of a log that begins after a later entry.</summary>

@@ -71,9 +71,11 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
         storeMachine?.Erasure.AttachLogEraser(_logEraser);
         storeMachine?.Integrity.PauseMaintenanceOnDamage();
         DiskSpace = new GroupDiskSpace(id, host, _machineRunner.DiskSpaceGuard);
+        LogShare = new GroupLogShare(entryStore, _machineRunner);
         _driverFactory = new NodeDriverFactory(id, options, host, entryStore, _machineRunner, _logSink, StatusPublisher, DiskSpace)
         {
             GetErasedThroughIndex = () => _logEraser.ReleaseThroughIndex,
+            TakeReleaseRequest = LogShare.TakeReleaseRequest,
             Store = storeMachine,
         };
         _driverRunner = new GroupDriverRunner(
@@ -135,6 +137,8 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
 
     public GroupDiskSpace DiskSpace { get; }
 
+    public GroupLogShare LogShare { get; }
+
     public bool RejectsGrowth => DiskSpace.RejectsGrowth;
 
     /// <summary>Returns this group, unless its log has a format that this build does not support.</summary>
@@ -189,8 +193,6 @@ internal sealed class GroupRuntime : IHostedGroup, IAsyncDisposable
     }
 
     public void ReclaimDiskSpace() => _machineRunner.ReclaimDiskSpace();
-
-    public bool TryRequestCheckpoint() => _machineRunner.TryRequestCheckpoint();
 
     public Task ChangeMembershipAsync(MembershipChange change) =>
         AwaitableMembershipChange.RunAsync(change, Status.Raft, request => Post(request, isOnlyRequest: true));

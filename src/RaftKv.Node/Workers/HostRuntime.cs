@@ -214,7 +214,7 @@ internal sealed class HostRuntime : IHostMetricsSource
 
     /// <summary>Prepares the log for several groups. Call it before <see cref="Start"/>.</summary>
     public void EnableSharedLogCompaction() =>
-        LogCompactor = new SharedLogCompactor(Log, LogWriteWorker, Options.LogSegmentBytes, Services, FindGroup);
+        LogCompactor = new SharedLogCompactor(Log, LogWriteWorker, Options.LogSegmentBytes, Services, _groups);
 
     /// <summary>Starts the transport, the loop and the clock. Idempotent.</summary>
     public void Start()
@@ -259,6 +259,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     {
         _groups[group.Id] = group;
         MemoryBudget.EntryLimiter.OnGroupAdded();
+        LogCompactor?.OnGroupStarted();
     }
 
     public void RemoveGroup(IHostedGroup group)

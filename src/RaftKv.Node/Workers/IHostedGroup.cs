@@ -22,8 +22,8 @@ internal interface IHostedGroup : IGroupMetricsSource
     /// <summary>Whether the group's log still has entries that an erasure must remove.</summary>
     bool HasLogEntriesToErase { get; }
 
-    /// <summary>Requests a checkpoint that is not due. Returns false if the state machine is not known to write any.</summary>
-    bool TryRequestCheckpoint();
+    /// <summary>The group's part of a shared log.</summary>
+    GroupLogShare LogShare { get; }
 
     /// <summary>Asks the state machine to free disk space and to checkpoint, so that more of the log can be released.</summary>
     void ReclaimDiskSpace();

@@ -33,6 +33,9 @@ internal sealed class NodeDriverFactory(
     /// <inheritdoc cref="DriverErasureOptions.GetErasureReleaseIndex"/>
     public required Func<LogIndex> GetErasedThroughIndex { get; init; }
 
+    /// <inheritdoc cref="DriverDiskSpaceOptions.TakeReleaseRequest"/>
+    public required Func<bool> TakeReleaseRequest { get; init; }
+
     /// <summary>The state machine, if it is the key-value store's.</summary>
     public IStoreStateMachine? Store { get; init; }
 
@@ -231,6 +234,7 @@ internal sealed class NodeDriverFactory(
     {
         IsLogOrStateOutOfRoom = () => diskSpace.IsLogOrStateOutOfRoom,
         ShouldKeepLessLog = () => diskSpace.ShouldKeepLessLog,
+        TakeReleaseRequest = TakeReleaseRequest,
         ReducedLogBytesKeptMax = options.LogSegmentBytes / 2,
         GetLogFullReason = () => host.LogWriteWorker.DiskFullReason,
         IsWaitingForSnapshotSpace = Store is null ? null : () => Store.Snapshots.IsWaitingForSnapshotSpace,

@@ -165,6 +165,27 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         SubmitAndWait(CreateDurabilityMarkBatch());
     }
 
+    /// <summary>Writes the pending releases now if that frees a segment. Otherwise an idle log would keep the segment until its next write.</summary>
+    /// <returns>False if there was nothing to free, or the disk rejected the write. The releases then wait for the next write.</returns>
+    public bool TryFreeReleasedSegments()
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        using (Uninterruptible.Enter(_state.Gate))
+        {
+            if (!_state.CanFreeSegment)
+                return false;
+        }
+        try
+        {
+            SubmitAndWait(CreateDurabilityMarkBatch());
+            return true;
+        }
+        catch (StorageException failure) when (failure is not StorageFailedException)
+        {
+            return false;
+        }
+    }
+
     public void RetryReserveSpace()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);

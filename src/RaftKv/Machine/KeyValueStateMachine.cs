@@ -96,6 +96,9 @@ public sealed class KeyValueStateMachine
     /// <inheritdoc/>
     public bool CheckpointsBesideApply => true;
 
+    // A checkpoint writes only the changed pages.
+    long? IStateMachine.LastCheckpointBytes => 0;
+
     /// <inheritdoc/>
     public bool OpensBesideApply => true;
 

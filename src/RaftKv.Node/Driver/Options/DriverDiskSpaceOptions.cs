@@ -15,6 +15,9 @@ internal sealed class DriverDiskSpaceOptions
     /// <summary>How much log is kept for other members while <see cref="ShouldKeepLessLog"/>, in bytes.</summary>
     public long ReducedLogBytesKeptMax { get; init; } = long.MaxValue;
 
+    /// <summary>Returns true, once for each request, if the group's entries keep a file of a shared log from being freed.</summary>
+    public Func<bool>? TakeReleaseRequest { get; init; }
+
     /// <summary>Returns the error of a log write that is waiting for disk space, or null if none is.</summary>
     public Func<string?>? GetLogFullReason { get; init; }
 

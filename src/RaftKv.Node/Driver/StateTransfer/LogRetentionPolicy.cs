@@ -22,6 +22,7 @@ internal sealed class LogRetentionPolicy
     private readonly int _unresponsiveTicksMax;
     private readonly long _lowSpaceRetainedBytes;
     private readonly Func<bool>? _shouldKeepLessLog;
+    private readonly Func<bool>? _takeReleaseRequest;
     private readonly Func<LogIndex>? _getErasureReleaseIndex;
 
     // One index for every ReleaseBytesMin bytes of unreleased entries.
@@ -57,6 +58,7 @@ internal sealed class LogRetentionPolicy
         _getFollowers = getFollowers;
         _unresponsiveTicksMax = options.ElectionTicks;
         _shouldKeepLessLog = options.DiskSpace.ShouldKeepLessLog;
+        _takeReleaseRequest = options.DiskSpace.TakeReleaseRequest;
         _lowSpaceRetainedBytes = options.DiskSpace.ReducedLogBytesKeptMax;
         _getErasureReleaseIndex = options.Erasure.GetErasureReleaseIndex;
         _tailRetainedOnLowSpace = new LogTailStartEstimator(initialStatus.Applied, Math.Min(options.LogBytesKeptMax, _lowSpaceRetainedBytes));
@@ -167,14 +169,12 @@ internal sealed class LogRetentionPolicy
             releaseThroughIndex = LogIndex.Min(releaseThroughIndex, LogIndex.Max(lowestPeerAppliedIndex, firstRetainedIndex));
         releaseThroughIndex = OutgoingSnapshots.LimitLogRelease(
             releaseThroughIndex, spareBytes: retainsNoTail ? ReleaseBytesMin : isInOrNearSpaceShortage ? _lowSpaceRetainedBytes : null, nowTick);
-        bool freesEnoughBytes = _releaseBoundaries.TryPeek(out LogIndex boundary) && boundary <= releaseThroughIndex;
-        if (releaseThroughIndex.Value - _releasedThrough.Value < (isInOrNearSpaceShortage || freesEnoughBytes
-            || _releasedThrough < erasureReleaseIndex
-            ? 1
-            : _releaseEntriesMin))
+        if (releaseThroughIndex <= _releasedThrough)
             return null;
-        _isReleasingLogPrefix = true;
-        return releaseThroughIndex;
+        _isReleasingLogPrefix = _takeReleaseRequest?.Invoke() == true || isInOrNearSpaceShortage || _releasedThrough < erasureReleaseIndex
+            || releaseThroughIndex.Value - _releasedThrough.Value >= _releaseEntriesMin
+            || (_releaseBoundaries.TryPeek(out LogIndex boundary) && boundary <= releaseThroughIndex);
+        return _isReleasingLogPrefix ? releaseThroughIndex : null;
     }
 
     // A follower with a slow disk always lags by the writes of its last flushes. A snapshot does not reduce that lag, and it loses the results of the

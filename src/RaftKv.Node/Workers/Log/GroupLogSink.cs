@@ -28,6 +28,8 @@ internal sealed class GroupLogSink(
     /// <summary>Null outside a simulation.</summary>
     public INodeTestHooks? TestHooks { get; init; }
 
+    public EntryStore EntryStore => entryStore;
+
     public void Persist(Ready ready)
     {
         TestHooks?.BeforePersist(ready);
@@ -35,7 +37,7 @@ internal sealed class GroupLogSink(
         logWriteWorker.EnqueueWrite(this, ready);
     }
 
-    public void Release(LogIndex through) => logWriteWorker.Enqueue(this, () => postInput(new ReleasedInput(entryStore.Release(through))));
+    public void Release(LogIndex through) => logWriteWorker.EnqueueRelease(this, through);
 
     public void BeginInstall(LogPosition position, Configuration configuration) => logWriteWorker.Enqueue(this, () =>
     {
@@ -127,6 +129,9 @@ internal sealed class GroupLogSink(
         _readyBatch.Clear();
         postInput(new PersistedInput(lastReadyNumber));
     }
+
+    /// <summary>Notifies the driver that its release is durable.</summary>
+    public void OnReleased() => postInput(new ReleasedInput(entryStore.Base));
 
     // A read error faults only this group.
     private async Task ReadAsync(LogRange range, bool isForPeer)

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using RaftKv.Node.Limits;
+using RaftKv.Node.Persistence;
 using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
@@ -33,6 +34,7 @@ internal sealed class LogWriteWorker
     private readonly SerialBatchQueue<LogJob> _jobs;
     private readonly WalBatch _batch = new();
     private readonly List<GroupLogSink> _groupsInBatch = [];
+    private readonly List<LogJob> _collectedReleases = [];
     private readonly TimeProvider _clock;
     private readonly Action<string?> _onDiskSpaceChanged;
     private volatile string? _diskFullReason;
@@ -104,6 +106,9 @@ internal sealed class LogWriteWorker
         _jobs.Schedule();
     }
 
+    /// <summary>Queues the release of a group's entries, to run after all earlier jobs. Consecutive releases share a flush.</summary>
+    public void EnqueueRelease(GroupLogSink groupSink, LogIndex through) => _jobs.Add(new LogJob(groupSink, null, null, through));
+
     /// <summary>Queues other work on a group's log, to run after all earlier jobs.</summary>
     public void Enqueue(GroupLogSink groupSink, Action work) => _jobs.Add(new LogJob(groupSink, null, work));
 
@@ -156,9 +161,24 @@ internal sealed class LogWriteWorker
             await WriteReadyBatchAsync().InPlace();
         foreach (LogJob job in jobs)
         {
-            if (job.Work is not null)
-                await RetryWhileDiskFullAsync(job.Work).InPlace();
+            if (job.ReleaseThrough != LogIndex.Zero)
+                _collectedReleases.Add(job);
+            if (job.Work is null)
+                continue;
+            if (_collectedReleases.Count > 0)
+                await RetryWhileDiskFullAsync(ReleaseCollectedEntries).InPlace();
+            await RetryWhileDiskFullAsync(job.Work).InPlace();
         }
+        if (_collectedReleases.Count > 0)
+            await RetryWhileDiskFullAsync(ReleaseCollectedEntries).InPlace();
+    }
+
+    private void ReleaseCollectedEntries()
+    {
+        EntryStore.ReleaseTogether(_collectedReleases.Select(static job => (job.GroupSink.EntryStore, job.ReleaseThrough)));
+        foreach (LogJob job in _collectedReleases)
+            job.GroupSink.OnReleased();
+        _collectedReleases.Clear();
     }
 
     // An operation that finds the disk full has had no effect, so it is safe to retry from the start.
@@ -205,6 +225,6 @@ internal sealed class LogWriteWorker
         _groupsInBatch.Clear();
     }
 
-    // A Ready to write, or other work that runs after the Readys queued before it.
-    private readonly record struct LogJob(GroupLogSink GroupSink, Ready? Ready, Action? Work);
+    // A Ready to write, or a release or other work that runs after the Readys queued before it.
+    private readonly record struct LogJob(GroupLogSink GroupSink, Ready? Ready, Action? Work, LogIndex ReleaseThrough = default);
 }

@@ -46,7 +46,10 @@ internal sealed class ApplyQueue : IApplySink
     private readonly Lock _checkpointLock = new();
     private readonly Lock _snapshotInstallLock = new();
     private readonly IncomingSnapshotManager? _incomingSnapshotManager;
-    private volatile InitialAndDurablePositions _positions;
+    private volatile MachinePositions _positions;
+
+    // The size of the commands that were applied since the start.
+    private long _appliedCommandBytes;
     private bool _isIdleWorkQueued;
     private volatile bool _isHaltedForRepair;
     private int _isCheckpointQueued;
@@ -72,7 +75,7 @@ internal sealed class ApplyQueue : IApplySink
         _applier = applier;
         (_digestWorker, _diskSpaceGuard) = (digestWorker, diskSpaceGuard);
         _postInput = postInput;
-        _positions = new InitialAndDurablePositions(machine.Applied, machine.Durable);
+        _positions = ReadPositions(machine.Applied, includedCommandBytes: 0);
         _incomingSnapshotManager = machine is ISnapshotMachine snapshotMachine
             ? new IncomingSnapshotManager(snapshotMachine, host.WorkThreads, onError)
             : null;
@@ -125,6 +128,15 @@ internal sealed class ApplyQueue : IApplySink
         else
             EnqueueJob(new ApplyJob(default, () => Checkpoint([completion])));
         return completion.Task;
+    }
+
+    /// <summary>Whether the commands since the last checkpoint are larger than that checkpoint. It does not call the state machine.</summary>
+    /// <param name="assumedCheckpointBytes">The size of a checkpoint whose state machine reports none.</param>
+    public bool HasOutgrownCheckpoint(long assumedCheckpointBytes)
+    {
+        MachinePositions positions = _positions;
+        long checkpointBytes = positions.DurablePosition == LogPosition.Zero ? 0 : positions.CheckpointBytes ?? assumedCheckpointBytes;
+        return Volatile.Read(ref _appliedCommandBytes) - positions.IncludedCommandBytes > checkpointBytes;
     }
 
     /// <summary>Schedules a checkpoint, unless one has just failed on a full disk.</summary>
@@ -180,7 +192,7 @@ internal sealed class ApplyQueue : IApplySink
             _digestWorker?.DiscardSliceBeforeInstall();
             if (hasState)
                 RunUnderSnapshotInstallLock(_incomingSnapshotManager!.Install);
-            _positions = new InitialAndDurablePositions(_machine.Applied, _machine.Durable);
+            _positions = ReadPositions(_machine.Applied, _appliedCommandBytes);
             _isHaltedForRepair = false;
             _applier.GoOnAfter(position.Index, format);
             _postInput(new MachineInstalledInput(DurablePosition) { Applied = hasState ? InitialPosition : null });
@@ -240,9 +252,14 @@ internal sealed class ApplyQueue : IApplySink
     {
         foreach (ReadOnlyMemory<Entry> page in _collectedEntryPages)
         {
-            long payloadBytes = 0;
+            (long payloadBytes, long commandBytes) = (0, 0);
             foreach (Entry entry in page.Span)
+            {
                 payloadBytes += entry.Payload.Length;
+                // A witness gets commands without their payloads, and has no state to checkpoint.
+                commandBytes += entry is { Kind: EntryKind.Command, Payload.IsEmpty: false } ? entry.SizeBytes : 0;
+            }
+            Volatile.Write(ref _appliedCommandBytes, _appliedCommandBytes + commandBytes);
             _host.AppliedBytes.Add(page.Length, payloadBytes, areApplicationCommands: _machine is not IStoreStateMachine);
         }
     }
@@ -296,9 +313,10 @@ internal sealed class ApplyQueue : IApplySink
         {
             lock (_checkpointLock)
             {
+                long includedCommandBytes = Volatile.Read(ref _appliedCommandBytes);
                 using (AmbientContext.EnterEmpty())
                     _machine.Checkpoint();
-                _positions = _positions with { DurablePosition = _machine.Durable };
+                _positions = ReadPositions(InitialPosition, includedCommandBytes);
                 _postInput(new CheckpointedInput(DurablePosition));
             }
         }
@@ -313,7 +331,12 @@ internal sealed class ApplyQueue : IApplySink
 
     private bool IsCheckpointPostponed => _checkpointPostponedAt.Elapsed(_host.Clock) < CheckpointRetryDelay;
 
-    private sealed record InitialAndDurablePositions(LogPosition InitialPosition, LogPosition DurablePosition);
+    private MachinePositions ReadPositions(LogPosition initialPosition, long includedCommandBytes) =>
+        new(initialPosition, _machine.Durable, _machine.LastCheckpointBytes, includedCommandBytes);
+
+    // IncludedCommandBytes is the value that _appliedCommandBytes had when the last checkpoint began.
+    private sealed record MachinePositions(
+        LogPosition InitialPosition, LogPosition DurablePosition, long? CheckpointBytes, long IncludedCommandBytes);
 
     // A page of entries, or other work that runs after the pages queued before it.
     private readonly record struct ApplyJob(ReadOnlyMemory<Entry> Entries, Action? Work);

@@ -63,6 +63,9 @@ internal sealed class StateMachineRunner
     /// <summary>Whether the state machine supports snapshots.</summary>
     public bool SupportsSnapshots => _machine is ISnapshotMachine;
 
+    /// <summary>Whether the state machine is known to write checkpoints.</summary>
+    public bool WritesCheckpoints => SupportsSnapshots || DurablePosition != LogPosition.Zero;
+
     /// <inheritdoc cref="IStoreIntegrity.DetectedCorruption"/>
     public StorageCorruptException? StateCorruptionError => (_machine as IStoreStateMachine)?.Integrity.DetectedCorruption;
 
@@ -94,14 +97,11 @@ internal sealed class StateMachineRunner
             DiskSpaceGuard.ReclaimDiskSpace();
     }
 
-    /// <inheritdoc cref="IHostedGroup.TryRequestCheckpoint"/>
-    public bool TryRequestCheckpoint()
-    {
-        bool writesCheckpoints = SupportsSnapshots || DurablePosition != LogPosition.Zero;
-        if (writesCheckpoints)
-            _applyQueue.RequestCheckpoint();
-        return writesCheckpoints;
-    }
+    /// <inheritdoc cref="ApplyQueue.HasOutgrownCheckpoint"/>
+    public bool HasOutgrownCheckpoint(long assumedCheckpointBytes) => _applyQueue.HasOutgrownCheckpoint(assumedCheckpointBytes);
+
+    /// <inheritdoc cref="ApplyQueue.RequestCheckpoint"/>
+    public void RequestCheckpoint() => _applyQueue.RequestCheckpoint();
 
     /// <inheritdoc cref="ApplyQueue.CheckpointAsync"/>
     public Task CheckpointAsync() => _applyQueue.CheckpointAsync();

@@ -27,6 +27,9 @@ internal sealed class DurableWalState(RecoveredLog recovered)
     /// <summary>Counts the new segments and the releases. Only these can make a relocation worthwhile.</summary>
     public long LayoutVersion { get; private set; }
 
+    /// <summary>Whether the releases that are not written yet free a segment.</summary>
+    public bool CanFreeSegment => _hasUnwrittenRelease && FindOldestNeededSegment() > RecordedOldestSegment;
+
     /// <summary>Returns the groups that retain sealed segments, beginning with those that retain the most.</summary>
     public List<GroupLogDiskUsage> GetUsageByGroup(long erasedBeforeSegment)
     {
@@ -92,10 +95,9 @@ internal sealed class DurableWalState(RecoveredLog recovered)
             return _noPendingReleases;
         UnwrittenReleaseRecords releases = new();
         _hasUnwrittenRelease = false;
-        long oldestSequence = Math.Min(_oldestSegmentForStateBlobs, Segments[^1].Header.Sequence);
+        long oldestSequence = FindOldestNeededSegment();
         foreach (WalGroupIndex group in Groups.Values)
         {
-            oldestSequence = Math.Min(oldestSequence, group.OldestNeededSegment);
             if (!group.HasUnwrittenRelease)
                 continue;
             group.HasUnwrittenRelease = false;
@@ -141,6 +143,14 @@ internal sealed class DurableWalState(RecoveredLog recovered)
         if (releases.NewOldestNeededSegment > 0)
             RecordedOldestSegment = releases.NewOldestNeededSegment;
         return DropReleasedSegments();
+    }
+
+    private long FindOldestNeededSegment()
+    {
+        long oldestSequence = Math.Min(_oldestSegmentForStateBlobs, Segments[^1].Header.Sequence);
+        foreach (WalGroupIndex group in Groups.Values)
+            oldestSequence = Math.Min(oldestSequence, group.OldestNeededSegment);
+        return oldestSequence;
     }
 
     private void ApplyRecord(WalSegment segment, long offset, WalRecordHeader header, ReadOnlySpan<byte> payload)
