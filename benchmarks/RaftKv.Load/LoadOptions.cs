@@ -105,7 +105,7 @@ internal sealed class LoadOptions(ParseResult parsed)
         RootCommand command = new("Measures RaftKv beside its peers, and prints each figure with its target.")
         {
             NamesArgument,
-            Count("--seconds", "Length of a run (20; steady: 30; costs: 2; overload: 12 to 20)"),
+            Count("--seconds", "Length of a run (20; steady: 30; costs: 2; groups: 3; overload: 12 to 20)"),
             Count("--runs", "How often a comparison is repeated (3; costs: 5; engine: 15; overload: 1)"),
             Count("--warm-up", "Seconds of load before measuring (2; at most: costs 20, postgres 60, overload 4); a non-native server needs 15"),
             Counts("--rates", "Requests a second of the steady load (500)"),

@@ -1,82 +1,96 @@
 using System.Diagnostics;
-using System.Net;
-using System.Net.Sockets;
-using RaftKv.Node;
-using RaftKv.Raft;
-using RaftKv.Storage.Disk;
+using RaftKv.Load.Storage;
+using Hosts = (System.IAsyncDisposable Lifetime, double StartSeconds,
+    System.Func<int, System.TimeSpan, System.Threading.Tasks.Task<(double Rate, double CpuMicros)>> ProposeAsync);
 
 namespace RaftKv.Load.Embedded;
 
-/// <summary>Many groups on three hosts in this process: how long until each has a leader, and what they cost while nothing happens.</summary>
+/// <summary>One group and many on three hosts in this process: the rate of proposals, and what the groups cost while nothing happens.</summary>
 internal sealed class Groups : IMeasurement
 {
-    private static readonly TimeSpan Idle = TimeSpan.FromSeconds(5);
+    private const int CallerCount = 1000;
+    private const int MediumGroupCount = 128;
+    private const int WarmUpTurns = 4;
+    private const int Turns = 12;
 
-    // What was started must be compiled for good, or the compiler's work would be counted.
-    private static readonly TimeSpan Settle = TimeSpan.FromSeconds(8);
+    // Five seconds, so that idle groups can be measured before they quiesce.
+    private const int QuiesceTicks = 50;
+
+    private static readonly TimeSpan Turn = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan Settle = TimeSpan.FromSeconds(1);
+
+    // A quiesced group handles its ticks about every 1.7 s.
+    private static readonly TimeSpan Idle = TimeSpan.FromSeconds(3.4);
 
     public string Name => "groups";
 
     public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
-        List<NodeHost> hosts = await OpenAsync(directory);
-        try
+        BuildComparison comparison = new(options);
+        await MeasureOneGroupAsync(comparison, options, directory);
+        foreach (int groupCount in new[] { MediumGroupCount, options.GroupCount }.Distinct())
         {
-            long before = GC.GetTotalMemory(forceFullCollection: true);
-            long start = Stopwatch.GetTimestamp();
-            List<RaftNode> nodes = [];
-            for (int group = 0; group < options.GroupCount; group++)
+            foreach (BuildComparison.Build build in Enumerable.Range(0, options.Runs).SelectMany(comparison.InTurn))
+                await MeasureManyGroupsAsync(build, options, directory, groupCount);
+        }
+        return comparison.Figures;
+    }
+
+    // The builds take short turns, because the speed of a shared machine changes from second to second. Many idle groups would disturb the other
+    // build's turn, so those run one after the other.
+    private static async Task MeasureOneGroupAsync(BuildComparison comparison, LoadOptions options, string directory)
+    {
+        Dictionary<BuildComparison.Build, Hosts> hostsByBuild = [];
+        foreach (BuildComparison.Build build in comparison.Builds)
+            hostsByBuild[build] = await OpenAsync(build, options, directory, groupCount: 1);
+        for (int turn = -WarmUpTurns; turn < Turns; turn++)
+        {
+            foreach (int callers in options.Clients)
             {
-                foreach (NodeHost host in hosts)
-                    nodes.Add(await host.StartGroupAsync(new GroupId(group), [], new MemoryMachine()));
+                string what = $"1 group: proposals of {callers:N0} {(callers == 1 ? "caller" : "callers")}";
+                foreach (BuildComparison.Build build in comparison.InTurn(turn))
+                {
+                    (double rate, _) = await hostsByBuild[build].ProposeAsync(callers, Turn);
+                    if (turn >= 0)
+                        build.Readings.Add(what, rate, "/s", Target.RatioAtLeast(0.97));
+                }
             }
-            await Task.WhenAll(nodes.Select(node => node.WaitForLeaderAsync()));
-            double started = Stopwatch.GetElapsedTime(start).TotalSeconds;
-            await Task.WhenAll(nodes.Select(node => node.ProposeAsync(new byte[options.Size]).AsTask()));
-            await Task.Delay(Settle);
-            double idle = await IdleAsync();
-            double kilobytes = (GC.GetTotalMemory(forceFullCollection: true) - before) / 1024.0 / nodes.Count;
-            string what = $"{options.GroupCount:N0} groups of three members";
-            return
-            [
-                Figure.Below($"{what}: until each has a leader", started, 5, "s"),
-                Figure.Below($"{what}: part of a processor while idle", 100 * idle, 5, "%"),
-                new Figure($"{what}: memory of a member", Figure.Text(kilobytes, "KiB")),
-            ];
         }
-        finally
-        {
-            await Task.WhenAll(hosts.Select(host => host.DisposeAsync().AsTask()));
-        }
+        foreach (Hosts hosts in hostsByBuild.Values)
+            await hosts.Lifetime.DisposeAsync();
     }
 
-    private static async Task<double> IdleAsync()
+    private static async Task MeasureManyGroupsAsync(BuildComparison.Build build, LoadOptions options, string directory, int groupCount)
     {
-        using Process process = Process.GetCurrentProcess();
-        TimeSpan used = process.TotalProcessorTime;
+        (Readings readings, string what) = (build.Readings, $"{groupCount:N0} groups");
+        long bytesBefore = GC.GetTotalMemory(forceFullCollection: true);
+        Hosts hosts = await OpenAsync(build, options, directory, groupCount);
+        await using IAsyncDisposable lifetime = hosts.Lifetime;
+        double memberKilobytes = (GC.GetTotalMemory(forceFullCollection: true) - bytesBefore) / 1024.0 / (3 * groupCount);
+        await hosts.ProposeAsync(CallerCount, WarmUp);
+        (double rate, double cpuMicros) = await hosts.ProposeAsync(CallerCount, TimeSpan.FromSeconds(options.SecondsOr(3)));
+        readings.Add($"{what}: proposals of {CallerCount:N0} callers", rate, "/s", Target.RatioAtLeast(1.5));
+        readings.Add($"{what}: CPU time of a proposal", cpuMicros, "µs");
+        if (groupCount != options.GroupCount)
+            return;
+        readings.Add($"{what}: share of a core for an idle host", await MeasureIdleHostAsync(), "%", Target.RatioAtMost(2.0 / 3));
+        await Task.Delay(Settle);
+        readings.Add($"{what}: share of a core for a quiesced host", await MeasureIdleHostAsync(), "%", Target.AtMost(5.0 / 3));
+        readings.Add($"{what}: until each has a leader", hosts.StartSeconds, "s", Target.AtMost(5));
+        readings.Add($"{what}: memory of a member", memberKilobytes, "KiB");
+    }
+
+    private static Task<Hosts> OpenAsync(BuildComparison.Build build, LoadOptions options, string directory, int groupCount) =>
+        build.Library.Call<Task<Hosts>>(
+            typeof(GroupHosts), nameof(GroupHosts.OpenAsync), Path.Combine(directory, build.Readings.Name), groupCount, QuiesceTicks, options.Size);
+
+    // Returns the percentage of a core that each of the three hosts uses.
+    private static async Task<double> MeasureIdleHostAsync()
+    {
+        await Task.Delay(Settle);
+        (long start, TimeSpan cpuTimeBefore) = (Stopwatch.GetTimestamp(), Environment.CpuUsage.TotalTime);
         await Task.Delay(Idle);
-        process.Refresh();
-        return (process.TotalProcessorTime - used) / Idle;
-    }
-
-    private static async Task<List<NodeHost>> OpenAsync(string directory)
-    {
-        Socket[] sockets = [Loopback.Bind(), Loopback.Bind(), Loopback.Bind()];
-        Dictionary<NodeId, EndPoint> members = [];
-        for (int i = 0; i < sockets.Length; i++)
-            members.Add(new NodeId(i + 1), sockets[i].LocalEndPoint!);
-        List<NodeHost> hosts = [];
-        for (int i = 0; i < sockets.Length; i++)
-        {
-            hosts.Add(await NodeHost.OpenAsync(new RaftNodeOptions
-            {
-                NodeId = new NodeId(i + 1),
-                DataDirectory = Path.Combine(directory, $"host{i + 1}"),
-                ListenSocket = sockets[i],
-                Members = members,
-                QuiesceTicks = 20,
-            }));
-        }
-        return hosts;
+        return 100 * ((Environment.CpuUsage.TotalTime - cpuTimeBefore) / Stopwatch.GetElapsedTime(start)) / 3;
     }
 }

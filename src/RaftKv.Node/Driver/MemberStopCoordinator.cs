@@ -12,6 +12,7 @@ internal sealed class MemberStopCoordinator(DriverContext context, DriverCompone
     private long? _gracefulStopDeadlineTick;
     private long? _handoverStartTick;
     private long _gracePeriodEndTick;
+    private bool _isApplicationDrained;
 
     /// <summary>Why the member stopped, or null while it runs.</summary>
     public RaftKvException? StopReason { get; private set; }
@@ -51,6 +52,7 @@ internal sealed class MemberStopCoordinator(DriverContext context, DriverCompone
     /// <inheritdoc cref="ApplicationDrainedInput"/>
     public void OnDrained(ApplicationDrainedInput closeWaiter)
     {
+        _isApplicationDrained = true;
         _closeWaiters.Enqueue(closeWaiter);
         components.ShutdownCoordinator.OnApplicationDrained();
     }
@@ -58,6 +60,8 @@ internal sealed class MemberStopCoordinator(DriverContext context, DriverCompone
     /// <summary>Advances a joint shutdown. A member that is being repaired is not part of the quorum, so it does not wait for others.</summary>
     public void AdvanceClusterShutdown()
     {
+        if (!_isApplicationDrained && !IsStopRequested)
+            return;
         if (components.ActiveRepair is null)
             components.ShutdownCoordinator.AdvanceShutdown(components.Autopilot.Health);
         while ((components.ActiveRepair is not null || components.ShutdownCoordinator.MayBackUpAndStop)

@@ -348,9 +348,9 @@ public sealed class NodeDriver
             _components.Requests.FailExpired();
             return;
         }
-        foreach (NodeId peer in _unreachablePeers)
-            _core.ReportUnreachable(peer);
-        _unreachablePeers.Clear();
+        // Enumerating a sorted set allocates, even if it is empty.
+        for (; _unreachablePeers.Count > 0; _unreachablePeers.Remove(_unreachablePeers.Min))
+            _core.ReportUnreachable(_unreachablePeers.Min);
         _components.Membership.FormatTracker.Tick(_core, _context.Transport);
         _components.Membership.DuplicateBootstrapGuard.Tick();
         _core.Tick();

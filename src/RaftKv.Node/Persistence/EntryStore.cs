@@ -18,6 +18,7 @@ public sealed class EntryStore
 
     private readonly RaftGroupLog _groupLog;
     private readonly WalBatch _batch = new();
+    private (PersistedGroupState? State, byte[] Bytes) _lastEncoded = (null, []);
 
     /// <summary>Opens a group in an open log.</summary>
     /// <param name="log">The log. The caller retains ownership.</param>
@@ -172,9 +173,9 @@ public sealed class EntryStore
         ArgumentNullException.ThrowIfNull(readys);
         ArgumentNullException.ThrowIfNull(batch);
         PersistedGroupState state = _groupLog.State;
-        foreach (Ready ready in readys)
+        for (int i = 0; i < readys.Count; i++)
         {
-            if (ready.Persist is not { } persistRequest)
+            if (readys[i].Persist is not { } persistRequest)
                 continue;
             if (persistRequest.HardState is { } hardState)
             {
@@ -193,7 +194,7 @@ public sealed class EntryStore
         }
         bool hasStateChanged = !ReferenceEquals(state, _groupLog.State);
         if (hasStateChanged || IsFresh && _groupLog.Log.State(_groupLog.WalGroupId).IsEmpty)
-            batch.SetState(_groupLog.WalGroupId, state.Encode());
+            batch.SetState(_groupLog.WalGroupId, Encode(state));
         _groupLog.State = state;
     }
 
@@ -256,6 +257,18 @@ public sealed class EntryStore
     /// <summary>As <see cref="Release"/>, for different groups of one log, with one flush for all.</summary>
     internal static void ReleaseTogether(IEnumerable<(EntryStore Store, LogIndex Through)> releases) =>
         RaftGroupLog.ReleasePrefixes([.. releases.Select(static release => (release.Store._groupLog, release.Store.PositionOf(release.Through)))]);
+
+    // Encodes the current state as Stage has changed it. Most writes change only the commit index, and encoding the configuration again
+    // would cost more than the rest of a small write.
+    private byte[] Encode(PersistedGroupState state)
+    {
+        if (ReferenceEquals(_lastEncoded.State, _groupLog.State) && state.ConfigurationIndexes == _groupLog.State.ConfigurationIndexes)
+            state.WriteHardStateInto(_lastEncoded.Bytes);
+        else
+            _lastEncoded.Bytes = state.Encode();
+        _lastEncoded.State = state;
+        return _lastEncoded.Bytes;
+    }
 
     private LogPosition PositionOf(LogIndex index) => new(new Term(_groupLog.Log.Tag(WalGroupId, index.Value)), index);
 

@@ -74,10 +74,8 @@ internal sealed record PersistedGroupState(HardState HardState, LogPosition LogB
                 : 0) | (RebuildsSinceLastMatch << RebuildCountShift));
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), LogIncarnationEpoch);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(10), MovedToWalGroupId);
+        WriteHardStateInto(bytes);
         Span<byte> raftFields = bytes.AsSpan(1 + RecoveryFieldsBytes);
-        BinaryPrimitives.WriteInt64LittleEndian(raftFields, HardState.Term.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(raftFields[8..], HardState.VotedFor.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(raftFields[16..], HardState.Commit.Value);
         BinaryPrimitives.WriteInt64LittleEndian(raftFields[24..], LogBasePosition.Term.Value);
         BinaryPrimitives.WriteInt64LittleEndian(raftFields[32..], LogBasePosition.Index.Value);
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(FixedFieldsBytes), ConfigurationIndexes.Length);
@@ -87,6 +85,15 @@ internal sealed record PersistedGroupState(HardState HardState, LogPosition LogB
         encodedInstall.CopyTo(bytes, installOffset + sizeof(int));
         encodedConfiguration.CopyTo(bytes, bytes.Length - encodedConfiguration.Length);
         return bytes;
+    }
+
+    /// <summary>Updates the encoding of a state that differs from this one only in its hard state.</summary>
+    public void WriteHardStateInto(Span<byte> encodedState)
+    {
+        Span<byte> raftFields = encodedState[(1 + RecoveryFieldsBytes)..];
+        BinaryPrimitives.WriteInt64LittleEndian(raftFields, HardState.Term.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(raftFields[8..], HardState.VotedFor.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(raftFields[16..], HardState.Commit.Value);
     }
 
     /// <summary>Returns null if the bytes are not a state blob of a known version.</summary>

@@ -91,7 +91,10 @@ internal sealed class HostRuntime : IHostMetricsSource
         LogWriteWorker = new LogWriteWorker(
             _logWriteThread, log, Transport, Metrics, slowFlushLogger, throttle, _clock, diskFullReason =>
                 ReportDiskSpaceChange(options.NodeId, diskFullReason),
-            FaultAllGroups);
+            FaultAllGroups)
+        {
+            PostTogether = Loop.PostTogether,
+        };
         Metrics.RegisterGauges(this);
         if (options.AlsoListen.Prepend(ListenEndPoint).FirstOrDefault(
             endPoint => PeerListenSocketFactory.AllowsUnauthenticated(endPoint, options)) is { } unauthenticatedEndPoint)

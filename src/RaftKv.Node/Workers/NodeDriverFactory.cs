@@ -225,9 +225,9 @@ internal sealed class NodeDriverFactory(
         History = History,
         RefuseEmptyMember = initialStateGuard is null ? null : initialStateGuard.RefuseEmptyMember,
         FirstSliceStart = Store?.Integrity.NextSliceStart ?? default,
-        GetStateDamage = () => machineRunner.StateCorruptionError,
+        GetStateDamage = Store is null ? null : () => machineRunner.StateCorruptionError,
         IsApplyHalted = () => machineRunner.IsHaltedForRepair,
-        GetPartialRestoreReason = () => Store?.RestoreGate.PartialRestoreReason,
+        GetPartialRestoreReason = Store is null ? null : () => Store.RestoreGate.PartialRestoreReason,
     };
 
     private DriverDiskSpaceOptions CreateDiskSpaceOptions() => new()
@@ -242,7 +242,7 @@ internal sealed class NodeDriverFactory(
 
     private DriverErasureOptions CreateErasureOptions() => new()
     {
-        GetErasureReleaseIndex = GetErasedThroughIndex,
+        GetErasureReleaseIndex = Store is null ? null : GetErasedThroughIndex,
         CreateMemberRemovalCommand = Store is null ? null : Store.Erasure.CreateMemberRemovalCommand,
     };
 

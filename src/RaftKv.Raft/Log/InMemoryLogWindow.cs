@@ -11,6 +11,9 @@ internal sealed class InMemoryLogWindow(LogIndex lastIndex)
     private readonly EntryChunkPool _pool = new();
     private EntryChunk? _lastChunk;
 
+    // A copy of the first chunk's offset. The window's size is read after every input, when the chunks of an idle group are not in the CPU's cache.
+    private long _firstChunkByteOffset;
+
     /// <summary>The index of the first entry in the window. Equals <see cref="EndIndex"/> if the window is empty.</summary>
     public LogIndex FirstIndex { get; private set; } = lastIndex.Next;
 
@@ -43,6 +46,7 @@ internal sealed class InMemoryLogWindow(LogIndex lastIndex)
         {
             _lastChunk = _pool.Rent(EndIndex, EndByteOffset, Math.Clamp(TargetBytes / 2, ChunkBytesMin, ChunkBytesMax));
             _chunks.Add(_lastChunk);
+            _firstChunkByteOffset = _chunks[0].StartByteOffset;
         }
         _lastChunk.Add(entry);
         (EndIndex, EndByteOffset) = (EndIndex.Next, _lastChunk.EndByteOffset);
@@ -128,6 +132,8 @@ internal sealed class InMemoryLogWindow(LogIndex lastIndex)
     {
         if (index < FirstIndex)
             return StartByteOffset;
+        if (index.Next == EndIndex)
+            return EndByteOffset;
         (EntryChunk chunk, int offset) = LocateEntry(index);
         return chunk.CumulativeBytesThrough(offset);
     }
@@ -153,10 +159,10 @@ internal sealed class InMemoryLogWindow(LogIndex lastIndex)
         for (int i = start; i < start + count; i++)
             _chunks[i].ReleaseLogReference();
         _chunks.RemoveRange(start, count);
-        _lastChunk = _chunks.Count == 0 ? null : _chunks[^1];
+        (_lastChunk, _firstChunkByteOffset) = _chunks.Count == 0 ? (null, 0) : (_chunks[^1], _chunks[0].StartByteOffset);
     }
 
-    private long StartByteOffset => _chunks.Count == 0 ? EndByteOffset : _chunks[0].StartByteOffset;
+    private long StartByteOffset => _lastChunk is null ? EndByteOffset : _firstChunkByteOffset;
 
     private (EntryChunk Chunk, int Offset) LocateEntry(LogIndex index)
     {

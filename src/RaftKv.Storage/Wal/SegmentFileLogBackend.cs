@@ -108,7 +108,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
     public ReadOnlyMemory<byte> GetState(long groupId)
     {
         using (Uninterruptible.Enter(_state.Gate))
-            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? group) ? group.StateBlob : ReadOnlyMemory<byte>.Empty;
+            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? group) ? group.StateBlob.AsSpan().ToArray() : ReadOnlyMemory<byte>.Empty;
     }
 
     public int Read(long groupId, long firstIndex, long lastIndex, long maxBytes, List<WalEntry> destination)

@@ -22,6 +22,7 @@ internal sealed class WalGroupIndex(long groupId)
 
     public long LastIndex { get; private set; }
 
+    /// <summary>The next state may overwrite it, so copy it before the lock is released.</summary>
     public byte[] StateBlob { get; set; } = [];
 
     public uint EntryWriteCount { get; set; }
@@ -50,6 +51,15 @@ internal sealed class WalGroupIndex(long groupId)
 
     /// <summary>The size of the entries' records.</summary>
     public long StoredBytes => _segmentEntryRanges.Sum(static entryRange => entryRange.TotalRecordBytes);
+
+    /// <summary>Reuses the array if it can. With many groups, a new one for each write would live long enough to burden the collector.</summary>
+    public void ReplaceStateBlob(ReadOnlySpan<byte> state)
+    {
+        if (StateBlob.Length == state.Length)
+            state.CopyTo(StateBlob);
+        else
+            StateBlob = state.ToArray();
+    }
 
     /// <summary>Returns the entries' locations, for use outside the log's lock.</summary>
     public WalGroupIndex CopyLocations()

@@ -14,12 +14,13 @@ internal static class ClusterHealthEvaluator
         int failuresTolerated = FailuresTolerated(members, configuration.Voters);
         if (configuration.IsJoint)
             failuresTolerated = Math.Min(failuresTolerated, FailuresTolerated(members, configuration.VotersOutgoing));
-        string problemsText = string.Join(' ', DescribeProblems(members, configuration.Voters.Length, targetVoterCount));
+        bool isSound = configuration.Voters.Length >= targetVoterCount && !HasTroubledMember(members);
+        string problemsText = isSound ? "" : string.Join(' ', DescribeProblems(members, configuration.Voters.Length, targetVoterCount));
         return new ClusterHealth
         {
             FailuresTolerated = Math.Max(0, failuresTolerated),
             Voters = configuration.Voters.Length,
-            Absent = [.. members.Where(member => member.IsUnreachable).Select(member => member.Id)],
+            Absent = isSound ? [] : [.. members.Where(member => member.IsUnreachable).Select(member => member.Id)],
             IsDegraded = problemsText.Length > 0,
             Activity = problemsText,
         };
@@ -32,6 +33,10 @@ internal static class ClusterHealthEvaluator
             healthyVoterCount += member.IsHealthy && voters.Contains(member.Id) ? 1 : 0;
         return healthyVoterCount - (voters.Length / 2 + 1);
     }
+
+    // Saves the allocations of DescribeProblems in the usual case, because a host may lead thousands of groups.
+    private static bool HasTroubledMember(IReadOnlyList<MemberHealth> members) =>
+        members.Any(static member => member.IsUnreachable || member.IsStopping || IsCatchingUp(member));
 
     private static IEnumerable<string> DescribeProblems(IReadOnlyList<MemberHealth> members, int voterCount, int targetVoterCount)
     {

@@ -72,14 +72,32 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
         _firstAssessmentTick ??= nowTick;
         if (nowTick - _nextCaughtUpIndexMin.Tick >= options.ElectionTicks)
             (_caughtUpIndexMin, _nextCaughtUpIndexMin) = (_nextCaughtUpIndexMin.Commit, (nowTick, status.Commit));
-        foreach (NodeId removedMember in _reports.Keys.Union(_behindSinceTick.Keys).Except(configuration.Members()).ToArray())
-            ForgetRemovedMember(removedMember);
+        ForgetRemovedMembers(_reports, configuration);
+        ForgetRemovedMembers(_behindSinceTick, configuration);
         PeerStatus localStatus =
             new(status.Self, PeerState.Replicate, status.Last.Index, default, 0, 0, Active: true, status.Formats) { HasAnswered = true };
-        MemberHealth[] members = [.. status.Peers.Append(localStatus).Where(peer => configuration.IsMember(peer.Peer)).OrderBy(peer => peer.Peer)
-            .Select(peer => AssessMember(peer, configuration, nowTick))];
+        // No LINQ here, because a host may lead thousands of groups.
+        MemberHealth[] members = new MemberHealth[status.Peers.Count + 1];
+        int memberCount = 0;
+        for (int i = 0; i < members.Length; i++)
+        {
+            PeerStatus peer = i < status.Peers.Count ? status.Peers[i] : localStatus;
+            if (configuration.IsMember(peer.Peer))
+                members[memberCount++] = AssessMember(peer, configuration, nowTick);
+        }
+        Array.Resize(ref members, memberCount);
+        Array.Sort(members, static (left, right) => left.Id.CompareTo(right.Id));
         TrackZonesWithStoppedVoter(members, nowTick);
         return members;
+    }
+
+    private void ForgetRemovedMembers<T>(Dictionary<NodeId, T> records, Configuration configuration)
+    {
+        foreach ((NodeId member, _) in records)
+        {
+            if (!configuration.IsMember(member))
+                ForgetRemovedMember(member);
+        }
     }
 
     private void TrackZonesWithStoppedVoter(MemberHealth[] members, long nowTick)

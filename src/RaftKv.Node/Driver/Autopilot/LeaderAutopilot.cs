@@ -69,8 +69,11 @@ internal sealed class LeaderAutopilot(DriverContext context, LeadershipTransferM
 
     private void SendReports(MemberHealth[] members, Configuration configuration, bool isConfigStable)
     {
-        foreach (NodeId removedMember in _sentReports.Keys.Where(member => !configuration.IsMember(member)).ToArray())
-            _sentReports.Remove(removedMember);
+        foreach ((NodeId member, _) in _sentReports)
+        {
+            if (!configuration.IsMember(member))
+                _sentReports.Remove(member);
+        }
         bool hasVoterVacancy = _settings is not null && (configuration.IsJoint || AutopilotMembershipPolicy.NeedsAnotherVoter(members, _settings));
         bool hasNoReplacementVoter = _settings is not null && !configuration.IsJoint
             && !AutopilotMembershipPolicy.CanEverReplaceVoter(members, _settings);

@@ -95,7 +95,7 @@ internal sealed class DuplicateBootstrapGuard
         if (!shouldAnnounce || core.Leader != NodeId.None || core.Status.Last.Index != LogIndex.Zero)
             return;
         MemberNotice emptyLogAnnouncement = new(options.Group, LogIndex.Zero, IsCommitted: true, _initialConfiguration);
-        foreach (NodeId member in _initialConfiguration.Members().Where(member => member != options.Self))
+        foreach (NodeId member in _initialConfiguration.Members().Except([options.Self]))
             _context.Transport.SendMembers(member, emptyLogAnnouncement);
     }
 

@@ -154,6 +154,9 @@ internal sealed class LogRetentionPolicy
         if (_isOutsideConfiguration)
             return null;
         LogIndex releaseThroughIndex = DurablyAppliedIndex(appliedIndex);
+        // Most ticks end here, because a release needs a new checkpoint.
+        if (releaseThroughIndex <= _releasedThrough && OutgoingSnapshots.IsEmpty)
+            return null;
         // The limit applies to entries kept for other members, in addition to those that the local state machine needs. If the disk stays short of
         // space, none are kept for others. Puts are rejected meanwhile, so the running members have caught up.
         bool retainsNoTail = nowTick - _lastTickWithEnoughSpace > _spaceShortageTicksMax;
@@ -194,5 +197,11 @@ internal sealed class LogRetentionPolicy
     }
 
     // The lowest index that a peer has durably applied, or null if there are no peers.
-    private LogIndex? LowestPeerAppliedIndex() => _appliedIndexByPeer.Count == 0 ? null : _appliedIndexByPeer.Values.Min();
+    private LogIndex? LowestPeerAppliedIndex()
+    {
+        LogIndex? lowestIndex = null;
+        for (int i = 0; i < _appliedIndexByPeer.Count; i++)
+            lowestIndex = LogIndex.Min(_appliedIndexByPeer.GetValueAtIndex(i), lowestIndex ?? new LogIndex(long.MaxValue));
+        return lowestIndex;
+    }
 }

@@ -25,6 +25,9 @@ internal sealed class OutgoingSnapshotTracker(NodeDriverOptions options)
     /// <summary>How many bytes of log cost as much as a snapshot, judging by the largest transfer. It is zero until a transfer has ended.</summary>
     public long SnapshotCostInLogBytes { get; private set; }
 
+    /// <summary>Whether no transfer retains any log.</summary>
+    public bool IsEmpty => _trackedSnapshots.Count == 0;
+
     public void AddAppliedBytes(long bytes) => _appliedBytes += bytes;
 
     public void OnOpened(StateOpenedInput snapshot, long nowTick) => _trackedSnapshots.Add(new TrackedSnapshot(snapshot, nowTick, _appliedBytes));

@@ -75,6 +75,9 @@ internal sealed class LogWriteWorker
     /// <summary>Throttles reads for lagging members.</summary>
     public CatchUpThrottle Throttle { get; }
 
+    /// <summary>Runs an action that posts inputs for several groups, so that the loop handles them in one round.</summary>
+    public required Action<Action> PostTogether { private get; init; }
+
     /// <summary>How many jobs wait.</summary>
     public int QueueLength => _jobs.QueueLength;
 
@@ -220,9 +223,17 @@ internal sealed class LogWriteWorker
         foreach (GroupLogSink groupSink in _groupsInBatch)
             groupSink.SendAfterPersist(_transport);
         _transport.Flush();
+        if (_groupsInBatch.Count > 1)
+            PostTogether(NotifyGroupsInBatch);
+        else
+            NotifyGroupsInBatch();
+        _groupsInBatch.Clear();
+    }
+
+    private void NotifyGroupsInBatch()
+    {
         foreach (GroupLogSink groupSink in _groupsInBatch)
             groupSink.OnWriteDurable();
-        _groupsInBatch.Clear();
     }
 
     // A Ready to write, or a release or other work that runs after the Readys queued before it.

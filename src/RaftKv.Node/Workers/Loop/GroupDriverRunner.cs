@@ -43,14 +43,21 @@ internal sealed class GroupDriverRunner(
     // Whether any input other than a tick has arrived since the status was last published.
     private bool _hadInputSinceStatusPublished;
 
+    // Whether any input other than messages has arrived since the last pump.
+    private bool _hadOtherInputThanMessages;
+
     private GroupMemoryUsage _memoryUsage;
     private EntryLimits _entryMemoryLimits;
+
+    // The limits that the current driver has.
+    private EntryLimits? _appliedLimits;
+    private bool _isRecovered;
 
     /// <summary>The current driver. Only the loop may use it.</summary>
     public NodeDriver Driver => _driver;
 
-    /// <summary>Whether an input has been handled since the last <see cref="Pump"/>.</summary>
-    public bool HasInputSinceLastPump { get; private set; }
+    /// <summary>Where <see cref="GroupInputSorter"/> last kept this group.</summary>
+    public int SorterIndex { get; set; }
 
     /// <summary>Whether the group's entries are waiting for memory that other groups hold.</summary>
     public bool IsWaitingForMemory =>
@@ -73,14 +80,20 @@ internal sealed class GroupDriverRunner(
     /// <inheritdoc cref="StartupReplayTracker.Completion"/>
     public Task WhenRecovered => _startupReplayTracker.Completion;
 
+    /// <summary>Puts off a tick until the next input, if the group is quiesced and has not put off too many.</summary>
+    public bool TryDeferTick()
+    {
+        if (!_isQuiesced || _deferredTicks == QuiescedTickBatchMax)
+            return false;
+        _deferredTicks++;
+        return true;
+    }
+
+    /// <summary>Handles an input. The caller must call <see cref="Pump"/> afterwards.</summary>
     public void Handle(NodeInput input)
     {
-        if (_isQuiesced && input is TickInput && _deferredTicks < QuiescedTickBatchMax)
-        {
-            _deferredTicks++;
-            return;
-        }
-        (HasInputSinceLastPump, _isQuiesced) = (true, false);
+        _isQuiesced = false;
+        _hadOtherInputThanMessages |= input is not MessagesInput || _deferredTicks > 0;
         _drainRequest ??= input as ApplicationDrainStartedInput;
         for (; _deferredTicks > 0; _deferredTicks--)
             Dispatch(TickInput.Instance);
@@ -91,15 +104,16 @@ internal sealed class GroupDriverRunner(
     /// <returns>A quick command that the caller must apply or schedule, or null.</returns>
     public IInlinableWorkItem? Pump()
     {
-        HasInputSinceLastPump = false;
         IInlinableWorkItem? inlineWork = null;
         try
         {
             PumpDriver();
             ReportMemoryUsage();
-            _startupReplayTracker.Update(_driver);
-            inlineWork = beginApply(
-                _driver.StopReason is not null || _driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
+            _isRecovered = _isRecovered || _startupReplayTracker.Update(_driver);
+            if (_driver.StopReason is not null)
+                inlineWork = beginApply(true);
+            else if (_driver.Applied < _driver.Commit)
+                inlineWork = beginApply(_driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
             PublishChanges();
         }
         catch (Exception e)
@@ -154,11 +168,13 @@ internal sealed class GroupDriverRunner(
     private void PublishChanges()
     {
         bool isStopped = _driver.StopReason is not null;
-        RaftStatus lastStatus = publisher.Status.Raft;
-        bool hasHealthChanged = publisher.Status is var publishedStatus
-            && (publishedStatus.IsRebuilding != _driver.IsRebuilding || publishedStatus.IsStateDisputed != _driver.IsStateDisputed
-                || publishedStatus.IsPartiallyRestored != _driver.IsPartiallyRestored
-                || publishedStatus.NotReadyReason != _driver.NotReadyReason || publishedStatus.Health != _driver.Health);
+        RaftNodeStatus publishedStatus = publisher.Status;
+        RaftStatus lastStatus = publishedStatus.Raft;
+        // An idle group exchanges heartbeats all the time. They cannot change the health of a ready member, and every tick checks it anyway.
+        bool hasOnlyHeartbeats = !_hadOtherInputThanMessages && publishedStatus.NotReadyReason is null
+            && lastStatus.Term == _driver.Term && lastStatus.Commit == _driver.Commit;
+        bool hasHealthChanged = !hasOnlyHeartbeats && HasHealthChangedSince(publishedStatus);
+        _hadOtherInputThanMessages = false;
         _isQuiesced = leaseClock is null && _driver.IsAtRest;
         bool becameQuiesced = _isQuiesced && !lastStatus.IsQuiesced;
         if (_mustPublishStatus || publisher.IsStatusOutdated || hasHealthChanged || becameQuiesced || isStopped
@@ -167,8 +183,8 @@ internal sealed class GroupDriverRunner(
             PublishStatus();
         }
 
-        if (!_handOverCompletion.Task.IsCompleted && _driver.HasHandedOverRoles)
-            _handOverCompletion.SetResult();
+        if (_driver.HasHandedOverRoles)
+            _handOverCompletion.TrySetResult();
         if (isStopped)
             _stopCompletion.TrySetResult();
     }
@@ -213,7 +229,11 @@ internal sealed class GroupDriverRunner(
     private void ApplyMemoryLimits()
     {
         _entryMemoryLimits = entryMemoryLimiter.LimitsFor(in _memoryUsage);
-        _driver.Limit(testHooks?.Intercept(in _entryMemoryLimits) ?? _entryMemoryLimits);
+        EntryLimits limits = testHooks?.Intercept(in _entryMemoryLimits) ?? _entryMemoryLimits;
+        if (limits == _appliedLimits)
+            return;
+        _driver.Limit(limits);
+        _appliedLimits = limits;
     }
 
     // A stopped driver reports zero, because it is about to be discarded along with its core's entries.
@@ -224,7 +244,7 @@ internal sealed class GroupDriverRunner(
     private void RestartAfterRepair()
     {
         _driver = createDriver();
-        _mustPublishStatus = true;
+        (_mustPublishStatus, _appliedLimits) = (true, null);
         if (_drainRequest is not null)
             _driver.Handle(_drainRequest);
         _driver.Pump();
@@ -242,6 +262,11 @@ internal sealed class GroupDriverRunner(
     // On a leader, time alone changes which peers count as active, until the group quiesces.
     private bool MayStatusHaveChanged(RaftNodeStatus lastStatus) =>
         _hadInputSinceStatusPublished || (_driver.Role == Role.Leader && !lastStatus.Raft.IsQuiesced);
+
+    private bool HasHealthChangedSince(RaftNodeStatus lastStatus) =>
+        lastStatus.IsRebuilding != _driver.IsRebuilding || lastStatus.IsStateDisputed != _driver.IsStateDisputed
+        || lastStatus.IsPartiallyRestored != _driver.IsPartiallyRestored
+        || lastStatus.NotReadyReason != _driver.NotReadyReason || lastStatus.Health != _driver.Health;
 
     private bool HasStatusChangedSince(RaftNodeStatus lastStatus) =>
         lastStatus.Raft.Term != _driver.Term || lastStatus.Raft.Commit != _driver.Commit || lastStatus.Applied != _driver.Applied

@@ -26,8 +26,8 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     // The memory that a message uses in addition to its encoded size.
     private const int MessageOverheadBytes = 256;
 
-    // Pump after at most this many inputs, so that a long queue does not delay the first results.
-    private const int InputsPerPumpMax = 1024;
+    // Pump and flush after at most this many inputs, so that a long queue does not delay the first results.
+    private const int InputsPerFlushMax = 1024;
 
     // A thread that runs the loop inline returns after this many rounds, and the loop's own thread continues.
     private const int RoundsOnCallerThreadMax = 4;
@@ -36,11 +36,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     private readonly Executor _thread;
     private readonly Scheduler _scheduler;
     private readonly ConcurrentDictionary<GroupId, GroupDriverRunner> _groups = new();
-    private readonly List<GroupDriverRunner> _groupsWithWork = [];
-
-    // Reused for each delivery. A driver may retain messages, but never their list.
-    private readonly List<Message> _reusedMessageList = [];
-    private readonly MessagesInput _reusedMessagesInput;
+    private readonly GroupInputSorter _sorter = new();
     private readonly MemoryQuota _receiveQuota;
     private readonly EntryMemoryLimiter _entryMemoryLimiter;
 
@@ -57,17 +53,14 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     private long _queuedMessageBytes;
     private long _processingMessageBytes;
 
-    // How many inputs of the current round have been passed to their groups.
+    // How many inputs of the current round have been passed to the sorter.
     private int _startedInputCount;
     private bool _isTickQueued;
     private bool _isRunning = true;
 
     /// <summary>Creates a loop. Nothing runs before <see cref="Start"/>.</summary>
-    public NodeEventLoop(Executor thread, Scheduler scheduler, MemoryQuota receiveQuota, EntryMemoryLimiter entryMemoryLimiter)
-    {
+    public NodeEventLoop(Executor thread, Scheduler scheduler, MemoryQuota receiveQuota, EntryMemoryLimiter entryMemoryLimiter) =>
         (_thread, _scheduler, _receiveQuota, _entryMemoryLimiter) = (thread, scheduler, receiveQuota, entryMemoryLimiter);
-        _reusedMessagesInput = new MessagesInput(_reusedMessageList);
-    }
 
     /// <summary>How many inputs wait.</summary>
     public int QueueLength
@@ -117,6 +110,23 @@ internal sealed class NodeEventLoop : IPoolWorkItem
 
     /// <summary>Posts an input to every group.</summary>
     public void PostToAll(NodeInput input) => Post(new LoopInput(null, input));
+
+    /// <summary>Runs an action that posts inputs for several groups. An idle loop handles them in one round, and not in a round each.</summary>
+    public void PostTogether(Action postInputs)
+    {
+        bool mustRunLoop;
+        using (Uninterruptible.Enter(_lock))
+            (mustRunLoop, _isRunning) = (!_isRunning, true);
+        try
+        {
+            postInputs();
+        }
+        finally
+        {
+            if (mustRunLoop)
+                _thread.Enqueue(this);
+        }
+    }
 
     /// <summary>Posts a tick unless one is already queued, so that a stalled loop does not get a burst of ticks.</summary>
     public void PostTick()
@@ -246,8 +256,9 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     private void AbandonRound(Exception error, IInlinableWorkItem? inlineWork) => UnhandledErrorReporter.RunEach(
         () =>
         {
+            List<LoopInput> remainingInputs = [.. _sorter.TakeRemaining(), .. _spareInputList.Skip(_startedInputCount)];
             using (Uninterruptible.Enter(_lock))
-                _queuedInputs.InsertRange(0, _spareInputList.Skip(_startedInputCount));
+                _queuedInputs.InsertRange(0, remainingInputs);
             _spareInputList.Clear();
         },
         () => FaultRunningGroups(error),
@@ -295,63 +306,60 @@ internal sealed class NodeEventLoop : IPoolWorkItem
         for (int i = 0; i < inputs.Count; i++)
         {
             _startedInputCount = i + 1;
-            Handle(inputs[i]);
-            if (i % InputsPerPumpMax == InputsPerPumpMax - 1)
-                Pump();
+            Sort(inputs[i]);
         }
-        Pump();
+        for (int count = 1; _sorter.TryTake(out LoopInput input, out bool isLastOfGroup); count++)
+        {
+            GroupDriverRunner group = input.Group!;
+            group.Handle(input.Input);
+            bool isFlushDue = count % InputsPerFlushMax == 0;
+            if (isLastOfGroup || isFlushDue)
+                Pump(group);
+            if (isFlushDue)
+                Flush();
+        }
+        Flush();
     }
 
-    private void Handle(LoopInput input)
+    private void Sort(LoopInput input)
     {
         if (input.Group is { } group)
         {
-            Dispatch(group, input.Input);
+            Sort(group, input.Input);
         }
-        else if (input.Input is MessagesInput messagesInput)
+        else if (input.Input is MessagesInput delivery)
         {
-            DeliverMessages(messagesInput.Messages);
+            SortMessages(delivery);
         }
         else
         {
             foreach ((_, GroupDriverRunner runner) in _groups)
-                Dispatch(runner, input.Input);
+                Sort(runner, input.Input);
         }
+    }
+
+    private void Sort(GroupDriverRunner group, NodeInput input)
+    {
+        if (input is not TickInput || _sorter.HasInputs(group) || !group.TryDeferTick())
+            _sorter.Add(group, input);
     }
 
     // Consecutive messages for one group are delivered together. Messages for a group that does not run here are dropped, and their senders retry.
-    private void DeliverMessages(IReadOnlyList<Message> messages)
+    private void SortMessages(MessagesInput delivery)
     {
-        for (int messageIndex = 0; messageIndex < messages.Count;)
+        IReadOnlyList<Message> messages = delivery.Messages;
+        for (int end = 0; end < messages.Count;)
         {
-            GroupId id = messages[messageIndex].Group;
-            _reusedMessageList.Clear();
-            while (messageIndex < messages.Count && messages[messageIndex].Group == id)
-                _reusedMessageList.Add(messages[messageIndex++]);
+            (int start, GroupId id) = (end, messages[end].Group);
+            while (end < messages.Count && messages[end].Group == id)
+                end++;
             if (_groups.TryGetValue(id, out GroupDriverRunner? group))
-                Dispatch(group, _reusedMessagesInput);
+                _sorter.Add(group, delivery, start, end - start);
         }
     }
 
-    private void Dispatch(GroupDriverRunner group, NodeInput input)
+    private void Flush()
     {
-        bool wasAlreadyAwaitingPump = group.HasInputSinceLastPump;
-        try
-        {
-            group.Handle(input);
-        }
-        finally
-        {
-            if (group.HasInputSinceLastPump && !wasAlreadyAwaitingPump)
-                _groupsWithWork.Add(group);
-        }
-    }
-
-    private void Pump()
-    {
-        foreach (GroupDriverRunner group in _groupsWithWork)
-            Pump(group);
-        _groupsWithWork.Clear();
         for (int waitingGroupCount = _groupsWaitingForMemory.Count; waitingGroupCount > 0
             && _entryMemoryLimiter.HasSharedCacheCapacity; waitingGroupCount--)
         {

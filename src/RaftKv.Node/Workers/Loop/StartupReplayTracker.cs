@@ -15,13 +15,13 @@ internal sealed class StartupReplayTracker
     /// <summary>Also completes if the member stops, or first needs other members for a repair or rebuild.</summary>
     public Task Completion => _completion.Task;
 
-    public void Update(NodeDriver driver)
+    /// <summary>Returns whether <see cref="Completion"/> has completed.</summary>
+    public bool Update(NodeDriver driver)
     {
-        if (_completion.Task.IsCompleted)
-            return;
         _targetIndex ??= GetTargetIndex(driver.Status);
         if (driver.Applied >= _targetIndex || driver.StopReason is not null || driver.IsRepairing || driver.IsRebuilding)
             Complete();
+        return _completion.Task.IsCompleted;
     }
 
     public void Complete() => _completion.TrySetResult();

@@ -248,8 +248,10 @@ internal sealed class ApplyQueue : IApplySink
             RequestCheckpoint();
     }
 
-    private void CountAppliedBytes()
+    // Adds the collected entries to the byte counts, and returns their number.
+    private int CountAppliedEntries()
     {
+        int entryCount = 0;
         foreach (ReadOnlyMemory<Entry> page in _collectedEntryPages)
         {
             (long payloadBytes, long commandBytes) = (0, 0);
@@ -261,7 +263,9 @@ internal sealed class ApplyQueue : IApplySink
             }
             Volatile.Write(ref _appliedCommandBytes, _appliedCommandBytes + commandBytes);
             _host.AppliedBytes.Add(page.Length, payloadBytes, areApplicationCommands: _machine is not IStoreStateMachine);
+            entryCount += page.Length;
         }
+        return entryCount;
     }
 
     private async ValueTask ApplyCollectedEntriesAsync()
@@ -291,8 +295,7 @@ internal sealed class ApplyQueue : IApplySink
             _collectedEntryPages.Clear();
             return;
         }
-        CountAppliedBytes();
-        _metrics.RecordApply(_collectedEntryPages.Sum(page => page.Length), startTimestamp);
+        _metrics.RecordApply(CountAppliedEntries(), startTimestamp);
         _collectedEntryPages.Clear();
         // Check before posting the results: their receiver may stop the node, and a stopping queue accepts no more work.
         if (_machine.CheckpointDue)

@@ -7,6 +7,7 @@ internal sealed class DurableWalState(RecoveredLog recovered)
     private readonly UnwrittenReleaseRecords _noPendingReleases = new();
 
     private bool _hasUnwrittenRelease;
+    private WalGroupIndex? _lastUsedGroup;
 
     // The oldest segment to keep for the groups' states, until a new segment has repeated them.
     private long _oldestSegmentForStateBlobs = recovered.HasDamagedStartRecords ? recovered.OldestNeededSegment : long.MaxValue;
@@ -56,9 +57,10 @@ internal sealed class DurableWalState(RecoveredLog recovered)
 
     public WalGroupIndex GetOrAddGroup(long groupId)
     {
-        if (!Groups.TryGetValue(groupId, out WalGroupIndex? group))
-            Groups.Add(groupId, group = new WalGroupIndex(groupId));
-        return group;
+        // A group's records are consecutive in a write, and groups are never removed.
+        if (_lastUsedGroup?.GroupId != groupId && !Groups.TryGetValue(groupId, out _lastUsedGroup))
+            Groups.Add(groupId, _lastUsedGroup = new WalGroupIndex(groupId));
+        return _lastUsedGroup!;
     }
 
     public void Release(long groupId, long throughIndex)
@@ -159,7 +161,7 @@ internal sealed class DurableWalState(RecoveredLog recovered)
         group.EntryWriteCount = header.EntryWriteCount;
         group.StateWriteCount = header.StateWriteCount;
         if (header.Type == WalRecordType.State)
-            group.StateBlob = payload.ToArray();
+            group.ReplaceStateBlob(payload);
         else if (header.Type == WalRecordType.Repair)
             group.ReplaceEntryLocation(segment, header.Index, header.Tag, offset, header.PayloadLength);
         else if (header.Index >= group.FirstIndex)

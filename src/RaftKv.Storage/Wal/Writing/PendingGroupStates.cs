@@ -1,3 +1,6 @@
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+
 namespace RaftKv.Storage.Wal;
 
 /// <summary>The groups' state as it will be once the current write is durable.</summary>
@@ -18,7 +21,7 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
         {
             WalRecordHeader header = WalRecordHeader.DecodeUnchecked(remainingBytes);
             remainingBytes = remainingBytes[header.RecordSize..];
-            PendingGroupState group = GetOrAdd(header.GroupId);
+            ref PendingGroupState group = ref GetOrAdd(header.GroupId);
             string? validationError = header.Type switch
             {
                 WalRecordType.Entry => group.GetIndexRejectionReason(header.GroupId, header.Index),
@@ -39,7 +42,8 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
     /// <summary>Counts a record of a group that was already added, and returns the group's counters.</summary>
     public (uint Entries, uint States) IncrementWriteCount(WalRecordType type, long groupId)
     {
-        PendingGroupState group = _statesByGroup[groupId];
+        ref PendingGroupState group = ref CollectionsMarshal.GetValueRefOrNullRef(_statesByGroup, groupId);
+        Invariant.Check(!Unsafe.IsNullRef(in group));
         if (type == WalRecordType.Entry)
             group.EntryWriteCount++;
         if (type == WalRecordType.State)
@@ -47,23 +51,23 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
         return (group.EntryWriteCount, group.StateWriteCount);
     }
 
-    private PendingGroupState GetOrAdd(long groupId)
+    private ref PendingGroupState GetOrAdd(long groupId)
     {
-        if (_statesByGroup.TryGetValue(groupId, out PendingGroupState? pending))
-            return pending;
-        pending = new PendingGroupState();
+        ref PendingGroupState pending = ref CollectionsMarshal.GetValueRefOrAddDefault(_statesByGroup, groupId, out bool exists);
+        if (exists)
+            return ref pending;
+        pending.FirstIndex = 1;
         if (groups.TryGetValue(groupId, out WalGroupIndex? group))
         {
             (pending.FirstIndex, pending.LastIndex, pending.EntryWriteCount, pending.StateWriteCount) =
                 (group.FirstIndex, group.LastIndex, group.EntryWriteCount, group.StateWriteCount);
         }
-        _statesByGroup.Add(groupId, pending);
-        return pending;
+        return ref pending;
     }
 
-    private sealed class PendingGroupState
+    private struct PendingGroupState
     {
-        public long FirstIndex { get; set; } = 1;
+        public long FirstIndex { get; set; }
 
         public long LastIndex { get; set; }
 
@@ -71,7 +75,7 @@ internal sealed class PendingGroupStates(SortedDictionary<long, WalGroupIndex> g
 
         public uint StateWriteCount { get; set; }
 
-        public string? GetIndexRejectionReason(long groupId, long index)
+        public readonly string? GetIndexRejectionReason(long groupId, long index)
         {
             if (index < FirstIndex)
                 return $"Entry {index} of group {groupId} was already released: the group's log begins at {FirstIndex}.";
