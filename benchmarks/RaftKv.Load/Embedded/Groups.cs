@@ -28,11 +28,12 @@ internal sealed class Groups : IMeasurement
     public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
         BuildComparison comparison = new(options);
+        long bytesBefore = GC.GetTotalMemory(forceFullCollection: true);
         await MeasureOneGroupAsync(comparison, options, directory);
         foreach (int groupCount in new[] { MediumGroupCount, options.GroupCount }.Distinct())
         {
             foreach (BuildComparison.Build build in Enumerable.Range(0, options.Runs).SelectMany(comparison.InTurn))
-                await MeasureManyGroupsAsync(build, options, directory, groupCount);
+                await MeasureManyGroupsAsync(build, options, directory, groupCount, bytesBefore);
         }
         return comparison.Figures;
     }
@@ -61,10 +62,10 @@ internal sealed class Groups : IMeasurement
             await hosts.Lifetime.DisposeAsync();
     }
 
-    private static async Task MeasureManyGroupsAsync(BuildComparison.Build build, LoadOptions options, string directory, int groupCount)
+    private static async Task MeasureManyGroupsAsync(
+        BuildComparison.Build build, LoadOptions options, string directory, int groupCount, long bytesBefore)
     {
         (Readings readings, string what) = (build.Readings, $"{groupCount:N0} groups");
-        long bytesBefore = GC.GetTotalMemory(forceFullCollection: true);
         Hosts hosts = await OpenAsync(build, options, directory, groupCount);
         await using IAsyncDisposable lifetime = hosts.Lifetime;
         double memberKilobytes = (GC.GetTotalMemory(forceFullCollection: true) - bytesBefore) / 1024.0 / (3 * groupCount);

@@ -134,8 +134,14 @@ public sealed class NodeDriver
     /// Whether the group is quiesced (<see cref="RaftStatus.IsQuiesced"/>) and has no pending work. Ticks may then be delayed and batched, but must
     /// be delivered before any other input.
     /// </summary>
-    public bool IsAtRest =>
-        _state.IsQuiesced && StopReason is null && !_stopCoordinator.IsStopRequested && _unreachablePeers.Count == 0
+    public bool IsAtRest => _state.IsQuiesced && HasNoPendingWork;
+
+    /// <summary>Whether the core has something to send, write, apply or report.</summary>
+    internal bool HasOutput => _core.HasReady;
+
+    /// <summary>Whether the driver runs, and no request, stop, installation or rebuild is in progress.</summary>
+    internal bool HasNoPendingWork =>
+        StopReason is null && !_stopCoordinator.IsStopRequested && _unreachablePeers.Count == 0
             && !_components.SnapshotCoordinator.IsInstalling
         && !_stopCoordinator.IsDraining && !IsRebuilding && _components.Requests.Count + _components.Membership.PendingRequestCount == 0;
 

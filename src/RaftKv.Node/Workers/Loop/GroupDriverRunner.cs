@@ -43,8 +43,10 @@ internal sealed class GroupDriverRunner(
     // Whether any input other than a tick has arrived since the status was last published.
     private bool _hadInputSinceStatusPublished;
 
-    // Whether any input other than messages has arrived since the last pump.
-    private bool _hadOtherInputThanMessages;
+    // Whether the last pump found the member ready and without work, and only messages have been handled since.
+    private bool _isIdle;
+    private bool _isFollower;
+    private bool _hadMessagesSinceTick;
 
     private GroupMemoryUsage _memoryUsage;
     private EntryLimits _entryMemoryLimits;
@@ -80,11 +82,16 @@ internal sealed class GroupDriverRunner(
     /// <inheritdoc cref="StartupReplayTracker.Completion"/>
     public Task WhenRecovered => _startupReplayTracker.Completion;
 
-    /// <summary>Puts off a tick until the next input, if the group is quiesced and has not put off too many.</summary>
-    public bool TryDeferTick()
+    /// <summary>Puts off a tick until the next input, if the tick can cause no urgent work. That saves loading the driver for it.</summary>
+    /// <param name="hasManyGroups">
+    /// Whether an idle follower's tick may wait for the next heartbeat. If none arrives, the next tick delivers both, so no timeout is late.
+    /// </param>
+    public bool TryDeferTick(bool hasManyGroups)
     {
-        if (!_isQuiesced || _deferredTicks == QuiescedTickBatchMax)
+        bool awaitsHeartbeat = hasManyGroups && _isIdle && _hadMessagesSinceTick && _isFollower;
+        if (_isQuiesced ? _deferredTicks == QuiescedTickBatchMax : !awaitsHeartbeat)
             return false;
+        _hadMessagesSinceTick = false;
         _deferredTicks++;
         return true;
     }
@@ -93,10 +100,12 @@ internal sealed class GroupDriverRunner(
     public void Handle(NodeInput input)
     {
         _isQuiesced = false;
-        _hadOtherInputThanMessages |= input is not MessagesInput || _deferredTicks > 0;
+        _isIdle &= input is MessagesInput && _deferredTicks == 0;
+        _hadMessagesSinceTick = input is MessagesInput || (_hadMessagesSinceTick && input is not TickInput);
         _drainRequest ??= input as ApplicationDrainStartedInput;
-        for (; _deferredTicks > 0; _deferredTicks--)
-            Dispatch(TickInput.Instance);
+        if (_deferredTicks > 0)
+            Dispatch(TickInput.Instance, count: _deferredTicks);
+        _deferredTicks = 0;
         Dispatch(input);
     }
 
@@ -107,6 +116,12 @@ internal sealed class GroupDriverRunner(
         IInlinableWorkItem? inlineWork = null;
         try
         {
+            // An idle leader gets a heartbeat response from each peer for every tick, and such a response usually causes no work.
+            if (_isIdle && _driver is { StopReason: null, HasOutput: false } && _driver.Applied == _driver.Commit)
+            {
+                _isQuiesced = _driver.IsAtRest;
+                return null;
+            }
             PumpDriver();
             ReportMemoryUsage();
             _isRecovered = _isRecovered || _startupReplayTracker.Update(_driver);
@@ -168,20 +183,16 @@ internal sealed class GroupDriverRunner(
     private void PublishChanges()
     {
         bool isStopped = _driver.StopReason is not null;
-        RaftNodeStatus publishedStatus = publisher.Status;
-        RaftStatus lastStatus = publishedStatus.Raft;
-        // An idle group exchanges heartbeats all the time. They cannot change the health of a ready member, and every tick checks it anyway.
-        bool hasOnlyHeartbeats = !_hadOtherInputThanMessages && publishedStatus.NotReadyReason is null
-            && lastStatus.Term == _driver.Term && lastStatus.Commit == _driver.Commit;
-        bool hasHealthChanged = !hasOnlyHeartbeats && HasHealthChangedSince(publishedStatus);
-        _hadOtherInputThanMessages = false;
+        RaftStatus lastStatus = publisher.Status.Raft;
         _isQuiesced = leaseClock is null && _driver.IsAtRest;
         bool becameQuiesced = _isQuiesced && !lastStatus.IsQuiesced;
-        if (_mustPublishStatus || publisher.IsStatusOutdated || hasHealthChanged || becameQuiesced || isStopped
-            || lastStatus.Role != _driver.Role || lastStatus.Leader != _driver.Leader)
+        if (_mustPublishStatus || publisher.IsStatusOutdated || becameQuiesced || isStopped
+            || lastStatus.Role != _driver.Role || lastStatus.Leader != _driver.Leader || HasHealthChangedSince(publisher.Status))
         {
             PublishStatus();
         }
+        _isIdle = leaseClock is null && _driver.Applied == _driver.Commit && publisher.Status.NotReadyReason is null && _driver.HasNoPendingWork;
+        _isFollower = _driver.Role == Role.Follower;
 
         if (_driver.HasHandedOverRoles)
             _handOverCompletion.TrySetResult();
@@ -189,12 +200,13 @@ internal sealed class GroupDriverRunner(
             _stopCompletion.TrySetResult();
     }
 
-    private void Dispatch(NodeInput input)
+    private void Dispatch(NodeInput input, int count = 1)
     {
         if (input is TickInput)
         {
             RaftNodeStatus lastStatus = publisher.Status;
-            _mustPublishStatus |= (++_ticksSinceStatusPublished >= StatusRefreshTicks && MayStatusHaveChanged(lastStatus))
+            _ticksSinceStatusPublished += count;
+            _mustPublishStatus |= (_ticksSinceStatusPublished >= StatusRefreshTicks && MayStatusHaveChanged(lastStatus))
                 || HasStatusChangedSince(lastStatus);
         }
         else
@@ -210,7 +222,7 @@ internal sealed class GroupDriverRunner(
             if (usesLeaseClock)
                 HandleElapsedTicks(leaseClock!);
             hasReachedDriver = true;
-            if (!usesLeaseClock || input is not TickInput)
+            for (int i = 0; i < count && (!usesLeaseClock || input is not TickInput); i++)
                 _driver.Handle(input);
         }
         catch (Exception e)

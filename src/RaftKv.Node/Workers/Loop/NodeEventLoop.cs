@@ -325,7 +325,7 @@ internal sealed class NodeEventLoop : IPoolWorkItem
     {
         if (input.Group is { } group)
         {
-            Sort(group, input.Input);
+            Sort(group, input.Input, hasManyGroups: false);
         }
         else if (input.Input is MessagesInput delivery)
         {
@@ -333,14 +333,15 @@ internal sealed class NodeEventLoop : IPoolWorkItem
         }
         else
         {
+            bool hasManyGroups = _groups.Count > 1;
             foreach ((_, GroupDriverRunner runner) in _groups)
-                Sort(runner, input.Input);
+                Sort(runner, input.Input, hasManyGroups);
         }
     }
 
-    private void Sort(GroupDriverRunner group, NodeInput input)
+    private void Sort(GroupDriverRunner group, NodeInput input, bool hasManyGroups)
     {
-        if (input is not TickInput || _sorter.HasInputs(group) || !group.TryDeferTick())
+        if (input is not TickInput || _sorter.HasInputs(group) || !group.TryDeferTick(hasManyGroups))
             _sorter.Add(group, input);
     }
 
