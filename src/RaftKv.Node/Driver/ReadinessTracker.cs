@@ -7,7 +7,8 @@ namespace RaftKv.Node.Driver;
 /// Decides whether a member is ready, so that a rollout may stop the next one. A ready member serves requests, has caught up, and has its intended
 /// role.
 /// </summary>
-internal sealed class ReadinessTracker(DriverContext context, DriverComponents components, MemberStopCoordinator stopCoordinator)
+internal sealed class ReadinessTracker(
+    DriverContext context, DriverComponents components, MemberStopCoordinator stopCoordinator, FormerWitnessCoordinator formerWitness)
 {
     // Election timeouts without a leader after which the reason is logged.
     private const int StallLogDelayElectionTimeouts = 3;
@@ -31,6 +32,8 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents c
             return reason.Message;
         if (stopCoordinator.IsStopRequested || stopCoordinator.IsDraining)
             return "The member is stopping.";
+        if (formerWitness.IsFormerWitness)
+            return WitnessErrorText.FormerWitness;
         if (components.Membership.Configuration.IsWitness(context.Options.Self))
             return WitnessErrorText.Message;
         if (components.ActiveRepair is LogRepairTask logRepair)
@@ -45,7 +48,7 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents c
             return "The member is catching up with the leader.";
         if (!components.Membership.Configuration.IsMember(context.Options.Self))
             return "The member does not belong to the cluster.";
-        return (_hasEverHadIntendedRole = _hasEverHadIntendedRole || HasIntendedRole())
+        return !context.HasDataGap && (_hasEverHadIntendedRole = _hasEverHadIntendedRole || HasIntendedRole())
             ? null
             : "The member has caught up, and waits to become a voter.";
     }
@@ -65,12 +68,21 @@ internal sealed class ReadinessTracker(DriverContext context, DriverComponents c
             _noLeaderReason = context.Options.AppendOutageDescription(NoLeaderMessage);
         ElectionStallReason = DescribeMissingNetworkSettings(membership.Configuration)
             ?? membership.DuplicateBootstrapGuard.BootstrapBlockedReason
-            ?? (_catchUpTracker.IsLeaderElectionOverdue ? membership.WipedVoters.DescribeQuorumLoss(membership.Configuration) : null)
+            ?? DescribeForgottenGroup(membership.Configuration)
+            ?? DescribeQuorumLoss(membership)
             ?? DescribeFullLog();
         if (ElectionStallReason is not null && ElectionStallReason != _loggedStallReason
             && _catchUpTracker.LeaderlessTicks >= StallLogDelayElectionTimeouts * context.Options.ElectionTicks)
             context.Observer.Stalled(_loggedStallReason = ElectionStallReason);
     }
+
+    private string? DescribeForgottenGroup(Configuration configuration) => context.Options.Connections.WasForgotten && configuration.Voters.IsEmpty
+        ? NodeErrorFactory.DescribeForgottenGroup(context.Options.Self, context.Options.Group)
+        : null;
+
+    private string? DescribeQuorumLoss(MembershipManager membership) => _catchUpTracker.IsLeaderElectionOverdue
+        ? membership.WipedVoters.DescribeQuorumLoss(membership.Configuration, context.Options.Connections.SharesHost)
+        : null;
 
     private string? DescribeFullLog() => context.Options.DiskSpace.GetLogFullReason?.Invoke() is { } reason
         ? $"The disk has no space for the log, so this member cannot vote or become the leader. Free disk space. {reason}"
