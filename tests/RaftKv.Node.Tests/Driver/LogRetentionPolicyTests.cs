@@ -11,6 +11,7 @@ public sealed class LogRetentionPolicyTests
 
     private bool _isShort;
     private bool _isLow;
+    private bool _isReleaseRequested;
     private LogIndex _erased;
     private PeerStatus[] _followers = [];
 
@@ -23,6 +24,19 @@ public sealed class LogRetentionPolicyTests
         retention.OnPeerApplied(new NodeId(3), Last);
 
         Assert.Equal(go ? Last : null, retention.TryBeginRelease(Last, nowTick: 1));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_request_of_the_shared_log_waits_for_a_lagging_member_and_releases_only_what_that_member_has(bool givesState)
+    {
+        LogRetentionPolicy retention = Applied(100, givesState);
+        _isReleaseRequested = true;
+        Assert.Null(retention.TryBeginRelease(Last, nowTick: 1));
+
+        retention.OnPeerApplied(new NodeId(3), new LogIndex(2));
+        Assert.Equal(new LogIndex(2), retention.TryBeginRelease(Last, nowTick: 2));
     }
 
     [Fact]
@@ -150,7 +164,13 @@ public sealed class LogRetentionPolicyTests
             Session = 1,
             GivesState = givesState,
             LogBytesKeptMax = keptBytesMax,
-            DiskSpace = new() { ReducedLogBytesKeptMax = 3 << 20, IsLogOrStateOutOfRoom = () => _isShort, ShouldKeepLessLog = () => _isLow },
+            DiskSpace = new()
+            {
+                ReducedLogBytesKeptMax = 3 << 20,
+                IsLogOrStateOutOfRoom = () => _isShort,
+                ShouldKeepLessLog = () => _isLow,
+                TakeReleaseRequest = () => Interlocked.Exchange(ref _isReleaseRequested, false),
+            },
             Erasure = new() { GetErasureReleaseIndex = () => _erased },
         };
         LogRetentionPolicy retention = new(options, core.Status, () => _followers);

@@ -217,13 +217,16 @@ internal sealed class GroupDriverRunner(
         try
         {
             ApplyMemoryLimits();
-            testHooks?.BeforeDriverHandlesInput(input);
-            bool usesLeaseClock = leaseClock is not null && _driver.Role == Role.Leader;
-            if (usesLeaseClock)
-                HandleElapsedTicks(leaseClock!);
-            hasReachedDriver = true;
-            for (int i = 0; i < count && (!usesLeaseClock || input is not TickInput); i++)
-                _driver.Handle(input);
+            for (int i = 0; i < count; i++)
+            {
+                testHooks?.BeforeDriverHandlesInput(input);
+                bool usesLeaseClock = leaseClock is not null && _driver.Role == Role.Leader;
+                if (usesLeaseClock)
+                    HandleElapsedTicks(leaseClock!);
+                hasReachedDriver = true;
+                if (!usesLeaseClock || input is not TickInput)
+                    _driver.Handle(input);
+            }
         }
         catch (Exception e)
         {
