@@ -136,8 +136,14 @@ public sealed class NodeDriver
     /// Whether the group is quiesced (<see cref="RaftStatus.IsQuiesced"/>) and has no pending work. Ticks may then be delayed and batched, but must
     /// be delivered before any other input.
     /// </summary>
-    public bool IsAtRest =>
-        _state.IsQuiesced && StopReason is null && !_stopCoordinator.IsStopRequested && _unreachablePeers.Count == 0
+    public bool IsAtRest => _state.IsQuiesced && HasNoPendingWork;
+
+    /// <summary>Whether the core has something to send, write, apply or report.</summary>
+    internal bool HasOutput => _core.HasReady;
+
+    /// <summary>Whether the driver runs, and no request, stop, installation or rebuild is in progress.</summary>
+    internal bool HasNoPendingWork =>
+        StopReason is null && !_stopCoordinator.IsStopRequested && _unreachablePeers.Count == 0
             && !_components.SnapshotCoordinator.IsInstalling
         && !_stopCoordinator.IsDraining && !IsRebuilding && _components.Requests.Count + _components.Membership.PendingRequestCount == 0;
 
@@ -353,9 +359,9 @@ public sealed class NodeDriver
             _components.Requests.FailExpired();
             return;
         }
-        foreach (NodeId peer in _unreachablePeers)
-            _core.ReportUnreachable(peer);
-        _unreachablePeers.Clear();
+        // Enumerating a sorted set allocates, even if it is empty.
+        for (; _unreachablePeers.Count > 0; _unreachablePeers.Remove(_unreachablePeers.Min))
+            _core.ReportUnreachable(_unreachablePeers.Min);
         _components.Membership.FormatTracker.Tick(_core, _context.Transport);
         _components.Membership.DuplicateBootstrapGuard.Tick();
         _core.Tick();

@@ -91,7 +91,10 @@ internal sealed class HostRuntime : IHostMetricsSource
         LogWriteWorker = new LogWriteWorker(
             _logWriteThread, log, Transport, Metrics, slowFlushLogger, throttle, _clock, diskFullReason =>
                 ReportDiskSpaceChange(options.NodeId, diskFullReason),
-            FaultAllGroups);
+            FaultAllGroups)
+        {
+            PostTogether = Loop.PostTogether,
+        };
         Metrics.RegisterGauges(this);
         if (options.AlsoListen.Prepend(ListenEndPoint).FirstOrDefault(
             endPoint => PeerListenSocketFactory.AllowsUnauthenticated(endPoint, options)) is { } unauthenticatedEndPoint)
@@ -215,7 +218,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     /// <summary>Prepares the log and the peers for several groups. Call it before <see cref="Start"/>.</summary>
     public void PrepareForManyGroups()
     {
-        LogCompactor = new SharedLogCompactor(Log, LogWriteWorker, Options.LogSegmentBytes, Services, FindGroup);
+        LogCompactor = new SharedLogCompactor(Log, LogWriteWorker, Options.LogSegmentBytes, Services, _groups);
         Peers.TryConfiguredAddressesToo();
     }
 
@@ -270,6 +273,7 @@ internal sealed class HostRuntime : IHostMetricsSource
     {
         _groups[group.Id] = group;
         MemoryBudget.EntryLimiter.OnGroupAdded();
+        LogCompactor?.OnGroupStarted();
     }
 
     public void RemoveGroup(IHostedGroup group)

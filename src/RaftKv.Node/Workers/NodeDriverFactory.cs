@@ -32,6 +32,9 @@ internal sealed class NodeDriverFactory(
     /// <inheritdoc cref="DriverErasureOptions.GetErasureReleaseIndex"/>
     public required Func<LogIndex> GetErasedThroughIndex { get; init; }
 
+    /// <inheritdoc cref="DriverDiskSpaceOptions.TakeReleaseRequest"/>
+    public required Func<bool> TakeReleaseRequest { get; init; }
+
     /// <summary>The state machine, if it is the key-value store's.</summary>
     public IStoreStateMachine? Store { get; init; }
 
@@ -184,15 +187,16 @@ internal sealed class NodeDriverFactory(
         History = History,
         RefuseEmptyMember = initialStateGuard is null ? null : initialStateGuard.RefuseEmptyMember,
         FirstSliceStart = Store?.Integrity.NextSliceStart ?? default,
-        GetStateDamage = () => machineRunner.StateCorruptionError,
+        GetStateDamage = Store is null ? null : () => machineRunner.StateCorruptionError,
         IsApplyHalted = () => machineRunner.IsHaltedForRepair,
-        GetPartialRestoreReason = () => Store?.RestoreGate.PartialRestoreReason,
+        GetPartialRestoreReason = Store is null ? null : () => Store.RestoreGate.PartialRestoreReason,
     };
 
     private DriverDiskSpaceOptions CreateDiskSpaceOptions() => new()
     {
         IsLogOrStateOutOfRoom = () => diskSpace.IsLogOrStateOutOfRoom,
         ShouldKeepLessLog = () => diskSpace.ShouldKeepLessLog,
+        TakeReleaseRequest = TakeReleaseRequest,
         ReducedLogBytesKeptMax = options.LogSegmentBytes / 2,
         GetLogFullReason = () => host.LogWriteWorker.DiskFullReason,
         IsWaitingForSnapshotSpace = Store is null ? null : () => Store.Snapshots.IsWaitingForSnapshotSpace,
@@ -200,7 +204,7 @@ internal sealed class NodeDriverFactory(
 
     private DriverErasureOptions CreateErasureOptions() => new()
     {
-        GetErasureReleaseIndex = GetErasedThroughIndex,
+        GetErasureReleaseIndex = Store is null ? null : GetErasedThroughIndex,
         CreateMemberRemovalCommand = Store is null ? null : Store.Erasure.CreateMemberRemovalCommand,
     };
 

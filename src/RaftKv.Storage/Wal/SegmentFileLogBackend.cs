@@ -111,7 +111,7 @@ internal sealed class SegmentFileLogBackend : ILogBackend
     public ReadOnlyMemory<byte> GetState(long groupId)
     {
         using (Uninterruptible.Enter(_state.Gate))
-            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? group) ? group.StateBlob : ReadOnlyMemory<byte>.Empty;
+            return _state.Groups.TryGetValue(groupId, out WalGroupIndex? group) ? group.StateBlob.AsSpan().ToArray() : ReadOnlyMemory<byte>.Empty;
     }
 
     public int Read(long groupId, long firstIndex, long lastIndex, long maxBytes, List<WalEntry> destination)
@@ -166,6 +166,27 @@ internal sealed class SegmentFileLogBackend : ILogBackend
         _writer.RelocateEntries(groupIds);
         // A separate write frees the originals. Damage to the log's last write looks like a crash, and would silently lose the only copies.
         SubmitAndWait(CreateDurabilityMarkBatch());
+    }
+
+    /// <summary>Writes the pending releases now if that frees a segment. Otherwise an idle log would keep the segment until its next write.</summary>
+    /// <returns>False if there was nothing to free, or the disk rejected the write. The releases then wait for the next write.</returns>
+    public bool TryFreeReleasedSegments()
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        using (Uninterruptible.Enter(_state.Gate))
+        {
+            if (!_state.CanFreeSegment)
+                return false;
+        }
+        try
+        {
+            SubmitAndWait(CreateDurabilityMarkBatch());
+            return true;
+        }
+        catch (StorageException failure) when (failure is not StorageFailedException)
+        {
+            return false;
+        }
     }
 
     public void RetryReserveSpace()

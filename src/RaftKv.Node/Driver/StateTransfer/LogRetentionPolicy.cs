@@ -22,6 +22,7 @@ internal sealed class LogRetentionPolicy
     private readonly int _unresponsiveTicksMax;
     private readonly long _lowSpaceRetainedBytes;
     private readonly Func<bool>? _shouldKeepLessLog;
+    private readonly Func<bool>? _takeReleaseRequest;
     private readonly Func<LogIndex>? _getErasureReleaseIndex;
 
     // One index for every ReleaseBytesMin bytes of unreleased entries.
@@ -57,6 +58,7 @@ internal sealed class LogRetentionPolicy
         _getFollowers = getFollowers;
         _unresponsiveTicksMax = options.ElectionTicks;
         _shouldKeepLessLog = options.DiskSpace.ShouldKeepLessLog;
+        _takeReleaseRequest = options.DiskSpace.TakeReleaseRequest;
         _lowSpaceRetainedBytes = options.DiskSpace.ReducedLogBytesKeptMax;
         _getErasureReleaseIndex = options.Erasure.GetErasureReleaseIndex;
         _tailRetainedOnLowSpace = new LogTailStartEstimator(initialStatus.Applied, Math.Min(options.LogBytesKeptMax, _lowSpaceRetainedBytes));
@@ -152,6 +154,9 @@ internal sealed class LogRetentionPolicy
         if (_isOutsideConfiguration)
             return null;
         LogIndex releaseThroughIndex = DurablyAppliedIndex(appliedIndex);
+        // Most ticks end here, because a release needs a new checkpoint.
+        if (releaseThroughIndex <= _releasedThrough && OutgoingSnapshots.IsEmpty)
+            return null;
         // The limit applies to entries kept for other members, in addition to those that the local state machine needs. If the disk stays short of
         // space, none are kept for others. Puts are rejected meanwhile, so the running members have caught up.
         bool retainsNoTail = nowTick - _lastTickWithEnoughSpace > _spaceShortageTicksMax;
@@ -167,14 +172,12 @@ internal sealed class LogRetentionPolicy
             releaseThroughIndex = LogIndex.Min(releaseThroughIndex, LogIndex.Max(lowestPeerAppliedIndex, firstRetainedIndex));
         releaseThroughIndex = OutgoingSnapshots.LimitLogRelease(
             releaseThroughIndex, spareBytes: retainsNoTail ? ReleaseBytesMin : isInOrNearSpaceShortage ? _lowSpaceRetainedBytes : null, nowTick);
-        bool freesEnoughBytes = _releaseBoundaries.TryPeek(out LogIndex boundary) && boundary <= releaseThroughIndex;
-        if (releaseThroughIndex.Value - _releasedThrough.Value < (isInOrNearSpaceShortage || freesEnoughBytes
-            || _releasedThrough < erasureReleaseIndex
-            ? 1
-            : _releaseEntriesMin))
+        if (releaseThroughIndex <= _releasedThrough)
             return null;
-        _isReleasingLogPrefix = true;
-        return releaseThroughIndex;
+        _isReleasingLogPrefix = _takeReleaseRequest?.Invoke() == true || isInOrNearSpaceShortage || _releasedThrough < erasureReleaseIndex
+            || releaseThroughIndex.Value - _releasedThrough.Value >= _releaseEntriesMin
+            || (_releaseBoundaries.TryPeek(out LogIndex boundary) && boundary <= releaseThroughIndex);
+        return _isReleasingLogPrefix ? releaseThroughIndex : null;
     }
 
     // A follower with a slow disk always lags by the writes of its last flushes. A snapshot does not reduce that lag, and it loses the results of the
@@ -194,5 +197,11 @@ internal sealed class LogRetentionPolicy
     }
 
     // The lowest index that a peer has durably applied, or null if there are no peers.
-    private LogIndex? LowestPeerAppliedIndex() => _appliedIndexByPeer.Count == 0 ? null : _appliedIndexByPeer.Values.Min();
+    private LogIndex? LowestPeerAppliedIndex()
+    {
+        LogIndex? lowestIndex = null;
+        for (int i = 0; i < _appliedIndexByPeer.Count; i++)
+            lowestIndex = LogIndex.Min(_appliedIndexByPeer.GetValueAtIndex(i), lowestIndex ?? new LogIndex(long.MaxValue));
+        return lowestIndex;
+    }
 }

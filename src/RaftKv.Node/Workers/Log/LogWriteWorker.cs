@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using RaftKv.Node.Limits;
+using RaftKv.Node.Persistence;
 using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
@@ -33,6 +34,7 @@ internal sealed class LogWriteWorker
     private readonly SerialBatchQueue<LogJob> _jobs;
     private readonly WalBatch _batch = new();
     private readonly List<GroupLogSink> _groupsInBatch = [];
+    private readonly List<LogJob> _collectedReleases = [];
     private readonly TimeProvider _clock;
     private readonly Action<string?> _onDiskSpaceChanged;
     private volatile string? _diskFullReason;
@@ -73,6 +75,9 @@ internal sealed class LogWriteWorker
     /// <summary>Throttles reads for lagging members.</summary>
     public CatchUpThrottle Throttle { get; }
 
+    /// <summary>Runs an action that posts inputs for several groups, so that the loop handles them in one round.</summary>
+    public required Action<Action> PostTogether { private get; init; }
+
     /// <summary>How many jobs wait.</summary>
     public int QueueLength => _jobs.QueueLength;
 
@@ -103,6 +108,9 @@ internal sealed class LogWriteWorker
         _needsScheduling = false;
         _jobs.Schedule();
     }
+
+    /// <summary>Queues the release of a group's entries, to run after all earlier jobs. Consecutive releases share a flush.</summary>
+    public void EnqueueRelease(GroupLogSink groupSink, LogIndex through) => _jobs.Add(new LogJob(groupSink, null, null, through));
 
     /// <summary>Queues other work on a group's log, to run after all earlier jobs.</summary>
     public void Enqueue(GroupLogSink groupSink, Action work) => _jobs.Add(new LogJob(groupSink, null, work));
@@ -156,9 +164,24 @@ internal sealed class LogWriteWorker
             await WriteReadyBatchAsync().InPlace();
         foreach (LogJob job in jobs)
         {
-            if (job.Work is not null)
-                await RetryWhileDiskFullAsync(job.Work).InPlace();
+            if (job.ReleaseThrough != LogIndex.Zero)
+                _collectedReleases.Add(job);
+            if (job.Work is null)
+                continue;
+            if (_collectedReleases.Count > 0)
+                await RetryWhileDiskFullAsync(ReleaseCollectedEntries).InPlace();
+            await RetryWhileDiskFullAsync(job.Work).InPlace();
         }
+        if (_collectedReleases.Count > 0)
+            await RetryWhileDiskFullAsync(ReleaseCollectedEntries).InPlace();
+    }
+
+    private void ReleaseCollectedEntries()
+    {
+        EntryStore.ReleaseTogether(_collectedReleases.Select(static job => (job.GroupSink.EntryStore, job.ReleaseThrough)));
+        foreach (LogJob job in _collectedReleases)
+            job.GroupSink.OnReleased();
+        _collectedReleases.Clear();
     }
 
     // An operation that finds the disk full has had no effect, so it is safe to retry from the start.
@@ -200,11 +223,19 @@ internal sealed class LogWriteWorker
         foreach (GroupLogSink groupSink in _groupsInBatch)
             groupSink.SendAfterPersist(_transport);
         _transport.Flush();
-        foreach (GroupLogSink groupSink in _groupsInBatch)
-            groupSink.OnWriteDurable();
+        if (_groupsInBatch.Count > 1)
+            PostTogether(NotifyGroupsInBatch);
+        else
+            NotifyGroupsInBatch();
         _groupsInBatch.Clear();
     }
 
-    // A Ready to write, or other work that runs after the Readys queued before it.
-    private readonly record struct LogJob(GroupLogSink GroupSink, Ready? Ready, Action? Work);
+    private void NotifyGroupsInBatch()
+    {
+        foreach (GroupLogSink groupSink in _groupsInBatch)
+            groupSink.OnWriteDurable();
+    }
+
+    // A Ready to write, or a release or other work that runs after the Readys queued before it.
+    private readonly record struct LogJob(GroupLogSink GroupSink, Ready? Ready, Action? Work, LogIndex ReleaseThrough = default);
 }
