@@ -45,6 +45,32 @@ public sealed class LostLockTests
         Assert.InRange(renewals, 10, 24);
     });
 
+    [Theory]
+    [InlineData(2, 5, true), InlineData(3, 5, true), InlineData(2, 1000, false)]
+    public void Hanging_renewals_that_a_later_one_has_superseded_do_not_end_a_lock_unless_they_pile_up(int period, int hangSeconds, bool isKept) =>
+        SimulatedMember.Run(async member =>
+        {
+            (int renewals, int hanging, int hangingMax) = (0, 0, 0);
+            InterposedClient store = new(member.Store)
+            {
+                Before = call => call == "KeepAlive" && ++renewals % period != 0 ? HangAsync() : Task.CompletedTask,
+            };
+            await using LockHandle held = await new CoordinationServices(store, StoreEnvironment.TimeProviderOf(member.Store)).Locks
+                .AcquireAsync("job", new LockOptions { TimeToLive = TimeSpan.FromSeconds(2) });
+
+            await member.DelayAsync(45_000_000);
+
+            Assert.Equal(isKept, held.IsHeld);
+            Assert.InRange(hangingMax, 4, isKept ? 8 : 32);
+
+            async Task HangAsync()
+            {
+                hangingMax = Math.Max(hangingMax, ++hanging);
+                await member.DelayAsync(1_000_000L * hangSeconds);
+                hanging--;
+            }
+        });
+
     [Fact]
     public void A_store_that_does_not_respond_gets_only_three_renewals() => SimulatedMember.Run(async member =>
     {

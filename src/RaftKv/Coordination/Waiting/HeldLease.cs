@@ -6,10 +6,16 @@ namespace RaftKv.Coordination;
 [SuppressMessage("Design", "CA1001", Justification = "A source without a timer holds nothing, and its token is looked at later.")]
 internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLive, long sentAt, TimeProvider timeProvider)
 {
+    // Bounds the keep-alives that hang although later ones succeed.
+    private const int RenewalsInFlightMax = 32;
+
     private readonly CancellationTokenSource _internalLostSource = new();
     private readonly ExecutionContext? _holderContext = ExecutionContext.Capture();
     private long _renewalSentAt = sentAt;
     private HoldEndReason? _endReason;
+
+    // When each keep-alive in flight became due.
+    private List<long>? _renewalsInFlight;
 
     public long Id => id;
 
@@ -17,9 +23,6 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
 
     /// <summary>When the last successful grant or keep-alive was sent. The leader counts the time to live from a later moment.</summary>
     public long RenewalSentAt => Volatile.Read(ref _renewalSentAt);
-
-    /// <summary>The number of keep-alives in flight. The lease is lost before a fourth is due.</summary>
-    public int RenewalsInFlight { get; set; }
 
     /// <summary>The hold that ends with this lease. Null if the lease has no key yet, or is shared by several keys.</summary>
     public WaitQueueEntry? Hold { get => Volatile.Read(ref field); set => Interlocked.Exchange(ref field, value); }
@@ -36,10 +39,19 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
     public bool IsSurelyUnexpired => TimeSinceRenewal < timeToLive - timeToLive / 10;
 
     /// <summary>Whether a keep-alive is due. One is sent in each quarter of the time to live, and a failed one is repeated at once.</summary>
-    /// <remarks>If it waited for the previous response, two round trips would have to fit into the time to live.</remarks>
-    public bool IsRenewalDue => TimeSinceRenewal >= timeToLive / 4 * (RenewalsInFlight + 1);
+    /// <remarks>
+    /// If it waited for the previous response, two round trips would have to fit into the time to live. A keep-alive that was sent before the last
+    /// successful one cannot extend the lease, so it does not postpone the next.
+    /// </remarks>
+    public bool IsRenewalDue => _renewalsInFlight is { Count: > 0 } renewals
+        ? renewals.Count < RenewalsInFlightMax && TimeSinceRenewal >= timeToLive / 4 * (renewals.Count(dueAt => dueAt > _renewalSentAt) + 1)
+        : TimeSinceRenewal >= timeToLive / 4;
 
     private TimeSpan TimeSinceRenewal => timeProvider.GetElapsedTime(RenewalSentAt);
+
+    public void BeginRenewal(long dueAt) => (_renewalsInFlight ??= []).Add(dueAt);
+
+    public void EndRenewal(long dueAt) => _renewalsInFlight!.Remove(dueAt);
 
     public void RecordRenewal(long renewalSentAt) => Volatile.Write(ref _renewalSentAt, Math.Max(renewalSentAt, _renewalSentAt));
 

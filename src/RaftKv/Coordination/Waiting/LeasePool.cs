@@ -171,6 +171,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         List<HeldLease> lostLeases = [];
         List<HeldLease> leasesToRenew = [];
         List<HeldLease> leasesToMonitor = [];
+        long now = _leaseClock.GetTimestamp();
         lock (_lock)
         {
             foreach (HeldLease lease in _heldLeases)
@@ -183,7 +184,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
                     leasesToMonitor.Add(lease);
             }
             foreach (HeldLease lease in leasesToRenew)
-                lease.RenewalsInFlight++;
+                lease.BeginRenewal(now);
             foreach (HeldLease lease in leasesToMonitor)
                 lease.Hold!.IsKeyWatched = true;
             _heldLeases.ExceptWith(lostLeases);
@@ -199,23 +200,23 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         foreach (HeldLease lease in lostLeases)
             lease.NotifyHolder(HoldEndReason.NotRenewed);
         if (TimerThreadTimeProvider.ForHolds.IsCurrentThread)
-            ThreadScheduler.Instance.RunApplicationCode(ApplicationCodeKind.Renewal, () => StartDueWork(lostLeases, leasesToRenew, leasesToMonitor));
+            ThreadScheduler.Instance.RunApplicationCode(ApplicationCodeKind.Renewal, StartDueWork);
         else
-            StartDueWork(lostLeases, leasesToRenew, leasesToMonitor);
+            StartDueWork();
+
+        // This sends requests, fails waiting calls and writes to the log, so it must not delay the next check of any store's leases.
+        void StartDueWork()
+        {
+            foreach (HeldLease lease in lostLeases)
+                lease.End(HoldEndReason.NotRenewed);
+            foreach (HeldLease lease in leasesToRenew)
+                lease.RunInHolderContext(() => _ = KeepAliveAsync(lease, dueAt: now));
+            foreach (HeldLease lease in leasesToMonitor)
+                lease.RunInHolderContext(() => _ = KeyLossMonitor.WatchAsync(lease.Hold!, timeProvider));
+        }
     }
 
-    // This sends requests, fails waiting calls and writes to the log, so it must not delay the next check of any store's leases.
-    private void StartDueWork(List<HeldLease> lostLeases, List<HeldLease> leasesToRenew, List<HeldLease> leasesToMonitor)
-    {
-        foreach (HeldLease lease in lostLeases)
-            lease.End(HoldEndReason.NotRenewed);
-        foreach (HeldLease lease in leasesToRenew)
-            lease.RunInHolderContext(() => _ = KeepAliveAsync(lease));
-        foreach (HeldLease lease in leasesToMonitor)
-            lease.RunInHolderContext(() => _ = KeyLossMonitor.WatchAsync(lease.Hold!, timeProvider));
-    }
-
-    private async Task KeepAliveAsync(HeldLease lease)
+    private async Task KeepAliveAsync(HeldLease lease, long dueAt)
     {
         TraceSuppressor.Suppress();
         long sentAt = _leaseClock.GetTimestamp();
@@ -238,7 +239,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         }
         lock (_lock)
         {
-            lease.RenewalsInFlight--;
+            lease.EndRenewal(dueAt);
             loss = loss is not null && _heldLeases.Remove(lease) ? loss : null;
         }
         if (loss is not null)
