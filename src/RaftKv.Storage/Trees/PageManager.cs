@@ -28,7 +28,7 @@ internal sealed class PageManager : IDisposable
             FreeList.TrimTrailingFreePages();     // the file may have been truncated, so trailing free pages may have no space
         DurableTransactionId = LatestCheckpointTransactionId = meta.TransactionId;
         _currentState = new CommittedTreeState(meta.TransactionId, meta.Trees, meta.MetaFields);
-        WriterPageReader = new PageReader(Cache, Readers, Readers.AcquireSlot());
+        WriterPageReader = new PageReader(Cache, Readers, Readers.AcquireSlot()) { ChangesPages = true };
         Spiller = new DirtyPageSpiller(file, Cache, writesInBackground ? new BackgroundPageWriter(file, Cache) : null);
         _isPageBeingWritten = Spiller.IsWriting;
     }

@@ -1,72 +1,91 @@
+using System.Buffers.Binary;
+using System.Collections.Concurrent;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>Runs more readers than processors on a store that exceeds its cache, while keys are replaced and compacted.</summary>
-public class ManyReadersTests
+/// <summary>Source: <see cref="MvccOptions.CacheBytes"/>. Together, the running reads need more pages than the cache has.</summary>
+public sealed class ManyReadersTests
 {
-    private const int KeyCount = 40_000;
-    private const int RangeKeys = 30;
-    private const int CacheBytes = 3 << 20;
+    private const int Keys = 20_000;
+    private const int KeysPerRead = 20;
+    private const int CacheBytes = 1 << 20;
 
     [Long]
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Sixty_four_readers_get_whole_ranges_within_the_memory_budget(bool poisonsPages)
+    [Theory, InlineData(96, false), InlineData(300, false), InlineData(300, true)]
+    public void Reads_and_a_writer_wait_for_a_small_cache_instead_of_failing(int threadCount, bool usesCursors)
     {
-        SplittableRandom random = new(1);
-        using MvccStore store = MvccStore.Open(
-            new SimulatedDisk(random.Fork("disk")).Root, new MvccOptions { PageSizeBytes = 1024, CacheBytes = CacheBytes });
-        if (poisonsPages)
-            store.TreeStore.PoisonUnpinnedPages();
-        Replace(store, Enumerable.Range(0, KeyCount));
-        Replace(store, [0]);
+        using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, new MvccOptions { CacheBytes = CacheBytes });
+        long position = 0;
+        Write(Enumerable.Range(0, Keys));
+        long pastRevision = Write([0]);
+        Write(Enumerable.Range(0, Keys).Select(static number => number * 7919 % Keys));
+        store.Checkpoint();
+        ConcurrentQueue<Exception> failures = new();
+        using Barrier start = new(threadCount + 1);
+        Thread[] readers = [.. Enumerable.Range(0, threadCount).Select(seed => new Thread(() => Run(new SplittableRandom((ulong)seed))))];
 
-        Task readers = Task.WhenAll(Enumerable.Range(0, 64).Select(seed => Task.Factory.StartNew(
-            () => Read(store, new SplittableRandom((ulong)seed)), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)));
-        for (int round = 0; round < 300; round++)
-        {
-            Replace(store, Enumerable.Range(random.Next(KeyCount - RangeKeys), RangeKeys));
-            store.Tidy(1000);
-            if (round % 50 == 0)
-                store.Checkpoint();
-        }
-        await readers;
+        Array.ForEach(readers, static reader => reader.Start());
+        start.SignalAndWait();
+        for (SplittableRandom random = new(1); Array.Exists(readers, static reader => reader.IsAlive);)
+            Write(Enumerable.Range(0, 10).Select(_ => random.Next(Keys)));
 
-        Assert.InRange(store.MemoryBytes, CacheBytes / 2, CacheBytes);
+        Assert.True(failures.IsEmpty, $"{failures.Count} reads failed: {failures.FirstOrDefault()}");
+        Assert.InRange(store.MemoryBytes, 0, 320 * 4096);
         Assert.Empty(store.Check().Defects);
-    }
 
-    private static void Replace(MvccStore store, IEnumerable<int> numbers)
-    {
-        using MvccWriteTransaction batch = store.BeginWrite();
-        batch.RaiseFormat(MvccStore.NewestFormat);
-        batch.Compact(batch.Revision);
-        foreach (int number in numbers)
-            batch.DeleteRange(WorkloadStore.Key(number));
-        batch.BeginCommand();
-        foreach (int number in numbers)
-            batch.Put(WorkloadStore.Key(number), [.. WorkloadStore.Key(number), .. new byte[120]]);
-        batch.Commit(default);
-    }
-
-    private static void Read(MvccStore store, SplittableRandom random)
-    {
-        for (int round = 0; round < 200; round++)
+        void Run(SplittableRandom random)
         {
-            int first = random.Next(KeyCount - RangeKeys);
-            using MvccReadTransaction view = store.BeginRead();
-            RangeResult result = view.Range(new RangeQuery
+            start.SignalAndWait();
+            for (int read = 0; read < 3000 / threadCount; read++)
             {
-                Key = WorkloadStore.Key(first),
-                RangeEnd = WorkloadStore.Key(first + RangeKeys),
-                Revision = random.Chance(0.5) ? view.CompactedRevision : 0,
-                Order = random.Chance(0.5) ? RangeOrder.Descending : RangeOrder.None,
-            });
-            Assert.Equal(RangeKeys, result.Items.Count(pair => pair.Value.Span.StartsWith(pair.Key.Span)));
+                if (Record.Exception(() => Read(random.Next(Keys - KeysPerRead))) is { } failure)
+                    failures.Enqueue(failure);
+            }
         }
+
+        void Read(int first)
+        {
+            using MvccReadTransaction view = store.BeginRead();
+            if (!usesCursors)
+            {
+                RangeResult range = view.Range(new RangeQuery { Key = Key(first), RangeEnd = Key(first + KeysPerRead), Revision = pastRevision });
+                Assert.Equal(KeysPerRead, range.Count);
+                return;
+            }
+            MvccCursor cursor = view.Cursor();
+            for (int step = 0; step < 5; step++)
+            {
+                byte[] key = Key((first + (step * 997)) % Keys);
+                Assert.True(cursor.SeekAtLeast(key));
+                ReadOnlySpan<byte> value = cursor.Value;
+                Thread.Yield();
+                Assert.True(value.StartsWith(key));
+            }
+        }
+
+        long Write(IEnumerable<int> numbers)
+        {
+            using MvccWriteTransaction batch = store.BeginWrite();
+            foreach (int number in numbers)
+            {
+                batch.BeginCommand();
+                batch.Put(Key(number), [.. Key(number), .. new byte[200]]);
+            }
+            long revision = batch.Revision;
+            batch.Commit(new StorePosition(1, ++position));
+            if (store.CheckpointDue)
+                store.Checkpoint();
+            return revision;
+        }
+    }
+
+    private static byte[] Key(int number)
+    {
+        byte[] key = new byte[8];
+        BinaryPrimitives.WriteInt64BigEndian(key, number);
+        return key;
     }
 }

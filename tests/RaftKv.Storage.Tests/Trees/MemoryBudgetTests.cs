@@ -199,6 +199,30 @@ public class MemoryBudgetTests
         store.TreeStore.EndRead(older);
     }
 
+    // No evicted frame can be reused until the last of them has ended.
+    [Fact]
+    public void Accesses_that_began_together_and_exceed_the_cache_only_together_all_succeed()
+    {
+        const int Readers = 60, PagesEach = 30;
+        using BTreeStore store = Load(new SplittableRandom(6));
+        using Barrier allPinned = new(Readers);
+        var failures = new Exception?[Readers];
+        Thread[] threads = [.. Enumerable.Range(0, Readers).Select(number => new Thread(() =>
+        {
+            PageReader reader = store.TreeStore.BeginRead(out _);
+            reader.Pin();
+            allPinned.SignalAndWait();
+            failures[number] = Record.Exception(() => ReadPages(store, reader, PagesEach, from: number * PagesEach));
+            store.TreeStore.EndRead(reader);
+        }))];
+
+        Array.ForEach(threads, static thread => thread.Start());
+
+        Assert.All(threads, static thread => Assert.True(thread.Join(TimeSpan.FromMinutes(2))));
+        Assert.All(failures, Assert.Null);
+        AssertWithin(store);
+    }
+
     // Leaves of the tree, one after another, within the reader's access.
     private static void ReadPages(BTreeStore store, PageReader reader, int count, int from = 0)
     {

@@ -59,6 +59,9 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
     /// <summary>Bytes of native memory in use.</summary>
     public long NativeMemoryBytes => _framePool.NativeMemoryBytes;
 
+    /// <inheritdoc cref="PageFramePool.IsOldestAccessReserveInUse"/>
+    public bool IsOldestAccessReserveInUse => _framePool.IsOldestAccessReserveInUse;
+
     /// <summary>Takes an uninitialized frame. If none is available, waits for older accesses to end.</summary>
     /// <remarks>
     /// The oldest access never waits and may use the reserve, so it can always make progress. The other accesses wait with a timeout, because the
@@ -141,6 +144,9 @@ internal sealed unsafe class PageFrameAllocator : IDisposable
         frameAddress = 0;
         if (!MayTake(readerSlot))
             return false;
+        // A new access of the same epoch could otherwise count as older, and make this one wait while it holds a part of the reserve.
+        if (_framePool.AvailableFrameCount <= 0 && readerSlot.AccessEpoch == _readers.ReclamationEpoch)
+            _readers.AdvanceEpoch();
         return _framePool.TryTake(out frameAddress) ? true : throw CreateCacheFullError(CacheInUseMessage);
     }
 

@@ -62,9 +62,14 @@ internal sealed unsafe class PageFramePool : IDisposable
     /// <summary>Bytes of native memory in use.</summary>
     public long NativeMemoryBytes => _slabs.CommittedBytes + _table.RootBytes;
 
+    /// <summary>Whether frames are in use that only the oldest access may take.</summary>
+    public bool IsOldestAccessReserveInUse => -AvailableFrameCount > SharedReserveFrames;
+
+    private long SharedReserveFrames => (_framesMax - FrameBudget - ReserveFramesMin) / 2;
+
     /// <summary>Whether an access may take a reserved frame although it is not the oldest, because retired frames wait for its end too.</summary>
     /// <remarks>Otherwise all preempted readers would have to finish one by one, in the order of their age.</remarks>
-    public bool MayShareReserve(ReaderSlot readerSlot) => -AvailableFrameCount < (_framesMax - FrameBudget - ReserveFramesMin) / 2
+    public bool MayShareReserve(ReaderSlot readerSlot) => -AvailableFrameCount < SharedReserveFrames
         && _retiredMemory.TryPeek(out RetiredMemory oldest) && readerSlot.AccessEpoch <= oldest.Epoch;
 
     /// <summary>Takes an uninitialized frame, from the reserve if necessary. Returns false if there is none.</summary>

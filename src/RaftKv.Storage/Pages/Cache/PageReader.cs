@@ -18,6 +18,9 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
 
     public PageFile File { get; } = cache.File;
 
+    /// <summary>Whether its owner marks pages as dirty, so that every page that it loads must enter the cache.</summary>
+    public bool ChangesPages { get; init; }
+
     /// <summary>Changes whenever previously found addresses become invalid.</summary>
     public int AddressValidityStamp { get; private set; }
 
@@ -29,24 +32,29 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     {
         ThrowIfReleased();
         copies?.BeginAccess();
+        slot.BorrowedPages?.FreeAll();
         AddressValidityStamp++;
         Interlocked.Exchange(ref slot.AccessEpoch, registry.ReclamationEpoch);   // a full fence, so the access is visible before any entry is read
     }
 
-    /// <summary>Ends an access, but keeps one page pinned until the next access ends. Addresses within that page stay valid.</summary>
+    /// <summary>Ends an access, but keeps one page pinned until the next access ends. Returns that page, which may have moved.</summary>
     /// <remarks>A cursor can therefore stay on a page indefinitely, without blocking the eviction of other pages.</remarks>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public void UnpinExcept(NodePage page)
+    public NodePage UnpinExcept(NodePage page)
     {
+        if (slot.BorrowedPages is { } borrowedPages)
+            page = borrowedPages.FreeAllButKeep(page);
         copies?.EndAccess(page.StartAddress);
         Volatile.Write(ref slot.PinnedFrameAddress, (long)page.StartAddress);
         Volatile.Write(ref slot.AccessEpoch, ReaderSlot.IdleSentinel);    // in this order: see PageFramePool.FreeRetired
+        return page;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Unpin()
     {
         copies?.EndAccess();
+        slot.BorrowedPages?.FreeAll();
         AddressValidityStamp++;
         Volatile.Write(ref slot.PinnedFrameAddress, 0);
         Volatile.Write(ref slot.AccessEpoch, ReaderSlot.IdleSentinel);
@@ -66,6 +74,8 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
         copies?.EndAccess();
         _scanBuffer?.FreeAll();
         _scanBuffer = null;
+        slot.BorrowedPages?.FreeAll();
+        slot.BorrowedPages = null;
         ReaderRegistry.ReleaseSlot(slot);
     }
 
@@ -84,12 +94,25 @@ internal sealed unsafe class PageReader(TreePageCache cache, ReaderRegistry regi
     {
         try
         {
-            return _scanBuffer is null ? cache.LoadIntoCache(pointer, slot) : _scanBuffer.Load(pointer, AddressValidityStamp);
+            return _scanBuffer is null ? LoadOrBorrow(pointer) : _scanBuffer.Load(pointer, AddressValidityStamp);
         }
         catch
         {
             Unpin();
             throw;
         }
+    }
+
+    private byte* LoadOrBorrow(PagePointer pointer)
+    {
+        byte* frame = slot.BorrowedPages is { } borrowedPages ? borrowedPages.Find(pointer.PageNumber) : null;
+        if (frame != null)
+            return frame;
+        frame = cache.ReadIntoPrivateFrame(pointer, slot);
+        byte* cachedFrame = ChangesPages ? cache.PublishFrame(pointer.PageNumber, frame) : cache.PublishUnlessReserved(pointer.PageNumber, frame);
+        if (cachedFrame != null)
+            return cachedFrame;
+        (slot.BorrowedPages ??= new BorrowedPages(cache)).Add(pointer.PageNumber, frame);
+        return frame;
     }
 }

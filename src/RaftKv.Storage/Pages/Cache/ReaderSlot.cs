@@ -27,4 +27,7 @@ internal sealed class ReaderSlot(int slotIndex)
 
     /// <summary>A reusable reader for single lookups through this slot. It is created on first use.</summary>
     [FieldOffset(96)] public PageReader? LookupReader;
+
+    /// <summary>Null until the slot's owner has needed the reserve.</summary>
+    [FieldOffset(104)] public BorrowedPages? BorrowedPages;
 }

@@ -73,10 +73,6 @@ internal sealed unsafe class TreePageCache : IDisposable
         return (byte*)frame;
     }
 
-    /// <summary>Reads a page into the cache. The reader must be pinned.</summary>
-    public byte* LoadIntoCache(PagePointer pointer, ReaderSlot readerSlot) =>
-        PublishFrame(pointer.PageNumber, ReadIntoPrivateFrame(pointer, readerSlot));
-
     /// <summary>
     /// Reads an uncached page into a private frame, which the caller passes to <see cref="UseFrameForNewPage"/>, <see cref="PublishFrame"/> or
     /// <see cref="FreeFrame"/>. The reader must be pinned.
@@ -87,18 +83,28 @@ internal sealed unsafe class TreePageCache : IDisposable
     public byte* PublishFrame(uint page, byte* frame)
     {
         using (Uninterruptible.Enter(_lock))
+            return Publish(page, frame);
+    }
+
+    /// <summary>Like <see cref="PublishFrame"/>, but returns null if the frame must stay private; see <see cref="BorrowedPages"/>.</summary>
+    public byte* PublishUnlessReserved(uint page, byte* frame)
+    {
+        using (Uninterruptible.Enter(_lock))
+            return _frameAllocator.IsOldestAccessReserveInUse ? null : Publish(page, frame);
+    }
+
+    private byte* Publish(uint page, byte* frame)
+    {
+        PageTableEntry* entry = _frameAllocator.GetOrAddPageTableEntry(page, (long)frame);
+        if (entry->FrameAddress != 0)
         {
-            PageTableEntry* entry = _frameAllocator.GetOrAddPageTableEntry(page, (long)frame);
-            if (entry->FrameAddress != 0)
-            {
-                _frameAllocator.Free((long)frame);
-                return (byte*)entry->FrameAddress;
-            }
-            // Only a second access earns a second chance. Otherwise pages that are read once, such as large values, would displace the keys.
-            entry->ReferencedBit = 0;
-            Volatile.Write(ref entry->FrameAddress, (long)frame);
-            return frame;
+            _frameAllocator.Free((long)frame);
+            return (byte*)entry->FrameAddress;
         }
+        // Only a second access earns a second chance. Otherwise pages that are read once, such as large values, would displace the keys.
+        entry->ReferencedBit = 0;
+        Volatile.Write(ref entry->FrameAddress, (long)frame);
+        return frame;
     }
 
     /// <summary>Frees a private frame that is not needed.</summary>

@@ -23,7 +23,8 @@ internal sealed class Checkpointer(
 
     private readonly BinarySemaphore _checkpointLock = new();
     private readonly TreeCheckpointWriter _checkpointWriter =
-        new(pageManager.File, pageManager.Cache, new PageReader(pageManager.Cache, pageManager.Readers, pageManager.Readers.AcquireSlot()));
+        new(pageManager.File, pageManager.Cache,
+            new PageReader(pageManager.Cache, pageManager.Readers, pageManager.Readers.AcquireSlot()) { ChangesPages = true });
     private MetaPage _lastCheckpoint = meta;
     private List<uint> _freeListPages = freeListPages;
     private CrashReplayCost _replayCostInCheckpoint;      // the replay work that the running checkpoint will save

@@ -124,16 +124,15 @@ public sealed class BTreeCursor
         if (!_cursor.IsValid)
             throw new InvalidOperationException("The cursor is not positioned on an entry.");
         _reader.Pin();
-        NodePage page = _cursor.GetCurrentLeaf(out index);
-        _reader.UnpinExcept(page);
-        return page;
+        _cursor.UnpinAllButCurrentLeaf();
+        return _cursor.GetCurrentLeaf(out index);
     }
 
     // Ends the access of a move, and keeps the current entry's page pinned.
     private bool UnpinAllButCurrentLeaf(bool hasEntry)
     {
         if (hasEntry)
-            _reader.UnpinExcept(_cursor.GetCurrentLeaf(out _));
+            _cursor.UnpinAllButCurrentLeaf();
         else
             _reader.Unpin();
         return hasEntry;
