@@ -458,6 +458,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
             cancellationToken).InPlace();
     }
 
+    /// <summary>Revokes a lease whose keys all lie in the given ranges. Unrelated writes neither wait for it nor delay it.</summary>
+    internal async ValueTask RevokeWithKnownKeysAsync(long id, IReadOnlyList<KeyRange> keys) =>
+        await _proposer.RunAsync(new RevokeLeaseCommand(id) { Keys = keys }, CancellationToken.None).InPlace();
+
     /// <inheritdoc cref="StoreProposer.ProposeIgnoringResultAsync"/>
     internal ValueTask TransactIgnoringResultAsync(Transaction transaction) =>
         _proposer.ProposeIgnoringResultAsync(new OperationCommand(Operation.Nested(transaction)));

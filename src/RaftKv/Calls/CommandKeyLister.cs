@@ -11,6 +11,8 @@ internal static class CommandKeyLister
     public static LazyWriteKeys OfEncoded(FieldWriter writer) =>
         new(writer, static writer => Of(StoreProposer.DecodeCommand(((FieldWriter)writer).GetWrittenBytes())));
 
+    public static LazyWriteKeys OfCommand(StoreCommand command) => new(command, static command => Of((StoreCommand)command));
+
     public static LazyWriteKeys OfRange(KeyRange range) => new(range, static range => new WriteKeys().Add((KeyRange)range));
 
     public static WriteKeys Of(StoreCommand command) => command switch
@@ -20,7 +22,8 @@ internal static class CommandKeyLister
         GrantLeaseCommand { HasRandomId: true } or CompactCommand or ChangeAlarmCommand => new WriteKeys(),
         GrantLeaseCommand grant => new WriteKeys().AddLease(grant.LeaseId),
         UpdateRecordsCommand => new WriteKeys().AddRecords(),
-        // The keys of a revocation or an erasure are known only when it is applied.
+        RevokeLeaseCommand { Keys: { } keys } revocation => keys.Aggregate(new WriteKeys().AddLease(revocation.LeaseId), Add),
+        // The keys of another revocation or of an erasure are known only when it is applied.
         _ => new WriteKeys().AddEverything(),
     };
 

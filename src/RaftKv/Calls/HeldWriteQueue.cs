@@ -75,10 +75,17 @@ internal sealed class HeldWriteQueue(Scheduler scheduler)
     /// <summary>A write's place in the queue. Disposing of it lets the later writes continue.</summary>
     internal sealed class Entry(HeldWriteQueue queue, WriteConflictGraph.Write write, Task turn, bool hasLastDeadline) : IDisposable
     {
+        public bool HasTurn => turn.IsCompleted;
+
         /// <summary>Waits at most until the deadline. That needs no timer if the deadlines of all earlier writes come first.</summary>
-        public ValueTask WaitForTurnAsync(StoreCallDeadline deadline, CancellationToken cancellationToken)
+        /// <param name="deadline">The write's deadline.</param>
+        /// <param name="cancellationToken">Fails the wait.</param>
+        /// <param name="interruption">Ends the wait without a failure, and without the turn.</param>
+        public ValueTask WaitForTurnAsync(StoreCallDeadline deadline, CancellationToken cancellationToken, CancellationToken interruption = default)
         {
-            ValueTask wait = new(turn.OrCanceled(cancellationToken));
+            if (HasTurn)
+                return default;
+            ValueTask wait = new(turn.OrCanceled(interruption).WhenEnded().OrCanceled(cancellationToken));
             return hasLastDeadline ? wait : deadline.WithDeadline(wait);
         }
 

@@ -167,16 +167,16 @@ internal sealed class StoreProposer(
     private AdmissionTicket? TryEnter(StoreCommand command, long bytes) =>
         (command is GrantLeaseCommand ? AdmissionTicket.TryJoinCurrent(queues.Writes) : null) ?? QueueOf(command).TryEnter(bytes);
 
-    // Clears the command, so that a waiter holds only its copy, and not also the caller's buffers. A grant has no buffers.
+    // Clears the command, so that a waiter holds only its copy, and not also the caller's buffers. A lease's command has none.
     private ValueTask<AdmissionTicket> CopyAndEnterAsync(
         ref StoreCommand? command, FieldWriter measuredWriter, out ReadOnlyMemory<byte> copy, CancellationToken cancellationToken)
     {
         copy = CommandCodec.Encode(command!, measuredWriter);
-        AdmissionRequest request =
-            new(copy.Length, WriteQueues.KindOf(command!.CanGrowStore), CommandKeyLister.OfEncoded(measuredWriter), cancellationToken);
+        LazyWriteKeys keys = command is RevokeLeaseCommand ? CommandKeyLister.OfCommand(command) : CommandKeyLister.OfEncoded(measuredWriter);
+        AdmissionRequest request = new(copy.Length, WriteQueues.KindOf(command!.CanGrowStore), keys, cancellationToken);
         ValueTask<AdmissionTicket> admissionTask = RemoteCallerDeadline.EnterAsync(queues, QueueOf(command), request);
         command.OnCompleted();
-        command = command as GrantLeaseCommand;
+        command = command is GrantLeaseCommand or RevokeLeaseCommand ? command : null;
         return admissionTask;
     }
 
@@ -194,7 +194,7 @@ internal sealed class StoreProposer(
             return null;
         ReadOnlyMemory<byte> copy = CommandCodec.Encode(command);
         command.OnCompleted();
-        command = command as GrantLeaseCommand ?? DecodeCommand(copy);
+        command = command is GrantLeaseCommand or RevokeLeaseCommand ? command : DecodeCommand(copy);
         return new GatedWrite(command, copy.Length, format, hasSpace);
     }
 

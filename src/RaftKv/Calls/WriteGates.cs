@@ -10,13 +10,10 @@ namespace RaftKv.Calls;
 /// </summary>
 internal sealed class WriteGates(IStoreNode node, SpaceAndAlarmGuard space, FormatActivationWaiter formats)
 {
-    // Each wait at a gate has requests and timers of its own. The writes of one lane wait one after another, which bounds that work.
-    private const uint LaneCount = 1024;
-
     // A queue of its own, which deletions skip, because they may free the space.
     private readonly HeldWriteQueue _heldForSpace = new(Scheduler.FromTimeProvider(node.Time));
     private readonly HeldWriteQueue _held = new(Scheduler.FromTimeProvider(node.Time));
-    private uint _lastLane;
+    private readonly GateCheckLimiter _checks = new(Scheduler.FromTimeProvider(node.Time));
 
     /// <summary>It is set after construction, because it depends on the proposer.</summary>
     public ISweepGate SweepGate { get; set; } = null!;
@@ -47,13 +44,18 @@ internal sealed class WriteGates(IStoreNode node, SpaceAndAlarmGuard space, Form
                 {
                     ValueTask turn = spacePlace?.WaitForTurnAsync(deadline, token) ?? default;
                     await (write.HasSpace ? turn : space.WaitForSpaceAsync(write.Command, turn, deadline.RemainingTime, token)).InPlace();
-                    place = _held.Add(KeysWithLane(write), ticket.StartedAt);
+                    place = _held.Add(CommandKeyLister.Of(write.Command), ticket.StartedAt);
                 }
-                await place.WaitForTurnAsync(deadline, token).InPlace();
-                if (!node.IsOpen)
-                    await deadline.WithDeadline(node.WaitUntilOpenAsync(token)).InPlace();
-                await deadline.WithDeadline(formats.WaitAsync(write.Format, token)).InPlace();
-                await deadline.WithDeadline(SweepGate.WaitIfReadsKeysAsync(write.Command, token)).InPlace();
+                // The check does not wait for the turn, so that the writes to one key share their round trips. An outage voids it.
+                CancellationToken period;
+                do
+                {
+                    period = SweepGate.GetPeriodToken();
+                    if (IsClosedFor(write.Command, write.Format))
+                        await WaitUntilOpenForAsync(write, deadline, token).InPlace();
+                    await place.WaitForTurnAsync(deadline, token, interruption: period).InPlace();
+                }
+                while (!place.HasTurn || (SweepGate.Delays(write.Command) && period != SweepGate.GetPeriodToken()));
                 readmission = held.ResumeAsync(token);
             }
             AdmissionTicket newTicket = await readmission.InPlace();
@@ -67,20 +69,20 @@ internal sealed class WriteGates(IStoreNode node, SpaceAndAlarmGuard space, Form
         }
     }
 
+    private async ValueTask WaitUntilOpenForAsync(GatedWrite write, StoreCallDeadline deadline, CancellationToken token)
+    {
+        using GateCheckLimiter.Permit permit = _checks.Request();
+        await deadline.WithDeadline(new ValueTask(permit.Granted.OrCanceled(token))).InPlace();
+        if (!node.IsOpen)
+            await deadline.WithDeadline(node.WaitUntilOpenAsync(token)).InPlace();
+        await deadline.WithDeadline(formats.WaitAsync(write.Format, token)).InPlace();
+        await deadline.WithDeadline(SweepGate.WaitIfReadsKeysAsync(write.Command, token)).InPlace();
+    }
+
     // Writes with the same access to the reserve wait for the same condition, so only the first of them polls it.
     private HeldWriteQueue.Entry AddToSpaceQueue(GatedWrite write, long startedAt)
     {
         WriteKeys keys = CommandKeyLister.Of(write.Command);
         return _heldForSpace.Add(write.HasSpace ? keys : keys.AddLane((long)write.Command.ReservedSpaceReason), startedAt);
-    }
-
-    // A grant must not wait for a write that needs the window, because the expiring puts that fill the window may wait for the grant.
-    private WriteKeys KeysWithLane(GatedWrite write)
-    {
-        WriteKeys keys = CommandKeyLister.Of(write.Command);
-        if (!IsClosedFor(write.Command, write.Format))
-            return keys;
-        long lane = Interlocked.Increment(ref _lastLane) % LaneCount;
-        return keys.AddLane(write.Command is GrantLeaseCommand { HasRandomId: true } ? LaneCount + lane : lane);
     }
 }

@@ -96,6 +96,9 @@ internal sealed class GrantLeaseCommand(long leaseId, long timeToLiveMillis) : S
 internal sealed class RevokeLeaseCommand(long leaseId) : StoreCommand
 {
     public long LeaseId => leaseId;
+
+    /// <summary>Ranges that contain all keys of the lease, or null if those are unknown. They are not encoded.</summary>
+    public IReadOnlyList<KeyRange>? Keys { get; init; }
 }
 
 /// <summary>

@@ -1,7 +1,9 @@
+using System.Diagnostics.CodeAnalysis;
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Transactions;
@@ -13,6 +15,7 @@ namespace RaftKv.Leases;
 /// happened: at the start, while no leader is known, in each new term, and after a pause of this process. It opens when the leader has deleted all
 /// overdue keys. Until then, each request asks the leader about the leases of its own keys. See OutageTests and MassExpiryTests.
 /// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "The cancellation source has neither a timer nor a handle to release.")]
 internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader, LeaseRequestRouter router) : ISweepGate
 {
     // A longer gap between two passes means that the process was paused. Its view of the leader is then outdated.
@@ -21,12 +24,19 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
     // A request whose keys have more leases waits for the whole sweep.
     private const int LeasesPerRequestMax = 4096;
 
+    // So does one that has more than a few, while this many queries are in flight. Otherwise the router would refuse them, and renewals too.
+    private const int QueriesInFlightMax = LeaseRequestRouter.OpenCallsMax / 2;
+    private const int FewLeasesMax = 16;
+
     private readonly Lock _lock = new();
     private Task? _confirmationAttempt;
     private long _lastTickAt = node.Time.GetTimestamp();
     private long _processPauseCount;
+    private int _queriesInFlight;
     private volatile TermAndPauseCount? _sweepConfirmedPeriod;
     private volatile bool _skipsLocalReadWait;
+    private (Term Term, NodeId Leader, long PauseCount) _tokenPeriod;
+    private CancellationTokenSource? _periodSource;
 
     /// <summary>Whether a request that begins now need not wait.</summary>
     public bool IsOpen => !WasProcessPaused && _sweepConfirmedPeriod is { } confirmedPeriod
@@ -44,6 +54,26 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
     }
 
     public bool Delays(StoreCommand command) => FindKeyReadingOperation(command) is not null && !IsOpen;
+
+    public CancellationToken GetPeriodToken()
+    {
+        Tick();
+        CancellationTokenSource? endedSource;
+        CancellationToken token;
+        lock (_lock)
+        {
+            RaftStatus status = node.Status.Raft;
+            (Term, NodeId, long) period = (status.Term, status.Leader, Volatile.Read(ref _processPauseCount));
+            if (_periodSource is not null && period == _tokenPeriod)
+                return _periodSource.Token;
+            _tokenPeriod = period;
+            endedSource = _periodSource;
+            token = (_periodSource = new()).Token;
+        }
+        if (endedSource is not null)
+            CancelInOwnJob(endedSource);
+        return token;
+    }
 
     public ValueTask WaitIfReadsKeysAsync(StoreCommand command, CancellationToken cancellationToken) =>
         FindKeyReadingOperation(command) is { } operation && !IsOpen
@@ -86,6 +116,17 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
     /// <summary>Whether a serializable read must call <see cref="WaitIfSoleVoterAsync"/>.</summary>
     public bool MustDelayLocalRead() => !node.IsOpen || (_sweepConfirmedPeriod is null && !_skipsLocalReadWait && IsSoleVoter());
 
+    // Thousands of held writes may continue.
+    private void CancelInOwnJob(CancellationTokenSource source)
+    {
+        Scheduler scheduler = Scheduler.FromTimeProvider(node.Time);
+        scheduler.RunApplicationCode(ApplicationCodeKind.Admission, () =>
+        {
+            using (scheduler.MarkAsLibraryThread())
+                source.Cancel();
+        });
+    }
+
     // Returns true once no key of the ranges is overdue. Returns false if only the end of the sweep can tell.
     private async ValueTask<bool> TryClearKeysAsync(
         IReadOnlyList<KeyRange> keyRanges, Task sweepConfirmation, StoreCallDeadline deadline, CancellationToken cancellationToken)
@@ -96,10 +137,19 @@ internal sealed class ExpiredKeySweepGate(LazyRaftNode node, StoreReader reader,
             return false;
         if (leaseIds.Count == 0)
             return true;
+        if (leaseIds.Count > FewLeasesMax && Volatile.Read(ref _queriesInFlight) >= QueriesInFlightMax)
+            return false;
+        Interlocked.Add(ref _queriesInFlight, leaseIds.Count);
         // During a sweep, the leader expires an overdue lease before it responds about it. Earlier releases may respond that no time is left.
         Task<LeaderLeaseResponse[]> requests =
             Task.WhenAll(leaseIds.Select(leaseId => router.RequestAsync(leaseId, isKeepAlive: false, cancellationToken).AsTaskInPlace()));
-        _ = requests.ContinueWith(static task => task.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        _ = requests.ContinueWith(
+            task =>
+            {
+                Interlocked.Add(ref _queriesInFlight, -leaseIds.Count);
+                return task.Exception;
+            },
+            default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         try
         {
             // A leader that cannot write ends the sweep, but does not respond about the leases that it has failed to expire.

@@ -11,7 +11,7 @@ public sealed class MassExpiryTests
 {
     private const long Second = 1_000_000;
     private const int Leases = 24;
-    private const int KeysPerLease = 520;
+    internal const int KeysPerLease = 520;
     private const int Keys = Leases * KeysPerLease;
 
     [Theory, Long]
@@ -70,15 +70,15 @@ public sealed class MassExpiryTests
         Assert.Equal(0, world.Run(new ValueTask<DeleteResult>(first)).Deleted);
     }
 
-    private static string KeyOf(int lease, int number) => $"cache/{number:D3}/{lease:D2}";
+    internal static string KeyOf(int lease, int number) => $"cache/{number:D3}/{lease:D2}";
 
-    private static long OverdueKeys(SimulatedNode node)
+    internal static long OverdueKeys(SimulatedNode node)
     {
         using MvccReadTransaction view = ((KeyValueStateMachine)node.Machine!).Store.BeginRead();
         return view.Range(new RangeQuery { Key = "cache/"u8.ToArray(), RangeEnd = "cache0"u8.ToArray(), CountOnly = true }).Count;
     }
 
-    private static void Fill(StoreWorld world)
+    internal static void Fill(StoreWorld world)
     {
         KeyValueStore store = world.Store(world.Cluster.Leader!);
         world.Run(store.PutAsync("plain", ""));
@@ -94,7 +94,7 @@ public sealed class MassExpiryTests
     }
 
     // Returns a follower, if there is one.
-    private static SimulatedNode CauseOutage(StoreWorld world, bool isPause)
+    internal static SimulatedNode CauseOutage(StoreWorld world, bool isPause)
     {
         List<SimulatedNode> all = [.. world.Cluster.Nodes];
         all.ForEach(isPause ? static node => node.Pause() : static node => node.Crash());

@@ -7,7 +7,7 @@ namespace RaftKv.Coordination;
 /// Every release recognizes a participant's key by the lease ID at its end (<see cref="LockKeyMatcher"/>). The keys of one lease therefore differ
 /// only in their number of leading zeros. No key is used twice, so a delayed write cannot affect another participant.
 /// </remarks>
-internal sealed class BarrierLease(LeasePool leasePool, TimeSpan timeToLive, int keysMax)
+internal sealed class BarrierLease(LeasePool leasePool, string barrierName, TimeSpan timeToLive, int keysMax)
 {
     private readonly Lock _lock = new();
     private Task<HeldLease>? _grantTask;
@@ -17,7 +17,7 @@ internal sealed class BarrierLease(LeasePool leasePool, TimeSpan timeToLive, int
 
     public bool IsShared => keysMax > 1;
 
-    public static string KeyOf(string barrierName, HeldLease lease, int keyIndex) =>
+    public string KeyOf(HeldLease lease, int keyIndex) =>
         $"{barrierName}/{new string('0', keyIndex)}{lease.Id.ToString("x", CultureInfo.InvariantCulture)}";
 
     /// <summary>Adds a user, and returns the index of its key. Returns null if the lease is full or has ended.</summary>
@@ -60,7 +60,10 @@ internal sealed class BarrierLease(LeasePool leasePool, TimeSpan timeToLive, int
                 return;
             _isRevoked = true;
         }
-        if (_grantTask is { IsCompletedSuccessfully: true })
-            await leasePool.DiscardAndRevokeAsync(await _grantTask.InPlace()).InPlace();
+        if (_grantTask is not { IsCompletedSuccessfully: true })
+            return;
+        HeldLease lease = await _grantTask.InPlace();
+        KeyRange[] keys = [.. Enumerable.Range(0, keysMax).Select(keyIndex => KeyRange.Single(KeyOf(lease, keyIndex)))];
+        await leasePool.DiscardAndRevokeAsync(lease, keys).InPlace();
     }
 }

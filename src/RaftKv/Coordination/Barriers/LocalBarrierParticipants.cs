@@ -87,7 +87,7 @@ internal sealed class LocalBarrierParticipants
         try
         {
             HeldLease heldLease = await lease.GetOrGrantAsync(token).InPlace();
-            string key = BarrierLease.KeyOf(_name, heldLease, keyIndex);
+            string key = lease.KeyOf(heldLease, keyIndex);
             Transaction putTransaction = Transaction.Always(Operation.Put(key, "", new PutOptions { Lease = heldLease.Id }));
             long? arrivalRevision = (await _store.TryCommitAsync(putTransaction, token).InPlace())?.Revision
                 ?? (await _store.GetAsync(key, cancellationToken: token).InPlace())?.CreateRevision;
@@ -118,7 +118,7 @@ internal sealed class LocalBarrierParticipants
             if (_newestLeaseByTtl.GetValueOrDefault(timeToLive) is { } newestLease && newestLease.TryAddParticipant() is { } keyIndex)
                 return (newestLease, keyIndex);
             BarrierLease lease = _newestLeaseByTtl[timeToLive] = new BarrierLease(
-                _leasePool, timeToLive, ActiveCallCount > WaiterConcurrencyLimiter.AdmittedWaitersMax ? KeysPerLease : 1);
+                _leasePool, _name, timeToLive, ActiveCallCount > WaiterConcurrencyLimiter.AdmittedWaitersMax ? KeysPerLease : 1);
             return (lease, lease.TryAddParticipant()!.Value);
         }
     }

@@ -39,7 +39,7 @@ internal sealed class ConsumerPresenceKey(QueueContext context, QueueKeyLayout.K
             if (isNew)
             {
                 ReleaseLease(mayHaveKey: true);
-                _lease = await context.PresenceLeases.AcquireAsync(timeToLive, isRetry).InPlace();
+                _lease = await context.PresenceLeases.AcquireAsync(folder, timeToLive, isRetry).InPlace();
                 _lostRegistration = _lease.Lease!.InternalLostToken.Register(wakeDispatcher);
                 Id = context.IdGenerator.NextId(seenRevision, dueAt: null);
             }
@@ -88,7 +88,7 @@ internal sealed class ConsumerPresenceKey(QueueContext context, QueueKeyLayout.K
     {
         _lostRegistration.Unregister();
         if (Interlocked.Exchange(ref _lease, null) is { } lease)
-            _ = context.PresenceLeases.ReleaseAsync(lease, mayHaveKey).AsTaskInPlace();
+            _ = context.PresenceLeases.ReleaseAsync(lease, folder, mayHaveKey).AsTaskInPlace();
     }
 
     private async ValueTask PutAsync(long leaseId, bool requestsClocks)

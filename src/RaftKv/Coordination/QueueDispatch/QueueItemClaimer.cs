@@ -42,7 +42,7 @@ internal sealed class QueueItemClaimer(
         foreach (HeldLease lease in _spareLeases)
         {
             if (lease.InternalLostToken.IsCancellationRequested)
-                _ = context.LeasePool.DiscardAndRevokeAsync(lease).AsTaskInPlace();
+                _ = context.LeasePool.DiscardAndRevokeAsync(lease, keys: []).AsTaskInPlace();
             else
                 context.LeasePool.Return(lease);
         }
@@ -102,7 +102,8 @@ internal sealed class QueueItemClaimer(
         {
             // Revoking the leases releases the items, even if the transaction is applied later. Its attempts must then be taken back.
             long[] leaseIds = [.. _spareLeases.Select(static lease => lease.Id)];
-            Task revokeTask = Task.WhenAll(_spareLeases.Select(lease => context.LeasePool.DiscardAndRevokeAsync(lease).AsTaskInPlace()));
+            KeyRange[] claimKeys = [.. items.Select(item => keyLayout.Claims.SingleKeyRange(item.Id))];
+            Task revokeTask = Task.WhenAll(_spareLeases.Select(lease => context.LeasePool.DiscardAndRevokeAsync(lease, claimKeys).AsTaskInPlace()));
             _spareLeases.Clear();
             await revokeTask.InPlace();
             if (isApplied || error is not RaftKvException { Outcome: WriteOutcome.NotApplied })

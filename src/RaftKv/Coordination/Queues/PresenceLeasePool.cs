@@ -6,8 +6,8 @@ internal sealed class PresenceLeasePool(LeasePool leasePool)
     private readonly Lock _lock = new();
     private readonly Dictionary<TimeSpan, SharedLease> _leases = [];
 
-    /// <summary>Returns the lease. The caller must release it.</summary>
-    public async ValueTask<SharedLease> AcquireAsync(TimeSpan timeToLive, bool forceNew)
+    /// <summary>Returns the lease for a key in the given folder. The caller must release it.</summary>
+    public async ValueTask<SharedLease> AcquireAsync(QueueKeyLayout.KeyFolder folder, TimeSpan timeToLive, bool forceNew)
     {
         SharedLease? shared;
         bool isNew;
@@ -16,7 +16,7 @@ internal sealed class PresenceLeasePool(LeasePool leasePool)
             isNew = !_leases.TryGetValue(timeToLive, out shared) || (shared.Granted.Task.IsCompleted && !shared.IsHeld);
             if (isNew)
                 _leases[timeToLive] = shared = new SharedLease();
-            shared!.UserCount++;
+            shared!.UserFolders.Add(folder);
         }
         if (isNew)
         {
@@ -35,21 +35,25 @@ internal sealed class PresenceLeasePool(LeasePool leasePool)
     }
 
     /// <param name="shared">The lease.</param>
+    /// <param name="folder">The folder for which it was acquired.</param>
     /// <param name="mayHaveKey">Whether the caller's key may still exist. The lease is then revoked, and the others write their keys again.</param>
-    public ValueTask ReleaseAsync(SharedLease shared, bool mayHaveKey)
+    public ValueTask ReleaseAsync(SharedLease shared, QueueKeyLayout.KeyFolder folder, bool mayHaveKey)
     {
-        bool revokes, isUnused;
+        KeyRange[]? keysToRevoke = null;
+        bool isUnused;
         lock (_lock)
         {
-            revokes = !shared.IsRevoked && (mayHaveKey || !shared.IsHeld);
-            shared.IsRevoked |= revokes;
-            isUnused = --shared.UserCount == 0;
+            if (!shared.IsRevoked && (mayHaveKey || !shared.IsHeld))
+                keysToRevoke = [.. shared.UserFolders.Select(static userFolder => userFolder.AllKeys)];
+            shared.IsRevoked |= keysToRevoke is not null;
+            shared.UserFolders.Remove(folder);
+            isUnused = shared.UserFolders.Count == 0;
             if (isUnused && _leases.GetValueOrDefault(shared.Lease!.TimeToLive) == shared)
                 _leases.Remove(shared.Lease.TimeToLive);
         }
         if (isUnused && !shared.IsRevoked)
             leasePool.Return(shared.Lease!);
-        return revokes ? leasePool.DiscardAndRevokeAsync(shared.Lease!) : default;
+        return keysToRevoke is null ? default : leasePool.DiscardAndRevokeAsync(shared.Lease!, keysToRevoke);
     }
 
     internal sealed class SharedLease
@@ -59,7 +63,8 @@ internal sealed class PresenceLeasePool(LeasePool leasePool)
         /// <summary>The lease, once it is granted.</summary>
         public HeldLease? Lease { get; set; }
 
-        public int UserCount { get; set; }
+        /// <summary>For each user, the folder of its key.</summary>
+        public List<QueueKeyLayout.KeyFolder> UserFolders { get; } = [];
 
         public bool IsRevoked { get; set; }
 

@@ -59,12 +59,13 @@ internal sealed class UnfinishedAttemptResolver(QueueContext context, QueueKeyLa
     {
         TraceSuppressor.Suppress();
         using ReservedSpaceAccessScope reserveScope = new(ReservedSpaceAccessReason.CleanupStep);
+        KeyRange[] claimKeys = [.. attempts.Select(attempt => keyLayout.Claims.SingleKeyRange(attempt.Item.Id))];
         for (WaitDeadline deadline = new(context.TimeProvider, RetryTimeMax); !deadline.IsExpired;)
         {
             try
             {
                 // After this, a claim that is still in flight is rejected.
-                await Task.WhenAll(leaseIds.Select(RevokeAsync)).InPlace();
+                await Task.WhenAll(leaseIds.Select(leaseId => RevokeAsync(leaseId, claimKeys))).InPlace();
                 await Task.WhenAll(attempts.Select(attempt => StoreRecordAsync(attempt.Item, attempt.Record))).InPlace();
                 return;
             }
@@ -78,11 +79,11 @@ internal sealed class UnfinishedAttemptResolver(QueueContext context, QueueKeyLa
         }
     }
 
-    private async Task RevokeAsync(long leaseId)
+    private async Task RevokeAsync(long leaseId, KeyRange[] claimKeys)
     {
         try
         {
-            await context.Store.Leases.RevokeAsync(leaseId).InPlace();
+            await context.LeasePool.RevokeAsync(leaseId, claimKeys).InPlace();
         }
         catch (RaftKvException missing) when (missing.Error == RaftKvError.LeaseNotFound)
         {

@@ -73,7 +73,7 @@ internal sealed class DistributedWaitQueue(
                 {
                     // Revoking the lease also removes a key whose write has an unknown outcome.
                     if (!isHeld)
-                        await leasePool.DiscardAndRevokeAsync(lease).InPlace();
+                        await leasePool.DiscardAndRevokeAsync(lease, [KeyRange.SingleWithoutCopy(KeyOf(lease, rule))]).InPlace();
                 }
             }
         }
@@ -84,6 +84,9 @@ internal sealed class DistributedWaitQueue(
         }
     }
 
+    private byte[] KeyOf(HeldLease lease, AcquisitionRule rule) =>
+        KeyRange.ToUtf8(string.Create(CultureInfo.InvariantCulture, $"{name}/{rule.LeaseIdPrefix}{lease.Id:x}"));
+
     [AsyncMethodBuilder(typeof(PooledTaskBuilder<>))]
     private async ValueTask<(WaitResult Result, KeyValue? Blocker)> EnterAndWaitAsync(
         HeldLease lease, AcquisitionRequest request, CancellationToken callerToken)
@@ -91,7 +94,7 @@ internal sealed class DistributedWaitQueue(
         using CancellationTokenSource? linkedSource =
             callerToken.CanBeCanceled ? CancellationTokenSource.CreateLinkedTokenSource(callerToken, lease.InternalLostToken) : null;
         CancellationToken token = linkedSource?.Token ?? lease.InternalLostToken;
-        byte[] key = KeyRange.ToUtf8(string.Create(CultureInfo.InvariantCulture, $"{name}/{request.Rule.LeaseIdPrefix}{lease.Id:x}"));
+        byte[] key = KeyOf(lease, request.Rule);
         // The transaction also counts the queue, so a caller that need not wait reads no keys. If the key already exists, it comes from a delayed
         // write by the lease's previous user.
         Transaction enterTransaction = new(

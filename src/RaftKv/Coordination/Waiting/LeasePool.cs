@@ -84,13 +84,15 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
     /// Revokes a lease and so deletes its keys. A pending write that uses the lease is rejected if it arrives later, so it leaves no key behind. If
     /// the revocation fails, the lease expires, because it is no longer renewed.
     /// </summary>
-    public async ValueTask DiscardAndRevokeAsync(HeldLease lease)
+    /// <param name="lease">The lease.</param>
+    /// <param name="keys">Ranges that contain every key which the lease has, or may still get from a pending write.</param>
+    public async ValueTask DiscardAndRevokeAsync(HeldLease lease, IReadOnlyList<KeyRange> keys)
     {
         StopRenewingAndNotify(lease, HoldEndReason.Released);
         lease.TrySwitchToHolderContext();
         try
         {
-            await RevokeAsync(lease.Id).OrTimedOut(RevokeTimeout, timeProvider).InPlace();
+            await RevokeIgnoringFailureAsync(lease.Id, keys).OrTimedOut(RevokeTimeout, timeProvider).InPlace();
         }
         catch (TimeoutException)
         {
@@ -98,19 +100,23 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider timeProvider,
         }
     }
 
+    /// <summary>Revokes a lease that is no longer renewed. A decorator may rename keys, so behind one the revocation counts as all keys.</summary>
+    public ValueTask RevokeAsync(long id, IReadOnlyList<KeyRange> keys) =>
+        store is KeyValueStore member ? member.RevokeWithKnownKeysAsync(id, keys) : store.Leases.RevokeAsync(id);
+
     // The lease has no keys, so nobody needs to wait for its end.
     private async Task RevokeSurplusAsync(HeldLease lease)
     {
         lease.TrySwitchToHolderContext();
         TraceSuppressor.Suppress();
-        await RevokeAsync(lease.Id).InPlace();
+        await RevokeIgnoringFailureAsync(lease.Id, keys: []).InPlace();
     }
 
-    private async Task RevokeAsync(long id)
+    private async Task RevokeIgnoringFailureAsync(long id, IReadOnlyList<KeyRange> keys)
     {
         try
         {
-            await store.Leases.RevokeAsync(id).InPlace();
+            await RevokeAsync(id, keys).InPlace();
         }
         catch (Exception)
         {

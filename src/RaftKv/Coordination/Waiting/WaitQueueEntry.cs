@@ -191,7 +191,7 @@ internal sealed class WaitQueueEntry
             outcome = _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Unknown;
         }
         SignalReleased(successor: null);
-        await _leasePool.DiscardAndRevokeAsync(Lease).InPlace();
+        await _leasePool.DiscardAndRevokeAsync(Lease, [_keyRange]).InPlace();
         return outcome;
     }
 
