@@ -45,7 +45,12 @@ internal sealed class StoreComponents
         StoreSpaceMonitor spaceMonitor = new(node, machine, options.StoreBytesMax);
         _spaceGuard = new SpaceAndAlarmGuard(node, machine, spaceMonitor, historyLimitPolicy.CanDropHistoryForWrites);
         FormatActivationWaiter formats = new(node);
-        WriteGates gates = new(node, _spaceGuard, formats);
+        TimeProvider? leaseClock = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System ? null : options.TimeProvider);
+        CustomLeaseClock = leaseClock is null || leaseClock == node.Time ? null : node.GuardTimers(leaseClock);
+        LeaseManager leaseManager = new(node, machine, Reader, options.RequestBytesMax, CustomLeaseClock);
+        LeaseRequestRouter leaseRouter = new(node, leaseManager, node.CallTimeout.Duration, machine.WaiterTaskOptions);
+        ExpiredKeySweepGate sweepGate = new(node, Reader, leaseRouter);
+        WriteGates gates = new(node, _spaceGuard, formats, sweepGate);
         Proposer = new StoreProposer(node, Validator, _spaceGuard, CreateWriteQueues(), formats, gates);
         Alarms = new StoreAlarms(node, machine, Proposer);
         HistoryMonitor = new HistorySizeMonitor(node, Reader, historyLimitPolicy, Logger);
@@ -53,18 +58,17 @@ internal sealed class StoreComponents
         if (options.Backup is { } backupOptions)
             Backups = new BackupScheduler(node, machine, Reader, Records, new BackupSettings(options, backupOptions));
         FormerMemberCleaner = new FormerMemberRecordCleaner(node, Records);
-        _maintenanceScheduler = new MaintenanceScheduler(node, machine, spaceMonitor, Proposer, HistoryMonitor, Reader, options)
+        _maintenanceScheduler = new MaintenanceScheduler(node, machine, spaceMonitor, HistoryMonitor, Reader, options)
         {
             LimitCompactionRevision = Backups is null ? null : Backups.LimitCompactionRevision,
             OnTick = new StalledRestoreMonitor(node, machine.RestoreGate, Logger).Tick,
             OnLeaderTick = FormerMemberCleaner.MergeOldestRecordsIfNeeded,
         };
-        TimeProvider? leaseClock = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System ? null : options.TimeProvider);
-        CustomLeaseClock = leaseClock is null || leaseClock == node.Time ? null : node.GuardTimers(leaseClock);
-        Leases = new StoreLeaseService(node, machine, Reader, Proposer, CustomLeaseClock);
+        Leases = new StoreLeaseService(node, Reader, Proposer, leaseManager, leaseRouter, sweepGate, CustomLeaseClock);
+        machine.LeasesChanged += leaseManager.OnLeasesChanged;
+        machine.KeysDetachedFromLeases += leaseManager.OnKeysDetached;
         SharedLeasePool leasePool = new(Leases, CustomLeaseClock ?? node.Time, node.DrawNumber) { Queues = Proposer.Queues };
         ExpiringWrites = new ExpiringWriteRunner(Validator, Proposer, leasePool);
-        gates.SweepGate = Leases.SweepGate;
         Watches = new WatchHub(Reader, machine.RevisionSignal, Memory, node.Time, machine.WaiterTaskOptions);
         (machine.RevisionSignal.OnStoreReplaced, machine.RevisionSignal.OnClosed) = (Watches.OnStoreReplaced, Watches.OnStoreClosed);
         machine.Compacting += Watches.CacheChangesBeforeCompaction;
@@ -264,7 +268,7 @@ internal sealed class StoreComponents
     // Called once the node is open, because its log does not exist before.
     private void SubscribeToErasures()
     {
-        _eraser = new LocalFileEraser(Node, Machine, Machine.Erasure.LogEraser, Reader, Proposer, Backups, _options);
+        _eraser = new LocalFileEraser(Node, Machine, Machine.Erasure.LogEraser, Reader, Backups, _options);
         Machine.Erasure.Changed += WakeForErasure;
         WakeForErasure();
     }

@@ -248,8 +248,8 @@ internal sealed class StoreProposer(
     }
 
     /// <summary>Proposes an idempotent command once, without a session, and ahead of the waiting writes. The caller retries on failure.</summary>
-    public async ValueTask<StoreResult> ProposeWithoutSessionAsync(StoreCommand command) =>
-        DecodeResult(await node.ProposeAsync(CommandCodec.Encode(command)).InPlace());
+    public static async ValueTask<StoreResult> ProposeWithoutSessionAsync(IRaftNode member, StoreCommand command) =>
+        DecodeResult(await member.ProposeAsync(CommandCodec.Encode(command)).InPlace());
 
     /// <summary>
     /// Proposes an idempotent command whose result is not needed. Returns once the command is ordered before all later commands and linearizable

@@ -8,18 +8,15 @@ namespace RaftKv.Calls;
 /// Holds an admitted write until the store is open, has space, has activated the write's format, and has deleted the overdue keys that the write
 /// reads. Later writes to the same keys are held behind it. See docs/internals/admission.md. Thread-safe.
 /// </summary>
-internal sealed class WriteGates(IStoreNode node, SpaceAndAlarmGuard space, FormatActivationWaiter formats)
+internal sealed class WriteGates(IStoreNode node, SpaceAndAlarmGuard space, FormatActivationWaiter formats, ISweepGate sweepGate)
 {
     // A queue of its own, which deletions skip, because they may free the space.
     private readonly HeldWriteQueue _heldForSpace = new(Scheduler.FromTimeProvider(node.Time));
     private readonly HeldWriteQueue _held = new(Scheduler.FromTimeProvider(node.Time));
     private readonly GateCheckLimiter _checks = new(Scheduler.FromTimeProvider(node.Time));
 
-    /// <summary>It is set after construction, because it depends on the proposer.</summary>
-    public ISweepGate SweepGate { get; set; } = null!;
-
     /// <summary>Whether a command must wait for something other than space or an earlier write.</summary>
-    public bool IsClosedFor(StoreCommand command, int format) => !node.IsOpen || !formats.IsActive(format) || SweepGate.Delays(command);
+    public bool IsClosedFor(StoreCommand command, int format) => !node.IsOpen || !formats.IsActive(format) || sweepGate.Delays(command);
 
     /// <summary>Whether a command must follow a held write. The queues are checked in the order in which a write passes them.</summary>
     public bool HoldsEarlierWriteFor(StoreCommand command) => (command.CanGrowStore && _heldForSpace.Overlaps(command)) || _held.Overlaps(command);
@@ -50,12 +47,12 @@ internal sealed class WriteGates(IStoreNode node, SpaceAndAlarmGuard space, Form
                 CancellationToken period;
                 do
                 {
-                    period = SweepGate.GetPeriodToken();
+                    period = sweepGate.GetPeriodToken();
                     if (IsClosedFor(write.Command, write.Format))
                         await WaitUntilOpenForAsync(write, deadline, token).InPlace();
                     await place.WaitForTurnAsync(deadline, token, interruption: period).InPlace();
                 }
-                while (!place.HasTurn || (SweepGate.Delays(write.Command) && period != SweepGate.GetPeriodToken()));
+                while (!place.HasTurn || (sweepGate.Delays(write.Command) && period != sweepGate.GetPeriodToken()));
                 readmission = held.ResumeAsync(token);
             }
             AdmissionTicket newTicket = await readmission.InPlace();
@@ -76,7 +73,7 @@ internal sealed class WriteGates(IStoreNode node, SpaceAndAlarmGuard space, Form
         if (!node.IsOpen)
             await deadline.WithDeadline(node.WaitUntilOpenAsync(token)).InPlace();
         await deadline.WithDeadline(formats.WaitAsync(write.Format, token)).InPlace();
-        await deadline.WithDeadline(SweepGate.WaitIfReadsKeysAsync(write.Command, token)).InPlace();
+        await deadline.WithDeadline(sweepGate.WaitIfReadsKeysAsync(write.Command, token)).InPlace();
     }
 
     // Writes with the same access to the reserve wait for the same condition, so only the first of them polls it.

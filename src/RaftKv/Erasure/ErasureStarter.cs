@@ -183,5 +183,5 @@ internal sealed class ErasureStarter(
     }
 
     private async Task ProposeAsync(EraseCommand command) =>
-        StoreProposer.EnsureApplied(await proposer.ProposeWithoutSessionAsync(command).InPlace());
+        StoreProposer.EnsureApplied(await StoreProposer.ProposeWithoutSessionAsync(node, command).InPlace());
 }

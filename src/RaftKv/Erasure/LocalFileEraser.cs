@@ -21,7 +21,7 @@ namespace RaftKv.Erasure;
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The job may use the cancellation source after the store has closed.")]
 internal sealed class LocalFileEraser(
-    IRaftNode node, KeyValueStateMachine machine, ILogEraser? logEraser, StoreReader reader, StoreProposer proposer, BackupScheduler? backupScheduler,
+    IRaftNode node, KeyValueStateMachine machine, ILogEraser? logEraser, StoreReader reader, BackupScheduler? backupScheduler,
     KeyValueStoreOptions options)
 {
     // If the copy cannot keep up with the writers, the switch makes them wait for it.
@@ -217,7 +217,7 @@ internal sealed class LocalFileEraser(
     private async Task ProposeReportAsync(long revision, ErasureReport report)
     {
         EraseCommand command = new(report.Step, revision, LocalNodeId.Value, Encoding.UTF8.GetBytes(report.Text));
-        StoreProposer.EnsureApplied(await _jobRunner.Wait(proposer.ProposeWithoutSessionAsync(command)));
+        StoreProposer.EnsureApplied(await _jobRunner.Wait(StoreProposer.ProposeWithoutSessionAsync(node, command)));
     }
 
     private async Task ReportFailureAsync(long revision, Exception failure)

@@ -22,7 +22,6 @@ internal sealed class MaintenanceScheduler : IDisposable
     private readonly IRaftNode _node;
     private readonly KeyValueStateMachine _machine;
     private readonly StoreSpaceMonitor _spaceMonitor;
-    private readonly StoreProposer _proposer;
     private readonly TimeSpan _consistencyCheckInterval;
     private readonly long _historyRevisionsMax;
     private readonly TimeSpan _compactionInterval;
@@ -45,10 +44,10 @@ internal sealed class MaintenanceScheduler : IDisposable
     private TimeSpan _consistentSince;
 
     public MaintenanceScheduler(
-        IRaftNode node, KeyValueStateMachine machine, StoreSpaceMonitor spaceMonitor, StoreProposer proposer, HistorySizeMonitor historySizeMonitor,
+        IRaftNode node, KeyValueStateMachine machine, StoreSpaceMonitor spaceMonitor, HistorySizeMonitor historySizeMonitor,
         StoreReader reader, KeyValueStoreOptions options)
     {
-        (_node, _machine, _spaceMonitor, _proposer, _historySizeMonitor) = (node, machine, spaceMonitor, proposer, historySizeMonitor);
+        (_node, _machine, _spaceMonitor, _historySizeMonitor) = (node, machine, spaceMonitor, historySizeMonitor);
         (_consistencyCheckInterval, _compactionInterval) = (options.AttestationInterval, options.CompactionInterval);
         (_historyRevisionsMax, _requiresManualAlarmClear) = (options.HistoryRevisionsMax, options.AlarmsStay);
         _revisionAges = options.HistoryTimeMax > TimeSpan.Zero ? new RevisionAgeTracker(options.HistoryTimeMax) : null;
@@ -204,7 +203,7 @@ internal sealed class MaintenanceScheduler : IDisposable
             || !_machine.Metadata.Alarms.Contains(raiseCommand.Alarm);
         try
         {
-            StoreResult result = await _proposer.ProposeWithoutSessionAsync(command).InPlace();
+            StoreResult result = await StoreProposer.ProposeWithoutSessionAsync(_node, command).InPlace();
             if (shouldReport && result.Status == StoreCommandStatus.Applied)
                 OnCommandApplied(command);
         }

@@ -27,7 +27,6 @@ internal sealed class LeaseManager
     private readonly IRaftNode _node;
     private readonly KeyValueStateMachine _machine;
     private readonly StoreReader _reader;
-    private readonly StoreProposer _proposer;
     private readonly int _leasesPerBatchMax;
     private readonly Lock _lock = new();
     private readonly LocalLeaseClock _localClock;
@@ -46,11 +45,11 @@ internal sealed class LeaseManager
     private int _confirmationsInFlight;
     private bool _isProposalInFlight;
 
-    public LeaseManager(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? customLeaseClock)
+    public LeaseManager(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, int requestBytesMax, TimeProvider? customLeaseClock)
     {
-        (_node, _machine, _reader, _proposer) = (node, machine, reader, proposer);
+        (_node, _machine, _reader) = (node, machine, reader);
         // At most 200 KB, so that other commands do not wait long.
-        _leasesPerBatchMax = Math.Clamp((proposer.RequestBytesMax - CommandOverheadBytes) / LeaseRemainingTime.EncodedBytesMax, 1, 8000);
+        _leasesPerBatchMax = Math.Clamp((requestBytesMax - CommandOverheadBytes) / LeaseRemainingTime.EncodedBytesMax, 1, 8000);
         _localClock = new LocalLeaseClock(
             customLeaseClock ?? node.Time, customLeaseClock is null ? null : ContinuousClock.Instance, () => node.Leader is not null);
     }
@@ -405,7 +404,7 @@ internal sealed class LeaseManager
             if (batch.UnusedLeaseRemovals.Count > 0)
                 _reader.Read(view => batch.UnusedLeaseRemovals.RemoveAll(removal => view.HasKeysOfLease(removal.LeaseId)));
             RecordLeaseTimesCommand command = new(term.Value, [.. batch.RemainingTimes, .. batch.UnusedLeaseRemovals], batch.ClockReading);
-            return (await _proposer.ProposeWithoutSessionAsync(command).InPlace()).Status == StoreCommandStatus.Applied;
+            return (await StoreProposer.ProposeWithoutSessionAsync(_node, command).InPlace()).Status == StoreCommandStatus.Applied;
         }
         catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
         {

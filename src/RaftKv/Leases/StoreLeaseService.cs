@@ -27,14 +27,10 @@ internal sealed class StoreLeaseService : ILeases, IDisposable
     private volatile bool _isClosed;
 
     public StoreLeaseService(
-        LazyRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? customLeaseClock)
+        LazyRaftNode node, StoreReader reader, StoreProposer proposer, LeaseManager manager, LeaseRequestRouter router, ExpiredKeySweepGate sweepGate,
+        TimeProvider? customLeaseClock)
     {
-        (_node, _reader, _proposer) = (node, reader, proposer);
-        _manager = new LeaseManager(node, machine, reader, proposer, customLeaseClock);
-        _router = new LeaseRequestRouter(node, _manager, node.CallTimeout.Duration, machine.WaiterTaskOptions);
-        SweepGate = new ExpiredKeySweepGate(node, reader, _router);
-        machine.LeasesChanged += _manager.OnLeasesChanged;
-        machine.KeysDetachedFromLeases += _manager.OnKeysDetached;
+        (_node, _reader, _proposer, _manager, _router, SweepGate) = (node, reader, proposer, manager, router, sweepGate);
         _tickTimer = node.Time.CreateTimer(static self => ((StoreLeaseService)self!).Tick(), this, TickInterval, TickInterval);
         _customClockTimer = customLeaseClock?.CreateTimer(
             static self => ((StoreLeaseService)self!).OnCustomClockTick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
