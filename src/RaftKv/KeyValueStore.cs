@@ -367,8 +367,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         KeyRange range, DeleteOptions? options = null, CancellationToken cancellationToken = default)
     {
         _validator.CheckRange(range);
-        OperationCommand command = new(Operation.Delete(range, options));
-        return (DeleteResult)(await _proposer.RunAsync(command, cancellationToken).InPlace()).Operation!;
+        return await _proposer.RunAsync<DeleteResult>(new OperationCommand(Operation.Delete(range, options)), cancellationToken).InPlace();
     }
 
     /// <summary>Deletes one key, in UTF-8.</summary>
@@ -745,7 +744,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         transaction,
         transaction.HasTimeToLive
             ? _components.ExpiringWrites.RunAsync<TransactionResult>(transaction, cancellationToken)
-            : _proposer.RunAsync<TransactionResult>(transaction, cancellationToken));
+            : _proposer.RunAsync<TransactionResult>(new OperationCommand(transaction), cancellationToken));
 
     [AsyncMethodBuilder(typeof(ApplicationValueTaskBuilder<>))]
     private async ValueTask<PutResult> DeclareCacheAndPutAsync(
@@ -773,6 +772,6 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     private ValueTask<PutResult> ProposePutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token) => options?.TimeToLive is null
-        ? _proposer.RunAsync(PutCommand.Rent(key, value, options), token)
+        ? _proposer.RunAsync<PutResult>(PutCommand.Rent(key, value, options), token)
         : _components.ExpiringWrites.RunAsync<PutResult>(Operation.Put(key, value, options), token);
 }

@@ -11,8 +11,6 @@ internal static class CommandKeyLister
     public static LazyWriteKeys OfEncoded(FieldWriter writer) =>
         new(writer, static writer => Of(StoreProposer.DecodeCommand(((FieldWriter)writer).GetWrittenBytes())));
 
-    public static LazyWriteKeys OfCommand(StoreCommand command) => new(command, static command => Of((StoreCommand)command));
-
     public static LazyWriteKeys OfRange(KeyRange range) => new(range, static range => new WriteKeys().Add((KeyRange)range));
 
     public static WriteKeys Of(StoreCommand command) => command switch

@@ -16,6 +16,8 @@ internal readonly struct StoreCallDeadline(CallTimeout? timeout, long startTimes
     /// <summary>The time until the deadline. It is negative afterward.</summary>
     public TimeSpan RemainingTime => timeout is null ? TimeSpan.MaxValue : timeout.Duration - timeout.TimeProvider.GetElapsedTime(startTimestamp);
 
+    public bool HasPassed => RemainingTime <= TimeSpan.Zero;
+
     private TimeSpan TimeLeft => TimeSpan.FromTicks(Math.Max(0, RemainingTime.Ticks));
 
     private bool IsElapsedTimeNegligible =>
@@ -44,7 +46,7 @@ internal readonly struct StoreCallDeadline(CallTimeout? timeout, long startTimes
     {
         if (node is { Leader: null, HasStopped: false })
             await WaitAsync(node.WaitForLeaderAsync(cancellationToken), WriteOutcome.NotApplied).InPlace();
-        if (RemainingTime <= TimeSpan.Zero)
+        if (HasPassed)
             throw timeout!.CreateTimeoutError(WriteOutcome.NotApplied);
         return await WithDeadline(node.ProposeAsync(payload, cancellationToken), WriteOutcome.Unknown).InPlace();
     }

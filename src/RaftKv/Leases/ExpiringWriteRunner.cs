@@ -61,7 +61,7 @@ internal sealed class ExpiringWriteRunner(StoreRequestValidator validator, Store
         {
             for (int i = 0; i < leaseIds.Length; i++)
                 copiedPuts[i].Lease = leaseIds[i];
-            return proposer.RunAsync<T>(operationCopy, cancellationToken);
+            return proposer.RunAsync<T>(new OperationCommand(operationCopy), cancellationToken);
         }
     }
 }

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using RaftKv.Calls;
+using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Transactions;
@@ -53,5 +54,5 @@ internal sealed class ObjectHostServices
     public long BytesUntilQuota => QuotaBytes == 0 ? long.MaxValue : QuotaBytes - GetStoreBytesUsed();
 
     public ValueTask<TransactionResult> TransactAsync(Transaction transaction) =>
-        Proposer.RunAsync<TransactionResult>(Operation.Nested(transaction), default);
+        Proposer.RunAsync<TransactionResult>(new OperationCommand(Operation.Nested(transaction)), default);
 }
