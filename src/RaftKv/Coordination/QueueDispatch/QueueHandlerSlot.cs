@@ -33,28 +33,37 @@ internal sealed class QueueHandlerSlot(QueueConsumer consumer, QueueHandlerPolic
         bool merges = writes is { Compares.Count: 0, Success.Count: 0 } && !HasRequestedItem && !policy.HoldsCrashSuspect
             && !policy.ExceedsLimitsIfMerged && IsStoreReadyToMerge;
         policy.BatchWindow.RecordRun(runTime, merges);
-        Task<bool> completionTask =
-            item.CommitCompletionAsync(writes, merges ? deletion => TryMergeAsync(item, deletion) : null, CancellationToken.None).AsTaskInPlace();
+        Transaction completion = item.BuildCompletion(writes);
+        if (merges)
+            return MergeOrSendAloneAsync(item, completion);
+        Task<bool> completionTask = item.CommitCompletionAsync(completion, CancellationToken.None).AsTaskInPlace();
         // The next claim still shares a round trip and a flush with the completion. If that fails, the next item overtakes this one.
-        if (!merges && !isOnlySlot && writes.Compares.Count == 0)
+        if (!isOnlySlot && writes.Compares.Count == 0)
             _nextItemTask ??= RequestItemAsync(completion: null);
         return completionTask;
     }
 
-    // Returns false if the completion must be sent alone.
-    private async ValueTask<bool> TryMergeAsync(QueueItem item, Transaction deletion)
+    private async Task<bool> MergeOrSendAloneAsync(QueueItem item, Transaction transaction)
     {
         long startedAt = consumer.Context.TimeProvider.GetTimestamp();
-        OfferedCompletion completion = new(Store, item.Id, deletion, gatesClaim: isOnlySlot);
-        _nextItemTask = RequestItemAsync(completion);
-        MergeOutcome outcome = await completion.Outcome.InPlace();
-        // Sending a successful completion again would report its item as lost.
-        bool isCompleted = outcome == MergeOutcome.ResponseLost
-            ? await Store.CountAsync(consumer.KeyLayout.Items.SingleKeyRange(item.Id)).InPlace() == 0
-            : outcome == MergeOutcome.Completed;
-        if (isCompleted)
+        OfferedCompletion completion = new(Store, item.Id, transaction, gatesClaim: isOnlySlot);
+        item.WaitEntry.IsHolderDeletingKey = true;
+        try
+        {
+            _nextItemTask = RequestItemAsync(completion);
+            MergeOutcome outcome = await completion.Outcome.InPlace();
+            // Sending a successful completion again would report its item as lost.
+            if (outcome == MergeOutcome.NotCompleted
+                || (outcome == MergeOutcome.ResponseLost && await Store.CountAsync(consumer.KeyLayout.Items.SingleKeyRange(item.Id)).InPlace() > 0))
+                return await item.CommitCompletionAsync(transaction, CancellationToken.None).InPlace();
             QueueTracing.RecordSettleSpan(consumer.KeyLayout.QueueName, item, consumer.Context.TimeProvider.GetElapsedTime(startedAt));
-        return isCompleted;
+            item.WaitEntry.OnKeyDeleted();
+            return true;
+        }
+        finally
+        {
+            item.WaitEntry.IsHolderDeletingKey = false;
+        }
     }
 
     private async Task<QueueItem?> RequestItemAsync(OfferedCompletion? completion)

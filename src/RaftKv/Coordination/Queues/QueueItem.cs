@@ -77,7 +77,7 @@ public sealed class QueueItem : Hold
                 "The transaction must not have an Else branch, because a false condition writes nothing. If you need an Else branch, wrap the "
                 + "transaction in Operation.Nested.", nameof(transaction));
         }
-        return CommitCompletionAsync(transaction, tryMerge: null, cancellationToken).ToApplication();
+        return CommitCompletionAsync(BuildCompletion(transaction), cancellationToken).ToApplication();
     }
 
     /// <summary>Gives the item back, so that it is delivered again after a delay. After its last attempt, it becomes a dead letter instead.</summary>
@@ -101,24 +101,24 @@ public sealed class QueueItem : Hold
                 delay > TimeSpan.Zero ? _keyLayout.OperationToDelayItem(Id, _context.Now, delay) : _keyLayout.Claims.CreateDeleteOperation(Id),
                 .. ExtraWritesOnRequeue,
             ];
-        await EndClaimAsync(Transaction.Always(writes), ReservedSpaceAccessReason.CleanupStep, tryMerge: null, cancellationToken).InPlace();
+        await EndClaimAsync(WhileHeld([], writes), ReservedSpaceAccessReason.CleanupStep, cancellationToken).InPlace();
         if (!IsLastAttempt && delay == TimeSpan.Zero)
             _resolver.OnReady(Id);
     }
 
-    /// <param name="transaction">The caller's conditions and writes.</param>
-    /// <param name="tryMerge">Commits the completion as a part of another transaction. If it returns false, the completion is sent alone.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
-    internal ValueTask<bool> CommitCompletionAsync(
-        Transaction transaction, Func<Transaction, ValueTask<bool>>? tryMerge, CancellationToken cancellationToken)
+    /// <summary>Builds the transaction that removes the item, together with the caller's conditions and writes.</summary>
+    internal Transaction BuildCompletion(Transaction transaction) => WhileHeld(transaction.Compares,
+    [
+        _keyLayout.Items.CreateDeleteOperation(Id), _keyLayout.Claims.CreateDeleteOperation(Id), _keyLayout.DeleteAttemptRecordsOperation(Id),
+        .. transaction.Success,
+    ]);
+
+    /// <summary>Sends the result of <see cref="BuildCompletion"/> alone.</summary>
+    internal ValueTask<bool> CommitCompletionAsync(Transaction completion, CancellationToken cancellationToken)
     {
-        Operation[] deleteOperations =
-            [_keyLayout.Items.CreateDeleteOperation(Id), _keyLayout.Claims.CreateDeleteOperation(Id), _keyLayout.DeleteAttemptRecordsOperation(Id)];
-        Transaction completionTransaction = new([.. transaction.Compares], [.. deleteOperations, .. transaction.Success], []);
-        bool freesSpace = completionTransaction.PutBytesMax < _keyLayout.Items.Key(Id).Length + Value.Length;
+        bool freesSpace = completion.PutBytesMax < _keyLayout.Items.Key(Id).Length + Value.Length;
         return EndClaimAsync(
-            completionTransaction, freesSpace ? ReservedSpaceAccessReason.FreesSpace : ReservedSpaceAccessReason.CleanupStep, tryMerge,
-            cancellationToken);
+            completion, freesSpace ? ReservedSpaceAccessReason.FreesSpace : ReservedSpaceAccessReason.CleanupStep, cancellationToken);
     }
 
     /// <summary>Gives the item back without counting the attempt, even if it is lost. It does nothing if the attempt has an outcome.</summary>
@@ -129,20 +129,18 @@ public sealed class QueueItem : Hold
     private protected override async ValueTask<ReleaseOutcome> EndHoldAsync(bool needsOutcome) =>
         (await _resolver.ReleaseAsync(_claimedItem, new DeliveryAttemptRecord(Attempt, null, EndedWithoutReason: true)).InPlace()).Outcome;
 
+    // The conditions are merged instead of nested, because nesting would reduce the caller's share of TransactionOperationsMax.
+    private Transaction WhileHeld(IReadOnlyList<Compare> conditions, Operation[] writes) =>
+        new([Guard, WaitEntry.KeyHasLeaseCondition, .. conditions], writes, failure: []);
+
     // Commits a transaction that deletes the claim or detaches it from this consumer's lease.
-    private async ValueTask<bool> EndClaimAsync(
-        Transaction transaction, ReservedSpaceAccessReason reservedSpaceReason, Func<Transaction, ValueTask<bool>>? tryMerge,
-        CancellationToken cancellationToken)
+    private async ValueTask<bool> EndClaimAsync(Transaction transaction, ReservedSpaceAccessReason reason, CancellationToken cancellationToken)
     {
-        using ReservedSpaceAccessScope reserveScope = new(reservedSpaceReason);
+        using ReservedSpaceAccessScope reserveScope = new(reason);
         WaitEntry.IsHolderDeletingKey = true;
         try
         {
-            // Merge the conditions instead of nesting the transaction. Nesting would reduce the caller's share of TransactionOperationsMax.
-            Transaction guardedTransaction = Transaction.When([Guard, WaitEntry.KeyHasLeaseCondition, .. transaction.Compares])
-                .Then(transaction.Success);
-            bool isMerged = tryMerge is not null && await tryMerge(guardedTransaction).InPlace();
-            if (!isMerged && await WaitEntry.Store.TryCommitAsync(guardedTransaction, cancellationToken).InPlace() is { Succeeded: false })
+            if (await WaitEntry.Store.TryCommitAsync(transaction, cancellationToken).InPlace() is { Succeeded: false })
             {
                 // This throws if the item is no longer held. Otherwise one of the caller's conditions was false.
                 await TransactAsync(Transaction.Always(), cancellationToken).InPlace();
